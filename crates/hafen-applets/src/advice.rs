@@ -1,8 +1,8 @@
-//! A message advises only what the command that prints it can do.
+//! Error texts that recommend only what the printing command supports.
 
 use hafen_client::ClientError;
 
-/// What went wrong with a request, for tools that have no `--timeout`.
+/// Returns the text of a request error, for tools that have no `--timeout`.
 pub(super) fn error_text(error: &ClientError) -> String {
     match error {
         ClientError::TimedOut { after, .. } => format!(

@@ -1,4 +1,4 @@
-//! `attrd_updater`: transient attributes of hosts, with the time that they wait for further changes.
+//! `attrd_updater`: queries and sets transient node attributes and their dampening delay.
 
 use std::process::ExitCode;
 
@@ -50,12 +50,11 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  attrd_updater -n pingd -B 100 -d 5s\n  attrd_updater -n pingd -Q -A",
 };
 
-/// The commands; the last one that is given counts.
+/// Command options. The last one given wins.
 const COMMANDS: [char; 7] = ['U', 'v', 'B', 'Y', 'Q', 'D', 'R'];
-/// Whom we speak to, in Pacemaker's words.
+/// Pacemaker's name for the daemon that this tool connects to, for error messages.
 const MANAGER: &str = "attribute manager";
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -130,7 +129,7 @@ fn update(
     Ok(Printed::default())
 }
 
-/// The names of the attributes that match a pattern; without a match the pattern stands for nothing.
+/// Returns the names of the attributes that match a pattern. No match is not an error.
 fn matching(client: &mut Client, pattern: &str) -> Result<Vec<String>, Failed> {
     let regex = Regex::new(pattern)
         .map_err(|error| Failed::new(CrmExit::DataError, format!("'{pattern}' is no pattern: {error}")))?;
@@ -141,7 +140,7 @@ fn matching(client: &mut Client, pattern: &str) -> Result<Vec<String>, Failed> {
     Ok(names)
 }
 
-/// The values of an attribute (or of all) on all hosts, as they were set last.
+/// Returns the most recently set values of one attribute, or of all, on all hosts.
 pub(super) fn values(client: &mut Client, name: Option<&str>) -> Result<Vec<AttributeReport>, Failed> {
     let request = Request::QueryAttribute { name: name.map(str::to_owned), host: None };
     match client.request(request) {
@@ -182,7 +181,7 @@ fn print_value(printed: &mut Printed, name: &str, host: &str, value: Option<&str
         escaped_value(value),
         escaped_value(host)
     );
-    // A remote node chooses its values. They must neither steer a terminal nor forge another host's line.
+    // A remote node chooses its own values. Escape them, so that they cannot control a terminal or forge another host's line.
     let line = format!("name=\"{name}\" host=\"{host}\" value=\"{value}\"");
     printed.add(&hafen_cib::text::printable(&line).replace('\n', "\\u{a}"), &xml);
 }

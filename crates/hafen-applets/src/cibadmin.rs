@@ -18,10 +18,10 @@ pub(super) use operations::as_pacemaker_applies;
 use operations::{Change, Refusal, Renewed, Target};
 pub(super) use query::elements;
 
-/// The letter of `--score`.
+/// Option letter of `--score`.
 const SCORE: char = super::options::SCORE;
 
-/// Before the reason why there is no CIB.
+/// Prefix of the error message when the CIB cannot be opened.
 const INIT_FAILED: &str = "Init failed, could not perform requested operations";
 
 const SPEC: Spec = Spec {
@@ -72,11 +72,11 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  cibadmin -Q -o resources\n  cibadmin -D -X '<primitive id=\"old\"/>'",
 };
 
-/// The options that say what to do; the last one counts.
+/// Command options. The last one given wins.
 const COMMANDS: [char; 13] = ['Q', 'C', 'M', 'R', 'D', 'd', 'P', 'E', 'B', 'u', 'a', '5', '6'];
 
 pub(super) fn run(words: &[String]) -> ExitCode {
-    // It has no other format than XML.
+    // `cibadmin` prints only XML, so it has no output options.
     for word in words.iter().take_while(|word| *word != "--") {
         if word.starts_with("--output-as") || word.starts_with("--output-to") {
             eprintln!("{}: Unknown option {word}", SPEC.name);
@@ -86,7 +86,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-/// A failure in the words that the CIB's manager has for it.
+/// Returns a failure in the wording of Pacemaker's CIB manager.
 fn call_failed(exit: CrmExit, reason: &str) -> Failed {
     Failed { notes: vec![format!("Call failed: {reason}")], ..Failed::silent(exit) }
 }
@@ -102,7 +102,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
     let Some(command) = given.last(&COMMANDS) else {
         return match given.has('S') {
-            // The option pushed the CIB to all nodes once; now they all hold the same one.
+            // In Pacemaker, this option once pushed the CIB to all nodes. Here all hosts hold the same CIB already.
             true => Ok(Printed::default()),
             false => Err(Failed::usage("Must specify a command option")),
         };
@@ -129,11 +129,11 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
     let input = input(given)?;
     let mut source = Source::open().map_err(|failed| not_opened(failed, Some(INIT_FAILED)))?;
-    // With -S the permissions are shown on all that there is.
+    // With -S, the whole CIB is read and annotated with the user's permissions, not filtered by them.
     if let Some(user) = given.value(&['U']).filter(|_| command != 'Q' || !given.has('S')) {
         source.act_as(user);
     }
-    // To erase needs force in any case: that is no answer to the question what stops.
+    // Erasing always needs --force, so there the flag does not also confirm that resources may stop.
     let _acting = guard::acting_on(None, given.has('f') && !given.has('E'));
     let online = source.daemon().is_some();
     let outcome = match command {
@@ -153,7 +153,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     Err(if online { called(failed, command) } else { failed })
 }
 
-/// The same failure with the name of what the CIB's manager was asked to do, as it is told where one runs.
+/// Adds the name of the CIB operation to a failure, as Pacemaker does on a live cluster.
 fn called(mut failed: Failed, command: char) -> Failed {
     let operation = match command {
         'Q' => "cib_query",
@@ -184,7 +184,7 @@ fn empty(given: &Given) -> Printed {
     Printed { text, ..Printed::default() }
 }
 
-/// The XML that is given, from whichever place.
+/// Parses the input XML from a file, an argument or standard input. `None` if no input option was given.
 fn input(given: &Given) -> Result<Option<Document>, Failed> {
     let unreadable =
         |place: &str| Failed::new(CrmExit::Configuration, format!("Couldn't parse input from {place}."));
@@ -205,7 +205,7 @@ fn digest(given: &Given, command: char) -> Result<Printed, Failed> {
         input(given)?.ok_or_else(|| Failed::usage("Please supply XML to process with -X, -x, or -p"))?;
     let digest = match command {
         '5' => {
-            // Debian's says so on standard error.
+            // Debian's `cibadmin` prints this prefix to standard error.
             eprint!("Digest: ");
             input.digest_on_disk()
         }
@@ -214,7 +214,7 @@ fn digest(given: &Given, command: char) -> Result<Printed, Failed> {
     Ok(Printed { text: format!("{digest}\n"), ..Printed::default() })
 }
 
-/// Brings the configuration to the newest schema, for the crm shell.
+/// Upgrades the configuration to the newest schema, for the crm shell.
 pub(super) fn upgrade_now() -> ExitCode {
     let _acting = guard::acting_on(None, true);
     output::tell(SPEC.name, || {
@@ -230,7 +230,7 @@ fn upgrade(source: &mut Source) -> Result<Printed, Failed> {
         let before = cib.clone();
         losses = hafen_cib::upgrade::losses(cib);
         if hafen_cib::upgrade::upgrade(cib) && file {
-            // An upgrade is an administrator's change, from which the other numbers start anew.
+            // An upgrade raises `admin_epoch` and resets the other version numbers.
             let admin_epoch = cib.version().admin_epoch.saturating_add(1);
             cib.set_version(Version { admin_epoch, epoch: 1, num_updates: 1 });
             operations::count(&before, cib, Renewed::Nothing);
@@ -251,7 +251,7 @@ fn change(
     let target = match scope {
         Some('o') => match (section(given)?, command) {
             (Some(name), _) => Target::Section(name),
-            // What would be added beside the sections fits no schema.
+            // An element added next to the sections would violate every schema.
             (None, 'C') => return Err(refused(&Refusal::Schema)),
             (None, _) => Target::Whole,
         },
@@ -262,7 +262,7 @@ fn change(
     carry_out(&change, command, SPEC.name, source)
 }
 
-/// Puts a copy of the CIB in the cluster's place, its configuration alone or all of it.
+/// Replaces the cluster's CIB with `copy`: entirely if `all` is set, otherwise only the configuration.
 pub(super) fn replace(
     source: &mut Source,
     applet: &str,
@@ -288,13 +288,13 @@ fn carry_out(
             failed = refusal.answer();
             refused(&refusal)
         })?;
-        // The input may have been saved by somebody who may not read secrets.
+        // The input may have been saved by a user who sees secrets masked.
         hafen_vm::secrets::restore(&before, cib);
         if cib.version() < before.version() {
             return Err(refused(&Refusal::Older));
         }
         let changed = renewed != Renewed::Nothing || cib.root().to_xml() != before.root().to_xml();
-        // What a user sees of a daemon's may lack what it refers to; then the daemon judges.
+        // A user's filtered view of the live CIB may lack referenced objects. If it was invalid before, the daemon validates.
         let whole = |cib: &Cib| file || conforms(cib);
         if changed && !conforms(cib) && whole(&before) {
             return Err(refused(&Refusal::Schema));
@@ -303,7 +303,7 @@ fn carry_out(
             operations::count(&before, cib, renewed);
             return Ok(());
         }
-        // A part of a whole CIB may be all that is sent.
+        // The input can be a whole CIB even if only one section is applied. Check its status section in either case.
         let status = change.input.map(Document::root).filter(|root| root.name() == "cib");
         let status = status.and_then(|root| root.child("status")).filter(|_| changed);
         match status.and_then(|status| would_start_twice(cib, status, output::now())) {
@@ -333,7 +333,7 @@ fn refused(refusal: &Refusal) -> Failed {
     call_failed(exit, reason)
 }
 
-/// The section that is meant; a name of none is told, and means the whole CIB.
+/// Returns the section named by `--scope`. `None` means the whole CIB; an unknown name prints a warning and gives `None`.
 fn section(given: &Given) -> Result<Option<&str>, Failed> {
     const SECTIONS: [&str; 12] = [
         "configuration",
@@ -357,7 +357,6 @@ fn section(given: &Given) -> Result<Option<&str>, Failed> {
     Ok(None)
 }
 
-/// Where a section of that name is.
 fn find_section<'a>(cib: &'a Cib, name: &str) -> Option<hafen_cib::Element<'a>> {
     match name {
         "status" => cib.status(),

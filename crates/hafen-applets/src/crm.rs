@@ -1,4 +1,4 @@
-//! `crm`: the shell. Levels of commands, one line each; the same typed, from a file, and as words of the command line.
+//! `crm`: the cluster shell. Commands are grouped in levels, and come from a terminal, a file or the command line.
 
 mod cib;
 mod cibstatus;
@@ -41,14 +41,14 @@ use super::interrupt;
 use super::output::CrmExit;
 use super::source::Chosen;
 
-/// The exit status where `crm` itself is called wrongly, or its file cannot be read: as with crmsh.
+/// Exit status for a wrong option of `crm` or an unreadable input file, as in crmsh.
 const USAGE_ERROR: u8 = 2;
-/// What says within the shell that the file of `-f` cannot be read.
+/// Internal status for an unreadable `-f` file. The shell exits with `USAGE_ERROR` for it.
 const NO_INPUT: u8 = 66;
-/// What hafen's own commands say where no daemon answers.
+/// Exit status of `hafen`'s own commands when no daemon answers.
 const SYSEXITS_UNAVAILABLE: u8 = 69;
 
-/// What stands for the cluster itself where a shadow copy is named.
+/// Shadow copy name that selects the live cluster.
 const LIVE: &str = "live";
 
 const USAGE: &str = "\
@@ -110,7 +110,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
             "-F" | "--force" => settings.force = true,
             "-y" | "--yes" => settings.yes = true,
             "-w" | "--wait" => settings.wait = true,
-            // Switches of crmsh that change nothing here.
+            // Options of crmsh that are accepted and ignored.
             "-d" | "--debug" | "-R" | "--regression-tests" => {}
             "-D" | "--display" => {}
             "-h" | "--help" => {
@@ -141,7 +141,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
         super::source::choose(Chosen::Shadow(name));
     }
     interrupt::listen();
-    // The names of levels alone lead there, and what follows is read there.
+    // If the arguments name only levels, the shell enters them and reads its commands there.
     let levels = only_levels(&command);
     let shell = |mode| {
         let mut shell = Shell::new(settings, mode);
@@ -157,7 +157,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     outcome.map_or_else(status, |()| ExitCode::SUCCESS)
 }
 
-/// The shell's exit status for that of the tool that failed. As with crmsh it is 1, unless the same words may work later.
+/// Maps a failed tool's exit status to the shell's. As in crmsh it is 1, unless a retry of the same command may succeed.
 fn status(exit: ExitCode) -> ExitCode {
     const NO_DAEMON: u8 = CrmExit::Disconnected as u8;
     let later = [
@@ -177,14 +177,14 @@ fn status(exit: ExitCode) -> ExitCode {
     if later.iter().any(|known| exit == ExitCode::from(*known)) { exit } else { ExitCode::FAILURE }
 }
 
-/// Whether after a failure no other line of a file can succeed: nobody answers, or Ctrl-C was pressed.
+/// Whether a failure aborts the rest of a script: no daemon answers, or the user pressed Ctrl-C.
 fn ends_all(exit: ExitCode) -> bool {
     [interrupt::EXIT, SYSEXITS_UNAVAILABLE, CrmExit::Disconnected as u8]
         .iter()
         .any(|one| exit == ExitCode::from(*one))
 }
 
-/// The levels that the words lead to, where they name nothing else.
+/// Returns the levels that the words name. `None` if any word is not a level.
 fn only_levels(words: &[String]) -> Option<Vec<&'static Level>> {
     let mut levels = Vec::new();
     for word in words {

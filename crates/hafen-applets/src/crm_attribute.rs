@@ -1,4 +1,4 @@
-//! `crm_attribute` and `crm_master`: options of the cluster, attributes of hosts, permanent and transient.
+//! `crm_attribute` and `crm_master`: cluster options, and permanent and transient node attributes.
 
 use std::process::ExitCode;
 
@@ -61,7 +61,6 @@ const SPEC: Spec = Spec {
         crm_attribute -N host1 -n rack -v 7\n  crm_attribute -N host1 -l reboot -n pingd -G -q",
 };
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -75,34 +74,33 @@ pub(super) fn run_master(words: &[String]) -> ExitCode {
         Some(id) => format!("--promotion={id}"),
         None => word.clone(),
     });
-    // Without one, the agent that calls says it.
+    // Without a resource, a bare -p takes it from the calling agent's environment.
     let own = (!has_resource).then(|| "-p".to_owned());
     run(&own.into_iter().chain(words).collect::<Vec<_>>())
 }
 
-/// The applet's name.
 pub(super) const NAME: &str = SPEC.name;
 
-/// The options that name a host.
+/// Options that name a host.
 const HOST: [char; 3] = ['N', 'U', 'u'];
 
-/// What is asked for: by a command line, or by another tool.
+/// Selection of attributes, from the command line or from another tool.
 #[derive(Clone, Debug)]
 pub(super) struct Wanted<'a> {
     pub(super) scope: Scope,
-    /// The host; nothing: this one.
+    /// `None` means the local host.
     pub(super) host: Option<&'a str>,
-    /// The attribute; nothing: all of them.
+    /// `None` means all attributes.
     pub(super) name: Option<&'a str>,
     pub(super) pattern: Option<Regex>,
     pub(super) ids: PairIds<'a>,
-    /// What is shown where nothing is set.
+    /// Value to print if the attribute is not set.
     pub(super) default: Option<&'a str>,
-    /// The value alone is shown.
+    /// Whether to print only the value.
     pub(super) quiet: bool,
 }
 
-/// What becomes of an attribute.
+/// Operation on an attribute.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Deed<'a> {
     Show,
@@ -116,7 +114,7 @@ impl<'a> Wanted<'a> {
         Self { scope, host, name: Some(name), pattern, ids, default, quiet: false }
     }
 
-    /// The same of a host.
+    /// Like `new`, for an attribute of a host.
     pub(super) fn of(scope: Scope, host: &'a str, name: &'a str) -> Self {
         Self { host: Some(host), ..Self::new(scope, name) }
     }
@@ -157,7 +155,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     perform(&wanted, deed, &mut Source::open()?)
 }
 
-/// The attribute that holds the promotion score of a resource.
+/// Returns the name of the attribute that holds a resource's promotion score.
 fn promotion_score(given: &Given) -> Result<String, Failed> {
     let resource = given.value(&['p']).map(str::to_owned);
     let resource = resource.or_else(|| std::env::var("OCF_RESOURCE_INSTANCE").ok());
@@ -169,7 +167,7 @@ fn promotion_score(given: &Given) -> Result<String, Failed> {
     Ok(format!("master-{resource}"))
 }
 
-/// The scope that the options ask for.
+/// Returns the scope that the options select.
 fn scope(given: &Given) -> Result<Scope, Failed> {
     let scope = match given.value(&['t', 'l']) {
         Some(word) => scope_named(word)?,
@@ -180,7 +178,7 @@ fn scope(given: &Given) -> Result<Scope, Failed> {
     Ok(if given.has('z') && scope == Scope::Host { Scope::Utilization } else { scope })
 }
 
-/// The scope that is meant by a section or, which is another word for one, by a lifetime.
+/// Parses a section name or a lifetime, which is an alias of a section.
 pub(super) fn scope_named(word: &str) -> Result<Scope, Failed> {
     match word {
         "crm_config" => Ok(Scope::Cluster),
@@ -193,7 +191,7 @@ pub(super) fn scope_named(word: &str) -> Result<Scope, Failed> {
     }
 }
 
-/// Does that for the crm shell, and prints what comes of it as this tool does.
+/// Performs an operation for the crm shell, and prints the result as this tool does.
 pub(super) fn tell(wanted: &Wanted<'_>, deed: Deed<'_>) -> ExitCode {
     output::tell(SPEC.name, || perform(wanted, deed, &mut Source::open()?))
 }
@@ -214,12 +212,12 @@ fn no_such() -> Failed {
     Failed::new(CrmExit::NoSuchObject, NO_SUCH)
 }
 
-/// Whether nothing of what was asked for is set, but all else was right.
+/// Whether a failure only means that no matching attribute is set.
 pub(super) fn is_unset(failed: &Failed) -> bool {
     failed.text.as_deref() == Some(NO_SUCH)
 }
 
-/// Whose attributes are meant: where no host is named, this one's.
+/// Resolves the owner of the attributes. The default host is the local one.
 fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<Holder, Failed> {
     let outer = crm_node::attribute_host();
     let host = match wanted.host.or(outer.as_deref()) {
@@ -238,7 +236,8 @@ fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<Holder, Failed> {
     })
 }
 
-/// What there is of what is wanted: with a daemon transient attributes as they were set last, else what is in the CIB.
+/// Returns the matching attributes. Transient ones come from the daemon, as last set, if there is one. All others come from the
+/// CIB.
 fn found(wanted: &Wanted<'_>, holder: &Holder, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
     let mut found = match (wanted.scope, &holder.host, source.daemon()) {
         (Scope::Transient, Some(host), Some(client)) => {
@@ -252,12 +251,12 @@ fn found(wanted: &Wanted<'_>, holder: &Holder, source: &mut Source) -> Result<Ve
     Ok(found)
 }
 
-/// An attribute that does not stand in the configuration.
+/// Builds an attribute that is not stored in the configuration, and so has no IDs.
 fn set_in_passing(name: String, value: String) -> Attribute {
     Attribute { name, value, ..Attribute::default() }
 }
 
-/// What there is of what is wanted, for another tool.
+/// Returns the matching attributes, for another tool.
 pub(super) fn attributes(wanted: &Wanted<'_>, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
     let holder = holder(wanted, source)?;
     found(wanted, &holder, source)
@@ -289,13 +288,13 @@ fn query(wanted: &Wanted<'_>, holder: &Holder, source: &mut Source) -> Result<Pr
     Ok(printed)
 }
 
-/// A value as it stands on a line with others.
+/// Escapes a value for single-line output.
 fn on_one_line(value: &str) -> String {
     let signs = [("\n", "\\n"), ("\t", "\\t"), ("\r", "\\r"), ("\"", "\\\"")];
     signs.iter().fold(value.to_owned(), |value, (sign, shown)| value.replace(sign, shown))
 }
 
-/// The names that a change is about.
+/// Returns the names of the attributes to change.
 fn names(
     wanted: &Wanted<'_>,
     holder: &Holder,
@@ -316,7 +315,7 @@ fn names(
     }
 }
 
-/// What is printed where a name alone does not tell which pair is meant. `found`: values and ids.
+/// Formats the message for a name that matches several pairs. `found` holds their values and IDs.
 pub(super) fn ambiguous(name: &str, found: &[(String, String)]) -> String {
     let lines = found.iter().map(|(value, id)| format!("  Value: {value} \t(id={id})\n"));
     format!("Multiple attributes match name={name}\n{}", lines.collect::<String>())

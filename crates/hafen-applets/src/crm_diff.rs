@@ -1,4 +1,4 @@
-//! `crm_diff`: what turns one CIB into another, and what a patchset makes of one.
+//! `crm_diff`: computes the patchset between two CIBs, or applies a patchset to one.
 
 use std::process::ExitCode;
 
@@ -51,7 +51,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
         patched(cib(first)?, second, given.has('c'))?
     } else {
         let text = compared(first, second, given)?;
-        // That they differ is said by the exit status, too.
+        // The exit status also reports that the CIBs differ.
         if !text.is_empty() {
             let printed = Printed { text, ..Printed::default() };
             return Err(Failed { printed, ..Failed::silent(CrmExit::Error) });
@@ -61,7 +61,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     Ok(Printed { text, ..Printed::default() })
 }
 
-/// XML that is given as text or by the name of a file.
+/// Parses XML from standard input, from the option `text`, or from the file that one of the options `files` names.
 fn fragment(given: &Given, which: &str, text: char, files: &[char]) -> Result<Document, Failed> {
     let wrong = || with_text(CrmExit::DataError, format!("Could not parse the {which} XML fragment"));
     let source = if given.has('s') {
@@ -81,7 +81,7 @@ fn cib(document: Document) -> Result<Cib, Failed> {
         .map_err(|error| with_text(CrmExit::DataError, format!("Only CIBs are compared: {error}")))
 }
 
-/// The patchset from one to the other; empty if they are the same.
+/// Returns the patchset from `first` to `second` as text. Empty if they are equal.
 fn compared(mut first: Document, mut second: Document, given: &Given) -> Result<String, Failed> {
     if given.has('u') {
         for document in [&mut first, &mut second] {
@@ -104,7 +104,7 @@ fn compared(mut first: Document, mut second: Document, given: &Given) -> Result<
     Ok(document.root().to_xml() + "\n")
 }
 
-/// The patchset from one CIB to another as Pacemaker writes it, without a digest; nothing if they are the same.
+/// Returns the patchset between two CIBs in Pacemaker's form, without a digest. `None` if they are equal.
 pub(super) fn difference(first: &Cib, second: &Cib) -> Result<Option<Document>, Failed> {
     let patchset = Patchset::diff(first, second);
     if patchset.is_empty() {
@@ -119,8 +119,8 @@ pub(super) fn difference(first: &Cib, second: &Cib) -> Result<Option<Document>, 
     Ok(Some(document))
 }
 
-/// Lists the changed attributes as Pacemaker does: what is set in the order of the new element, then what is removed; the order of
-/// attributes is no difference.
+/// Lists changed attributes as Pacemaker does: set ones in the new element's order, then removed ones. A different attribute
+/// order is not a change.
 fn list_attributes(patch: &mut Document, old: &Cib, new: &Cib) {
     let changes = patch.root().children_named("change");
     let modifying = changes.filter(|change| change.attribute("operation") == Some("modify"));
@@ -157,8 +157,8 @@ fn list_attributes(patch: &mut Document, old: &Cib, new: &Cib) {
     }
 }
 
-/// Puts the changes into Pacemaker's order: deletions first, then what is made and set, each as it stands in the CIB; an element is
-/// moved after what is inside of it.
+/// Sorts the changes as Pacemaker does: deletions first, then the other changes, each in document order. An element's move comes
+/// after the changes inside it.
 fn order(patch: &mut Document, old: &Cib, new: &Cib) {
     let place = |cib: &Cib, path: &str| -> Vec<usize> {
         let found = elements(cib, path).ok().and_then(|found| found.first().copied());
@@ -212,7 +212,7 @@ fn patched(mut cib: Cib, patch: Document, strict: bool) -> Result<String, Failed
         let patchset = as_pacemaker_applies(patchset, &cib).map_err(|_| unfit())?;
         match patchset.apply(&mut cib) {
             Ok(()) => return Ok(cib.root().to_xml() + "\n"),
-            // Without -c it leads wherever its changes lead.
+            // Without -c, accept whatever version results from the changes, and retry with it.
             Err(PatchError::Target { found, .. }) if !strict => target = found,
             Err(_) => return Err(unfit()),
         }
@@ -220,7 +220,7 @@ fn patched(mut cib: Cib, patch: Document, strict: bool) -> Result<String, Failed
     Err(unfit())
 }
 
-/// The patchset with other versions.
+/// Replaces the source and target versions of a patchset.
 pub(super) fn with_version(mut patch: Document, source: Version, target: Version) -> Document {
     if let Some(old) = patch.root().child("version").map(|version| version.node()) {
         patch.remove(old);

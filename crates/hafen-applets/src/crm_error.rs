@@ -1,4 +1,4 @@
-//! `crm_error`: what the numbers mean that Pacemaker's tools and functions return.
+//! `crm_error`: explains the exit statuses and return codes of Pacemaker's tools and functions.
 
 mod codes;
 
@@ -22,7 +22,7 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crm_error -X 105\n  crm_error -l -r -n",
 };
 
-/// What the numbers are.
+/// Kind of code to look up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Scale {
     Exit,
@@ -41,9 +41,9 @@ impl Scale {
         }
     }
 
-    /// What a number is called and means.
+    /// Returns the name and description of a code.
     fn of(self, number: i64) -> (String, String) {
-        // Old functions returned their errors negated.
+        // Legacy functions returned negated error codes.
         let positive = if self == Self::Legacy { number.abs() } else { number };
         let known = self.all().into_iter().find(|code| code.number == positive);
         if let Some(code) = known {
@@ -51,7 +51,7 @@ impl Scale {
         }
         match self {
             Self::Exit => ("CRM_EX_UNKNOWN".to_owned(), "Unknown exit status".to_owned()),
-            // New ones may come below the known ones.
+            // New return codes may be added below the known ones, so these get a generic description.
             _ if number == NO_NUMBER => ("Unknown".to_owned(), "Error".to_owned()),
             Self::Return if number < 0 => ("Unknown".to_owned(), "Error".to_owned()),
             Self::Return | Self::Legacy => ("Unknown".to_owned(), format!("Unknown error {positive}")),
@@ -99,10 +99,10 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-/// What stands for a word that is no number.
+/// Stand-in for an argument that is not a number.
 const NO_NUMBER: i64 = i32::MIN as i64;
 
-/// The number that a word begins with.
+/// Parses the leading integer of an argument.
 fn number(word: &str) -> i64 {
     let word = word.trim_start();
     let sign = usize::from(word.starts_with(['-', '+']));

@@ -1,4 +1,4 @@
-//! `crm_failcount`: how often a resource has failed on a host.
+//! `crm_failcount`: shows and clears a resource's fail count on a host.
 
 use std::process::ExitCode;
 
@@ -39,10 +39,8 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crm_failcount -G -r vm1 -N host1\n  crm_failcount -D -r vm1",
 };
 
-/// The applet's name.
 pub(super) const NAME: &str = SPEC.name;
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -64,7 +62,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
 }
 
-/// The sum over all operations, or the count of one.
+/// Prints the fail count of one operation, or the sum over all.
 fn query(given: &Given, resource: &str) -> Result<Printed, Failed> {
     let operation = given.value(&['n']).map(|task| (task, interval_ms(given)));
     let count = count(resource, operation, given.value(&['N', 'U']), &mut opened()?)?;
@@ -75,19 +73,19 @@ fn interval_ms(given: &Given) -> u64 {
     given.value(&['I']).and_then(parse_duration_ms).unwrap_or(0)
 }
 
-/// The CIB that the counts stand in, or what `crm_attribute` says of it.
+/// Opens the CIB source. Errors are reported under the name `crm_attribute`.
 fn opened() -> Result<Source, Failed> {
     Source::open().map_err(|failed| failed.of(crm_attribute::NAME))
 }
 
-/// The name of the attribute that counts failures: of one operation, or what those of all begin with.
+/// Returns the name of an operation's fail count attribute. Without an operation, returns the prefix that all of them share.
 pub(super) fn attribute(resource: &str, operation: Option<(&str, u64)>) -> String {
     let operation =
         operation.map_or_else(String::new, |(task, interval_ms)| format!("#{task}_{interval_ms}"));
     format!("fail-count-{resource}{operation}")
 }
 
-/// How often a resource has failed on a host; where none is named, on this one.
+/// Returns a resource's fail count on a host, by default the local one.
 pub(super) fn count(
     resource: &str,
     operation: Option<(&str, u64)>,
@@ -105,7 +103,7 @@ pub(super) fn count(
     Ok(counts.fold(Score::new(0), |sum, count| sum + count))
 }
 
-/// A count as it is printed.
+/// Formats a fail count.
 pub(super) fn shown(resource: &str, operation: Option<(&str, u64)>, count: Score, quiet: bool) -> Printed {
     let mut printed = Printed::default();
     let text = match quiet {
@@ -124,7 +122,7 @@ fn forget(given: &Given, resource: &str) -> Result<Printed, Failed> {
     reset(resource, given.value(&['N', 'U']), &failures, &mut Source::open()?)
 }
 
-/// Forgets failures of a resource, on a host or on all.
+/// Clears a resource's failures on one host, or on all for `None`.
 pub(super) fn reset(
     resource: &str,
     host: Option<&str>,

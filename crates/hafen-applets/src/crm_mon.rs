@@ -1,4 +1,4 @@
-//! `crm_mon`: the state of the cluster, once or again and again. How it looks is the scheduler's business.
+//! `crm_mon`: shows the cluster status, once or repeatedly. `hafen-reports` does the formatting.
 
 mod html;
 mod sections;
@@ -22,16 +22,16 @@ use super::screen;
 use super::source::{self, Chosen, Source};
 use super::stonith_admin::history;
 
-/// Letters of options that have none.
+/// Stand-in letters for options that have only a long name.
 pub(super) const NODE: char = '\u{10}';
 pub(super) const RESOURCE: char = '\u{11}';
 const DESCRIPTION: char = '\u{12}';
 pub(super) const HTML_CGI: char = '\u{13}';
 pub(super) const HTML_TITLE: char = '\u{14}';
 pub(super) const HTML_STYLE: char = '\u{15}';
-/// Set for the process that goes on in the background.
+/// Environment variable that marks the background process of `--daemonize`.
 const IN_BACKGROUND: &str = "HAFEN_CRM_MON_IN_BACKGROUND";
-/// How often the state is shown anew.
+/// Default refresh interval.
 const INTERVAL_MS: u64 = 5000;
 
 const SPEC: Spec = Spec {
@@ -84,7 +84,7 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crm_mon -1\n  crm_mon -1 -n -r\n  crm_mon --output-as=xml",
 };
 
-/// In which form it is shown.
+/// Output format.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     Text,
@@ -94,7 +94,6 @@ enum Form {
     None,
 }
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     let given = match SPEC.parse(words) {
         Ok(given) => given,
@@ -154,7 +153,7 @@ fn watch(given: &Given, words: &[String]) -> Result<ExitCode, Failed> {
     };
     let without_end = matches!(form, Form::Text | Form::Html) || given.has('d');
     let once = given.has('1') || source::file().is_some() || !without_end;
-    // Who looks once meets no event.
+    // A one-shot run sees no events, so these options are harmless there.
     if !once && ['E', 'e', 'W'].into_iter().any(|letter| given.has(letter)) {
         let text = "programs are told of events by alerts of the configuration, not by -E, -e and -W";
         return Err(Failed::new(CrmExit::Unimplemented, text));
@@ -185,10 +184,10 @@ fn watch(given: &Given, words: &[String]) -> Result<ExitCode, Failed> {
             (Form::Text, Ok(printed)) => printed.text,
             (Form::None, Ok(_)) => String::new(),
             (_, Err(failed)) if !seen => return Err(failed),
-            // A cluster that was there may come back.
+            // The cluster was reachable before and may return, so keep running.
             (_, Err(failed)) => failed.complaints(SPEC.name).join("\n") + "\n",
         };
-        // Often a page for a web server, which must be able to read it; there are no parameters in it.
+        // Create the file with default permissions: a web server often has to read it, and it holds no resource parameters.
         let is_read = match output::write(given, &text, |file| std::fs::File::create(file)) {
             Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => false,
             written => written.map(|()| true).map_err(|error| unwritten(&error))?,
@@ -204,7 +203,7 @@ fn unwritten(error: &std::io::Error) -> Failed {
     Failed::new(CrmExit::Error, format!("Error creating output: {}", output::reason(error)))
 }
 
-/// Whether the screen is what is asked for: there is a terminal, and no switch asks for what the screen does not have.
+/// Whether to use the terminal UI: there is a terminal, and no option needs the plain text output.
 fn shows_on_screen(given: &Given) -> bool {
     const TEXT_ALONE: [char; 15] =
         ['d', 'f', 'o', 't', 'c', 'L', 'A', 'D', 'R', DESCRIPTION, 'b', 'I', 'U', 'Q', OUTPUT_TO];
@@ -212,7 +211,7 @@ fn shows_on_screen(given: &Given) -> bool {
 }
 
 fn on_screen(given: &Given, interval: u64) -> Result<ExitCode, Failed> {
-    // Where no daemon answers at all, that is said as ever.
+    // If no daemon answers, fail with the usual error before the UI starts.
     drop(Source::open().map_err(unreachable)?);
     let view = View {
         by_node: given.has('n'),
@@ -237,7 +236,7 @@ fn unreachable(failed: Failed) -> Failed {
     }
 }
 
-/// Starts the same once more, in the background.
+/// Runs the same command again as a background process.
 fn go_to_background(given: &Given, words: &[String]) -> Result<ExitCode, Failed> {
     use std::os::unix::process::CommandExt as _;
     let failed = |error: std::io::Error| Failed::new(CrmExit::Error, error.to_string());
@@ -252,10 +251,10 @@ fn go_to_background(given: &Given, words: &[String]) -> Result<ExitCode, Failed>
     Ok(ExitCode::SUCCESS)
 }
 
-/// What is to be drawn.
+/// Display options.
 struct Asked {
     view: MonitorView,
-    /// Each fencing, also where a newer one was alike.
+    /// Whether to list all fencings, instead of only the newest of similar ones.
     every_fencing: bool,
 }
 
@@ -310,7 +309,7 @@ fn draw(form: Form, asked: &Asked) -> Result<Printed, Failed> {
         printed.text = view.text(&cib, now, &fencing_text(&records, &view, asked.every_fencing));
         printed.text += &reminder(form, &view, &cib, now);
         if form == Form::Text && !view.options.remote_nodes {
-            // What it prints otherwise is Pacemaker's to the letter.
+            // Warnings go to standard error, because standard output must match Pacemaker's exactly.
             left_alone(&cib, now).iter().for_each(|line| eprintln!("({}) \twarning: {line}", SPEC.name));
             if !view.unknown.is_empty() {
                 let names: Vec<&str> = view.unknown.iter().map(String::as_str).collect();
@@ -325,7 +324,7 @@ fn draw(form: Form, asked: &Asked) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-/// The state of a cluster as a CIB of that time has it, as `crm_mon -1 -r` prints it.
+/// Formats a CIB's status at `time`, as `crm_mon -1 -r` prints it.
 pub(super) fn text_of(cib: &hafen_cib::Cib, time: u64) -> String {
     let seconds = i64::try_from(time).unwrap_or(i64::MAX);
     let given = SPEC.parse(&["-1".to_owned(), "-r".to_owned()]).map_err(Failed::usage);
@@ -335,8 +334,8 @@ pub(super) fn text_of(cib: &hafen_cib::Cib, time: u64) -> String {
     view.map(|view| view.text(cib, time, "") + &reminder(Form::Text, &view, cib, time)).unwrap_or_default()
 }
 
-/// What moves left behind: said below all that Pacemaker's tool says, to people alone. Programs read what goes elsewhere
-/// than to a terminal.
+/// Returns the section on constraints left by moves, which follows Pacemaker's output. Empty unless the output is a terminal,
+/// because programs parse it otherwise.
 fn reminder(form: Form, view: &MonitorView, cib: &Cib, now: u64) -> String {
     let is_read_by_people = form == Form::Text && std::io::stdout().is_terminal();
     if !is_read_by_people || !view.sections.has(Sections::RESOURCES) {
@@ -346,7 +345,7 @@ fn reminder(form: Form, view: &MonitorView, cib: &Cib, now: u64) -> String {
     if section.is_empty() { section } else { format!("\n{section}") }
 }
 
-/// The fencings that are shown, the newest first.
+/// Returns the fencings to show, newest first.
 fn fencings<'a>(records: &'a [FenceRecord], view: &MonitorView) -> Vec<&'a FenceRecord> {
     let shown = history::shown(records, true, true).into_iter();
     let wanted = |record: &&FenceRecord| {

@@ -1,4 +1,4 @@
-//! `crm_node`: who this host is, and who else there is.
+//! `crm_node`: shows this host's name and ID, the membership and quorum, and removes node entries.
 
 use std::process::ExitCode;
 
@@ -25,23 +25,23 @@ const SPEC: Spec = Spec {
         valued('R', "remove", "NAME", "Forget a host that is no longer configured (needs --force)"),
         flag('f', "force", "Do it although it is dangerous"),
         flag('Q', "quiet", "Say less"),
-        // The only cluster layer that there is.
+        // Corosync is the only cluster layer.
         old('C', "corosync", Operand::None),
     ],
     examples: "Examples:\n  crm_node -n\n  crm_node -l\n  crm_node -N 2",
 };
 
 const COMMANDS: [char; 7] = ['i', 'l', 'n', 'p', 'q', 'N', 'R'];
-/// Whom we speak to, in Pacemaker's words.
+/// Pacemaker's name for the daemon that this tool connects to, for error messages.
 const CONTROLLER: &str = "controller";
 
-/// Who answers.
+/// Name and node ID of the daemon's host.
 pub(super) struct OwnHost {
     pub(super) name: String,
     pub(super) id: u32,
 }
 
-/// Asks the daemon who it is.
+/// Asks the daemon for its host's name and ID.
 pub(super) fn own_host(client: &mut Client) -> Result<OwnHost, Failed> {
     match client.request(Request::WhoAmI) {
         Ok(Reply::Host { name, id, .. }) => Ok(OwnHost { name, id }),
@@ -56,7 +56,6 @@ pub(super) fn attribute_host() -> Option<String> {
     meta("physical_host").filter(|_| meta("container_attribute_target").as_deref() == Some("host"))
 }
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -117,7 +116,7 @@ fn from_status(command: char, client: &mut Client, printed: &mut Printed) -> Res
     Ok(())
 }
 
-/// Whether a host is in this part of the cluster.
+/// Whether a host is a member of this partition.
 fn is_member(host: &HostReport) -> bool {
     !matches!(host.state.as_str(), "offline" | "unclean" | "daemon lost")
 }
@@ -126,7 +125,7 @@ fn state(host: &HostReport) -> &'static str {
     if is_member(host) { "member" } else { "lost" }
 }
 
-/// A number that cannot be read means this host, as it always did.
+/// Prints the name for a node ID. As in Pacemaker, an invalid ID means this host.
 fn name_for(id: &str, client: &mut Client, printed: &mut Printed) -> Result<(), Failed> {
     let name = match id.parse::<u32>() {
         Ok(id) if id > 0 => {
@@ -153,7 +152,7 @@ pub(crate) fn is_listed(name: &str) -> bool {
     text.parse::<CorosyncConf>().is_ok_and(|conf| conf.node(name).is_some())
 }
 
-/// Forgets a host for the crm shell.
+/// Removes a host's node entry, for the crm shell.
 pub(super) fn forget(name: &str) -> ExitCode {
     output::tell(SPEC.name, || {
         let client = output::connect().map_err(|error| output::failed_request(CONTROLLER, &error))?;
@@ -161,7 +160,7 @@ pub(super) fn forget(name: &str) -> ExitCode {
     })
 }
 
-/// Deletes the node's entry of the configuration; one that Corosync still lists is left to `hafen remove`.
+/// Deletes a node's entry from the configuration. Refuses for a member or a host in corosync.conf, which needs `hafen remove`.
 fn remove(name: &str, mut client: Client) -> Result<(), Failed> {
     let failed = |error| output::failed_request(CONTROLLER, &error);
     let status = client.status().map_err(failed)?;

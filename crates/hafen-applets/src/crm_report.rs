@@ -1,4 +1,4 @@
-//! `crm_report`: all that helps to understand what a cluster did, of all of its hosts, in one archive without secrets.
+//! `crm_report`: collects logs, configuration and status from all hosts into one archive, with secrets masked.
 
 mod collect;
 mod mask;
@@ -99,7 +99,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     report(given, &span, &masks, files)
 }
 
-/// Writes the report of this host and of the others.
+/// Collects the other hosts' files, and writes them with this host's files `own` as the report.
 fn report(given: &Given, span: &Span, masks: &Masks, own: Vec<File>) -> Result<Printed, Failed> {
     let me = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let folder = destination(given)?;
@@ -157,7 +157,7 @@ fn summary(span: &Span, hosts: &[String], missing: &[String]) -> String {
     text
 }
 
-/// Where the report goes: a name that was given, without the ending of an archive, or one with the day.
+/// Returns the report's path: the given name without an archive extension, or a default name with the date.
 fn destination(given: &Given) -> Result<PathBuf, Failed> {
     let name = given.words.first().map(String::as_str).or_else(|| given.value(&[DEST]));
     let name = match name {
@@ -177,7 +177,7 @@ fn destination(given: &Given) -> Result<PathBuf, Failed> {
     Ok(PathBuf::from(name.trim_end_matches('/')))
 }
 
-/// The hosts of the cluster but this one: those that are named, else those that the daemon knows.
+/// Returns the other hosts to collect from: those named with `--nodes`, or else all that the daemon knows.
 fn others(given: &Given, me: &str) -> Vec<String> {
     let named: Vec<String> = values(given, 'n').flat_map(str::split_whitespace).map(str::to_owned).collect();
     let known = || -> Vec<String> {
@@ -189,7 +189,7 @@ fn others(given: &Given, me: &str) -> Vec<String> {
     all.into_iter().filter(is_name).collect()
 }
 
-/// Asks another host for its files. The error says what to do instead.
+/// Fetches another host's files by remote login. The error text includes a workaround.
 fn from_host(given: &Given, span: &Span, masks: &Masks, host: &str) -> Result<Vec<File>, String> {
     let shell: Vec<&str> =
         given.value(&['e']).unwrap_or("ssh -T -o BatchMode=yes").split_whitespace().collect();
@@ -222,7 +222,7 @@ fn span(given: &Given) -> Result<Span, Failed> {
     let from = given.value(&['f']).map(|text| moment(text, now)).transpose()?;
     let from = match (from, given.has(SOS)) {
         (Some(from), _) => from,
-        // What sosreport is to have: three days.
+        // For sosreport, the default is the last three days.
         (None, true) => now - 3 * 24 * 3600,
         (None, false) => return Err(wrong("Not sure what to do, no tests or time ranges to extract")),
     };
@@ -238,7 +238,7 @@ fn span(given: &Given) -> Result<Span, Failed> {
     Ok(Span { from, to, logs, search: !given.has('M'), trouble })
 }
 
-/// A moment as it is given: a day, an hour of today, both, or seconds since the Unix epoch after `@`.
+/// Parses a date, a time of today, both, or `@SECONDS`. Returns seconds since the Unix epoch.
 pub(super) fn moment(text: &str, now: i64) -> Result<i64, Failed> {
     let none = || wrong(format!("'{text}' is not a valid time: use \"YYYY-M-D H:M:S\""));
     if let Some(seconds) = text.strip_prefix('@') {

@@ -1,4 +1,4 @@
-//! `crm_resource`: where resources are, what is configured of them, moving them, and what happened to them.
+//! `crm_resource`: queries, configures, moves and cleans up resources.
 
 pub(super) mod actions;
 pub(super) mod agent_calls;
@@ -24,7 +24,7 @@ use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 use agent_calls::{Call, Task};
 
-/// Letters of options that have none.
+/// Stand-in letters for options that have only a long name.
 const LIST_STANDARDS: char = '\u{10}';
 const LIST_PROVIDERS: char = '\u{11}';
 const LIST_AGENTS: char = '\u{12}';
@@ -178,15 +178,13 @@ const COMMANDS: [char; 34] = [
     SHOW_METADATA,
 ];
 
-/// The applet's name.
 pub(super) const NAME: &str = SPEC.name;
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, |given| act(given).map_err(in_own_words))
 }
 
-/// Does something for the crm shell about a resource that it named, if it did, and prints it as this tool does.
+/// Runs an action for the crm shell, and prints the result as this tool does. `resource` is the one that the user named, if any.
 pub(super) fn perform(
     resource: Option<&str>,
     act: impl FnOnce(&mut Source) -> Result<Printed, Failed>,
@@ -195,7 +193,7 @@ pub(super) fn perform(
     output::tell(SPEC.name, || act(&mut Source::open()?).map_err(in_own_words))
 }
 
-/// This tool has another word for what is not permitted.
+/// Rewords a permission error as Pacemaker's `crm_resource` does.
 fn in_own_words(failed: Failed) -> Failed {
     match (failed.exit, failed.text.as_deref()) {
         (CrmExit::NoPermission, Some("Error performing operation: Permission denied")) => {
@@ -246,7 +244,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     if matches!(command, DIGESTS | 'F') && given.value(&['N', 'H']).is_none() {
         return Err(Failed::usage("Must supply a node name with -N"));
     }
-    // Who sets a parameter need not know that this restarts the resource.
+    // The user may not know that changing a parameter restarts the resource, so the guard does not treat it as intended.
     let is_meant = !matches!(command, 'p' | 'd') || given.has('m') || given.has(ELEMENT);
     let _acting = guard::acting_on(given.value(&['r']).filter(|_| is_meant), given.has('f'));
     on_source(command, given, &mut Source::open()?)
@@ -302,7 +300,7 @@ fn on_source(command: char, given: &Given, source: &mut Source) -> Result<Printe
     }
 }
 
-/// What is asked of an agent that is named by itself, without a resource.
+/// Handles a call of an agent named by `--class`, `--provider` and `--agent`, without a resource. `None` if there is none.
 fn by_agent(command: char, given: &Given) -> Option<Result<Printed, Failed>> {
     let named = [CLASS, AGENT, PROVIDER].iter().any(|letter| given.has(*letter));
     let refused = |text: &str| Some(Err(Failed::usage(text)));
@@ -318,7 +316,7 @@ fn by_agent(command: char, given: &Given) -> Option<Result<Printed, Failed>> {
     named.then(|| agent_calls::of_agent(given))
 }
 
-/// The resource that is meant, among all, and the host.
+/// The selected resource, within the list of all resources, and the selected host.
 pub(super) struct Wanted {
     named: Named,
     host: Option<String>,
@@ -334,7 +332,7 @@ impl Deref for Wanted {
 }
 
 impl Wanted {
-    /// What was named, and the CIB that it is in.
+    /// Reads the CIB, and resolves the resource and the host in it.
     pub(super) fn open(
         resource: Option<&str>,
         host: Option<&str>,
@@ -370,7 +368,7 @@ impl Wanted {
         Ok(wanted)
     }
 
-    /// The cluster that it was found in, to be asked more.
+    /// Returns the cluster state of `cib`, for further queries.
     fn inquiry<'a>(&self, cib: &'a Cib) -> Inquiry<'a> {
         Inquiry::of(cib, output::now(), self.options)
     }

@@ -1,4 +1,4 @@
-//! `crm_rule`: whether a rule with a date is in effect.
+//! `crm_rule`: checks whether a rule with a date expression is in effect.
 
 use std::process::ExitCode;
 
@@ -75,7 +75,7 @@ fn cib(given: &Given) -> Result<Cib, Failed> {
     Cib::from_document(document.map_err(|_| wrong())?).map_err(|_| wrong())
 }
 
-/// What is told of a rule.
+/// Result of checking a rule.
 enum Verdict {
     Known(Standing),
     Unknown(CrmExit, &'static str),

@@ -1,4 +1,4 @@
-//! `crm_shadow`: copies of the CIB to try changes on.
+//! `crm_shadow`: manages shadow copies of the CIB, on which changes can be tried.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -39,7 +39,7 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crm_shadow -b -c test; export CIB_shadow=test\n  crm_shadow --commit test --force",
 };
 
-/// What can be asked for; the last one counts.
+/// Command options. The last one given wins.
 const COMMANDS: [char; 11] = ['w', 'p', 'd', 'F', 'c', 'e', 'C', 'D', 'E', 'r', 's'];
 
 pub(super) fn run(words: &[String]) -> ExitCode {
@@ -81,12 +81,12 @@ pub(super) fn act(given: &Given) -> Result<Printed, Failed> {
     }
 }
 
-/// What is in danger.
+/// Name of the endangered object in the error about `--force`.
 const FILE: &str = "shadow file";
 const NEW: &str =
     "A new shadow instance was created. To begin using it, enter the following into your shell:";
 
-/// The name of the active copy.
+/// Returns the name of the active shadow copy.
 fn active() -> Result<String, Failed> {
     source::shadow()
         .ok_or_else(|| Failed::new(CrmExit::NoSuchObject, "No active shadow configuration defined"))
@@ -102,12 +102,12 @@ fn forced(given: &Given, exit: CrmExit, why: &str, what: &str) -> Result<(), Fai
     Err(Failed::new(exit, text))
 }
 
-/// Tells how the shell turns to a copy, or starts one that does, where the environment names one.
+/// Starts `$SHELL` with the shadow copy selected. With `--batch` or without `$SHELL`, prints how to select it instead.
 fn switch(given: &Given, name: &str, how: &str) -> Printed {
     if let (false, Some(shell)) = (given.has('b'), std::env::var_os("SHELL")) {
         let mut command = Command::new(shell);
         let prompt = format!("shadow[{name}] # ");
-        // The shell's own exit status says nothing of the copy.
+        // The shell's exit status is unrelated to the shadow copy.
         let _ = command.env("CIB_shadow", name).env("PS1", prompt).status();
         return Printed::default();
     }
@@ -128,10 +128,10 @@ fn absent(given: &Given, name: &str) -> Result<(), Failed> {
     forced(given, CrmExit::CannotCreate, &format!("A shadow instance '{name}' already exists."), FILE)
 }
 
-/// Puts a text where a copy of that name is.
+/// Writes a shadow copy's file.
 pub(super) fn write(name: &str, text: &str) -> Result<(), Failed> {
     let file = source::shadow_file(name);
-    // A host on which Pacemaker never was has no such folder.
+    // The directory does not exist on a host that never ran Pacemaker.
     let made = file.parent().map_or(Ok(()), std::fs::create_dir_all);
     made.and_then(|()| source::replace(&file, text)).map_err(|error| {
         let text = format!("Could not create shadow instance '{name}': {}", output::reason(&error));
@@ -139,12 +139,12 @@ pub(super) fn write(name: &str, text: &str) -> Result<(), Failed> {
     })
 }
 
-/// The cluster's CIB as it goes into a file.
+/// Returns the cluster's CIB as the text of a shadow file.
 fn copied() -> Result<String, Failed> {
     Ok(of_cluster()?.root().to_xml() + "\n")
 }
 
-/// The cluster's CIB, whatever copy is in use.
+/// Returns the cluster's CIB, even if a shadow copy is active.
 pub(super) fn of_cluster() -> Result<Cib, Failed> {
     Source::open_real().map_err(unconnected)?.cib(true)
 }
@@ -177,7 +177,7 @@ fn create_empty(given: &Given, name: &str) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-/// A copy's file, and what is in it.
+/// Returns a shadow copy's path and content.
 pub(super) fn read(name: &str) -> Result<(PathBuf, Cib), Failed> {
     let file = source::shadow_file(name);
     let failed = |reason: &str| {
@@ -269,7 +269,7 @@ fn difference(name: &str) -> Result<Printed, Failed> {
     Err(Failed { printed, ..Failed::silent(CrmExit::Error) })
 }
 
-/// A patchset for people.
+/// Formats a patchset for humans.
 fn shown(patch: &Document) -> String {
     let mut text = String::new();
     if let Ok(patchset) = Patchset::from_document(patch.clone()) {
@@ -291,7 +291,7 @@ fn shown(patch: &Document) -> String {
 
 fn created(path: &str, change: Element<'_>) -> String {
     let Some(element) = change.children().next() else {
-        // A comment stands there as it is.
+        // A created comment is printed as it is.
         let xml = change.to_xml();
         return xml
             .lines()
@@ -307,7 +307,7 @@ fn created(path: &str, change: Element<'_>) -> String {
     for (number, line) in lines.iter().enumerate() {
         let first = number == 0;
         text += if first { &head } else { &margin };
-        // The outermost element is shown as if it were empty where others are inside.
+        // The outermost element's opening tag is printed as self-closing, even if it has children.
         text += &match line.strip_suffix('>').filter(|_| first && lines.len() > 1) {
             Some(open) => format!("{open}/>"),
             None => (*line).to_owned(),

@@ -1,4 +1,4 @@
-//! `crm_simulate`: what the scheduler would do with a CIB. Here only files are read and written, and the cluster asked.
+//! `crm_simulate`: shows what the scheduler would do with a CIB. This module only does the I/O for `hafen-reports`.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -8,7 +8,7 @@ use hafen_reports::crm_simulate::{self, ReadError, Shell, Source};
 
 use super::output;
 
-/// Runs the applet.
+/// Runs the applet. `words` includes the program name.
 pub(crate) fn run(words: Vec<OsString>) -> ExitCode {
     let words = words.into_iter().skip(1).map(|word| word.to_string_lossy().into_owned());
     ExitCode::from(crm_simulate::main(words, &mut World))
@@ -60,7 +60,7 @@ impl Shell for World {
     }
 }
 
-/// The running cluster's CIB with its status, or the file that stands for it.
+/// Reads the live CIB with its status, or the file selected instead of it.
 fn live() -> Result<Vec<u8>, ReadError> {
     if let Some(file) = super::source::file() {
         let missing = |_| ReadError::Missing("No such device or address".to_owned());

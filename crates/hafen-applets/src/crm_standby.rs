@@ -1,4 +1,4 @@
-//! `crm_standby`: whether a host is in standby, by `crm_attribute`.
+//! `crm_standby`: shows and changes a host's standby attribute, through `crm_attribute`.
 
 use std::process::ExitCode;
 
@@ -33,7 +33,6 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crm_standby -N host1 -v on\n  crm_standby -N host1 -G -q\n  crm_standby -N host1 -D",
 };
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run_as(&SPEC, CrmExit::Error, words, act)
 }
@@ -54,7 +53,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
             let value = given.value(&['v']).unwrap_or_default();
             perform(&wanted(scope.unwrap_or(Scope::Host)), Deed::Set(value))
         }
-        // What was set for good goes first, then what was set until the host leaves.
+        // Delete the permanent attribute first, then the transient one.
         (Some('D'), None) => {
             let mut printed = perform(&wanted(Scope::Host), Deed::Delete)?;
             printed.append(perform(&wanted(Scope::Transient), Deed::Delete)?);
@@ -71,7 +70,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
 }
 
-/// The tool that does the work says what is wrong.
+/// Reports a failure under the name of `crm_attribute`, which does the work.
 fn by_attribute(failed: Failed) -> Failed {
     failed.of(crm_attribute::NAME)
 }

@@ -1,4 +1,4 @@
-//! `crm_ticket`: tickets of a cluster that shares resources with another one.
+//! `crm_ticket`: shows and changes the tickets that decide which of several clusters may run a resource.
 
 use std::process::ExitCode;
 
@@ -42,12 +42,11 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crm_ticket -l\n  crm_ticket -t ticketA -g --force\n  crm_ticket -t ticketA -s",
 };
 
-/// Attributes of a state that only the cluster's tools read.
+/// Attributes of `ticket_state` with a special meaning.
 const GRANTED: &str = "granted";
 const STANDBY: &str = "standby";
 const LAST_GRANTED: &str = "last-granted";
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -88,7 +87,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
 }
 
-/// What is to be set (`Some`) or deleted, the last word on a name last.
+/// Returns the attributes to set (`Some`) or delete (`None`). The last option for a name wins.
 fn changes(given: &Given) -> Vec<(String, Option<String>)> {
     let mut changes: Vec<(String, Option<String>)> = Vec::new();
     let mut values =
@@ -123,13 +122,13 @@ fn is_true(state: Option<Element<'_>>, name: &str) -> bool {
     state.and_then(|state| state.attribute(name)).and_then(parse_boolean).unwrap_or(false)
 }
 
-/// The constraints that need a ticket, or any ticket.
+/// Returns the `rsc_ticket` constraints on one ticket, or on all.
 fn needs<'a>(cib: &'a Cib, ticket: Option<&'a str>) -> impl Iterator<Item = Element<'a>> {
     let all = cib.constraints().into_iter().flat_map(|all| all.children_named("rsc_ticket"));
     all.filter(move |needs| ticket.is_none_or(|ticket| needs.attribute("ticket") == Some(ticket)))
 }
 
-/// Why it is not done without `--force`.
+/// Returns the error for a change that needs `--force`, with `notes` as the explanation.
 fn unsafe_without_force(notes: Vec<String>) -> Failed {
     Failed { notes, ..Failed::new(CrmExit::Unsafe, "Ticket modification not allowed without --force") }
 }
@@ -231,7 +230,7 @@ fn attribute(given: &Given, ticket: &str, cib: &Cib) -> Result<Printed, Failed> 
     Ok(printed)
 }
 
-/// What is known of a ticket: its state as far as there is one.
+/// A ticket and its state element, if it has one.
 struct Ticket<'a> {
     id: &'a str,
     state: Option<Element<'a>>,
@@ -247,7 +246,7 @@ impl<'a> Ticket<'a> {
         output::date(seconds)
     }
 
-    /// All attributes but the id and those that have words of their own.
+    /// Returns all attributes except `id` and those in `left_out`, in Pacemaker's hash order.
     fn attributes(&self, left_out: &[&str]) -> Vec<(&'a str, String)> {
         let all: Vec<(&str, &str)> = self.state.map_or_else(Vec::new, |state| state.attributes().collect());
         let others: Vec<(&str, &str)> =

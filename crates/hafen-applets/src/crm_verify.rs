@@ -1,4 +1,4 @@
-//! `crm_verify`: whether a configuration follows its schema and says what can be done.
+//! `crm_verify`: checks a configuration against its schema and for semantic errors.
 
 use std::process::ExitCode;
 
@@ -24,7 +24,7 @@ const SPEC: Spec = Spec {
                Examples:\n  crm_verify -L -V\n  crm_verify -x cib.xml -VV",
 };
 
-/// What is said of a configuration that wants to be held against no schema.
+/// Messages for a configuration that disables schema validation.
 const UNCHECKED: &str = "Schema validation of configuration is disabled (support for validate-with set to \"none\" is \
                          deprecated and will be removed in a future release)";
 const UNCHECKED_WARNING: &str = "warning: Support for validate-with='none' is deprecated and will be removed in a future \
@@ -112,7 +112,7 @@ fn document(given: &Given) -> Result<Document, Failed> {
     Document::parse_bytes(&text).map_err(|error| unreadable(error.to_string()))
 }
 
-/// The CIB of the cluster, or the file that stands for it.
+/// Reads the live CIB, or the file selected instead of it.
 fn live() -> Result<Document, Failed> {
     let unverified = |failed: Failed| not_opened(failed, Some("Verification failed"));
     let mut source = Source::open().map_err(unverified)?;

@@ -1,4 +1,4 @@
-//! `crmadmin`: who coordinates, and how a host's controller stands.
+//! `crmadmin`: shows the coordinator (DC), a host's controller state and the list of nodes.
 
 use std::process::ExitCode;
 
@@ -41,7 +41,6 @@ const SPEC: Spec = Spec {
     examples: "Examples:\n  crmadmin -D\n  crmadmin -S host1\n  crmadmin -N",
 };
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -80,10 +79,10 @@ fn coordinator(given: &Given, status: &StatusReport) -> Result<Printed, Failed> 
     Ok(printed)
 }
 
-/// The state of the machine of states that Pacemaker's controller is, as far as there is one like it here.
+/// Prints a host's state as the closest state of Pacemaker's controller state machine.
 fn host(name: &str, status: &StatusReport) -> Result<Printed, Failed> {
     let found = status.hosts.iter().find(|host| host.name == name);
-    // Whoever is no member does not answer, and Pacemaker's controllers then are waited for in vain.
+    // A non-member cannot answer, so Pacemaker's tool would time out.
     let alive = |state: &str| !matches!(state, "offline" | "unclean" | "daemon lost");
     let Some(found) = found.filter(|host| alive(&host.state)) else {
         return Err(Failed::silent(CrmExit::Timeout));
@@ -120,7 +119,7 @@ fn daemon(given: &Given) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-/// The nodes of the CIB, or of the file that stands for it: hosts, then guest nodes, then remote nodes.
+/// Lists the CIB's nodes: hosts, then guest nodes, then remote nodes.
 fn hosts(given: &Given) -> Result<Printed, Failed> {
     if source::file().is_none() {
         connected()?;
@@ -148,7 +147,7 @@ fn hosts(given: &Given) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-/// All nodes that the configuration names, with kind and id. Those that a bundle implies are not among them.
+/// Returns the kind, name and ID of all configured nodes. Nodes that a bundle implies are not included.
 fn nodes(cib: &Cib) -> Vec<(&'static str, &str, &str)> {
     let hosts = cib.nodes().into_iter().flat_map(|nodes| nodes.children_named("node"));
     let hosts = hosts.filter(|node| node.attribute("type") != Some("remote"));
@@ -168,7 +167,7 @@ fn nodes(cib: &Cib) -> Vec<(&'static str, &str, &str)> {
     hosts.chain(guests).chain(remotes).collect()
 }
 
-/// A host's name as a shell may have it for a variable.
+/// Converts a host's name to a shell variable name.
 fn shell_name(name: &str) -> String {
     name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' }).collect()
 }

@@ -1,5 +1,5 @@
-//! One guard for every way in: before a change of the cluster counts, what it leads to is shown, and where something that runs
-//! is interrupted or protection is lost, whoever sits at the terminal is asked.
+//! The guard that all command-line changes to a running cluster pass through. It previews a change before it is applied. If the
+//! change interrupts a running resource or removes protection, a user at a terminal must confirm it.
 
 use std::io::{IsTerminal, Write};
 use std::process::Command;
@@ -12,37 +12,37 @@ use hafen_scheduler::{Consequence, Preview};
 
 use super::interrupt;
 
-/// No more lines of one kind are shown.
+/// Limit of lines shown for each kind of effect.
 pub(super) const LINES_MAXIMUM: usize = 50;
 
-/// So many resources are named in one line.
+/// Limit of resources named in one line.
 const NAMES_MAXIMUM: usize = 10;
 
-/// How a command deals with what its changes lead to.
+/// The guard's settings for a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Manner {
-    /// The answer is yes, and nobody is asked.
+    /// Whether to assume yes instead of asking.
     pub yes: bool,
-    /// Maintenance mode may end although a lost host is then fenced.
+    /// Whether maintenance mode may end even if a lost host is then fenced.
     pub is_forced: bool,
-    /// Where nobody can be asked, what is interrupted is told on stderr. Pacemaker's own tools say nothing there, as ever.
+    /// Whether to print interruptions on standard error when there is no terminal. Pacemaker's tools stay silent there.
     pub tells_scripts: bool,
-    /// The resources that the command names: to interrupt these is what it was told to do.
+    /// The resources that the command names. Interrupting them is intended, and needs no confirmation.
     pub named: Vec<String>,
 }
 
-/// The manner of the tools in this process.
+/// The guard's current settings for all tools in this process.
 static MANNER: Mutex<Manner> =
     Mutex::new(Manner { yes: false, is_forced: false, tells_scripts: false, named: Vec::new() });
 
-/// Has the tools of this process behave in a manner until what this gives is dropped.
+/// Installs settings for this process until the returned value is dropped.
 #[must_use]
 pub(super) fn behave(manner: Manner) -> Until {
     let mut present = MANNER.lock().unwrap_or_else(PoisonError::into_inner);
     Until(std::mem::replace(&mut *present, manner))
 }
 
-/// The tools act on resources that were named; by force, where they were told so.
+/// Marks resources as named by the command, until the returned value is dropped. `is_forced` also implies yes.
 #[must_use]
 pub(super) fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_forced: bool) -> Until {
     let manner = present();
@@ -50,7 +50,7 @@ pub(super) fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_for
     behave(Manner { yes: manner.yes || is_forced, is_forced: manner.is_forced || is_forced, named, ..manner })
 }
 
-/// The user who runs this process, with the groups that the system has for them now.
+/// Returns the user who runs this process, with the current group memberships.
 pub fn caller() -> std::io::Result<User> {
     let id = |arguments: &[&str]| -> std::io::Result<Vec<String>> {
         let output = Command::new("id").args(arguments).output()?.stdout;
@@ -61,7 +61,7 @@ pub fn caller() -> std::io::Result<User> {
     Ok(User { name, groups })
 }
 
-/// The manner that holds again when this is dropped.
+/// Holds the previous settings, and restores them when dropped.
 pub(super) struct Until(Manner);
 
 impl Drop for Until {
@@ -70,13 +70,13 @@ impl Drop for Until {
     }
 }
 
-/// Whether somebody can be asked: what they type is read, and what is said to them is seen.
+/// Whether a user can be asked: standard input and standard error are both terminals.
 #[must_use]
 pub fn at_terminal() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Asks whoever sits at the terminal.
+/// Asks a yes/no question at the terminal.
 #[must_use]
 pub fn asked(question: &str) -> bool {
     eprint!("{question} (y/n) ");
@@ -89,7 +89,7 @@ pub fn asked(question: &str) -> bool {
     read.is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")
 }
 
-/// Whether a tool of this process may do what is always dangerous: nobody can be asked, or somebody has agreed.
+/// Confirms an inherently dangerous action. Returns `true` without asking if yes is assumed or there is no terminal.
 pub(super) fn agrees(question: &str) -> bool {
     present().yes || !at_terminal() || asked(question)
 }
@@ -98,18 +98,18 @@ fn present() -> Manner {
     MANNER.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// Shows what a change of a running cluster leads to, and asks whoever sits at the terminal.
+/// A [`Consent`] that previews a change to a running cluster and asks the user at the terminal.
 #[derive(Clone, Debug, Default)]
 pub struct Asks(Option<Manner>);
 
 impl Asks {
-    /// In a manner of its own.
+    /// Creates one with fixed settings.
     #[must_use]
     pub fn with(manner: Manner) -> Self {
         Self(Some(manner))
     }
 
-    /// As the tools of this process do at that time.
+    /// Creates one that uses this process's settings at the time of each change.
     pub(super) fn as_the_tools() -> Self {
         Self(None)
     }
@@ -137,14 +137,14 @@ impl Consent for Asks {
     }
 }
 
-/// Whether nobody is asked or told: then nothing has to be forecast.
+/// Whether the guard would neither ask nor print, so that no preview is needed.
 fn says_nothing(manner: &Manner) -> bool {
     !manner.tells_scripts && (manner.yes || !at_terminal())
 }
 
 fn permits(before: &Cib, preview: &Preview, manner: &Manner) -> bool {
     let Some(danger) = danger(preview, &named_parts(before, &manner.named)) else {
-        // A start or move that has to wait would otherwise seem to have done nothing.
+        // Print the warnings. A start or move that has to wait would otherwise seem to have done nothing.
         if !manner.named.is_empty() {
             preview.warnings.iter().take(LINES_MAXIMUM).for_each(|warning| eprintln!("warning: {warning}"));
         }
@@ -154,15 +154,15 @@ fn permits(before: &Cib, preview: &Preview, manner: &Manner) -> bool {
     manner.yes || !at_terminal() || asked(&format!("{} Go on?", danger.as_str()))
 }
 
-/// Why a file is not to take the configuration's place: it was saved before the last changes.
+/// Returns an error text if the file was saved before the latest changes, and so should not replace the configuration.
 #[must_use]
 pub fn is_older(file: Element<'_>, present: &Cib) -> Option<String> {
-    // A part of a CIB, or one that somebody wrote, may have no version.
+    // A CIB fragment or a hand-written CIB may have no version.
     file.attribute("epoch").filter(|_| file.name() == "cib")?;
     is_before(Version::of(file), present)
 }
 
-/// The same for a file that was saved at that version.
+/// Like `is_older`, for a file that was saved at version `saved`.
 pub(super) fn is_before(saved: Version, present: &Cib) -> Option<String> {
     let of = |version: Version| (version.admin_epoch, version.epoch);
     let ((admin, epoch), (own_admin, own_epoch)) = (of(saved), of(present.version()));
@@ -174,7 +174,7 @@ pub(super) fn is_before(saved: Version, present: &Cib) -> Option<String> {
     })
 }
 
-/// A preview, a line for each consequence.
+/// Formats a preview, one line for each effect.
 #[must_use]
 pub fn lines(preview: &Preview) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
@@ -199,7 +199,7 @@ pub fn lines(preview: &Preview) -> Vec<String> {
     let mark = |one: &Consequence| if one.interrupts { "! " } else { "  " };
     let consequences = preview.consequences.iter().map(|one| format!("{}{one}", mark(one))).collect();
     add("Effects of this change (! interrupts a running resource):", consequences);
-    // Where no host is left, each of them would give the same reasons.
+    // If no host is left, every resource would give the same reasons.
     let idle = preview.idle.iter().filter(|_| !preview.is_last_host);
     add("These resources would not run:", idle.map(ToString::to_string).collect());
     add("This removes protection:", preview.gaps.iter().map(ToString::to_string).collect());

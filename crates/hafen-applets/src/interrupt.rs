@@ -1,4 +1,4 @@
-//! Ctrl-C, and what else asks a program to end: what comes of it depends on what the program is doing.
+//! Handles Ctrl-C, `SIGTERM` and `SIGHUP`. Their effect depends on the program's current activity.
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -9,34 +9,34 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::output;
 
-/// What the program is doing.
+/// The program's current activity.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Doing {
-    /// Nothing that somebody would have to be told about.
+    /// No special handling: a signal ends the program.
     Anything,
-    /// An editor has the terminal, and Ctrl-C is its own.
+    /// An editor has the terminal and handles Ctrl-C itself.
     Editing,
-    /// It waits for something, and whoever waits looks whether it is to end.
+    /// A wait loop is running, and polls for the signal.
     Waiting,
     /// A commit is being prepared.
     Preparing,
-    /// A commit is on its way.
+    /// A commit is being sent, and its reply is outstanding.
     Sending,
 }
 
 static DOING: AtomicU8 = AtomicU8::new(Doing::Anything as u8);
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
-/// The exit status of a program that SIGINT ended.
+/// Exit status of a program that SIGINT ended.
 pub(crate) const EXIT: u8 = 130;
 
-/// Listens for Ctrl-C, `SIGTERM` and the end of the terminal from now on.
+/// Starts handling Ctrl-C, `SIGTERM` and `SIGHUP`. Further calls do nothing.
 pub(crate) fn listen() {
     static LISTENING: Once = Once::new();
     LISTENING.call_once(|| {
         let (ready, is_ready) = mpsc::channel();
         std::thread::spawn(move || {
-            // Where nothing can listen, a signal ends the program as it ends any.
+            // If the handlers cannot be installed, signals keep their default effect.
             let _ = output::waited(async {
                 let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
                 let [Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)] = kinds.map(signal) else {
@@ -52,12 +52,12 @@ pub(crate) fn listen() {
                 }
             });
         });
-        // An error says that nothing listens.
+        // An error means that no handlers are installed.
         let _ = is_ready.recv();
     });
 }
 
-/// Somebody ends the program, or the terminal is gone. Only who waits has something to put right before.
+/// Handles `SIGTERM` or `SIGHUP`. Exits at once, except during a wait, which may have changes to roll back first.
 fn ended(kind: SignalKind) {
     INTERRUPTED.store(true, Ordering::SeqCst);
     if DOING.load(Ordering::SeqCst) != Doing::Waiting as u8 {
@@ -86,7 +86,7 @@ fn interrupted() {
     std::process::exit(i32::from(EXIT));
 }
 
-/// Does something during which Ctrl-C means something else.
+/// Runs `act` with `doing` as the current activity.
 pub(crate) fn while_doing<T>(doing: Doing, act: impl FnOnce() -> T) -> T {
     INTERRUPTED.store(false, Ordering::SeqCst);
     let before = DOING.swap(doing as u8, Ordering::SeqCst);
@@ -95,7 +95,7 @@ pub(crate) fn while_doing<T>(doing: Doing, act: impl FnOnce() -> T) -> T {
     value
 }
 
-/// Asks somebody something. What waits for the answer has changed nothing yet, and may end.
+/// Runs a prompt. A wait that is still asking for confirmation has changed nothing yet, so a signal may end the program.
 pub(crate) fn while_asking<T>(ask: impl FnOnce() -> T) -> T {
     match DOING.load(Ordering::SeqCst) == Doing::Waiting as u8 {
         true => while_doing(Doing::Anything, ask),
@@ -103,7 +103,7 @@ pub(crate) fn while_asking<T>(ask: impl FnOnce() -> T) -> T {
     }
 }
 
-/// As long as it lives, what asks the program to end ends a wait alone.
+/// While this value exists, a signal only ends the current wait, not the program.
 pub(crate) struct Interrupt {
     before: u8,
 }
@@ -114,12 +114,12 @@ impl Interrupt {
         Self { before: DOING.swap(Doing::Waiting as u8, Ordering::SeqCst) }
     }
 
-    /// What was asked until now does not count any more.
+    /// Discards the signals received so far.
     pub(crate) fn forget(&self) {
         INTERRUPTED.store(false, Ordering::SeqCst);
     }
 
-    /// Waits a while; gives whether the program is to end.
+    /// Sleeps for `time`, unless a signal has arrived already. Returns whether one has arrived.
     pub(crate) fn pause(&self, time: Duration) -> bool {
         let pressed = || INTERRUPTED.load(Ordering::SeqCst);
         if !pressed() {
@@ -135,7 +135,7 @@ impl Drop for Interrupt {
     }
 }
 
-/// The status to end with after a commit that was made while somebody wanted to leave.
+/// Returns the exit status to use if a signal arrived during a commit that then completed.
 pub(crate) fn asked_to_leave() -> Option<ExitCode> {
     INTERRUPTED.load(Ordering::SeqCst).then(|| ExitCode::from(EXIT))
 }

@@ -1,4 +1,4 @@
-//! `iso8601`: dates, periods and durations as Pacemaker reads them.
+//! `iso8601`: parses and prints dates, periods and durations as Pacemaker does.
 
 use std::process::ExitCode;
 
@@ -72,7 +72,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
         printed.add(&format!("Period: {from} to {to}"), &xml);
     }
     if let (Some(span), Some((moment, offset))) = (span, start) {
-        // An end is told in the zone of its beginning.
+        // The end is printed in the time zone of the start.
         let words = written(given, span.after(moment + offset) - offset, offset);
         printed
             .add(&format!("Duration ends at: {words}"), &format!("<duration_ends>{words}</duration_ends>"));
@@ -86,18 +86,18 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
 }
 
-/// A moment in the form that is asked for.
+/// Formats a time as the options request: in UTC, or at `offset` with `--local`.
 fn show(given: &Given, moment: Seconds, offset: Seconds) -> String {
     written(given, moment, if given.has('L') { offset } else { 0 })
 }
 
-/// How far this host's time is from UTC.
+/// Returns this host's UTC offset at a given time.
 fn local_offset(moment: Seconds) -> Seconds {
     let moment = jiff::Timestamp::from_second(moment).unwrap_or_default();
     jiff::tz::TimeZone::system().to_offset(moment).seconds().into()
 }
 
-/// The same in the zone of an offset.
+/// Formats a time at the given UTC offset.
 fn written(given: &Given, moment: Seconds, offset: Seconds) -> String {
     if given.has('s') {
         return (moment + YEAR_ONE).to_string();
@@ -124,10 +124,10 @@ fn written(given: &Given, moment: Seconds, offset: Seconds) -> String {
     format!("{day} {hour:02}:{minute:02}:{second:02}{zone}")
 }
 
-/// A moment and its zone.
+/// A time and its UTC offset.
 type Placed = (Seconds, Seconds);
 
-/// Two dates, or one and a duration.
+/// Parses a period: two dates, or a date and a duration.
 fn period(text: &str, now: Seconds) -> Option<(Placed, Placed)> {
     let (first, second) = text.split_once('/')?;
     let date = |text: &str| Some((date::parse(text, now)?, date::offset(text)));
@@ -144,7 +144,7 @@ fn period(text: &str, now: Seconds) -> Option<(Placed, Placed)> {
     Some((start, end))
 }
 
-/// A duration as it is written.
+/// A duration with its calendar units kept separate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Lasting {
     years: i64,
@@ -185,7 +185,7 @@ impl Lasting {
         Span { years: self.years, months: self.months, seconds: self.days * 86_400 + self.seconds }
     }
 
-    /// Its words as Pacemaker has them, with its blanks.
+    /// Formats the duration as Pacemaker does, including its padding.
     fn words(self) -> String {
         let plural = |count: i64, unit: &str| format!("{unit}{}", if count == 1 { "" } else { "s" });
         let mut words = String::new();

@@ -44,10 +44,10 @@ use std::process::ExitCode;
 use hafen_reports::command_line as options;
 pub use lab::find_lab_sockets_with;
 
-/// An applet: takes its arguments, its own name first.
+/// Entry point of an applet. The first argument is the applet's own name.
 pub type Applet = fn(Vec<OsString>) -> ExitCode;
 
-/// All applets by name. A folder with links of these names is in the path of the agents that hafen runs.
+/// All applets by name. Agents that Hafen runs have a directory with links of these names in their `PATH`.
 const APPLETS: &[(&str, Applet)] = &[
     ("attrd_updater", |words| attrd_updater::run(&texts(words))),
     ("cibadmin", |words| cibadmin::run(&texts(words))),
@@ -78,24 +78,23 @@ const APPLETS: &[(&str, Applet)] = &[
     ("stonith_admin", |words| stonith_admin::run(&texts(words))),
 ];
 
-/// The applet of that name.
 pub fn named(name: &OsStr) -> Option<Applet> {
     APPLETS.iter().find(|(applet, _)| name == *applet).map(|(_, run)| *run)
 }
 
-/// The words after the applet's name, as text.
+/// Converts the arguments after the applet's name to strings.
 fn texts(words: Vec<OsString>) -> Vec<String> {
     words.into_iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect()
 }
 
-/// The shell's name, which crmsh's own program has too.
+/// Name of the shell applet, which is also the name of crmsh's executable.
 pub const SHELL: &str = "crm";
 
-/// Makes a folder with a link for each applet to this program, or mends it; without those that are left out.
+/// Creates or repairs a directory with a symlink to `program` for each applet, except those in `left_out`.
 ///
 /// # Errors
 ///
-/// The folder cannot be written, or holds something of an applet's name that is no link.
+/// The directory is not writable, or an entry with an applet's name is not a symlink.
 pub fn install(folder: &Path, program: &Path, left_out: &[&str]) -> io::Result<()> {
     std::fs::create_dir_all(folder)?;
     for (name, _) in APPLETS.iter().filter(|(name, _)| !left_out.contains(name)) {
@@ -109,7 +108,7 @@ pub fn install(folder: &Path, program: &Path, left_out: &[&str]) -> io::Result<(
                 return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
             }
         }
-        // Another executor may do the same at the same time: a link under a name of our own is moved over the old one.
+        // Another executor may do the same concurrently. Create the link under a unique name, then rename it over the old one.
         let new = folder.join(format!(".{name}.{}", std::process::id()));
         symlink(program, &new)?;
         std::fs::rename(&new, &link)?;

@@ -1,4 +1,4 @@
-//! `meatclient`: a human tells that a host that `meatware` waits for has been power-cycled.
+//! `meatclient`: lets an operator confirm to a waiting `meatware` fence device that a host has been power-cycled.
 
 use std::io::BufRead;
 use std::path::Path;
@@ -6,13 +6,13 @@ use std::process::ExitCode;
 
 use hafen_agents::{ConfirmError, MEATWARE_DIR, meatclient_confirm};
 
-/// Names another folder than [`MEATWARE_DIR`].
+/// Environment variable that overrides [`MEATWARE_DIR`].
 const FOLDER_VARIABLE: &str = "HAFEN_MEATWARE_DIR";
 const USAGE: &str = "usage: meatclient -c node [-w]";
 const BAD_USAGE: u8 = 3;
 const REFUSED: u8 = 4;
 
-/// Runs the applet. `-w`: without asking, for scripts.
+/// Runs the applet. `-w` skips the confirmation prompt, for scripts.
 pub(super) fn run(words: &[String]) -> ExitCode {
     let mut host = None;
     let mut asks = true;
@@ -62,7 +62,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     }
 }
 
-/// Asks, as the old program does: only a y is a yes.
+/// Asks for confirmation. As in the original program, only `y` or `Y` means yes.
 fn is_sure(host: &str) -> bool {
     eprintln!(
         "\nWARNING!\n\nIf {host} has not been power-cycled by hand, or cut off from all shared disks and\nnetworks, \

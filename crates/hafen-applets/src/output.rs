@@ -1,4 +1,4 @@
-//! What an applet prints, as text or as Pacemaker's XML, and the exit statuses of Pacemaker's tools.
+//! Output of the applets, as text or Pacemaker's XML, and their errors and exit statuses. Also connects to the daemon.
 
 use std::fs::File;
 use std::io::{IsTerminal, Write};
@@ -14,10 +14,10 @@ use hafen_operations::{Failure, read_plain};
 use super::lab;
 use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Spec};
 
-/// The name of the standard input on a command line.
+/// File name that means standard input.
 pub(super) const STANDARD_INPUT: &str = "-";
 
-/// The text of a file that is named on the command line, unpacked and in UTF-8; `-` is the standard input.
+/// Reads a file named on the command line, decompressed and in UTF-8. `-` is standard input.
 pub(super) fn input(file: &str) -> std::io::Result<Vec<u8>> {
     match file {
         STANDARD_INPUT => read_plain(std::io::stdin().lock()),
@@ -25,11 +25,11 @@ pub(super) fn input(file: &str) -> std::io::Result<Vec<u8>> {
     }
 }
 
-/// The version of Pacemaker whose tools these stand in for.
+/// Version of Pacemaker whose tools the applets replace.
 pub(super) const VERSION: &str = "3.0.0";
-/// The version of the XML that they print.
+/// API version of the XML output.
 const API_VERSION: &str = "2.38";
-/// How long a daemon may take to answer.
+/// Timeout of a request to the daemon.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Pacemaker's exit statuses.
@@ -64,12 +64,12 @@ pub(super) enum CrmExit {
     NotYet = 111,
     NotNow = 113,
     Timeout = 124,
-    /// As a shell has it for a program that SIGINT ended.
+    /// The status that a shell reports for a program that SIGINT ended.
     Interrupted = 130,
 }
 
 impl CrmExit {
-    /// The status of an agent as a tool's.
+    /// Converts an agent's exit code to a tool's exit status.
     pub(super) fn of_agent(rc: u8) -> Self {
         let all = [
             Self::Ok,
@@ -85,7 +85,7 @@ impl CrmExit {
         all.into_iter().find(|exit| *exit as u8 == rc).unwrap_or(Self::Error)
     }
 
-    /// The words that Pacemaker's XML has for it.
+    /// Returns the status's description in Pacemaker's XML.
     pub(super) fn message(self) -> &'static str {
         match self {
             Self::NotInstalled => "Not installed",
@@ -122,26 +122,26 @@ impl CrmExit {
     }
 }
 
-/// Why an applet failed: the text after `NAME: ` and the exit status. Without a text only the status says it.
+/// An applet's failure: the message after `NAME: `, and the exit status. If `text` is `None`, no such message is printed.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Failed {
     pub(super) text: Option<String>,
     pub(super) exit: CrmExit,
-    /// What is said before, without `NAME: `.
+    /// Lines printed before the message, without the `NAME: ` prefix.
     pub(super) notes: Vec<String>,
-    /// What is printed all the same.
+    /// Regular output that is printed despite the failure.
     pub(super) printed: Printed,
-    /// Whose text it is, where an applet does its work by another one.
+    /// Name to use as the prefix, if another applet did the work.
     pub(super) of: Option<&'static str>,
 }
 
 impl Failed {
-    /// Only the exit status says it.
+    /// Creates a failure with an exit status and no message.
     pub(super) fn silent(exit: CrmExit) -> Self {
         Self { text: None, exit, notes: Vec::new(), printed: Printed::default(), of: None }
     }
 
-    /// The same, said by another applet.
+    /// Attributes the message to another applet.
     pub(super) fn of(self, name: &'static str) -> Self {
         Self { of: Some(name), ..self }
     }
@@ -150,7 +150,7 @@ impl Failed {
         Self { text: Some(text.into()), ..Self::silent(exit) }
     }
 
-    /// All that is said, a text each.
+    /// Returns the notes, followed by the prefixed message.
     pub(super) fn complaints(&self, applet: &str) -> Vec<String> {
         let text = self.text.iter().map(|text| format!("{}: {text}", self.of.unwrap_or(applet)));
         self.notes.iter().cloned().chain(text).collect()
@@ -161,7 +161,8 @@ impl Failed {
     }
 }
 
-/// A request to the daemon failed. Nobody listening is told in Pacemaker's words, for `what` (`attribute manager`).
+/// Converts a failed daemon request. A connection error uses Pacemaker's wording, with `what` as the daemon's name (such as
+/// `attribute manager`).
 pub(super) fn failed_request(what: &str, error: &ClientError) -> Failed {
     let exit = match error.kind() {
         "no-daemon" => {
@@ -188,7 +189,7 @@ pub(super) fn failed_request(what: &str, error: &ClientError) -> Failed {
     Failed::new(exit, crate::advice::error_text(error))
 }
 
-/// An operation failed: where the daemon refused it, or nobody listens, as [`failed_request`] says it.
+/// Converts a failed operation. Errors from the daemon or the connection go through [`failed_request`].
 pub(super) fn failed_operation(what: &str, failure: Failure) -> Failed {
     match failure {
         Failure::Daemon(error) => failed_request(what, &error),
@@ -196,13 +197,13 @@ pub(super) fn failed_operation(what: &str, failure: Failure) -> Failed {
     }
 }
 
-/// Connects to this host's daemon; where a user names a lab, and none runs here, to the first of its hosts that answers.
+/// Connects to this host's daemon. If there is none and the user has named a lab, connects to the first lab host that answers.
 pub(super) fn connect() -> Result<Client, ClientError> {
     if let Some(path) = std::env::var_os(SOCKET_VARIABLE) {
         return Client::connect_as_tool(path.as_ref(), TIMEOUT);
     }
     let own = Path::new(SOCKET_PATH);
-    // An agent's cluster is always its host's own.
+    // An agent must only ever reach its own host's daemon.
     let is_agent = std::env::var_os("OCF_RESOURCE_INSTANCE").is_some();
     if !own.exists()
         && !is_agent
@@ -213,12 +214,11 @@ pub(super) fn connect() -> Result<Client, ClientError> {
     Client::connect_as_tool(own, TIMEOUT)
 }
 
-/// Connects to the daemon whose socket that is.
 pub(super) fn connect_at(socket: &Path) -> Result<Client, ClientError> {
     Client::connect(socket, TIMEOUT)
 }
 
-/// Connects to this host's daemon; where [`connect`] would take one of a lab, to all of the lab that answer.
+/// Connects to this host's daemon, or to all reachable lab hosts if [`connect`] would use a lab.
 pub(super) fn connect_all() -> Result<Vec<Client>, ClientError> {
     let first = connect()?;
     if std::env::var_os(SOCKET_VARIABLE).is_some() || first.path() == Path::new(SOCKET_PATH) {
@@ -233,13 +233,13 @@ fn of_lab() -> impl Iterator<Item = Client> {
     lab::sockets().into_iter().filter_map(|socket| connect_at(&socket).ok())
 }
 
-/// What the system said, in its own words alone.
+/// Returns an I/O error's text without the `(os error N)` suffix.
 pub(super) fn reason(error: &std::io::Error) -> String {
     let text = error.to_string();
     text.split(" (os error").next().unwrap_or_default().to_owned()
 }
 
-/// Who asks, for the record of changes.
+/// Describes the caller (a user or an agent, and the applet) for the change history.
 pub(super) fn origin(applet: &str) -> String {
     match std::env::var("OCF_RESOURCE_INSTANCE") {
         Ok(resource) if !resource.is_empty() => format!("agent of {resource}: {applet}"),
@@ -250,7 +250,7 @@ pub(super) fn origin(applet: &str) -> String {
     }
 }
 
-/// What is printed: lines of text, and elements of XML for the same.
+/// An applet's output in both formats, text and XML.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Printed {
     pub(super) text: String,
@@ -258,13 +258,13 @@ pub(super) struct Printed {
 }
 
 impl Printed {
-    /// Adds what another call prints.
+    /// Appends another call's output.
     pub(super) fn append(&mut self, other: Printed) {
         self.text += &other.text;
         self.xml += &other.xml;
     }
 
-    /// Adds a line and an element.
+    /// Appends a line of text and the corresponding XML.
     pub(super) fn add(&mut self, text: &str, xml: &str) {
         self.text += text;
         self.text.push('\n');
@@ -274,13 +274,13 @@ impl Printed {
     }
 }
 
-/// Lines of XML in an element of their own.
+/// Wraps lines of XML in an element.
 pub(super) fn within(name: &str, xml: &str) -> String {
     let inner: String = xml.lines().map(|line| format!("  {line}\n")).collect();
     format!("<{name}>\n{inner}</{name}>")
 }
 
-/// A moment as the C library's `ctime` writes it, in local time.
+/// Formats a time as the C library's `ctime` does, in local time.
 pub(super) fn date(seconds: i64) -> Option<String> {
     let moment = jiff::Timestamp::from_second(seconds).ok()?.to_zoned(jiff::tz::TimeZone::system());
     Some(moment.strftime(CTIME).to_string())
@@ -291,25 +291,25 @@ pub(super) fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
-/// A moment as Pacemaker's XML has it, in UTC.
+/// Formats a time as in Pacemaker's XML, in UTC.
 pub(super) fn moment(seconds: i64) -> Option<String> {
     let moment = jiff::Timestamp::from_second(seconds).ok()?;
     Some(moment.strftime("%Y-%m-%d %H:%M:%SZ").to_string())
 }
 
-/// What becomes of work that waits for processes.
+/// Blocks on a future that waits for child processes.
 pub(super) fn waited<T>(work: impl Future<Output = T>) -> Result<T, Failed> {
     hafen_validation::agents::block_on(work).map_err(|error| Failed::new(CrmExit::Error, reason(&error)))
 }
 
-/// This executable as `hafen`, whichever tool's name this process was started by.
+/// Returns a command that runs this executable as `hafen`, whichever applet name started this process.
 pub(super) fn hafen() -> std::io::Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg0("hafen");
     Ok(command)
 }
 
-/// Prints what comes of an applet's work that another program asked for, and gives the exit status.
+/// Runs applet code for another program such as the crm shell, prints the result as text, and returns the exit status.
 pub(super) fn tell(applet: &str, act: impl FnOnce() -> Result<Printed, Failed>) -> ExitCode {
     let outcome = patiently(act);
     let (printed, exit) = match &outcome {
@@ -323,7 +323,7 @@ pub(super) fn tell(applet: &str, act: impl FnOnce() -> Result<Printed, Failed>) 
     ExitCode::from(exit as u8)
 }
 
-/// Does something, and tells whoever sits at the terminal what it waits for. Pacemaker's tools say nothing of it to scripts.
+/// Runs `act`, with messages about waits enabled if standard error is a terminal. Pacemaker's tools print none to scripts.
 fn patiently<T>(act: impl FnOnce() -> T) -> T {
     tell_waits(std::io::stderr().is_terminal());
     let outcome = act();
@@ -331,7 +331,7 @@ fn patiently<T>(act: impl FnOnce() -> T) -> T {
     outcome
 }
 
-/// Runs an applet: takes its command line apart, answers `--help` and `--version`, and prints what `act` returns.
+/// Runs an applet: parses its command line, handles `--help` and `--version`, and prints the result of `act`.
 pub(super) fn run(
     spec: &Spec,
     words: &[String],
@@ -340,7 +340,7 @@ pub(super) fn run(
     run_as(spec, CrmExit::Usage, words, act)
 }
 
-/// The same for an applet that exits with another status where its command line is wrong.
+/// Like `run`, with `usage` as the exit status for an invalid command line.
 pub(super) fn run_as(
     spec: &Spec,
     usage: CrmExit,
@@ -389,7 +389,7 @@ pub(super) fn run_as(
     }
 }
 
-/// Writes to where `--output-to` says, into the file that `open` makes.
+/// Writes to the file of `--output-to`, which `open` creates, or else to standard output.
 pub(super) fn write(
     given: &Given,
     text: &str,
@@ -402,7 +402,7 @@ pub(super) fn write(
 }
 
 pub(super) fn xml(name: &str, words: &[String], outcome: &Result<Printed, Failed>, exit: CrmExit) -> String {
-    // As a shell would take them.
+    // Quote the arguments as for a shell.
     let quoted = |word: &String| match word.contains(' ') {
         true => format!("'{word}'"),
         false => word.clone(),

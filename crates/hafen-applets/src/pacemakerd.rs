@@ -1,4 +1,4 @@
-//! `pacemakerd`: only what agents and scripts ask it. The daemon is `hafen daemon`.
+//! `pacemakerd`: only the options that agents and scripts use. The real daemon is `hafen daemon`.
 
 use std::process::ExitCode;
 
@@ -22,16 +22,15 @@ const SPEC: Spec = Spec {
     examples: "The daemon itself is started by the system (hafen.service), or as `hafen daemon`.\n\nExample:\n  pacemakerd -F",
 };
 
-/// What the version of Pacemaker that this stands in for was built with, as far as it is here.
+/// Build features of the emulated Pacemaker version that Hafen has too.
 const FEATURES: [&str; 2] = ["corosync-ge-2", "monotonic"];
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
 fn act(given: &Given) -> Result<Printed, Failed> {
-    // What starts the daemon would be without effect.
+    // Options that would start the daemon have no effect here, so they are an error.
     let starts = given.last(&['f', 'p', 's']).is_some();
     if given.has('F') && !starts {
         let set = hafen_cib::FEATURE_SET;

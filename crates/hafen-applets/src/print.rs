@@ -1,26 +1,26 @@
-//! What a command says on standard output.
+//! Printing to standard output that tolerates a closed pipe.
 
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Write};
 
-/// Prints, as `print!` does. Whoever reads (`hafen check | head`) may have read enough: the command goes on to its end,
-/// and its exit status stays true.
+/// Like `print!`, but ignores a closed pipe (`hafen check | head`). The command runs to its end, and its exit status stays
+/// correct.
 #[macro_export]
 macro_rules! out {
     ($($what:tt)*) => { $crate::print::out(format_args!($($what)*)) };
 }
 
-/// Prints a line, as `println!` does, and bears a reader who is gone as [`out`] does.
+/// Like `println!`, but ignores a closed pipe as [`out`] does.
 #[macro_export]
 macro_rules! outln {
     () => { $crate::print::out(format_args!("\n")) };
     ($($what:tt)*) => { $crate::print::out(format_args!("{}\n", format_args!($($what)*))) };
 }
 
-/// An error within the program (`sysexits.h`).
+/// `EX_SOFTWARE` of `sysexits.h`: an internal error.
 const SOFTWARE: i32 = 70;
 
-/// Writes to standard output; where that takes nothing for another reason than that nobody reads, the program ends.
+/// Writes to standard output. Exits the program on any error except a closed pipe.
 pub fn out(what: Arguments<'_>) {
     let mut stdout = std::io::stdout().lock();
     match stdout.write_fmt(what).and_then(|()| stdout.flush()) {

@@ -1,4 +1,4 @@
-//! The full screen on a daemon: what `crm_mon` and `hafen status --watch` show on a terminal.
+//! Connects the terminal UI of `crm_mon` and `hafen status --watch` to a daemon.
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -17,22 +17,23 @@ use super::guard::{self, Manner};
 use super::output::{self, Failed};
 use super::source::Source;
 
-/// What the record of changes has for the screen.
+/// Client name of the terminal UI in the change history.
 const APPLET: &str = "crm_mon";
-/// What is said when all hosts know that something was seen to.
+/// Message after alarms are acknowledged or fencings are cleared on all hosts.
 const ALL_TOLD: &str = "All hosts have been told.";
-/// What a terminal calls itself that can do nothing.
+/// Value of `TERM` for a terminal without capabilities.
 const DUMB: &str = "dumb";
 
-/// Whether there is a terminal to show a screen on, and to read keys from.
+/// Whether standard input and output are a terminal that can show the UI.
 pub fn is_possible() -> bool {
     let is_able = std::env::var("TERM").is_ok_and(|name| !name.is_empty() && name != DUMB);
     is_able && io::stdout().is_terminal() && io::stdin().is_terminal()
 }
 
-/// Shows the screen until somebody quits. `connect` reaches a daemon, and is asked again when that one goes away.
+/// Runs the UI until the user quits. `connect` connects to a daemon, and is called again if the connection is lost.
 ///
 /// # Errors
+///
 /// The terminal cannot be used.
 pub fn run(
     connect: impl Fn() -> Result<Client, String> + Send + 'static,
@@ -42,16 +43,16 @@ pub fn run(
     hafen_client::tell_waits(false);
     let feed = Daemon { connect: Box::new(connect), source: None, seen: None };
     let view = View { offset_seconds: jiff::Zoned::now().offset().seconds(), ..view };
-    // It shows itself what its keys lead to, and asks.
+    // The UI previews and confirms its actions itself, so the guard must not ask.
     let _asks = guard::behave(Manner { yes: true, ..Manner::default() });
     hafen_screen::run(Box::new(feed), view, interval)
 }
 
-/// A daemon to look at, and to ask.
+/// The UI's connection to a daemon.
 struct Daemon {
     connect: Box<dyn Fn() -> Result<Client, String> + Send>,
     source: Option<Source>,
-    /// What was seen last: questions are about what is on the screen.
+    /// The last snapshot. Previews and explanations use it, so that they match the screen.
     seen: Option<Seen>,
 }
 
@@ -69,7 +70,7 @@ impl Daemon {
         Ok(self.source.insert(source))
     }
 
-    /// The cluster itself, to change something of it.
+    /// Returns the cluster for queries and changes, connecting if needed.
     fn cluster(&mut self) -> Result<&mut Cluster, String> {
         Ok(self.connected()?.cluster(APPLET))
     }
@@ -86,19 +87,19 @@ impl Daemon {
     }
 }
 
-/// Why an operation failed, as the tools say it.
+/// Formats an operation's failure as the tools do.
 fn in_words(failure: Failure) -> String {
     failure_text(failure.into())
 }
 
-/// Why something failed, in lines.
+/// Formats a failure's notes and message, one per line.
 fn failure_text(failed: Failed) -> String {
     let mut lines = failed.notes;
     lines.extend(failed.text);
     if lines.is_empty() { failed.exit.message().to_owned() } else { lines.join("\n") }
 }
 
-/// What changes a CIB leads to, or that nothing does.
+/// Returns the preview lines for a CIB change, or the text `nothing` if it has no effect.
 fn consequences(before: &Cib, after: &Cib, nothing: &str) -> Vec<String> {
     let preview = preview(before, after, output::now());
     if preview.is_empty() { vec![nothing.to_owned()] } else { guard::lines(&preview) }
@@ -183,7 +184,7 @@ impl Feed for Daemon {
 mod tests {
     use super::*;
 
-    /// `vm` likes host2 best, failed to start there, was stopped, and runs on host1.
+    /// Fixture: `vm` prefers host2, failed to start there, was stopped, and runs on host1.
     fn daemon() -> Daemon {
         let operation = |id: &str, task: &str, rc: u8, call: u8| {
             format!(
@@ -228,7 +229,7 @@ mod tests {
         let lines = daemon().preview_clean_up("vm").expect("a preview");
         let text = lines.join("\n");
         assert!(text.starts_with("Clears the failure: start of vm on host2"), "{text}");
-        // The place that it likes best is free again.
+        // Its preferred host is allowed again.
         assert!(text.contains("! Move vm from host1 to host2"), "{text}");
     }
 

@@ -1,4 +1,4 @@
-//! Where a tool's CIB comes from and where its changes go: a file (`CIB_file`), a shadow copy (`CIB_shadow`), or the daemon.
+//! Selects the CIB that a tool reads and changes: a file (`CIB_file`), a shadow copy (`CIB_shadow`), or the daemon's.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::FileTypeExt;
@@ -14,39 +14,39 @@ use hafen_scheduler::Options;
 use super::guard;
 use super::output::{self, CrmExit, Failed};
 
-/// Where shadow copies are, unless `CIB_shadow_dir` says otherwise.
+/// Directory of shadow copies, unless `CIB_shadow_dir` overrides it.
 const SHADOW_FOLDER: &str = "/var/lib/pacemaker/cib";
 
 /// A CIB to read and to change.
 pub(super) struct Source(Cluster);
 
-/// What stands for the CIB in this process.
+/// The CIB that this process works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Chosen {
-    /// What the environment says.
+    /// The one that the environment selects.
     Environment,
-    /// The cluster, or `CIB_file`, whatever shadow copy the environment names.
+    /// The cluster or `CIB_file`, even if the environment names a shadow copy.
     Live,
     /// A shadow copy.
     Shadow(String),
-    /// A file, for as long as a tool is asked about it.
+    /// A file, selected for the duration of a tool's call.
     File(PathBuf),
 }
 
-/// Chosen by the shell, which goes from one copy to another while it runs; tools of their own leave it alone.
+/// The current selection. The shell changes it when it switches shadow copies, and `crm_mon` for `--xml-file`.
 static CHOSEN: Mutex<Chosen> = Mutex::new(Chosen::Environment);
 
-/// Has this process work on something else from now on, and answers what it was before.
+/// Selects another CIB for this process, and returns the previous selection.
 pub(super) fn choose(chosen: Chosen) -> Chosen {
     std::mem::replace(&mut *CHOSEN.lock().unwrap_or_else(PoisonError::into_inner), chosen)
 }
 
-/// The value of a variable that is not empty.
+/// Returns an environment variable, unless it is unset or empty.
 fn variable(name: &str) -> Option<std::ffi::OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
-/// The file that stands for the CIB, if one was chosen or the environment names one.
+/// Returns the file to use instead of the live CIB, if one is selected or the environment names one.
 pub(super) fn file() -> Option<PathBuf> {
     if let Chosen::File(path) = &*CHOSEN.lock().unwrap_or_else(PoisonError::into_inner) {
         return Some(path.clone());
@@ -54,7 +54,7 @@ pub(super) fn file() -> Option<PathBuf> {
     shadow().map(|name| shadow_file(&name)).or_else(|| variable("CIB_file").map(PathBuf::from))
 }
 
-/// The name of the shadow copy in use.
+/// Returns the name of the shadow copy in use.
 pub(super) fn shadow() -> Option<String> {
     match &*CHOSEN.lock().unwrap_or_else(PoisonError::into_inner) {
         Chosen::Environment => variable("CIB_shadow").map(|name| name.to_string_lossy().into_owned()),
@@ -63,28 +63,26 @@ pub(super) fn shadow() -> Option<String> {
     }
 }
 
-/// The folder of shadow copies.
 pub(super) fn shadow_folder() -> PathBuf {
     std::env::var_os("CIB_shadow_dir").map_or_else(|| SHADOW_FOLDER.into(), PathBuf::from)
 }
 
-/// The file of a shadow copy.
 pub(super) fn shadow_file(name: &str) -> PathBuf {
     shadow_folder().join(format!("shadow.{name}"))
 }
 
-/// Where the shell keeps what a shadow copy was made of, to tell what was changed in the cluster since.
+/// Returns the file in which the shell keeps a shadow copy's merge base, to detect later changes in the cluster.
 pub(super) fn base_file(name: &str) -> PathBuf {
     shadow_folder().join(format!("shadow-base.{name}"))
 }
 
 impl Source {
-    /// What was chosen, or what the environment names, else the daemon.
+    /// Opens the selected file or shadow copy, or else connects to the daemon.
     pub(super) fn open() -> Result<Self, Failed> {
         Self::open_at(file())
     }
 
-    /// The same, but for a shadow copy.
+    /// Opens `CIB_file` or connects to the daemon, ignoring any shadow copy.
     pub(super) fn open_real() -> Result<Self, Failed> {
         Self::open_at(variable("CIB_file").map(PathBuf::from))
     }
@@ -108,40 +106,40 @@ impl Source {
         Ok(source)
     }
 
-    /// A running cluster, whose guard asks whoever sits at the terminal.
+    /// Wraps a connection to a running cluster. Changes pass through the guard.
     pub(super) fn of(client: Client) -> Self {
         Self(Cluster::of_daemon(client).asking(guard::Asks::as_the_tools()))
     }
 
-    /// The cluster itself, for what that applet does to it.
+    /// Returns the cluster, with `applet` as the origin of its changes.
     pub(super) fn cluster(&mut self, applet: &str) -> &mut Cluster {
         self.0.set_origin(output::origin(applet));
         &mut self.0
     }
 
-    /// Goes on with the rights of another user.
+    /// Uses another user's permissions for the following calls.
     pub(super) fn act_as(&mut self, name: &str) {
         self.0.act_as(user_named(name));
     }
 
-    /// The daemon, where no file stands for the CIB.
+    /// Returns the daemon's client. `None` if the CIB is a file.
     pub(super) fn daemon(&mut self) -> Option<&mut Client> {
         self.0.client()
     }
 
-    /// How its CIB is taken in. A file's remote nodes, guest nodes and bundles are as Pacemaker sees them; a running cluster
-    /// manages only nodes that have joined.
+    /// Returns the scheduler options for this CIB. In a file, remote nodes, guest nodes and bundles are treated as in Pacemaker.
+    /// A running cluster manages only nodes that have joined.
     pub(super) fn options(&mut self) -> Options {
         Options { remote_nodes: self.daemon().is_none(), ..Options::default() }
     }
 
-    /// The CIB as it is now; a daemon's without its status unless that is asked for.
+    /// Reads the current CIB. A daemon includes the status section only if `status` is set.
     pub(super) fn cib(&mut self, status: bool) -> Result<Cib, Failed> {
         Ok(self.0.cib(status)?)
     }
 
-    /// Has `act` change the CIB and keeps what comes of it, once more from the start where another change came first.
-    /// With a daemon the configuration alone is kept, after the guard has let it through.
+    /// Applies `act` to the CIB and stores the result. Retries from the start if another change came first. With a daemon, only
+    /// the configuration is stored, and only if the guard allows it.
     pub(super) fn change<T>(
         &mut self,
         applet: &str,
@@ -150,7 +148,7 @@ impl Source {
         self.cluster(applet).change(act)
     }
 
-    /// The same without the guard: what the change leads to was shown before, or it only tidies up.
+    /// Like `change`, without the guard. For changes that were previewed already, or that only clean up.
     pub(super) fn change_unguarded<T>(
         &mut self,
         applet: &str,
@@ -160,12 +158,12 @@ impl Source {
     }
 }
 
-/// Whether a file can be read only once: the standard input (`-`), or a pipe, as agents give one with `CIB_file=<(cibadmin -Q)`.
+/// Whether a file can be read only once: standard input (`-`), or a pipe such as an agent's `CIB_file=<(cibadmin -Q)`.
 fn is_stream(path: &Path) -> bool {
     path == Path::new(output::STANDARD_INPUT) || path.metadata().is_ok_and(|file| file.file_type().is_fifo())
 }
 
-/// The text of a file that stands for the CIB, unpacked and in UTF-8, for as often as it is read.
+/// Reads a CIB file, decompressed and in UTF-8. A stream's text is cached, so that it can be read again.
 pub(super) fn text(path: &Path) -> std::io::Result<String> {
     static STREAMS: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
     if !is_stream(path) {
@@ -182,32 +180,32 @@ pub(super) fn text(path: &Path) -> std::io::Result<String> {
     Ok(streams.entry(path.to_owned()).or_insert(text).clone())
 }
 
-/// Writes what may hold a CIB with its passwords: see [`hafen_sys::write_private`].
+/// Writes a file that may hold a CIB with passwords: see [`hafen_sys::write_private`].
 pub(super) fn replace(path: &Path, text: &str) -> std::io::Result<()> {
     hafen_sys::write_private(path, text.as_bytes())
 }
 
-/// A user by name, as this system knows it.
+/// Looks up a user and the user's groups in `/etc/passwd` and `/etc/group`.
 pub(super) fn user_named(name: &str) -> User {
     let table = |path| std::fs::read_to_string(path).unwrap_or_default();
     User::named(name, &table("/etc/passwd"), &table("/etc/group"))
 }
 
-/// The lists of the CIB do not permit it.
+/// Returns the error for an operation that the CIB's ACLs deny.
 fn denied() -> Failed {
     Failed::new(CrmExit::NoPermission, "Error performing operation: Permission denied")
 }
 
-/// What Pacemaker says of a configuration that breaks its schema.
+/// Pacemaker's message for a configuration that violates its schema.
 pub(super) const NOT_VALID: &str = "Update does not conform to the configured schema";
-/// Before the reason in Pacemaker's own text.
+/// Prefix of Pacemaker's message when the CIB cannot be opened.
 const NO_CIB: &str = "Could not connect to the CIB: ";
 
 fn no_cib(reason: &str, exit: CrmExit) -> Failed {
     Failed::new(exit, format!("{NO_CIB}{reason}"))
 }
 
-/// The same failure as a tool says it that puts words of its own before the reason, or says no more itself.
+/// Rewords a failure to open the CIB. Its message becomes a note. If `own` is given, the reason is repeated after that prefix.
 pub(super) fn not_opened(failed: Failed, own: Option<&str>) -> Failed {
     let Some(text) = failed.text else { return failed };
     let reason = text.strip_prefix(NO_CIB).unwrap_or(&text);
@@ -218,14 +216,14 @@ pub(super) fn not_opened(failed: Failed, own: Option<&str>) -> Failed {
 
 fn of_client(error: &ClientError) -> Failed {
     match error.kind() {
-        // What it is about, the daemon says.
+        // The daemon's error has the details.
         "permission" => Failed { notes: vec![error.to_string()], ..denied() },
         "no-daemon" => no_cib("Transport endpoint is not connected", CrmExit::Disconnected),
         _ => output::failed_request("the CIB", error),
     }
 }
 
-/// Why a file does not stand for a CIB.
+/// Converts the failure to read or parse a CIB file.
 fn not_a_cib(failure: Failure) -> Failed {
     let (note, failed) = match failure {
         Failure::File { path, reason } => (
@@ -246,7 +244,7 @@ fn not_found(what: &str, name: &str) -> Failed {
 }
 
 impl From<Failure> for Failed {
-    /// In the words of Pacemaker's tools, where they have any.
+    /// Uses the wording of Pacemaker's tools where they have an equivalent error.
     fn from(failure: Failure) -> Self {
         match failure {
             Failure::Daemon(error) => of_client(&error),

@@ -1,4 +1,4 @@
-//! `stonith_admin`: fencing by hand, the devices, and what was fenced.
+//! `stonith_admin`: manual fencing, fence devices and the fencing history.
 
 pub(crate) mod history;
 
@@ -69,10 +69,9 @@ const SPEC: Spec = Spec {
 
 const COMMANDS: [char; 17] =
     ['F', 'B', 'U', 'C', 'H', 'h', 'L', 'l', 's', 'Q', 'I', 'M', 'K', 'R', 'D', 'r', 'd'];
-/// How long a fencing may take where nothing is said, in seconds.
+/// Default timeout of a fencing, in seconds.
 const TIMEOUT_S: u64 = 120;
 
-/// Runs the applet.
 pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
@@ -115,19 +114,19 @@ fn seconds(given: &Given, letter: char, default: u64) -> Result<u64, Failed> {
     milliseconds.map(|milliseconds| milliseconds.div_ceil(1000)).ok_or_else(wrong)
 }
 
-/// The cluster, to do something about a host's power. `tag`: who asks.
+/// Wraps the connection for fencing operations. `tag` identifies the requester in the history.
 fn cluster(tag: Option<&str>, client: Client) -> Cluster {
     let tag = tag.map_or_else(|| SPEC.name.to_owned(), |tag| format!("{} ({tag})", SPEC.name));
     Cluster::of_daemon(client).by(output::origin(&tag))
 }
 
-/// Switches a host off and on again for the crm shell, which has asked whether it may.
+/// Reboots a host by fencing, for the crm shell, which has asked for confirmation already.
 pub(super) fn reboot(host: &str) -> ExitCode {
     let limit = Duration::from_secs(TIMEOUT_S);
     output::tell(SPEC.name, || cut(host, Fence::Reboot, limit, cluster(None, connected()?)))
 }
 
-/// Vouches for the crm shell that a host is off.
+/// Confirms that a host is off, for the crm shell.
 pub(super) fn confirm_off(host: &str) -> ExitCode {
     output::tell(SPEC.name, || confirm(None, host))
 }
@@ -169,7 +168,7 @@ fn could_not(host: &str, how: Fence, exit: CrmExit, why: &str) -> Failed {
     Failed::new(exit, format!("Couldn't {word} {host}: {why}"))
 }
 
-/// Has a host fenced, and waits for the end.
+/// Fences a host and waits for the result.
 fn cut(host: &str, how: Fence, limit: Duration, mut cluster: Cluster) -> Result<Printed, Failed> {
     match cluster.fence(host, how, limit).map_err(to_failed)? {
         Some(FenceRecord { outcome: FenceOutcome::Succeeded, .. }) => Ok(Printed::default()),
@@ -197,7 +196,7 @@ fn records(host: &str) -> Result<Vec<FenceRecord>, Failed> {
     let host = if matches!(host, "*" | "") { None } else { Some(host) };
     match connected()?.fence_history(host) {
         Ok(records) => Ok(records),
-        // Pacemaker has a record of whatever was fenced, and none of a host that it does not know.
+        // Pacemaker returns an empty history for an unknown host.
         Err(error) if error.kind() == "not-found" => Ok(Vec::new()),
         Err(error) => Err(output::failed_request("fencer", &error)),
     }
@@ -259,7 +258,7 @@ fn last(given: &Given, host: &str) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-/// A list as Pacemaker's tools print one.
+/// Formats a list as Pacemaker's tools do. `what` is the singular and the plural of its items.
 fn list(name: &str, item: &str, what: (&str, &str), found: &[String]) -> Printed {
     let mut printed = Printed::default();
     let count = found.len();
@@ -287,7 +286,7 @@ fn devices() -> Result<Printed, Failed> {
     Ok(list("registered fence devices", DEVICE_ITEM, DEVICES, &devices))
 }
 
-/// Devices and targets that belong together: those whose device answered for the target as it must.
+/// Runs a fence drill, and returns the (device, target) pairs whose check succeeded.
 fn pairs(host: Option<&str>) -> Result<Vec<(String, String)>, Failed> {
     let checks = connected()?.fence_drill(host).map_err(|error| match error.kind() {
         "not-found" => Failed::new(CrmExit::NoSuchObject, "No such device"),

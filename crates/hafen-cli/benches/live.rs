@@ -1,6 +1,7 @@
-//! What a cluster of three hosts bears, over the daemons' sockets: updates of transient attributes, changes of the
-//! configuration, and a large configuration by the shell. `./dev bench attributes`, `changes`, `load`. `./dev bench tools`: changes
-//! by Pacemaker's tools, a process each, on hosts with Corosync. Figures are this machine's; nothing is asserted.
+//! Benchmarks of a three-host cluster over the daemons' sockets: updates of transient attributes, configuration changes, and
+//! loading a large configuration with the crm shell (`./dev bench attributes`, `changes`, `load`). `./dev bench tools` measures
+//! changes by Pacemaker's tools, one process each, on hosts with Corosync. The figures depend on the machine, so none is
+//! asserted.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark of a shell")]
 
 use std::path::Path;
@@ -15,12 +16,12 @@ const SPAN: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
 const HOSTS: u32 = 3;
 const CLIENTS: u32 = 4;
-/// Resources of a large configuration that tools change.
+/// Number of resources in the large configuration that the tools change.
 const RESOURCES: u32 = 300;
-/// Machines of the configuration that the shell loads.
+/// Number of VMs in the configuration that the crm shell loads.
 const MACHINES: u32 = 1000;
 
-/// Makes a client's next request.
+/// Builds a client's next request from the client's number and a counter.
 type Making = fn(u32, u64) -> Request;
 
 fn main() {
@@ -51,7 +52,7 @@ fn main() {
     }
 }
 
-/// A change by a tool: each client has an object of its own.
+/// Returns the command line of a change by a tool. Each client changes its own object.
 fn tool(client: u32, number: u64) -> Vec<String> {
     let object = format!("bench{client}");
     let words = match client % CLIENTS {
@@ -69,8 +70,8 @@ fn tool(client: u32, number: u64) -> Vec<String> {
     words.split(' ').map(str::to_owned).collect()
 }
 
-/// Changes a second by processes, of one client and of several, beside those over connections that stay: what differs is the
-/// price of a process. With more resources everything that handles the whole configuration shows.
+/// Measures changes per second by tool processes and over persistent connections, with one client and with several. The
+/// difference is the cost of a process. The run with more resources exposes code that handles the whole configuration.
 fn tools(lab: &Lab) {
     let resources = |range: std::ops::Range<u32>| {
         let edits = range.map(|number| Edit::Create {
@@ -100,7 +101,7 @@ fn tools(lab: &Lab) {
     }
 }
 
-/// How many changes a second processes make, and how many of them failed.
+/// Returns the changes per second made by tool processes. Also prints how many failed.
 fn measure_tools(lab: &Lab, clients: u32) -> f64 {
     let began = Instant::now();
     let run = |client: u32| {
@@ -133,7 +134,7 @@ fn measure_tools(lab: &Lab, clients: u32) -> f64 {
     rate
 }
 
-/// A configuration of so many machines, four objects each.
+/// Returns a configuration of `MACHINES` VMs, with four objects each.
 fn machines(name: &str) -> String {
     let mut text =
         String::from("primitive store ocf:pacemaker:Dummy\nclone stores store meta interleave=true\n");
@@ -148,8 +149,8 @@ fn machines(name: &str) -> String {
     text
 }
 
-/// How long the shell takes for a large configuration, its process and what it shows beforehand included: to make it in an idle
-/// cluster, and to change all of its machines, and none, while the cluster starts them.
+/// Times the crm shell on a large configuration, including process start and preview. It creates the configuration in an idle
+/// cluster, then changes all VMs, then none, while the cluster starts them.
 fn load(lab: &Lab, folder: &Path) {
     for (what, name) in [("made", "one"), ("changed", "two"), ("the same", "two")] {
         let file = folder.join("machines.crm");
@@ -177,7 +178,7 @@ fn wait(lab: &Lab, host: u32) {
     }
 }
 
-/// An update of an attribute of the client's own.
+/// Returns an update of the client's own transient attribute.
 fn attribute(client: u32, number: u64) -> Request {
     Request::SetAttribute {
         host: None,
@@ -188,7 +189,7 @@ fn attribute(client: u32, number: u64) -> Request {
     }
 }
 
-/// A change of a property of the client's own.
+/// Returns a change of the client's own permanent node attribute.
 fn change(client: u32, number: u64) -> Request {
     let edit = Edit::NodeAttribute {
         node: format!("host{}", 1 + client % HOSTS),
@@ -203,7 +204,7 @@ fn change(client: u32, number: u64) -> Request {
     }
 }
 
-/// Clients at all hosts, each with one request at a time.
+/// Prints the request rate of clients that are spread over the hosts and send one request at a time.
 fn measure(lab: &Lab, name: &str, clients: u32, request: Making) {
     let began = Instant::now();
     let counts: Vec<u64> = std::thread::scope(|scope| {
@@ -215,7 +216,7 @@ fn measure(lab: &Lab, name: &str, clients: u32, request: Making) {
                     let (mut done, mut number) = (0, 0);
                     while began.elapsed() < SPAN {
                         number += 1;
-                        // One that others came before too often is refused, and not counted.
+                        // A request that loses to other clients too often is refused, and not counted.
                         let reply = connection.request(request(client, number));
                         done += u64::from(matches!(reply, Ok(Reply::Done { .. })));
                     }

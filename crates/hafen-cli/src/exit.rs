@@ -1,4 +1,4 @@
-//! Exit statuses: those of `sysexits.h`, so that scripts can tell what to do.
+//! Maps errors to the exit statuses of `sysexits.h`, so that scripts can react to them.
 
 use std::process::ExitCode;
 
@@ -28,7 +28,7 @@ pub(crate) const SOFTWARE: u8 = 70;
 const TEMPORARY: u8 = 75;
 const NO_PERMISSION: u8 = 77;
 
-/// An input of the user that is wrong: exit status 65 and a text that says what to do.
+/// Invalid user input. The exit status is 65, and the text explains what to do.
 #[derive(Debug)]
 pub(crate) struct WrongInput(pub(crate) String);
 
@@ -40,7 +40,7 @@ impl std::fmt::Display for WrongInput {
 
 impl std::error::Error for WrongInput {}
 
-/// This host has no cluster that could be asked.
+/// Error for a host that belongs to no cluster.
 #[derive(Debug)]
 pub(crate) struct NoCluster;
 
@@ -58,7 +58,7 @@ impl std::fmt::Display for NoCluster {
 
 impl std::error::Error for NoCluster {}
 
-/// A command that sets this host up has not ended.
+/// Error for a host on which the named setup command has not finished.
 #[derive(Debug)]
 pub(crate) struct Interrupted(pub(crate) String);
 
@@ -86,7 +86,7 @@ pub(crate) fn report(outcome: anyhow::Result<ExitCode>) -> ExitCode {
     }
 }
 
-/// An error with its causes. Most texts name their cause themselves, and it is not said twice.
+/// Joins an error with its causes. A cause that the text contains already is not repeated.
 pub(crate) fn error_text(error: &anyhow::Error) -> String {
     let mut text = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
@@ -97,18 +97,18 @@ pub(crate) fn error_text(error: &anyhow::Error) -> String {
     text
 }
 
-/// A wrong command line: clap's text, and the status of `sysexits.h`. Help that was asked for is no error.
+/// Prints clap's message for an invalid command line, and returns the usage status. Requested help is not an error.
 pub(crate) fn usage(error: &clap::Error) -> ExitCode {
     let _ = error.print();
     if error.use_stderr() { ExitCode::from(USAGE) } else { ExitCode::SUCCESS }
 }
 
-/// An agent's own exit status.
+/// Passes on the exit status of an agent or a child process.
 pub(crate) fn status(code: i32) -> ExitCode {
     ExitCode::from(u8::try_from(code).unwrap_or(1))
 }
 
-/// Whoever read the output (`hafen events | head`) has read enough.
+/// Whether the reader of the output has closed the pipe, as in `hafen events | head`.
 fn is_broken_pipe(error: &anyhow::Error) -> bool {
     let cause = error.downcast_ref::<std::io::Error>();
     cause.is_some_and(|cause| cause.kind() == std::io::ErrorKind::BrokenPipe)
@@ -129,7 +129,7 @@ fn status_of(error: &anyhow::Error) -> u8 {
             Some(Failure::Daemon(error)) => return of_client(error),
             Some(Failure::NotPermitted) => return NO_PERMISSION,
             Some(Failure::Overtaken | Failure::Silent(_)) => return TEMPORARY,
-            // What the system said comes next in the chain.
+            // The operating system's error is next in the chain.
             Some(Failure::File { .. }) | None => {}
             Some(_) => return DATA,
         }
@@ -138,7 +138,7 @@ fn status_of(error: &anyhow::Error) -> u8 {
                 Kind::Input => return DATA,
                 Kind::Unreachable => return UNAVAILABLE,
                 Kind::State | Kind::Conflict => return TEMPORARY,
-                // What the system said comes next in the chain.
+                // The operating system's error is next in the chain.
                 Kind::System => {}
             }
         }

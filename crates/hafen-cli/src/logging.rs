@@ -1,5 +1,5 @@
-//! What the processes of a host say of themselves (`hafen daemon`, `hafen executor`, those of a lab): lines on standard error, which
-//! systemd's journal takes with their priority.
+//! Logging for the services (`hafen daemon`, `hafen executor`, a lab's processes). They write lines to standard error, with a
+//! priority prefix if systemd's journal reads them.
 
 use std::fmt;
 
@@ -8,22 +8,22 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// Set by systemd where the journal reads what a service writes.
+/// Set by systemd if a service's output goes to the journal.
 const JOURNAL_VARIABLE: &str = "JOURNAL_STREAM";
 
-/// Has this process write what it says from now on.
+/// Starts logging for this process.
 pub(crate) fn start() {
     let line = Line { with_priority: std::env::var_os(JOURNAL_VARIABLE).is_some() };
     // The library would report a failed write on standard error again, and panic when that fails too.
     let log = tracing_subscriber::fmt().log_internal_errors(false);
     let log = log.with_ansi(false).with_writer(std::io::stderr).event_format(line);
-    // Somebody who listens already hears it.
+    // This fails only if a subscriber is installed already, which then gets the events.
     let _ = log.with_max_level(Level::INFO).try_init();
 }
 
-/// An event on a line: its text, then its fields.
+/// Formats an event as one line: its message, then its fields.
 struct Line {
-    /// With syslog's number before it, as `sd-daemon(3)` has it.
+    /// Whether to prefix the syslog priority, as `sd-daemon(3)` describes.
     with_priority: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Shell: the one executable. By the name that it is started by it is `hafen`, an agent, a fence agent, or an applet of an
-//! old name; as `hafen` its first argument chooses.
+//! Shell: the single executable. The name that it is called by selects `hafen`, a resource agent, a fence agent, or an applet
+//! (one of Pacemaker's tools). As `hafen`, the first argument selects the command.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 #[macro_use]

@@ -1,4 +1,4 @@
-//! Which daemon a command speaks to.
+//! Selects the daemon that a command connects to.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,8 +10,8 @@ use hafen_setup::{Paths, interrupted};
 use crate::arguments::Connection;
 use crate::exit::{Interrupted, NoCluster};
 
-/// Connects to the daemon that the user means: the socket of `HAFEN_SOCKET`; the lab's host of `--host`; this host's own
-/// daemon; else the first host of the lab that answers. With `--lab` it is always a host of that lab.
+/// Connects to the first that applies: the socket in `HAFEN_SOCKET`, the lab host of `--host`, the local daemon, the first lab
+/// host that replies. With `--lab`, it is always a host of that lab.
 pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
     tell_waits(true);
     let timeout = Duration::from_secs(connection.timeout_seconds.into());
@@ -41,7 +41,7 @@ pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
     Ok(client)
 }
 
-/// The socket of the lab's host of `--host`, or else of its first host that answers.
+/// Returns the socket of the lab host that `--host` names, or else of the first lab host that replies.
 pub(crate) fn lab_socket(connection: &Connection) -> anyhow::Result<PathBuf> {
     let lab = Lab::open(&Layout::chosen(connection.lab.as_deref()))?;
     let host = match &connection.host {
@@ -51,7 +51,7 @@ pub(crate) fn lab_socket(connection: &Connection) -> anyhow::Result<PathBuf> {
     Ok(lab.daemon_socket(&host)?)
 }
 
-/// Why this host's daemon does not answer: a command was interrupted, or this host has left its cluster.
+/// Replaces a connection error with its likely cause: a setup command was interrupted, or this host is in no cluster.
 fn explained(error: ClientError) -> anyhow::Error {
     let is_away = match &error {
         ClientError::Connect { source, .. } => source.kind() != std::io::ErrorKind::PermissionDenied,
@@ -64,17 +64,18 @@ fn explained(error: ClientError) -> anyhow::Error {
     }
 }
 
-/// Whether this host was set up as a member of a cluster. A corosync.conf alone says nothing: its package brings an example.
+/// Whether this host was set up as a member of a cluster. A corosync.conf alone proves nothing, because Corosync's package ships
+/// an example.
 fn is_in_cluster() -> bool {
     Paths::default().daemon_json().try_exists().unwrap_or(true)
 }
 
-/// Whether commands without `--lab` may reach a cluster that is no lab.
+/// Whether commands without `--lab` may reach a real cluster.
 pub(crate) fn has_own_cluster() -> bool {
     std::env::var_os(SOCKET_VARIABLE).is_some() || Path::new(SOCKET_PATH).exists() || is_in_cluster()
 }
 
-/// The lab whose hosts a command speaks to, where it does not speak to this host's own daemon.
+/// Returns the lab that a command addresses. `None` if it addresses the local daemon, or there is no lab.
 pub(crate) fn of_lab(connection: &Connection) -> anyhow::Result<Option<Lab>> {
     let layout = Layout::chosen(connection.lab.as_deref());
     let own = std::env::var_os(SOCKET_VARIABLE).is_some() || Path::new(SOCKET_PATH).exists();
@@ -84,7 +85,8 @@ pub(crate) fn of_lab(connection: &Connection) -> anyhow::Result<Option<Lab>> {
     Ok(Some(Lab::open(&layout)?))
 }
 
-/// The sockets of the running hosts in the lab of `HAFEN_LAB`. Pacemaker's tools use no lab that was not named.
+/// Returns the sockets of the running hosts in the lab of `HAFEN_LAB`. Pacemaker's tools use a lab only if it is named
+/// explicitly.
 pub(crate) fn named_lab_sockets() -> Vec<PathBuf> {
     let is_named = std::env::var_os(FOLDER_VARIABLE).is_some_and(|folder| !folder.is_empty());
     let Some(lab) = is_named.then(|| Lab::open(&Layout::chosen(None)).ok()).flatten() else {
@@ -93,7 +95,7 @@ pub(crate) fn named_lab_sockets() -> Vec<PathBuf> {
     lab.spec().hosts.iter().filter_map(|host| lab.daemon_socket(&host.name).ok()).collect()
 }
 
-/// Who asks, for the record of changes.
+/// Returns the user and the command, for the change history.
 pub(crate) fn origin(what: &str) -> String {
     let user =
         std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")).unwrap_or_else(|_| "root".to_owned());

@@ -1,4 +1,5 @@
-//! With `CIB_file` or `CIB_shadow`, Pacemaker's tools work on a file. A trial like that must not change the running cluster.
+//! With `CIB_file` or `CIB_shadow`, Pacemaker's tools work on a file. The user then expects a trial, so `hafen` refuses commands
+//! that would change the running cluster.
 
 use std::path::PathBuf;
 
@@ -20,7 +21,7 @@ pub(crate) fn file() -> Option<PathBuf> {
     path_in(FILE_VARIABLE)
 }
 
-/// Whether a command changes what a file can stand for: the configuration, or the state of resources and hosts.
+/// Whether a command changes something that a CIB file represents: the configuration, or the state of resources and hosts.
 fn changes_cluster(command: &Command) -> bool {
     match command {
         Command::Vm(command) => !matches!(
@@ -47,7 +48,7 @@ fn changes_cluster(command: &Command) -> bool {
         Command::Balance { apply, .. } => *apply,
         Command::SwitchOver(command) => !matches!(command, SwitchOverCommand::Check),
         Command::Node(_) | Command::Shutdown { .. } | Command::Remove { .. } | Command::Leave { .. } => true,
-        // These change only what is not in a CIB.
+        // These change only things outside the CIB.
         Command::Init(_)
         | Command::Join(_)
         | Command::Token { .. }
@@ -79,7 +80,7 @@ fn changes_cluster(command: &Command) -> bool {
     }
 }
 
-/// Refuses such a command during a trial.
+/// Refuses a command that changes the cluster while `CIB_file` or `CIB_shadow` is set.
 pub(crate) fn check(command: &Command) -> Result<(), WrongInput> {
     match [SHADOW_VARIABLE, FILE_VARIABLE].into_iter().find(|variable| path_in(variable).is_some()) {
         Some(variable) if changes_cluster(command) => Err(WrongInput(format!(

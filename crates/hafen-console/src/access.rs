@@ -1,4 +1,4 @@
-//! Who asks: the session of a request, and whether the request comes from a page of this console.
+//! Identifies the user of a request by the session cookie, and rejects cross-site requests.
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
@@ -19,7 +19,7 @@ use crate::server::Console;
 /// The cookie that holds a session's token.
 pub(crate) const COOKIE_NAME: &str = "hafen-console";
 
-/// Who is logged in.
+/// The logged-in user of a request.
 #[derive(Debug, Clone)]
 pub(crate) struct User {
     pub(crate) name: String,
@@ -27,12 +27,12 @@ pub(crate) struct User {
 }
 
 impl User {
-    /// For the record of changes.
+    /// Returns the user and the client's address, for the change history.
     pub(crate) fn origin(&self) -> String {
         format!("{}: console at {}", self.name, self.address.to_canonical())
     }
 
-    /// Writes down what a user does.
+    /// Writes an action of the user to the audit log.
     pub(crate) fn note(&self, what: impl std::fmt::Display) {
         // Anyone can choose the name of a refused log-in. It stays one word, and the entry stays one line.
         let name = self.name.replace(|one: char| one.is_control() || one.is_whitespace(), "_");
@@ -41,7 +41,7 @@ impl User {
     }
 }
 
-/// The token of a request's session.
+/// Returns the session token from a request's cookies.
 pub(crate) fn token(headers: &HeaderMap) -> Option<&str> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|all| all.to_str().ok());
     let mut pairs = cookies.flat_map(|all| all.split(';')).filter_map(|pair| pair.trim().split_once('='));
@@ -62,7 +62,7 @@ impl FromRequestParts<Arc<Console>> for User {
     }
 }
 
-/// Who is logged in, if anybody is.
+/// Extracts the user, or `None` without a valid session.
 impl OptionalFromRequestParts<Arc<Console>> for User {
     type Rejection = Infallible;
 
@@ -79,14 +79,14 @@ fn address(parts: &Parts) -> IpAddr {
     connected.map_or(IpAddr::from([0, 0, 0, 0]), |ConnectInfo(address)| address.ip())
 }
 
-/// Refuses what another site has a browser ask. Programs send no `Origin`.
+/// Middleware that rejects cross-site requests other than GET and HEAD. Clients that are not browsers send no `Origin`, and pass.
 pub(crate) async fn same_origin(
     State(console): State<Arc<Console>>,
     request: Request,
     next: Next,
 ) -> Response {
     let is_reading = matches!(*request.method(), Method::GET | Method::HEAD);
-    // With HTTP/2 the host stands in the address.
+    // HTTP/2 has the host in the URI instead of the `Host` header.
     let host = request.uri().authority().map(|authority| authority.as_str());
     if is_reading || is_own(request.headers(), host, console.is_encrypted()) {
         return next.run(request).await;
@@ -94,7 +94,7 @@ pub(crate) async fn same_origin(
     Refused::other_site().into_response()
 }
 
-/// Whether a request comes from a page of this console, or from a program.
+/// Whether a request comes from a page of this console, or from a client that is not a browser.
 pub(crate) fn is_own(headers: &HeaderMap, host: Option<&str>, is_encrypted: bool) -> bool {
     let text = |name| headers.get(name).and_then(|value: &axum::http::HeaderValue| value.to_str().ok());
     let Some(origin) = headers.get(ORIGIN) else {

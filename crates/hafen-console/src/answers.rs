@@ -1,4 +1,4 @@
-//! What the API says when it refuses.
+//! The error replies of the API.
 
 use axum::Json;
 use axum::http::StatusCode;

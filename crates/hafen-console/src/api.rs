@@ -1,4 +1,4 @@
-//! What pages and programs can ask. `openapi.json` describes it.
+//! The routes of the HTTP API and the role that each needs. `openapi.json` describes the API.
 
 pub(crate) mod checks;
 pub(crate) mod cluster;
@@ -23,16 +23,16 @@ use axum::routing::{MethodRouter, get, post};
 use crate::access::User;
 use crate::server::Console;
 
-/// The only body that is kept in memory for a client without a session.
+/// Size limit of a log-in request, the only body that is buffered for a client without a session.
 const LOG_IN_BYTES_MAXIMUM: usize = 8 << 10;
 
-/// The role that a route needs. A viewer gets the capacity and the site file too, if no host has to be inspected for them.
-/// The server checks the session. The daemon checks the rest, since each handler asks it with the user's rights.
+/// The role that a route needs. A viewer also gets the capacity and the site file, if no host has to be inspected for them. The
+/// server checks only the session. The daemon checks the role, since each handler calls it with the user's rights.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Right {
     Public,
-    /// A log-in. The answer has only what the user may read.
+    /// Any logged-in user. The reply contains only what that user may read.
     Session,
     Viewer,
     /// The operator's role for the resource. Other changes need more.

@@ -1,4 +1,4 @@
-//! The pages themselves: made from `ui/`, and part of the program.
+//! Serves the static files of the web UI. They are built from `ui/` and embedded in the executable.
 
 use axum::http::header::{CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 
 use crate::server::{CONTENT_SECURITY_POLICY, file};
 
-/// A file by its path, with its type.
+/// Path, content type and content of a file.
 type Asset = (&'static str, &'static str, &'static [u8]);
 
 macro_rules! assets {
@@ -26,10 +26,10 @@ const ASSETS: &[Asset] = assets! {
     "/assets/mono.woff2": "font/woff2",
 };
 
-/// The document of a machine's consoles.
+/// The separate document that shows a VM's serial port or screen.
 const CONSOLE: &str = "/console.html";
 
-/// A file, or for every other path the page itself, which knows what to show.
+/// Serves a static file. Other paths outside `/api/` and `/assets/` get `index.html`, which does the routing in the browser.
 pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Response {
     let path = uri.path();
     if !matches!(method, Method::GET | Method::HEAD) || path.starts_with("/api/") {
@@ -48,7 +48,7 @@ pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Respo
     let is_known = headers.get(IF_NONE_MATCH).is_some_and(|known| known.as_bytes() == tag.as_bytes());
     let mut response = if is_known { StatusCode::NOT_MODIFIED.into_response() } else { file(kind, bytes) };
     if path == CONSOLE {
-        // Its terminal makes styles of its own; the page of the machine frames it.
+        // Relax the policy: the terminal creates inline styles, and the VM's page embeds this document in a frame.
         let policy = CONTENT_SECURITY_POLICY
             .replace("style-src 'self'", "style-src 'self' 'unsafe-inline'")
             .replace("frame-ancestors 'none'", "frame-ancestors 'self'");
@@ -56,7 +56,7 @@ pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Respo
             response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy);
         }
     }
-    // The browser keeps it, and asks whether it still holds.
+    // The browser may cache the file, but must revalidate it.
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     if let Ok(tag) = HeaderValue::from_str(&tag) {
         response.headers_mut().insert(ETAG, tag);

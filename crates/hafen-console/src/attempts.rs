@@ -1,26 +1,27 @@
-//! How often somebody may try to log in: after some failures from an address, the next attempt from there has to wait.
+//! Rate limit for log-ins: after several failures from an address, the next attempt from there has to wait.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-/// So many failures cost nothing.
+/// Number of failures before a delay applies.
 const FREE_FAILURES: u32 = 5;
-/// The wait after the next one; each further failure doubles it.
+/// The first delay. Each further failure doubles it.
 const WAIT_FIRST: Duration = Duration::from_secs(10);
 const WAIT_MAXIMUM: Duration = Duration::from_secs(900);
-/// Failures are forgotten when so long nothing came.
+/// An address is forgotten this long after its last failure.
 const MEMORY: Duration = Duration::from_secs(3_600);
-/// So many addresses are remembered.
+/// Limit of tracked addresses.
 const ADDRESSES_MAXIMUM: usize = 10_000;
 
 #[derive(Debug)]
 struct Failures {
-    /// By a hash of the user's name. A log-in clears only that user's failures, so it buys no guesses for other accounts.
+    /// Failure counts by a hash of the user name. A successful log-in clears only that user's count, so it buys no guesses for
+    /// other accounts.
     counts: HashMap<u64, u32>,
     last: Instant,
-    /// A password of theirs is being checked.
+    /// Whether a password from this address is being checked. Only one check runs at a time.
     is_asking: bool,
 }
 
@@ -31,7 +32,8 @@ pub(crate) struct Attempts {
     hasher: RandomState,
 }
 
-/// A network that one person has: an IPv6 address is one of very many.
+/// Returns the key that limits apply to: an IPv4 address, or the /64 of an IPv6 address, since one client can use any address of
+/// its prefix.
 pub(crate) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
@@ -52,7 +54,7 @@ impl Failures {
 }
 
 impl Attempts {
-    /// An attempt begins, unless it has to wait: so long.
+    /// Begins an attempt. If the client has to wait, the error is the remaining time.
     pub(crate) fn begin(&mut self, address: IpAddr, now: Instant) -> Result<(), Duration> {
         self.known.retain(|_, one| now.saturating_duration_since(one.last) < MEMORY);
         let address = network(address);
@@ -76,7 +78,7 @@ impl Attempts {
         }
     }
 
-    /// An attempt has ended.
+    /// Records the result of an attempt.
     pub(crate) fn end(&mut self, address: IpAddr, user: &str, is_right: bool, now: Instant) {
         let Some(one) = self.known.get_mut(&network(address)) else { return };
         let user = self.hasher.hash_one(user);

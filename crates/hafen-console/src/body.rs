@@ -1,7 +1,7 @@
-//! Request bodies are read to their end, whatever becomes of the request.
+//! Reads request bodies to their end, even if the request is rejected.
 //!
-//! With HTTP/2 a refusal that comes before the whole request was sent ends the stream, and some clients then lose
-//! the answer that says why.
+//! With HTTP/2, an error reply that is sent before the whole request has arrived ends the stream, and some clients then lose that
+//! reply.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -14,12 +14,12 @@ use axum::response::Response;
 use futures_util::{Stream, StreamExt};
 use tokio::time::Sleep;
 
-/// More than this is not waited for.
+/// Limit of bytes that are drained from an unused body.
 const READ_MAXIMUM: usize = 1 << 20;
 /// A body must arrive within this time.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A body that is read on when nobody wants it any more, and its deadline.
+/// A body that is drained when it is dropped, and its deadline.
 struct Whole(Option<BodyDataStream>, Pin<Box<Sleep>>);
 
 impl Stream for Whole {

@@ -1,4 +1,4 @@
-//! The server's connections and their limits. Those without a session cannot keep users out.
+//! Accepts and limits the server's connections. Connections without a session cannot lock users out.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -21,10 +21,10 @@ use tokio_rustls::TlsAcceptor;
 use crate::attempts::network;
 use crate::{ConsoleError, locked};
 
-/// Limit of all connections. A further one takes the place of the oldest without a session.
+/// Limit of all connections. A further one evicts the oldest that has no session.
 const CONNECTIONS_MAXIMUM: usize = 1_000;
 const CONNECTIONS_OF_ADDRESS_MAXIMUM: usize = 200;
-/// A connection that has not said what it wants within this is closed.
+/// Timeout for the TLS handshake and for the head of a request.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 const HEAD_BYTES_MAXIMUM: usize = 32 << 10;
 /// A connection without a session takes no requests after this time. It is closed [`HEAD_TIMEOUT`] later.
@@ -34,14 +34,14 @@ const ANONYMOUS_LIFETIME: Duration = Duration::from_secs(30);
 struct Open {
     accepted: u64,
     by_address: HashMap<IpAddr, usize>,
-    /// What closes each connection that has shown no session, the oldest first.
+    /// Eviction signals of the connections without a session, oldest first.
     anonymous: BTreeMap<u64, Arc<Notify>>,
 }
 
 #[derive(Clone, Default)]
 struct Connections(Arc<Mutex<Open>>);
 
-/// A place among the connections, until it is dropped. Each request has it as an extension.
+/// A connection's slot, released on drop. Each request carries it as an extension.
 pub(crate) struct Connection {
     all: Connections,
     number: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Connection {
 }
 
 impl Connections {
-    /// Nothing where there are too many.
+    /// Takes a slot for a new connection. `None` if a limit is reached.
     fn admit(&self, address: IpAddr) -> Option<Connection> {
         let mut open = locked(&self.0);
         if open.by_address.get(&address).is_some_and(|count| *count >= CONNECTIONS_OF_ADDRESS_MAXIMUM) {
@@ -68,12 +68,12 @@ impl Connections {
 }
 
 impl Connection {
-    /// A request has shown a valid session.
+    /// Marks the connection as authenticated, after a request with a valid session.
     pub(crate) fn has_session(&self) {
         locked(&self.all.0).anonymous.remove(&self.number);
     }
 
-    /// Waits for this time, and for ever if there is a session by then.
+    /// Completes after `time` if the connection still has no session. Otherwise it never completes.
     async fn is_anonymous_after(&self, time: Duration) {
         tokio::time::sleep(time).await;
         if !locked(&self.all.0).anonymous.contains_key(&self.number) {
@@ -103,7 +103,7 @@ pub(crate) async fn accept(
     let all = Connections::default();
     loop {
         let Ok((stream, address)) = listener.accept().await else {
-            // Too many open files, for one: that passes.
+            // Errors such as too many open files are temporary.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };

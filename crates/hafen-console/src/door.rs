@@ -1,4 +1,4 @@
-//! Whom the server lets in: it asks the guard, or looks into a lab's list.
+//! Authenticates users for the server, through the guard or against a lab's accounts file.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -14,14 +14,14 @@ use tokio::sync::{Semaphore, oneshot};
 use crate::guard::{Answer, Handover, Question, Verdict};
 use crate::locked;
 
-/// So many passwords are checked at a time.
+/// Limit of concurrent password checks.
 const CHECKS_MAXIMUM: usize = 4;
-/// The guard answers earlier.
+/// Timeout for the guard's reply. It is longer than the guard's own timeout for PAM.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(40);
 
 type Waiting = Arc<Mutex<HashMap<u64, oneshot::Sender<Verdict>>>>;
 
-/// Who knows whether a password is right.
+/// The authentication backend.
 pub(crate) enum Door {
     /// The guard, at the other end of a socket.
     Guard {
@@ -30,12 +30,12 @@ pub(crate) enum Door {
         number: AtomicU64,
         places: Semaphore,
     },
-    /// A file with a name and a password in each line.
+    /// A file with a user name and a password on each line.
     Accounts(PathBuf),
 }
 
 impl Door {
-    /// The guard behind a socket, and what it hands over.
+    /// Connects to the guard over `stream`, and reads its [`Handover`].
     pub(crate) async fn guarded(stream: UnixStream) -> std::io::Result<(Self, Handover)> {
         let (reader, writer) = stream.into_split();
         let mut lines = BufReader::new(reader).lines();
@@ -47,10 +47,10 @@ impl Door {
             while let Ok(Some(line)) = lines.next_line().await {
                 let Ok(answer) = serde_json::from_str::<Answer>(&line) else { continue };
                 let asked = locked(&known).remove(&answer.number);
-                // Who asked may have gone away.
+                // The caller may have stopped waiting.
                 let _ = asked.map(|asked| asked.send(answer.verdict));
             }
-            // Without its guard nobody is let in any more, and a new console is started.
+            // No user can log in without the guard. Exit, so that the console is restarted.
             tracing::error!("the console's guard has ended");
             std::process::exit(1);
         });
@@ -64,7 +64,7 @@ impl Door {
         Ok((door, handover))
     }
 
-    /// Whether somebody may come in, or without a password, whether they may stay.
+    /// Checks a log-in. Without a password, checks whether a logged-in user's account is still valid.
     pub(crate) async fn ask(&self, user: &str, password: Option<&str>, address: &str) -> Verdict {
         let Self::Guard { questions, waiting, number, places } = self else {
             return self.look_up(user, password);
@@ -106,7 +106,7 @@ impl Door {
     }
 }
 
-/// Takes as long wherever they differ.
+/// Compares in a time that does not depend on where the inputs differ.
 fn is_same(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len() && one.iter().zip(other).fold(0, |found, (a, b)| found | (a ^ b)) == 0
 }

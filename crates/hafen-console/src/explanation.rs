@@ -1,4 +1,5 @@
-//! Why a resource is where it is, for pages: host by host, and what would change it, each with the changes that bring it about.
+//! Explains a resource's placement for the UI: the score on each host, and the conditions that would change the result, with
+//! proposals to meet them.
 
 use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Proposal};
@@ -81,13 +82,13 @@ pub(crate) struct Rule {
     text: String,
 }
 
-/// Explains the decision about a resource.
+/// Explains the scheduler's current placement of a resource.
 pub(crate) fn explained_now(cluster: &mut Cluster, id: &str) -> Result<Explained, Refused> {
     let mut cib = cluster.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
     let found =
         explain(&cib, now_ms() / 1_000, id, None).map_err(|_| Failure::NoSuchResource(id.to_owned()))?;
-    // An instance of a clone is configured without its number.
+    // The configuration has a clone instance under its ID without the instance number.
     let id = if cib.document().by_id(id).is_some() { id } else { id.split(':').next().unwrap_or(id) };
     Ok(Explained {
         resource: found.resource,
@@ -140,7 +141,7 @@ fn would(found: Counterfactual) -> Would {
     }
 }
 
-/// The changes that bring a condition about, where somebody can.
+/// Returns the proposals that perform a hypothetical edit. `None` if any part of it has no proposal, such as the loss of a host.
 fn proposals(edit: &Edit) -> Option<Vec<Proposal>> {
     let one = match edit {
         Edit::Remove { id, .. } => Proposal::Remove { id: id.clone() },

@@ -1,5 +1,5 @@
-//! The guard: the only part of the console that has root's rights. It gives the server its certificate, and tells it whether a password is
-//! right; that a process of its own finds out, each time.
+//! The guard: the only part of the console that runs as root. It passes the certificate to the server, and checks passwords for
+//! it, each in a new helper process.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -18,23 +18,23 @@ use serde::{Deserialize, Serialize};
 use crate::logins::Logins;
 use crate::{ConsoleError, PORT, Settings, locked};
 
-/// Who may log in.
+/// The group whose members may log in.
 pub(crate) const GROUP: &str = accounts::GROUP;
-/// The cluster's own user. The server falls back on it where its own account is missing.
+/// The cluster's own user. The server runs as this user if its own account is missing.
 const USER: &str = "hacluster";
-/// The name of no account.
+/// A user name that no account has.
 const NO_USER: &str = "hafen-no-such-user";
-/// The service that PAM is asked for. Without a file of that name in `/etc/pam.d`, that of `other` counts.
+/// Name of the PAM service. Without a file of that name in `/etc/pam.d`, `other` applies.
 const SERVICE: &str = "hafen";
-/// No question and no certificate is longer, in bytes.
+/// Size limit of a request to the guard, and of a helper's input and output.
 const LINE_BYTES_MAXIMUM: u64 = 1 << 20;
-/// A module of PAM that asks a server which does not answer is given up then.
+/// Timeout of a password check. A PAM module may wait for a server that does not reply.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 const CHECK_LOOK_INTERVAL: Duration = Duration::from_millis(20);
-/// How often tickets expire, and an empty group is checked for its first user.
+/// Interval for expiring tickets, and for checking whether an empty group has its first member.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What the server is given when it starts.
+/// The first message from the guard to the server.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Handover {
     /// The certificate and its key, in PEM.
@@ -42,7 +42,7 @@ pub(crate) struct Handover {
     pub(crate) listen: SocketAddr,
 }
 
-/// Whether somebody may come in.
+/// A request from the server to authenticate a user.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Question {
     pub(crate) number: u64,
@@ -52,29 +52,29 @@ pub(crate) struct Question {
     pub(crate) address: String,
 }
 
-/// The answer to the question of that number.
+/// The guard's reply to the [`Question`] with the same number.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Answer {
     pub(crate) number: u64,
     pub(crate) verdict: Verdict,
 }
 
-/// What is said to somebody who wants to come in.
+/// The result of an authentication.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Verdict {
-    /// With a digest of the stored password, which changes when the account is locked or gets a new password.
+    /// Accepted. Holds a digest of the stored password, which changes when the account is locked or gets a new password.
     Welcome(String),
-    /// The name or the password is wrong; which of them, nobody is told.
+    /// The name or the password is wrong. Which of the two is not revealed.
     Wrong,
-    /// The user is not in the group, and the password was not checked. Only the log may tell this from [`Verdict::Wrong`].
+    /// The user is not in the group, and the password was not checked. Only the log may distinguish this from [`Verdict::Wrong`].
     NotInGroup,
-    /// Nobody can find out.
+    /// The check could not be done, for the given reason.
     Unknown(String),
 }
 
 impl Verdict {
-    /// Admits a user whose password is stored like this.
+    /// Accepts a user. `stored` is the account's stored password or password hash.
     pub(crate) fn welcome(stored: &str) -> Self {
         let digest = ring::digest::digest(&ring::digest::SHA256, stored.as_bytes());
         Self::Welcome(digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
@@ -82,7 +82,7 @@ impl Verdict {
 }
 
 impl Handover {
-    /// What the settings lead to on this host.
+    /// Reads the certificate and chooses the listen address. Without a certificate, only loopback is allowed.
     pub(crate) fn of(settings: &Settings, somebody_can_log_in: bool) -> Result<Self, ConsoleError> {
         let read = |path: &std::path::PathBuf| {
             let text = std::fs::read_to_string(path);
@@ -101,11 +101,8 @@ impl Handover {
     }
 }
 
-/// Starts the server, without root's rights where there is a user for that, and answers its questions until it ends. `arguments` are
-/// those with which this program is the server; with `check` it checks one password.
-///
-/// # Errors
-/// The server cannot be started.
+/// Starts the server, unprivileged if there is an account for that, and serves its requests until it exits. `arguments` make this
+/// program run as the server, and `check` as the helper that checks one password.
 pub fn guard(settings: &Settings, arguments: &[&str], check: &[&str]) -> Result<ExitStatus, ConsoleError> {
     if !has_administrator() {
         tracing::warn!("nobody is in the group {GROUP}: `usermod -aG {GROUP} NAME` lets somebody log in");
@@ -155,7 +152,7 @@ fn serve(
         while ended.recv_timeout(UPKEEP_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
             locked(&logins).expire(Instant::now());
             if until.is_some_and(|is_due| is_due()) {
-                // This fails only if it has ended already.
+                // This fails only if the server has exited already.
                 let _ = server.kill();
                 break;
             }
@@ -166,7 +163,7 @@ fn serve(
     server.wait().map_err(system("cannot wait for the server"))
 }
 
-/// The user of the server, with the group that opens the daemon's socket.
+/// Returns the server's user ID, and the ID of the group that may open the daemon's socket.
 fn server_account() -> Option<(u32, u32)> {
     let account = |name| ids(&said("getent", &["passwd", name]));
     let group = said("getent", &["group", GROUP]).split(':').nth(2).and_then(|number| number.parse().ok());
@@ -176,7 +173,7 @@ fn server_account() -> Option<(u32, u32)> {
     })
 }
 
-/// Answers questions until the other side is gone.
+/// Sends the handover, then serves requests until the server closes the socket.
 fn talk(
     stream: &UnixStream,
     handover: &Handover,
@@ -195,7 +192,7 @@ fn talk(
         let question: Question = serde_json::from_str(&line)?;
         let (answers, program, check) = (Arc::clone(&answers), program.to_owned(), Arc::clone(check));
         let logins = Arc::clone(logins);
-        // The server asks for few at a time.
+        // One thread per request is enough: the server sends only a few at a time.
         std::thread::spawn(move || {
             let verdict =
                 ask(&program, &check, &question).unwrap_or_else(|error| Verdict::Unknown(error.to_string()));
@@ -210,7 +207,7 @@ fn write_line(stream: &Mutex<UnixStream>, what: &impl Serialize) -> std::io::Res
     locked(stream).write_all(line.as_bytes())
 }
 
-/// Has a process of its own find out: what PAM's modules do there ends with it.
+/// Runs the check in a helper process, so that side effects of PAM modules end with it.
 fn ask(program: &std::path::Path, check: &[String], question: &Question) -> std::io::Result<Verdict> {
     let mut child = Command::new(program).args(check).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     if let Some(mut input) = child.stdin.take() {
@@ -239,17 +236,15 @@ fn has_ended(child: &mut Child) -> std::io::Result<bool> {
     Ok(false)
 }
 
-/// Checks one password: the question comes on standard input, the verdict goes to standard output.
-///
-/// # Errors
-/// When either fails.
+/// Runs as the helper that checks one password. Reads the request from standard input, and writes the verdict to standard output.
 pub fn check_password() -> std::io::Result<()> {
     let mut text = String::new();
     std::io::stdin().take(LINE_BYTES_MAXIMUM).read_to_string(&mut text)?;
     let question: Question = serde_json::from_str(&text)?;
     let Question { user, password, address, .. } = &question;
     let is_member = said("id", &["-Gnz", "--", user]).split_terminator('\0').any(|group| group == GROUP);
-    // Nobody may try the password of another account, or lock it by failures. PAM is still asked, so that the answer takes as long.
+    // The passwords of accounts outside the group must not be tried, nor those accounts locked by failures. PAM is still called,
+    // so that the reply takes equally long.
     let asked = if is_member { user } else { NO_USER };
     let verdict = match authenticate(SERVICE, asked, password.as_deref(), address) {
         _ if !is_member => Verdict::NotInGroup,
@@ -262,14 +257,14 @@ pub fn check_password() -> std::io::Result<()> {
     writeln!(std::io::stdout(), "{}", serde_json::to_string(&verdict)?)
 }
 
-/// What a program says; nothing where it fails.
+/// Returns a program's standard output, or an empty string if it fails.
 pub(crate) fn said(program: &str, words: &[&str]) -> String {
     let output = Command::new(program).args(words).stdin(Stdio::null()).stderr(Stdio::null()).output();
     let output = output.ok().filter(|output| output.status.success());
     output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
 }
 
-/// The numbers of a user and its group.
+/// Parses the user ID and group ID from a passwd line.
 fn ids(line: &str) -> Option<(u32, u32)> {
     let mut fields = line.split(':').skip(2);
     Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))

@@ -1,16 +1,16 @@
-//! How busy machines were in the last hour: a value for each minute, kept for all users together.
+//! CPU usage of the VMs in the last hour, with one sample per minute. All users share it.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-/// So many values are kept of a machine.
+/// Number of samples per VM.
 const VALUES: usize = 60;
-/// Of more machines nothing is kept: 60 kB, and their names.
+/// Limit of tracked VMs. Their samples take 60 kB, plus the names.
 const MACHINES_MAXIMUM: usize = 1_000;
 const UNKNOWN: u8 = u8::MAX;
 
-/// The last hour of all machines, the present minute last.
+/// CPU percentages by VM, with the current minute last.
 #[derive(Default)]
 pub(crate) struct Hour {
     machines: BTreeMap<Box<str>, [u8; VALUES]>,
@@ -21,7 +21,8 @@ fn json(percent: u8) -> Value {
 }
 
 impl Hour {
-    /// A minute has passed; the machines that there are now, with how busy they are. Nothing: nobody could tell.
+    /// Advances by one minute. `machines` has the existing VMs with their CPU percentages, or is `None` if the status was
+    /// unavailable.
     pub(crate) fn pass<'m>(&mut self, machines: Option<impl Iterator<Item = (&'m str, Option<u32>)>>) {
         for values in self.machines.values_mut() {
             values.rotate_left(1);
@@ -37,12 +38,12 @@ impl Hour {
         }
     }
 
-    /// Whether there are machines, and nobody has told yet how busy they are.
+    /// Whether there are VMs, but no sample for any of them yet.
     pub(crate) fn is_blank(&self) -> bool {
         !self.machines.is_empty() && self.machines.values().flatten().all(|percent| *percent == UNKNOWN)
     }
 
-    /// All that is known of some machines.
+    /// Returns all samples of the named VMs.
     pub(crate) fn all<'n>(&self, names: impl Iterator<Item = &'n String>) -> Map<String, Value> {
         let known = |values: &[u8; VALUES]| {
             let values = values.iter().skip_while(|percent| **percent == UNKNOWN);
@@ -51,7 +52,7 @@ impl Hour {
         names.filter_map(|name| Some((name.clone(), known(self.machines.get(name.as_str())?)))).collect()
     }
 
-    /// The present minute of some machines.
+    /// Returns the latest sample of the named VMs.
     pub(crate) fn last<'n>(&self, names: impl Iterator<Item = &'n String>) -> Map<String, Value> {
         let last = |name: &String| Some(json(*self.machines.get(name.as_str())?.last()?));
         names.filter_map(|name| Some((name.clone(), last(name)?))).collect()

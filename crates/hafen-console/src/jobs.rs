@@ -1,4 +1,4 @@
-//! Work that takes longer than a request, such as writing a disk. It goes on when the browser is closed.
+//! Background jobs for work that takes longer than a request, such as writing a disk. They continue when the browser is closed.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,9 +11,9 @@ use utoipa::ToSchema;
 use crate::answers::Refused;
 use crate::locked;
 
-/// So many run at a time.
+/// Limit of concurrent jobs.
 const RUNNING_MAXIMUM: usize = 8;
-/// So many are remembered.
+/// Limit of stored jobs. At the limit, a new job evicts the oldest finished one.
 const KEPT_MAXIMUM: usize = 64;
 
 /// How far a job is.
@@ -26,7 +26,7 @@ pub(crate) struct Job {
     notes: Vec<String>,
 }
 
-/// The jobs by their numbers, each with its user.
+/// Jobs by number, each with the name of the user who started it.
 #[derive(Default)]
 pub(crate) struct Jobs(Arc<Mutex<BTreeMap<u64, (String, Job)>>>);
 

@@ -1,8 +1,7 @@
-//! Shell: the web console. A process of its own beside the daemon, which it asks as any other client; the cluster does not notice when it
-//! ends.
+//! Shell: the web console. It runs beside the daemon as an ordinary client, so the cluster is not affected when it exits.
 //!
-//! Three processes: the guard is root, asks PAM about passwords and knows the certificate's key; the server has only the rights of
-//! the users who are logged in; each password is checked by a short-lived process.
+//! There are three processes. The guard runs as root, reads the certificate's key, and has passwords checked with PAM. The server
+//! has only the rights of the logged-in users. A short-lived helper checks each password.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod access;
@@ -42,65 +41,54 @@ pub use guard::{check_password, guard};
 pub use openapi::document;
 pub use server::Server;
 
-/// The port on which hosts offer the console.
+/// Default port of the console.
 pub const PORT: u16 = 7630;
 
-/// Reaches the daemon; each request may take that long.
+/// Connects to the daemon, with the given timeout for each request.
 pub type Connect = Arc<dyn Fn(Duration) -> Result<Client, ClientError> + Send + Sync>;
 
-/// What a mutex protects, also where a thread has failed that held it.
+/// Locks a mutex, ignoring poisoning.
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What a console needs to know.
+/// Configuration of a console.
 #[derive(Clone)]
 pub struct Settings {
-    /// The daemon that it asks.
+    /// Connector for the daemon.
     pub connect: Connect,
-    /// Where it listens; nothing: on all addresses, or on loopback alone while nobody could log in.
+    /// Listen address. With `None`, all addresses, or only loopback if there is no certificate or no user who may log in.
     pub listen: Option<SocketAddr>,
-    /// The certificate and its key, in PEM; nothing: it speaks plain HTTP, on loopback alone.
+    /// Files with the certificate and its key, in PEM. With `None`, the console serves plain HTTP, on loopback only.
     pub certificate: Option<(PathBuf, PathBuf)>,
-    /// Who may log in, in place of the system's users: `NAME PASSWORD` a line. For labs.
+    /// For labs: a file with `NAME PASSWORD` on each line, which replaces the system's users.
     pub accounts: Option<PathBuf>,
-    /// The consoles of other hosts: a name and an address each.
+    /// Host name and URL of the other hosts' consoles.
     pub others: Vec<(String, String)>,
     /// Whether `/metrics` needs a log-in from loopback, too.
     pub private_metrics: bool,
 }
 
-/// Why there is no console.
+/// Errors that keep the console from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum ConsoleError {
     /// A file cannot be read.
     #[error("{}: {reason}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What the system said.
-        reason: std::io::Error,
-    },
+    File { path: PathBuf, reason: std::io::Error },
     /// The certificate or its key cannot be used.
     #[error("the certificate cannot be used: {0}")]
     Certificate(String),
-    /// The address is taken, or not this host's.
+    /// The address is in use, or does not belong to this host.
     #[error("cannot listen on {address}: {reason}")]
-    Listen {
-        /// The address.
-        address: SocketAddr,
-        /// What the system said.
-        reason: std::io::Error,
-    },
+    Listen { address: SocketAddr, reason: std::io::Error },
     /// Passwords would cross the network in clear text.
     #[error("{0} is no loopback address: give a certificate and its key")]
     ClearText(SocketAddr),
-    /// The system refuses something else.
+    /// Any other error of the operating system.
     #[error("{what}: {reason}")]
     System {
-        /// What was tried.
+        /// The step that failed.
         what: &'static str,
-        /// What the system said.
         reason: std::io::Error,
     },
 }

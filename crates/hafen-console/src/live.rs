@@ -1,5 +1,5 @@
-//! The picture that pages are shown, kept for each user that looks: one connection to the daemon, however many pages there are. Pages are told
-//! what differs; one that was away for a moment goes on where it was.
+//! Keeps a live snapshot of the cluster for each user with an open page. All pages of a user share it and its connections to the
+//! daemon. Pages get only the differences, and one that reconnects resumes where it left off.
 
 use std::collections::{HashMap, VecDeque};
 use std::error::Error;
@@ -21,34 +21,34 @@ use crate::view::View;
 use crate::worker::Worker;
 use crate::{Connect, locked};
 
-/// How often pages hear that they are still told everything.
+/// Interval of the heartbeat, which shows pages that they are still up to date.
 const PULSE_INTERVAL: Duration = Duration::from_secs(1);
-/// The picture is looked at anew after so long, also where no event asks for it: for processors and memory.
+/// Refresh interval of the snapshot when there are no events. It updates CPU and memory usage.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
-/// Events come in bursts: what belongs together is told together.
+/// Delay that batches a burst of events into one update.
 const GATHER: Duration = Duration::from_millis(15);
-/// After a look the daemon has rest for so many times as long: a large cluster is not kept busy by being looked at.
+/// After a refresh, pause for this multiple of its duration, so that the console does not keep a large cluster's daemon busy.
 const REST_FACTOR: u32 = 4;
-/// A daemon that does not answer within this counts as gone.
+/// A daemon that does not reply within this time counts as unreachable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(500);
-/// A picture that nobody looks at is given up after so long.
+/// A snapshot without subscribers is dropped after this time.
 const UNWATCHED_MAXIMUM: Duration = Duration::from_secs(60);
-/// So many changes a page may have missed, and so many bytes of them are kept.
+/// Limits of the changes kept for pages that reconnect, by count and by bytes.
 const RECENT_MAXIMUM: usize = 256;
 const RECENT_BYTES_MAXIMUM: usize = 2 << 20;
-/// A page that is so far behind begins anew.
+/// A page that lags by more messages than this is disconnected, and has to reconnect.
 const BEHIND_MAXIMUM: usize = 512;
-/// So many events are remembered.
+/// Limit of remembered events.
 const EVENTS_MAXIMUM: usize = 2_000;
-/// How often it is noted how busy machines are.
+/// Sampling interval of the VMs' CPU usage.
 const MINUTE: Duration = Duration::from_secs(60);
-/// Boards with more machines show no curves: nobody is sent them.
+/// With more VMs than this, pages show no CPU graphs, so no samples are sent.
 const CURVES_MAXIMUM: usize = 80;
-/// What is told entry by entry.
+/// Snapshot fields that are diffed entry by entry.
 const BY_NAME: [&str; 3] = ["hosts", "machines", "resources"];
 
-/// The pictures of all users.
+/// The feeds of all users.
 pub(crate) struct Live {
     connect: Connect,
     worker: Worker,
@@ -58,7 +58,7 @@ pub(crate) struct Live {
 
 type Feeds = Mutex<HashMap<String, Arc<Feed>>>;
 
-/// What one user sees.
+/// One user's snapshot, and the channel to that user's pages.
 pub(crate) struct Feed {
     state: Mutex<State>,
     pages: broadcast::Sender<Bytes>,
@@ -66,18 +66,18 @@ pub(crate) struct Feed {
 }
 
 struct State {
-    /// Counts changes from the time on at which this picture was begun: no other picture has the same numbers.
+    /// Number of the latest change. It starts at the feed's creation time, so that no other feed has the same numbers.
     sequence: u64,
-    /// The picture as JSON, which takes far less memory than its tree. Empty before the first one.
+    /// The snapshot as JSON text, which takes far less memory than a tree. Empty before the first one.
     picture: Bytes,
-    /// The machines that pages draw curves of.
+    /// The VMs for which pages draw CPU graphs.
     curves: Vec<String>,
     recent: VecDeque<(u64, Bytes)>,
-    /// When the daemon answered last.
+    /// Time of the daemon's last reply.
     heard_ms: u64,
-    /// Why there is no picture of now.
+    /// The error that keeps the snapshot from being current, if any.
     failure: Option<String>,
-    /// The watcher has given it up.
+    /// Whether the watcher thread has ended.
     is_over: bool,
 }
 
@@ -86,7 +86,7 @@ pub(crate) fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A message of a stream of events.
+/// Encodes one server-sent event.
 fn frame(kind: &str, sequence: Option<u64>, data: &impl Serialize) -> Bytes {
     let data = serde_json::to_string(data).unwrap_or_default();
     let id = sequence.map(|sequence| format!("id: {sequence}\n")).unwrap_or_default();
@@ -113,14 +113,14 @@ impl Live {
         let (own, noted, told) = (Arc::clone(&connect), Arc::clone(&hour), Arc::downgrade(&feeds));
         std::thread::spawn(move || {
             while note_minute(&own, &noted, &told) {
-                // Hosts tell of their machines some seconds after they have begun.
+                // Hosts report their VMs' usage only some seconds after they start, so retry sooner.
                 std::thread::sleep(if locked(&noted).is_blank() { LOOK_INTERVAL } else { MINUTE });
             }
         });
         Self { connect, worker: Worker::start(), feeds, hour }
     }
 
-    /// The picture of a user, which is kept from now on.
+    /// Returns a user's feed, and starts it if necessary.
     pub(crate) fn of(&self, user: &str) -> Arc<Feed> {
         let mut feeds = locked(&self.feeds);
         feeds.retain(|_, feed| !locked(&feed.state).is_over);
@@ -136,7 +136,7 @@ impl Live {
     }
 }
 
-/// Notes how busy machines are, also while nobody looks. False once there is no server any more.
+/// Samples the VMs' CPU usage, even while no page is open. Returns false once the server is gone.
 fn note_minute(connect: &Connect, hour: &Mutex<Hour>, feeds: &Weak<Feeds>) -> bool {
     let status = connect(ANSWER_TIMEOUT).and_then(|mut client| client.status()).ok();
     let machines = status.as_ref().map(|status| {
@@ -150,7 +150,8 @@ fn note_minute(connect: &Connect, hour: &Mutex<Hour>, feeds: &Weak<Feeds>) -> bo
 }
 
 impl Feed {
-    /// What a page is told first, and what it is told from then on. `after` is the last change that it knows.
+    /// Subscribes a page. Returns its initial messages and the receiver for later ones. `after` is the last change that the page
+    /// has.
     pub(crate) fn join(&self, after: Option<u64>) -> (Vec<Bytes>, broadcast::Receiver<Bytes>) {
         let state = locked(&self.state);
         let missed = after.and_then(|after| state.since(after));
@@ -160,7 +161,7 @@ impl Feed {
         (first.into_iter().chain(hour).chain([state.pulse()]).collect(), self.pages.subscribe())
     }
 
-    /// How busy machines were, up to now.
+    /// Returns the event with the last hour's CPU samples of these VMs, if there are any.
     fn whole_hour(&self, names: &[String]) -> Option<Bytes> {
         let all = locked(&self.hour).all(names.iter());
         (!all.is_empty()).then(|| frame("hour", None, &all))
@@ -173,13 +174,13 @@ impl Feed {
         }
     }
 
-    /// The picture as it is; nothing before the first one.
+    /// Returns the current snapshot. `None` before the first one, and while refreshing fails.
     pub(crate) fn picture(&self) -> Option<Bytes> {
         let state = locked(&self.state);
         (!state.picture.is_empty() && state.failure.is_none()).then(|| state.picture.clone())
     }
 
-    /// Takes a new picture, and tells pages what differs.
+    /// Stores a new snapshot, and sends the differences to the pages.
     fn show(&self, picture: Map<String, Value>) {
         let mut state = locked(&self.state);
         let difference = difference(&serde_json::from_slice(&state.picture).unwrap_or_default(), &picture);
@@ -202,7 +203,7 @@ impl Feed {
         while state.recent.len() > RECENT_MAXIMUM || state.recent_bytes() > RECENT_BYTES_MAXIMUM {
             state.recent.pop_front();
         }
-        // Nobody may be there.
+        // There may be no subscriber.
         let _ = self.pages.send(told);
         if let Some(hour) = state.curves().filter(|_| is_first).and_then(|names| self.whole_hour(names)) {
             let _ = self.pages.send(hour);
@@ -220,7 +221,7 @@ impl Feed {
 }
 
 impl State {
-    /// The event with the whole picture, in pieces: all pages share the large one.
+    /// Returns the event with the full snapshot. It is in pieces, so that all pages share the large one.
     fn whole(&self) -> Vec<Bytes> {
         let head = format!("id: {}\nevent: picture\ndata: ", self.sequence);
         vec![head.into(), self.picture.clone(), Bytes::from_static(b"\n\n")]
@@ -234,7 +235,7 @@ impl State {
         self.recent.iter().map(|(_, told)| told.len()).sum()
     }
 
-    /// What came after a change; nothing where that is not known any more.
+    /// Returns the changes after number `after`. `None` if they are not all kept.
     fn since(&self, after: u64) -> Option<Vec<Bytes>> {
         let oldest = self.recent.front()?.0;
         let is_known = after.saturating_add(1) >= oldest && after <= self.sequence;
@@ -251,7 +252,7 @@ impl State {
     }
 }
 
-/// What has to be said to make the one picture the other; `null` for what is gone.
+/// Returns the diff that turns `before` into `after`. Removed entries are `null`.
 fn difference(before: &Map<String, Value>, after: &Map<String, Value>) -> Map<String, Value> {
     let mut told = Map::new();
     for (name, new) in after {
@@ -270,7 +271,7 @@ fn difference(before: &Map<String, Value>, after: &Map<String, Value>) -> Map<St
     told
 }
 
-/// Keeps a picture up to date, on a thread of its own.
+/// Keeps a feed up to date, on its own thread.
 #[derive(Clone)]
 struct Watcher {
     feed: Arc<Feed>,
@@ -312,7 +313,7 @@ impl Watcher {
         self.watched_at.elapsed() >= UNWATCHED_MAXIMUM
     }
 
-    /// Looks as long as the connection holds and somebody is there.
+    /// Refreshes the feed until the connection fails or no page is subscribed.
     fn watch(&mut self) -> Result<(), Box<dyn Error>> {
         let mut cluster = Cluster::of_daemon(self.client()?);
         let (sender, news) = mpsc::sync_channel(EVENTS_MAXIMUM);
@@ -334,7 +335,7 @@ impl Watcher {
                     is_new
                 }
                 Err(RecvTimeoutError::Timeout) => false,
-                // Who may not read events is shown the rest, by polling.
+                // Fall back to polling for a user who may not read events.
                 Err(RecvTimeoutError::Disconnected) => {
                     std::thread::sleep(PULSE_INTERVAL);
                     cluster.running()?.request(Request::WhoAmI)?;
@@ -357,13 +358,13 @@ impl Watcher {
         }
     }
 
-    /// Renews the picture. How long it holds if no event comes.
+    /// Refreshes the snapshot. Returns the time until the next refresh if no event arrives.
     fn look(&self) -> Result<Duration, Box<dyn Error>> {
         let own = self.clone();
         let looked = self.worker.run(move || {
             let (picture, cib) = Cluster::of_daemon(own.client()?).look()?;
             let view = View::of(&picture, &cib, own.events.iter().map(Arc::as_ref), &moment);
-            // A countdown has no events.
+            // A countdown produces no events, so poll faster.
             let interval = picture.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
             drop((picture, cib));
             if let Ok(Value::Object(view)) = serde_json::to_value(view) {
@@ -374,7 +375,7 @@ impl Watcher {
         Ok(looked.ok_or("the console has failed")??)
     }
 
-    /// Whether an event may change what pages show.
+    /// Stores an event if pages list it. Returns whether it may change the snapshot.
     fn remember(&mut self, event: Event) -> bool {
         let is_routine = event.kind == "result" && !is_told(&event);
         if is_told(&event) {
@@ -386,7 +387,7 @@ impl Watcher {
         !is_routine
     }
 
-    /// Has a thread of its own wait for events, until what is given back is dropped.
+    /// Forwards the daemon's events from a separate thread, until the returned handle is dropped.
     fn follow(&self, sender: SyncSender<Event>) -> Result<Hangup, Failure> {
         let after = self.events.back().map(|event| event.number);
         let events = self.client()?.events(after, true)?;
@@ -402,7 +403,7 @@ impl Watcher {
     }
 }
 
-/// A time as pages write it: they make it that of the reader.
+/// Formats a time as `@MILLISECONDS`, which pages convert to the user's local time.
 pub(crate) fn moment(wall_ms: u64) -> String {
     format!("@{wall_ms}")
 }
@@ -448,7 +449,7 @@ mod tests {
         assert!(text(&told[0]).starts_with(&(id.clone() + "event: change\n")) && told.len() == 2, "{told:?}");
         let (told, _) = feed.join(None);
         assert!(text(&told[0]).starts_with(&(id + "event: picture\n")), "{told:?}");
-        // From another picture.
+        // A number from another feed.
         let (told, _) = feed.join(Some(9));
         assert!(text(&told[0]).contains("event: picture"), "{told:?}");
         feed.show(map(json!({ "machines": { "a": 4 } })));

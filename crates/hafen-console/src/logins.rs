@@ -1,4 +1,5 @@
-//! The guard's record of log-ins. It holds a user's [ticket](hafen_sys::tickets) no longer than a session can last, whatever the server asks.
+//! The guard's record of log-ins. It holds a user's [ticket](hafen_sys::tickets) only for the lifetime of a session plus a grace
+//! period, whatever the server requests.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,10 +13,10 @@ use crate::sessions::AGE_MAXIMUM;
 
 struct Login {
     _ticket: Ticket,
-    /// The verdict on the password. It changes with the account.
+    /// The verdict at log-in. A later one differs if the account has changed.
     verdict: Verdict,
     began: Instant,
-    /// When the server last had the account checked, which it does while there is a session.
+    /// Time of the last account check. The server requests these checks while a session exists.
     checked: Instant,
 }
 
@@ -30,7 +31,7 @@ impl Logins {
         Self { folder, all: BTreeMap::new() }
     }
 
-    /// Records a verdict, and returns the one for the server. Only a right password issues a ticket.
+    /// Records a verdict, and returns the one for the server. Only a correct password issues a ticket.
     pub(crate) fn record(&mut self, question: &Question, verdict: Verdict, now: Instant) -> Verdict {
         let key = (question.user.clone(), question.address.clone());
         if question.password.is_none() {
@@ -57,7 +58,7 @@ impl Logins {
         verdict
     }
 
-    /// Ends the tickets of sessions that are over. They last a little longer, so that the server can remove the constraint of a move.
+    /// Drops the tickets of ended sessions, after a grace period in which the server can still remove the constraint of a move.
     pub(crate) fn expire(&mut self, now: Instant) {
         self.all.retain(|_, login| now < login.checked.min(login.began + AGE_MAXIMUM) + moves::WITHIN);
     }

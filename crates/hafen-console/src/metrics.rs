@@ -1,4 +1,4 @@
-//! Figures for Prometheus, also without quorum. By default, programs on this host read them without a log-in.
+//! Prometheus metrics, which are available without quorum too. By default, clients on this host need no log-in.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -16,15 +16,15 @@ use crate::access::User;
 use crate::answers::Refused;
 use crate::server::Console;
 
-/// Prometheus asks again soon.
+/// Timeout for the daemon. It is short, because Prometheus scrapes again soon.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The last answer to a reader without a log-in, and when it was complete.
+/// The last reply to a client without a log-in, and the time when it was complete.
 #[derive(Default)]
 pub(crate) struct Local(Arc<Mutex<Option<(Instant, String)>>>);
 
 impl Local {
-    /// All readers share one connection to the daemon. Those who waited for it get the same answer.
+    /// Returns the metrics, with one request to the daemon at a time. Clients that waited for that request share its result.
     async fn read(&self, console: Arc<Console>) -> String {
         let asked = Instant::now();
         let mut last = Arc::clone(&self.0).lock_owned().await;
@@ -62,7 +62,7 @@ pub(crate) async fn metrics(
     Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response())
 }
 
-/// A label's value, with what would end it escaped.
+/// Escapes a label value.
 fn label(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }

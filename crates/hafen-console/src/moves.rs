@@ -1,5 +1,5 @@
-//! Moves and restarts that leave nothing behind: their constraints are taken away when the machines have arrived or stopped. One thread sees to
-//! all of them. If it ends, a restart goes on by itself some minutes later.
+//! Removes the temporary constraints of moves and restarts once the VMs have arrived or stopped. One thread handles all of them.
+//! If it ends, a restart still continues, because its constraint expires after a few minutes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -11,16 +11,16 @@ use crate::access::User;
 use crate::locked;
 use crate::server::{ANSWER_TIMEOUT, Console};
 
-/// So long a move is waited for. Then its constraint stays, and the status names it.
+/// Timeout for a move. After it, the constraint stays, and the status lists it.
 pub(crate) const WITHIN: Duration = Duration::from_secs(1_800);
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
-/// What is restarted is down until its constraint is gone.
+/// Shorter polling interval, because a restarting resource is down until its constraint is removed.
 const RESTART_LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What a user moves, and since when nothing was added to it.
+/// A user, the time of that user's latest move, and the pending constraints.
 type OfUser = (User, Instant, Vec<Passing>);
 
-/// Moves on their way, by who made them.
+/// Moves and restarts in progress, by user name.
 #[derive(Default)]
 pub(crate) struct Moves {
     all: Mutex<BTreeMap<String, OfUser>>,
@@ -33,7 +33,7 @@ impl Moves {
 }
 
 impl Console {
-    /// Waits until moves have ended, and takes their constraints away.
+    /// Registers temporary constraints. A background thread removes them when their moves or stops have ended.
     pub(crate) fn see_through(self: &Arc<Self>, user: &User, passing: Vec<Passing>) {
         if passing.is_empty() {
             return;
@@ -50,7 +50,7 @@ impl Console {
         }
     }
 
-    /// Whether there are still moves on their way.
+    /// Sleeps, then removes the constraints that are done. Returns whether any are left.
     fn look_after_moves(&self) -> bool {
         let is_urgent = self.moves().all().values().any(|(.., own)| own.iter().any(Passing::is_restart));
         std::thread::sleep(if is_urgent { RESTART_LOOK_INTERVAL } else { LOOK_INTERVAL });
@@ -60,7 +60,7 @@ impl Console {
             let mut own = own.unwrap_or_default();
             if let Ok(client) = self.connect(&user.name, ANSWER_TIMEOUT) {
                 let mut cluster = Cluster::of_daemon(client).by(format!("{}, to tidy up", user.origin()));
-                // What fails now is tried again.
+                // Failures are retried in the next round.
                 let _ = cluster.tidy_up_after(&mut own);
             }
             if let Some((.., all)) = self.moves().all().get_mut(&user.name) {

@@ -1,4 +1,4 @@
-//! The description of the API, made from its code.
+//! Generates the OpenAPI description from the code.
 
 use utoipa::OpenApi;
 
@@ -82,7 +82,7 @@ pub fn document() -> String {
 mod tests {
     use super::*;
 
-    /// `HAFEN_UPDATE=1` writes it anew.
+    /// `HAFEN_UPDATE=1` regenerates `openapi.json`.
     #[test]
     fn the_committed_description_is_that_of_the_code() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");

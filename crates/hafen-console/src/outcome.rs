@@ -1,4 +1,4 @@
-//! What changes lead to, in lines of fixed kinds, so that the eye learns them.
+//! The preview of changes for the UI. Its lines have a fixed set of kinds, so that users recognize them at a glance.
 
 use std::collections::BTreeSet;
 
@@ -82,7 +82,7 @@ pub(crate) enum Kind {
 impl Outcome {
     pub(crate) fn of(considered: &Considered, proposals: &[Proposal]) -> Self {
         let preview = &considered.preview;
-        // That it stops is part of that it would not run any more.
+        // Omit the stop of a resource that has no host left: its `Nowhere` line covers that.
         let has_no_place = |one: &&Consequence| {
             one.to.is_none() && preview.leaves_nowhere().any(|idle| idle.resource == one.subject)
         };
@@ -134,12 +134,12 @@ impl Outcome {
     }
 }
 
-/// What an edit deletes without naming it.
+/// Returns a warning for each object that an edit deletes without naming it, and for each VM definition that it deletes.
 fn deleted_along(Considered { before, after, .. }: &Considered, proposals: &[Proposal]) -> Vec<String> {
     let names = |id: &String| {
         proposals.iter().any(|one| match one {
             Proposal::Configure { replaces, .. } => replaces.contains(id),
-            // The constraints of moves come and go.
+            // Do not warn about the temporary constraints of moves.
             other => {
                 other.subject() == id || id.starts_with("cli-") || matches!(other, Proposal::Undo { .. })
             }
@@ -154,7 +154,7 @@ fn deleted_along(Considered { before, after, .. }: &Considered, proposals: &[Pro
     told.collect()
 }
 
-/// A short digest.
+/// Returns the first 8 bytes of the SHA-256 of the value's JSON, in hex.
 pub(crate) fn fingerprint(what: &impl Serialize) -> String {
     let text = serde_json::to_vec(what).unwrap_or_default();
     digest(&SHA256, &text).as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
@@ -164,19 +164,19 @@ fn said(kind: Kind, subject: &str, reason: String) -> Line {
     Line { kind, subject: subject.to_owned(), from: None, to: None, reason: Some(reason), is_blocked: false }
 }
 
-/// What runs and has no place left, or is to run and has none.
+/// Builds the line for a resource that no host can run: `Nowhere` if it is running, a warning if it is only meant to run.
 fn nowhere(idle: &Idle) -> Line {
     if idle.from.is_empty() {
         return said(Kind::Warning, "", idle.to_string());
     }
-    // Why it leaves is the change itself; what counts is why it may go nowhere else.
+    // The change itself explains why the resource leaves its host. Show only why it cannot run elsewhere.
     let is_elsewhere = |one: &&Hindrance| one.host.as_ref().is_none_or(|host| !idle.from.contains(host));
     let reasons: Vec<String> = idle.reasons.iter().filter(is_elsewhere).map(ToString::to_string).collect();
     let line = said(Kind::Nowhere, &idle.resource, reasons.join("; "));
     Line { from: Some(idle.from.join(", ")), reason: line.reason.filter(|text| !text.is_empty()), ..line }
 }
 
-/// An instance of a clone, or a fence device, that leaves a host which goes into standby.
+/// Whether the consequence is a clone instance stopping on, or a fence device leaving, a host that the proposals put in standby.
 fn belongs_to_standby(considered: &Considered, proposals: &[Proposal], one: &Consequence) -> bool {
     let resource = considered.before.resource(one.subject.split(':').next().unwrap_or_default());
     let is_device = resource.is_some_and(|found| found.is_fencing_device());
@@ -201,7 +201,7 @@ fn line(one: &Consequence) -> Line {
         _ => Kind::Changes,
     };
     let verb = (kind == Kind::Changes).then(|| one.verb.to_lowercase());
-    // The scheduler gives this reason for every stop, also for one that was asked for.
+    // The scheduler gives this reason for every stop, even for a requested one.
     let reason = match (verb, one.reason.clone().filter(|reason| reason != "node availability")) {
         (Some(verb), Some(reason)) => Some(format!("{verb}: {reason}")),
         (verb, reason) => verb.or(reason),

@@ -1,4 +1,4 @@
-//! The daemon's events as pages list them.
+//! Filters and formats the daemon's events for the UI.
 
 use std::collections::BTreeMap;
 
@@ -21,10 +21,10 @@ pub(crate) struct PastView {
     about_host: Option<String>,
 }
 
-/// So many events a page is given.
+/// Limit of recent events sent to a page.
 const PAST_MAXIMUM: usize = 100;
 
-/// Whether an event is for people. What is ordered and answered for each monitor is not.
+/// Whether an event is shown to users. Routine events, such as commands and successful monitors, are not.
 pub(crate) fn is_told(event: &Event) -> bool {
     let is_routine = matches!(event.operation.as_deref(), Some("monitor" | "notify"));
     let has_failed = event.result == Some(EventResult::Failed);
@@ -46,7 +46,7 @@ impl From<&Event> for PastView {
             host: event.host.clone(),
             kind: event.kind.clone(),
             text: done(event).unwrap_or_else(|| event.text.clone()),
-            // The key of a transition is for programs.
+            // A transition key is of no use to a human reader.
             cause: if event.cause.split(':').count() == 4 { String::new() } else { event.cause.clone() },
             version: event.version.clone(),
             resource: event.resource.clone(),
@@ -55,7 +55,7 @@ impl From<&Event> for PastView {
     }
 }
 
-/// What was done to a resource, where that went as planned.
+/// Describes a successful start, stop, migration step, promotion or demotion. `None` for any other event.
 fn done(event: &Event) -> Option<String> {
     let (resource, host) = (event.resource.as_ref()?, event.about_host.as_ref()?);
     if event.kind != "result" || event.result != Some(EventResult::Ok) {
@@ -74,7 +74,8 @@ fn done(event: &Event) -> Option<String> {
     Some(format!("{resource} {verb} {host}{}", took.unwrap_or_default()))
 }
 
-/// The last events, the newest first. The three steps of a live migration become one entry: its stop on the source is no outage.
+/// Returns the latest events, newest first. The three steps of a live migration become one entry, since the stop on the source
+/// host is not an outage.
 pub(crate) fn recent<'e>(events: impl DoubleEndedIterator<Item = &'e Event>) -> Vec<PastView> {
     let events: Vec<&Event> = events.rev().filter(|event| is_told(event)).take(3 * PAST_MAXIMUM).collect();
     let mut told: Vec<PastView> = Vec::new();

@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes as pages show them.
+//! The view model of remote nodes and guest nodes.
 
 use hafen_operations::{Picture, condition_of_host};
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! The server, and what all answers have in common.
+//! The HTTP server: shared state, the pool for blocking work, TLS, and the middleware for all replies.
 
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -36,31 +36,31 @@ use crate::sessions::{Sessions, watch_accounts};
 use crate::shares::Shares;
 use crate::{Connect, ConsoleError, Settings, api, assets, locked, metrics};
 
-/// So long what the daemon is called is not asked again.
+/// Cache lifetime of the host and cluster names.
 const NAME_KEPT: Duration = Duration::from_secs(3);
-/// No request has a larger body, in bytes.
+/// Size limit of a request body.
 const BODY_BYTES_MAXIMUM: usize = 256 << 10;
-/// An answer that takes longer is given up.
+/// Timeout of an HTTP request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the daemon may take.
+/// Timeout of a request to the daemon.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
-/// So many questions are worked on at a time, and others wait that long.
+/// Limit of concurrent blocking tasks. Further ones wait for at most [`WORK_WAIT`].
 const WORK_MAXIMUM: usize = 8;
-/// One user gets no more of them. Work that has begun keeps its place, also after its request has timed out.
+/// Limit of blocking tasks per user. A task that has begun keeps its slot, even after its request has timed out.
 const WORK_OF_USER_MAXIMUM: usize = 6;
-/// Open VM consoles of one user. Each takes one of the 32 connections that the daemon gives to this server.
+/// Limit of open VM consoles per user. Each takes one of the 32 connections that the daemon gives to this server.
 const SCREENS_OF_USER_MAXIMUM: usize = 12;
 const WORK_WAIT: Duration = Duration::from_secs(10);
 
-/// Scripts, styles and all else come from here alone, and no other page may frame these.
+/// Allows scripts, styles and all other content only from this origin, and forbids framing.
 pub(crate) const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self' data:; font-src 'self'; connect-src 'self'; manifest-src 'self'; frame-src 'self'; \
      base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
-/// The names of the host and of its cluster; nothing while the daemon does not answer.
+/// The names of the host and of its cluster. `None` while the daemon does not reply.
 type Name = Option<(String, String)>;
 
-/// All that requests need.
+/// State shared by all requests.
 pub(crate) struct Console {
     connect: Connect,
     live: Live,
@@ -70,13 +70,13 @@ pub(crate) struct Console {
     work: Arc<Semaphore>,
     work_shares: Shares,
     pub(crate) screen_shares: Shares,
-    /// Nothing where metrics always need a log-in.
+    /// `None` if the metrics always need a log-in.
     pub(crate) local_metrics: Option<metrics::Local>,
     fingerprint: Option<String>,
     others: Vec<(String, String)>,
     moves: Moves,
     jobs: Jobs,
-    /// What the daemon is called, and when it said so: strangers may ask.
+    /// The cached names and when they were fetched. Clients without a log-in can request them.
     name: Mutex<Option<(Instant, Name)>>,
 }
 
@@ -132,24 +132,25 @@ impl Console {
         self.fingerprint.as_deref()
     }
 
-    /// The consoles of other hosts: a name and an address each.
+    /// Returns the host name and URL of the other hosts' consoles.
     pub(crate) fn others(&self) -> &[(String, String)] {
         &self.others
     }
 
-    /// A connection to the daemon with the rights of a user.
+    /// Connects to the daemon with the rights of a user.
     pub(crate) fn connect(&self, user: &str, timeout: Duration) -> Result<Client, ClientError> {
         let mut client = (self.connect)(timeout)?;
         client.act_as(user);
         Ok(client)
     }
 
-    /// The status, which the daemon gives to the server without a log-in.
+    /// Returns the status, which the daemon gives to the server without a logged-in user.
     pub(crate) fn own_status(&self, timeout: Duration) -> Option<StatusReport> {
         (self.connect)(timeout).and_then(|mut client| client.status()).ok()
     }
 
-    /// As [`Self::work`], and logs the request and whether the cluster accepted it. `what` is an infinitive, such as "fence host1".
+    /// Like [`Self::work`], but also logs the request and whether the cluster accepted it. `what` is an infinitive, such as
+    /// "fence host1".
     pub(crate) async fn audited<T: Send + 'static>(
         self: &Arc<Self>,
         user: &User,
@@ -158,7 +159,7 @@ impl Console {
     ) -> Result<T, Refused> {
         user.note(format_args!("asks to {what}"));
         let who = user.clone();
-        // The work goes on when its request has timed out.
+        // Log inside the task, because it continues after its request has timed out.
         self.work(user, move |cluster| {
             let outcome = act(cluster);
             match &outcome {
@@ -170,7 +171,7 @@ impl Console {
         .await
     }
 
-    /// Does something to the cluster with the rights of a user, as [`Self::block`] does.
+    /// Runs `act` on the cluster with the rights of a user, through [`Self::block`].
     pub(crate) async fn work<T: Send + 'static>(
         self: &Arc<Self>,
         user: &User,
@@ -188,7 +189,7 @@ impl Console {
         .await
     }
 
-    /// Does something that blocks, on one of a few threads. It never begins after its request has timed out or gone away.
+    /// Runs blocking work on one of a few threads. It never begins after its request has timed out or was dropped.
     pub(crate) async fn block<T: Send + 'static>(
         self: &Arc<Self>,
         user: &User,
@@ -213,14 +214,14 @@ impl Console {
         done.await.map_err(broken)?
     }
 
-    /// The names of the host and of its cluster.
+    /// Returns the names of the host and of its cluster, cached for [`NAME_KEPT`].
     pub(crate) async fn name(&self) -> Name {
         if let Some((at, name)) = &*locked(&self.name)
             && at.elapsed() < NAME_KEPT
         {
             return name.clone();
         }
-        // Whoever comes meanwhile is told what was so.
+        // Concurrent requests get the old value meanwhile.
         let old = locked(&self.name).take().and_then(|(_, name)| name);
         *locked(&self.name) = Some((Instant::now(), old));
         let connect = Arc::clone(&self.connect);
@@ -237,7 +238,7 @@ impl Console {
     }
 }
 
-/// A console that listens.
+/// A console that is bound to its address.
 pub struct Server {
     runtime: tokio::runtime::Runtime,
     listener: TcpListener,
@@ -247,10 +248,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Begins to listen. Without accounts in the settings, its guard is at the other end of standard input.
-    ///
-    /// # Errors
-    /// It cannot begin.
+    /// Binds the listener. Unless the settings name an accounts file, standard input must be the socket to the guard.
     pub fn bind(settings: Settings) -> Result<Self, ConsoleError> {
         let system = |what| move |reason| ConsoleError::System { what, reason };
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
@@ -272,17 +270,14 @@ impl Server {
         Ok(Self { runtime, listener, acceptor, console, address })
     }
 
-    /// Where it is found.
+    /// Returns the console's URL.
     #[must_use]
     pub fn url(&self) -> String {
         let scheme = if self.console.is_encrypted() { "https" } else { "http" };
         format!("{scheme}://{}/", self.address)
     }
 
-    /// Serves until the process is ended.
-    ///
-    /// # Errors
-    /// It cannot go on.
+    /// Serves requests until the process ends.
     pub fn run(self) -> Result<Infallible, ConsoleError> {
         tracing::info!("the console listens on {}", self.url());
         let router = router(&self.console);
@@ -291,14 +286,14 @@ impl Server {
     }
 }
 
-/// The socket that the guard has given as standard input.
+/// Returns the socket that the guard passed as standard input.
 fn guard_socket() -> std::io::Result<UnixStream> {
     let stream = std::os::unix::net::UnixStream::from(rustix::io::dup(std::io::stdin())?);
     stream.set_nonblocking(true)?;
     UnixStream::from_std(stream)
 }
 
-/// Where the host has no IPv6, all IPv4 addresses are meant.
+/// Binds the address. A wildcard address falls back to all IPv4 addresses, for hosts without IPv6.
 async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), ConsoleError> {
     let mut bound = TcpListener::bind(address).await;
     if bound.is_err() && address.ip().is_unspecified() {
@@ -309,7 +304,7 @@ async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), Consol
     Ok((listener, address))
 }
 
-/// What speaks TLS, and the beginning of its certificate's SHA-256.
+/// Returns the TLS acceptor, and the first bytes of the certificate's SHA-256 fingerprint.
 fn acceptor(certificate: &str, key: &str) -> Result<(TlsAcceptor, String), ConsoleError> {
     let unusable = |error: &dyn std::fmt::Display| ConsoleError::Certificate(error.to_string());
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate.as_bytes()).collect();
@@ -340,7 +335,7 @@ fn router(console: &Arc<Console>) -> Router {
         .with_state(Arc::clone(console))
 }
 
-/// Gives up what takes too long. A stream begins in time, and goes on as long as somebody listens.
+/// Applies [`REQUEST_TIMEOUT`]. A stream only has to begin in time, and then lasts as long as the client is connected.
 async fn in_time(request: Request, next: Next) -> Response {
     match tokio::time::timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
@@ -362,7 +357,7 @@ async fn with_headers(request: Request, next: Next) -> Response {
     response
 }
 
-/// A file of the console itself.
+/// Builds the reply for an embedded file.
 pub(crate) fn file(kind: &'static str, bytes: &'static [u8]) -> Response {
     ([(header::CONTENT_TYPE, kind)], Body::from(bytes)).into_response()
 }
@@ -400,7 +395,7 @@ mod tests {
         runtime.expect("a runtime").block_on(async {
             let (release, released) = mpsc::channel::<()>();
             tokio::task::spawn_blocking(move || released.recv());
-            // The first ones wait for the thread, and the others for a place.
+            // The first tasks wait for the thread, and the others for a slot.
             for _ in 0..2 * WORK_MAXIMUM {
                 let begun = Arc::clone(&begun);
                 let request = console.block(&ann, move |_| Ok(begun.fetch_add(1, Ordering::SeqCst)));

@@ -11,13 +11,13 @@ use crate::access::User;
 use crate::guard::Verdict;
 use crate::server::Console;
 
-/// A session ends when it was not used for so long. An open page uses it.
+/// Idle timeout of a session. An open page counts as use.
 pub(crate) const IDLE_MAXIMUM: Duration = Duration::from_secs(1_800);
-/// It ends in any case after so long.
+/// Maximum lifetime of a session.
 pub(crate) const AGE_MAXIMUM: Duration = Duration::from_secs(43_200);
-/// So many sessions a user has: the one that was not used for the longest time makes room.
+/// Limit of sessions per user. A further one evicts the least recently used.
 const OF_USER_MAXIMUM: usize = 100;
-/// How often the accounts of those who are logged in are checked again.
+/// Interval for rechecking the accounts of logged-in users.
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// Begins one. Its token; nothing where the system has no random numbers.
+    /// Begins a session and returns its token. `None` if the system provides no random numbers.
     pub(crate) fn begin(&mut self, user: &User, password_digest: String, now: Instant) -> Option<String> {
         let (user, address) = (user.name.as_str(), user.address);
         self.all.retain(|_, session| session.is_valid(now));
@@ -56,14 +56,13 @@ impl Sessions {
         Some(token)
     }
 
-    /// Whose session it is, which is used now.
+    /// Returns the user of a valid session, and resets its idle time.
     pub(crate) fn user(&mut self, token: &str, now: Instant) -> Option<String> {
         let session = self.all.get_mut(token).filter(|session| session.is_valid(now))?;
         session.used = now;
         Some(session.user.clone())
     }
 
-    /// Ends one.
     pub(crate) fn end(&mut self, token: &str) {
         self.all.remove(token);
     }

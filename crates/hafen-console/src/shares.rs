@@ -1,4 +1,4 @@
-//! Limits for each user, so that one cannot take what all need.
+//! Per-user limits, so that one user cannot exhaust a shared resource.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -17,7 +17,7 @@ impl Shares {
         Self { size, users: Mutex::default() }
     }
 
-    /// Only those who have logged in get one, which bounds their number.
+    /// Returns the user's semaphore. Only logged-in users get one, which bounds their number.
     pub(crate) fn of_user(&self, name: &str) -> Arc<Semaphore> {
         let new = || Arc::new(Semaphore::new(self.size));
         Arc::clone(locked(&self.users).entry(name.to_owned()).or_insert_with(new))

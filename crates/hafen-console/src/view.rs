@@ -1,4 +1,4 @@
-//! The cluster as pages show it, by name, so that a change can be told by what differs.
+//! The view model of the cluster. Entries are keyed by name, so that a change can be sent as a diff.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -165,7 +165,7 @@ pub(crate) struct ProblemView {
 }
 
 impl View {
-    /// `past`: events, the oldest first.
+    /// Builds the view. `past` has the events, oldest first. `moment` formats a timestamp in milliseconds.
     pub(crate) fn of<'e>(
         picture: &Picture,
         cib: &Cib,
@@ -254,7 +254,7 @@ fn in_maintenance(found: &Whereabouts) -> Option<bool> {
     found.marks.contains(&"maintenance").then_some(true)
 }
 
-/// What a machine needs of a host, as the scheduler counts it.
+/// Returns the value of the resource's first utilization attribute that has one of these names.
 fn needed<T: std::str::FromStr>(cib: &Cib, resource: &str, names: &[&str]) -> Option<T> {
     let needs = cib.resource(resource)?.utilization();
     needs.into_iter().find(|(name, _)| names.contains(name))?.1.parse().ok()
@@ -283,11 +283,11 @@ fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: Sta
     }
 }
 
-/// Where everything that is down will start once the lost hosts are known to be off.
+/// Maps each resource to the host where it will start once the unclean hosts are confirmed off.
 fn next_hosts(picture: &Picture, cib: &Cib) -> BTreeMap<String, String> {
     let unclean = picture.nodes().filter(|host| host.state == "unclean");
     let lost: Vec<String> = unclean.map(|host| host.name.clone()).collect();
-    // From a host that is cut off nobody can tell.
+    // An isolated host cannot predict this.
     if lost.is_empty() || !picture.sees_all() {
         return BTreeMap::new();
     }
@@ -299,7 +299,8 @@ fn next_hosts(picture: &Picture, cib: &Cib) -> BTreeMap<String, String> {
     starts.collect()
 }
 
-/// What becomes of the machines that are down, in a sentence.
+/// Returns a sentence on what will happen to the VMs that are down. `None` if no VM is down, or this host is cut off from the
+/// cluster.
 fn outlook(
     picture: &Picture,
     machines: &BTreeMap<String, MachineView>,
@@ -323,14 +324,14 @@ fn outlook(
     }
 }
 
-/// The rows of "what is wrong".
+/// Builds the rows of the problem list.
 fn rows(
     picture: &Picture,
     cib: &Cib,
     moment: &dyn Fn(u64) -> String,
     asks: &BTreeSet<&str>,
 ) -> Vec<ProblemView> {
-    // The row about quorum names the hosts that are not seen. They may be well.
+    // Omit unreachable hosts: the quorum row lists them, and they may be healthy.
     let is_unseen = |one: &Problem| {
         let host = picture.status.hosts.iter().find(|host| Some(&host.name) == one.host.as_ref());
         !picture.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == "offline")
@@ -363,7 +364,7 @@ fn rows(
         row => row,
     };
     let mut rows: Vec<ProblemView> = all.map(row).collect();
-    // A host that was fenced and is not back is one row.
+    // Use a single row for a host that was fenced and has not rejoined.
     if let Some(fenced) = last_fencing(picture, moment) {
         match rows.iter_mut().find(|row| row.kind == "host" && row.host == fenced.host) {
             Some(row) => {
@@ -378,7 +379,8 @@ fn rows(
     rows
 }
 
-/// A recovery that went well leaves no problem behind, but whoever looks in the morning should learn of it.
+/// Returns a row for the last successful fencing, if it is recent. A successful recovery leaves no problem behind, but an
+/// administrator who checks the next morning should still learn of it.
 fn last_fencing(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Option<ProblemView> {
     const SHOWN_SECONDS: u64 = 12 * 3_600;
     let record = picture.fencings.iter().rfind(|record| record.outcome == FenceOutcome::Succeeded)?;

@@ -1,13 +1,14 @@
-//! One thread for work that needs much memory for a moment.
+//! A single thread for work that briefly needs much memory.
 //!
-//! The allocator keeps freed memory for the thread that used it. With a thread for each user, each would keep room for a parsed CIB.
+//! The allocator keeps freed memory for the thread that used it. With a thread per user, each would keep enough for a parsed CIB.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{self, Sender};
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// The thread ends when the last clone is dropped. Callers wait for their job, so the queue holds at most one of each.
+/// Handle of the thread, which ends when the last clone is dropped. Callers wait for their job, so the queue holds at most one
+/// job per caller.
 #[derive(Clone)]
 pub(crate) struct Worker(Sender<Job>);
 
@@ -20,7 +21,7 @@ impl Worker {
         Self(sender)
     }
 
-    /// The result of a job; `None` if it panicked.
+    /// Runs a job and returns its result. `None` if it panicked.
     pub(crate) fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (sender, result) = mpsc::channel();
         self.0.send(Box::new(move || drop(sender.send(job())))).ok()?;

@@ -1,4 +1,4 @@
-//! bench: parsing a CIB, planning for it in memory, and writing the graph, each by itself.
+//! bench: separate measurements of parsing a CIB, planning in memory, and writing the graph.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 use std::hint::black_box;

@@ -1,5 +1,5 @@
-//! CIBs for measuring: the pattern of a cluster for virtual machines. Each machine is a Xen domain on a volume group of
-//! its own, and the volume groups need clustered LVM, which needs the lock manager, on every host.
+//! CIBs for benchmarks, modelled on a typical VM cluster. Each VM is a Xen domain on its own volume group. The volume groups need
+//! clustered LVM, which needs the lock manager, on every host.
 
 mod remote;
 
@@ -10,24 +10,23 @@ use hafen_scheduler::parameters_digest;
 
 pub use remote::remote_cib;
 
-/// What a cluster is doing.
+/// The state of a benchmark cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     /// Nothing runs, and nothing was probed.
     Stopped,
-    /// All is as it should be.
+    /// All resources run, and no action is needed.
     Running,
     /// The first host is lost.
     Failed,
-    /// Every resource was given other parameters since.
+    /// Every resource's parameters have changed since its start.
     Changed,
 }
 
 impl State {
-    /// All of them.
     pub const ALL: [State; 4] = [State::Stopped, State::Running, State::Failed, State::Changed];
 
-    /// Its word in tables.
+    /// Returns the state's name in tables.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -39,18 +38,18 @@ impl State {
     }
 }
 
-/// A resource of the pattern.
+/// A resource of the benchmark cluster.
 struct Agent<'a> {
     id: &'a str,
     class: &'a str,
     provider: Option<&'a str>,
     type_: &'a str,
-    /// Its only parameter.
+    /// Name and value of the resource's only parameter.
     parameter: Option<(&'a str, String)>,
     monitor_seconds: Option<u32>,
 }
 
-/// Who runs where in a cluster, and what its hosts remember of that.
+/// Builds the XML of a benchmark CIB, including the placement and the operation history.
 struct Book {
     text: String,
     hosts: usize,
@@ -58,7 +57,7 @@ struct Book {
     calls: u32,
 }
 
-/// The CIB of a cluster of so many hosts and machines.
+/// Returns the CIB of a cluster with the given numbers of hosts and VMs.
 #[must_use]
 pub fn cib(hosts: usize, machines: usize, state: State) -> String {
     let mut book = Book::begin(hosts, state);
@@ -74,7 +73,7 @@ pub fn cib(hosts: usize, machines: usize, state: State) -> String {
 }
 
 impl Book {
-    /// All that comes before the resources.
+    /// Writes the CIB up to the start of the resources.
     fn begin(hosts: usize, state: State) -> Book {
         let mut book = Book { text: String::new(), hosts, state, calls: 0 };
         book.add(
@@ -166,7 +165,7 @@ impl Book {
         }
     }
 
-    /// One resource runs on top of another.
+    /// Colocates `upper` with `lower`, and orders it after `lower`.
     fn stack(&mut self, upper: &str, lower: &str) {
         let _ = writeln!(
             self.text,
@@ -204,7 +203,7 @@ impl Book {
         self.add("</lrm_resources></lrm></node_state>\n");
     }
 
-    /// Whether what has that number runs on a host: nothing on the host of its own number, which fences it.
+    /// Whether the resource with this number runs on `host`. It runs on the next host, so a fence device avoids its own target.
     fn is_home(&self, number: usize, host: usize) -> bool {
         number % self.hosts + 1 == host
     }
@@ -292,7 +291,7 @@ mod tests {
 
     use super::*;
 
-    /// How many operations of agents, and fencings, follow.
+    /// Returns the numbers of planned resource operations and fencing actions.
     fn steps(state: State) -> [usize; 2] {
         let cib = Cib::parse(&cib(3, 6, state)).expect("a CIB");
         assert!(hafen_cib::schema::validate(&cib).is_empty());

@@ -1,4 +1,4 @@
-//! A difference as a case of the project's own.
+//! Saves a difference as a test case of the scheduler.
 
 use std::fs;
 use std::io;
@@ -7,11 +7,7 @@ use std::path::Path;
 use crate::graph::Graph;
 use crate::tree::Tree;
 
-/// Writes a case folder: the CIB, and the oracle's plan as what is expected.
-///
-/// # Errors
-///
-/// What kept it from being written.
+/// Writes a case directory: the CIB, and the oracle's plan as the expected result.
 pub fn save(folder: &Path, cib: &Tree, expected: &Graph) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     fs::write(folder.join("cib.xml"), cib.to_xml())?;

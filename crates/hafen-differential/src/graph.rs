@@ -1,4 +1,4 @@
-//! Transition graphs without their numbers, and how two of them differ.
+//! Compares transition graphs, ignoring the IDs of their actions and synapses.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -6,41 +6,37 @@ use std::hash::{Hash as _, Hasher};
 
 use hafen_cib::xml::{Document, Element};
 
-/// What makes an action the same in two graphs: kind, operation, key, place.
+/// The key that matches an action across two graphs: kind, operation, operation key and node.
 pub type Identity = (String, String, String, String);
 
 /// An action with its attributes, its resource and its synapse's priority.
 type Detail = (Identity, Vec<(String, String)>, Vec<String>, String);
 
-/// A graph without its numbers.
+/// A transition graph without numeric IDs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Graph {
     /// How often each action occurs.
     pub actions: BTreeMap<Identity, usize>,
-    /// How often each action waits for each.
+    /// How often each edge occurs, keyed by the input and the action that waits for it.
     pub edges: BTreeMap<(Identity, Identity), usize>,
     details: BTreeMap<Detail, usize>,
 }
 
-/// How far two answers are held against each other.
+/// The depth of a comparison. Each level includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// The same actions.
     Decisions,
-    /// And the same edges between them.
+    /// The same edges.
     Graph,
-    /// And the same attributes on each.
+    /// The same attributes on each action.
     Full,
-    /// And the same scores.
+    /// The same scores.
     Scores,
 }
 
 impl Level {
-    /// The level of that name.
-    ///
-    /// # Errors
-    ///
-    /// The names that there are.
+    /// Parses a level's name. The error lists the valid names.
     pub fn parse(name: &str) -> Result<Level, String> {
         match name {
             "decisions" => Ok(Level::Decisions),
@@ -51,7 +47,6 @@ impl Level {
         }
     }
 
-    /// Its name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -63,21 +58,16 @@ impl Level {
     }
 }
 
-/// What one side says of a CIB.
+/// One scheduler's result for a CIB.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Answer {
-    /// The graph.
     pub graph: Graph,
     /// The lines of scores, sorted.
     pub scores: Vec<String>,
 }
 
 impl Answer {
-    /// Takes a graph's XML and the text of the scores.
-    ///
-    /// # Errors
-    ///
-    /// A graph that cannot be read.
+    /// Parses a graph's XML and the text of the scores.
     pub fn read(graph: &str, scores: &str) -> Result<Answer, String> {
         let mut lines: Vec<String> =
             scores.lines().map(|line| line.trim_end().to_owned()).filter(|line| !line.is_empty()).collect();
@@ -86,14 +76,14 @@ impl Answer {
     }
 }
 
-/// A difference between two answers.
+/// A difference between two schedulers' results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
-    /// The first level at which they differ.
+    /// The lowest level at which the results differ.
     pub level: Level,
-    /// In short words without names: the kinds of what is missing and of what is extra.
+    /// The kinds of the missing and extra items, without resource or node names. Used to group similar differences.
     pub signature: Vec<String>,
-    /// In lines for people.
+    /// A description for the user.
     pub text: String,
 }
 
@@ -139,7 +129,7 @@ impl Graph {
         Ok(graph)
     }
 
-    /// Adds what counts at a level to a hash.
+    /// Hashes the parts of the graph that are compared at `level`.
     pub fn hash_at(&self, level: Level, hash: &mut impl Hasher) {
         self.actions.hash(hash);
         if level >= Level::Graph {
@@ -150,7 +140,7 @@ impl Graph {
         }
     }
 
-    /// The graph as lines for people: each action, then what it waits for.
+    /// Formats the graph for the user: each action, followed by its inputs.
     #[must_use]
     pub fn describe(&self) -> String {
         let mut text = String::new();
@@ -186,7 +176,7 @@ fn detail(me: &Identity, event: Element<'_>, synapse: Element<'_>) -> Detail {
     (me.clone(), attributes, others, synapse.attribute("priority").unwrap_or("").to_owned())
 }
 
-/// An action in words.
+/// Formats an action on one line.
 #[must_use]
 pub fn short((kind, _, key, place): &Identity) -> String {
     let what = match kind.as_str() {
@@ -196,7 +186,7 @@ pub fn short((kind, _, key, place): &Identity) -> String {
     if place.is_empty() { what } else { format!("{what} on {place}") }
 }
 
-/// An action's kind, without names.
+/// Returns an action's kind, without resource or node names.
 fn kind((kind, operation, key, _): &Identity) -> String {
     if kind == "pseudo_event" && key.starts_with(operation.as_str()) {
         // all_stopped, load_stopped_NODE and their like.
@@ -205,7 +195,7 @@ fn kind((kind, operation, key, _): &Identity) -> String {
     if kind == "pseudo_event" { format!("({operation})") } else { operation.clone() }
 }
 
-/// What is in the first and not in the second, as often as it is.
+/// Returns the items that occur more often in `first` than in `second`.
 fn beyond<'a, T: Ord>(
     first: &'a BTreeMap<T, usize>,
     second: &'a BTreeMap<T, usize>,
@@ -216,7 +206,7 @@ fn beyond<'a, T: Ord>(
         .map(|(item, _)| item)
 }
 
-/// How our answer differs from the oracle's, up to a level; `None` where they agree.
+/// Compares our result with the oracle's up to `level`. Returns `None` if they agree.
 #[must_use]
 pub fn compare(oracle: &Answer, ours: &Answer, level: Level) -> Option<Difference> {
     let (want, got) = (&oracle.graph, &ours.graph);

@@ -1,4 +1,5 @@
-//! shell: the differential test. Random, valid CIBs, on which our scheduler and Debian 13's `crm_simulate` must agree.
+//! Shell: the differential test. It generates random valid CIBs, on which our scheduler and Debian 13's `crm_simulate` must
+//! agree.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod book;

@@ -1,4 +1,4 @@
-//! shell: the differential test. See `./dev differential`.
+//! Shell: the command line of the differential test. See `./dev differential`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 use std::collections::BTreeMap;
@@ -85,7 +85,7 @@ fn main() -> ExitCode {
         }
     };
     oracle.validate = arguments.validate;
-    // A panic in the scheduler is a difference, and is told with its CIB.
+    // Silence panic messages. A panic in the scheduler counts as a difference, and is reported with its CIB.
     std::panic::set_hook(Box::new(|_| {}));
     let done = match &arguments.cib {
         Some(path) if path.is_dir() => folder(&oracle, path, &arguments),
@@ -110,7 +110,7 @@ fn one(oracle: &Oracle, path: &Path, arguments: &Arguments) -> std::io::Result<b
             println!("the oracle refuses it: {complaint}");
             return Ok(false);
         }
-        // What is agreed on is worth keeping, too.
+        // Save the case even if both sides agree.
         Some(Ok(answer)) if arguments.cases.is_some() && arguments.shrink == 0 => {
             let folder = arguments.cases.as_deref().unwrap_or(Path::new("."));
             case::save(&folder.join(&name), &tree, &answer.graph)?;
@@ -126,7 +126,7 @@ fn one(oracle: &Oracle, path: &Path, arguments: &Arguments) -> std::io::Result<b
     Ok(false)
 }
 
-/// Which CIBs in a folder still show a difference.
+/// Compares both schedulers on each CIB in a directory and prints the differences. Returns `true` if there are none.
 fn folder(oracle: &Oracle, path: &Path, arguments: &Arguments) -> std::io::Result<bool> {
     let mut names: Vec<PathBuf> = std::fs::read_dir(path)?.flatten().map(|entry| entry.path()).collect();
     names.retain(|name| name.extension().is_some_and(|extension| extension == "xml"));
@@ -161,7 +161,7 @@ fn many(oracle: &Oracle, arguments: &Arguments) -> std::io::Result<bool> {
     let mut kinds: Vec<(String, Vec<u64>)> = kinds.into_iter().collect();
     kinds.sort_by_key(|(_, seeds)| std::cmp::Reverse(seeds.len()));
     for (_, seeds) in kinds.iter().take(arguments.shrink) {
-        // The smallest is soon shrunk.
+        // The smallest CIB shrinks fastest.
         let size =
             |seed: &&u64| summary.differences.get(seed).map_or(usize::MAX, |one| one.cib.to_xml().len());
         let Some(seed) = seeds.iter().min_by_key(size) else { continue };
@@ -191,7 +191,7 @@ fn many(oracle: &Oracle, arguments: &Arguments) -> std::io::Result<bool> {
     Ok(count == 0)
 }
 
-/// A difference's kind in short.
+/// Returns a short label for the kind of a difference, used to group differences.
 fn kind(found: &Found) -> String {
     let signature = &found.difference.signature;
     let rest = if signature.len() > 3 { format!(" +{}", signature.len() - 3) } else { String::new() };

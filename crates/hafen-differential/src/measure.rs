@@ -1,4 +1,4 @@
-//! What a command costs, and what planning costs in this process.
+//! Measures the CPU time and memory of a command, and the CPU time of planning in this process.
 
 use hafen_cib::xml::Limits;
 use hafen_cib::{Cib, Document};
@@ -6,25 +6,25 @@ use hafen_scheduler::{Options, report};
 use std::io;
 use std::process::{Command, Stdio};
 
-/// The resources that one run took.
+/// The cost of one run.
 #[derive(Clone, Debug)]
 pub struct Cost {
-    /// Processor time, for the program and for the kernel on its behalf.
+    /// User and system CPU time.
     pub seconds: f64,
-    /// Resident memory at its peak.
+    /// Peak resident memory.
     pub memory_mb: u64,
 }
 
-/// How often each figure is taken: the smallest is the one that was least disturbed.
+/// Number of measurements of each figure. The smallest is kept, as it was disturbed least.
 const TRIES: usize = 3;
-/// A command that takes longer is not run again.
+/// Time in seconds above which a measurement is not repeated.
 const LONG_S: f64 = 2.0;
 
-/// What one run of a command takes. A short one is run many times in a row, since the kernel's clock is coarse.
+/// Measures one run of a command, averaged over `rounds` consecutive runs because the kernel's clock is coarse.
 ///
 /// # Errors
 ///
-/// That the command failed, or that there is no `time`.
+/// The command failed, or `/usr/bin/time` is missing.
 pub fn command(words: &[String], rounds: u32) -> io::Result<Cost> {
     let mut best: Option<Cost> = None;
     for _ in 0..TRIES {
@@ -60,18 +60,18 @@ fn once(words: &[String], rounds: u32) -> io::Result<Cost> {
     Ok(Cost { seconds: (user + system) / f64::from(rounds), memory_mb })
 }
 
-/// The processor time that this thread has used, which other work on the machine disturbs less than the time that passes.
+/// Returns this thread's CPU time, which other load on the machine disturbs less than the wall-clock time.
 fn spent_s() -> Result<f64, String> {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").map_err(|error| error.to_string())?;
     let nanoseconds = text.split_whitespace().next().and_then(|word| word.parse::<u64>().ok());
     nanoseconds.map(|spent| spent as f64 / 1e9).ok_or_else(|| format!("schedstat says: {text}"))
 }
 
-/// How many seconds of processor time it takes from a CIB in memory to its plan.
+/// Returns the CPU seconds needed to compute the plan of a parsed CIB.
 ///
 /// # Errors
 ///
-/// That it is no CIB, or that the kernel does not say what was spent.
+/// `text` is not a CIB, or the kernel does not report the thread's CPU time.
 pub fn plan(text: &str) -> Result<f64, String> {
     let document = Document::parse_within(text, &Limits::OFFLINE).map_err(|error| error.to_string())?;
     let cib = Cib::from_document(document).map_err(|error| error.to_string())?;

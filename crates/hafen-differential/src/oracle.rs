@@ -1,4 +1,4 @@
-//! The oracle: Debian 13's `crm_simulate` in a root of its own, many CIBs by one process.
+//! Runs the oracle, Debian 13's `crm_simulate` in a chroot, on batches of CIBs.
 
 use std::fs;
 use std::io;
@@ -9,22 +9,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::graph::Answer;
 use crate::measure::{self, Cost};
 
-/// Names the Debian 13 root with Pacemaker's tools.
+/// Environment variable with the path of the Debian 13 chroot that has Pacemaker's tools.
 pub const VARIABLE: &str = "HAFEN_ORACLE";
-/// That root where nothing else is said.
+/// Default path of the chroot.
 const DEFAULT: &str = "/var/cache/hafen-oracle";
-/// How long one CIB may take.
+/// Timeout for one CIB.
 const LIMIT_S: u32 = 20;
 
-/// The root.
+/// The oracle's chroot.
 #[derive(Debug, Clone)]
 pub struct Oracle {
     root: PathBuf,
-    /// Let the oracle check the schema, which takes it most of its time.
+    /// Whether the oracle validates CIBs against the schema, which takes most of its time.
     pub validate: bool,
 }
 
-/// A folder in the root's `/tmp`, removed when dropped.
+/// A directory in the chroot's `/tmp`, removed on drop.
 struct Folder {
     outside: PathBuf,
     inside: String,
@@ -45,7 +45,7 @@ impl Folder {
     }
 }
 
-/// Removes what processes that were killed have left.
+/// Removes the directories that killed processes have left behind.
 fn sweep(root: &Path) {
     static ONCE: std::sync::Once = std::sync::Once::new();
     ONCE.call_once(|| {
@@ -67,11 +67,7 @@ impl Drop for Folder {
 }
 
 impl Oracle {
-    /// The oracle of this machine.
-    ///
-    /// # Errors
-    ///
-    /// Where it was looked for.
+    /// Finds the oracle on this machine. The error names the path that was tried.
     pub fn find() -> Result<Oracle, String> {
         let root = std::env::var_os(VARIABLE).map_or_else(|| PathBuf::from(DEFAULT), PathBuf::from);
         if root.join("usr/sbin/crm_simulate").exists() {
@@ -80,11 +76,7 @@ impl Oracle {
         Err(format!("there is no oracle in {}: make it with .ci/oracle", root.display()))
     }
 
-    /// What it takes to write the graph of a CIB.
-    ///
-    /// # Errors
-    ///
-    /// What kept it from that.
+    /// Measures the oracle's cost of writing the graph of a CIB.
     pub fn cost(&self, cib: &Path, rounds: u32) -> io::Result<Cost> {
         let folder = Folder::create(&self.root)?;
         fs::copy(cib, folder.outside.join("cib.xml"))?;
@@ -94,11 +86,7 @@ impl Oracle {
         measure::command(&words.map(str::to_owned), rounds)
     }
 
-    /// What it says of each CIB: an answer, or its complaint.
-    ///
-    /// # Errors
-    ///
-    /// What kept it from being asked.
+    /// Returns the oracle's result or error message for each CIB. Fails if the oracle cannot be run.
     pub fn ask(&self, cibs: &[String]) -> io::Result<Vec<Result<Answer, String>>> {
         let folder = Folder::create(&self.root)?;
         for (number, cib) in cibs.iter().enumerate() {
@@ -131,11 +119,7 @@ impl Oracle {
         Ok(answers.collect())
     }
 
-    /// Whether libxml2 finds that each CIB follows the schema that it names.
-    ///
-    /// # Errors
-    ///
-    /// What kept it from being asked.
+    /// Returns for each CIB whether libxml2 finds it valid under the schema that it names. Fails if the check cannot be run.
     pub fn follows(&self, cibs: &[String]) -> io::Result<Vec<bool>> {
         let folder = Folder::create(&self.root)?;
         for (number, cib) in cibs.iter().enumerate() {
@@ -152,7 +136,7 @@ impl Oracle {
     }
 }
 
-/// Judges numbered CIBs of a folder; what is loaded once is used for all.
+/// Python script that validates the numbered CIBs of a directory. It loads each schema only once.
 const FOLLOWS: &str = "
 import os, sys
 from lxml import etree
@@ -167,7 +151,7 @@ for number in range(int(sys.argv[2])):
     print(schemas[name] is not None and schemas[name].validate(document))
 ";
 
-/// Spares the oracle the reading of its schemas, which takes longer than all the rest.
+/// Turns validation off, because loading the schemas takes the oracle longer than everything else.
 fn without_schema(cib: &str) -> String {
     for schema in ["pacemaker-4.0", "pacemaker-3.10"] {
         let said = format!("validate-with=\"{schema}\"");

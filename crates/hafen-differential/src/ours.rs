@@ -1,4 +1,4 @@
-//! Our answer to a CIB.
+//! Runs our scheduler on a CIB.
 
 use hafen_cib::Cib;
 use hafen_reports::{graph_xml, score_text};
@@ -7,12 +7,12 @@ use hafen_scheduler::{Options, report};
 use crate::generate::NOW;
 use crate::graph::Answer;
 
-/// What our scheduler says of a CIB.
+/// Returns our scheduler's result for a CIB. The linter's findings are ignored: a cycle in the configuration is a cycle in the
+/// oracle's graph too.
 ///
 /// # Errors
 ///
-/// That it could not read the CIB, or panicked. What the linter would say is left out: loops of the configuration are
-/// loops of the oracle's graph, too.
+/// The CIB cannot be parsed, or the scheduler panicked.
 pub fn ask(source: &str) -> Result<Answer, String> {
     let cib = Cib::parse(source).map_err(|error| error.to_string())?;
     let now = cib.root().attribute("execution-date").and_then(|text| text.parse().ok());

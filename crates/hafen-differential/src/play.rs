@@ -1,4 +1,4 @@
-//! Plays many seeds against the oracle, two processes at a time.
+//! Runs many seeds against the oracle, on two threads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -14,27 +14,27 @@ use crate::shrink::{self, Found};
 use crate::themes::{THEMES, Theme, areas, occurring};
 use crate::tree::Tree;
 
-/// How many CIBs one process of the oracle is given.
+/// Number of CIBs per call of the oracle.
 const BATCH: u64 = 50;
 
-/// What came of many seeds.
+/// The results of a run over many seeds.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// How many CIBs were played.
+    /// Number of CIBs that were run.
     pub played: u64,
-    /// How many the oracle refused.
+    /// Number of CIBs that the oracle rejected.
     pub refused: u64,
-    /// At how many it broke down itself: a failed assertion, or no end within its time. That is no difference.
+    /// Number of CIBs on which the oracle crashed or timed out. They do not count as differences.
     pub aborted: u64,
-    /// One of its refusals, or of its last words.
+    /// A sample error message from a rejection or, if there was none, from a crash.
     pub refusal: String,
-    /// The seeds with a difference, with it.
+    /// The differences by seed.
     pub differences: BTreeMap<u64, Found>,
-    /// In how many CIBs each theme occurred.
+    /// Number of CIBs with each theme.
     pub themes: BTreeMap<Theme, u64>,
-    /// In how many of them there was a difference.
+    /// Number of CIBs with each theme that showed a difference.
     pub differing: BTreeMap<Theme, u64>,
-    /// In how many CIBs three areas or more occurred.
+    /// Number of CIBs with themes from at least three areas.
     pub rich: u64,
 }
 
@@ -49,7 +49,7 @@ impl Summary {
         }
     }
 
-    /// The themes as a table.
+    /// Formats the counts of the themes as a table.
     #[must_use]
     pub fn table(&self) -> String {
         let part = |count: u64, of: u64| 100.0 * count as f64 / of.max(1) as f64;
@@ -74,7 +74,7 @@ impl Summary {
     }
 }
 
-/// Counts themes only.
+/// Counts the themes of the seeds' CIBs, without running a scheduler.
 #[must_use]
 pub fn survey(first: u64, count: u64) -> Summary {
     let mut summary = Summary::default();
@@ -84,7 +84,7 @@ pub fn survey(first: u64, count: u64) -> Summary {
     summary
 }
 
-/// A digest of our own answer to each seed, as far as a level goes.
+/// Returns each seed with a hash of our scheduler's result, up to `level`.
 pub fn digests(first: u64, count: u64, level: Level) -> impl Iterator<Item = (u64, u64)> {
     (first..first.saturating_add(count)).map(move |seed| {
         let mut hash = DefaultHasher::new();
@@ -101,11 +101,7 @@ pub fn digests(first: u64, count: u64, level: Level) -> impl Iterator<Item = (u6
     })
 }
 
-/// Plays the seeds, and stops when there are so many differences.
-///
-/// # Errors
-///
-/// What kept the oracle from being asked.
+/// Compares the CIBs of `seeds` (first, count), and stops after `most` differences. Fails if the oracle cannot be run.
 pub fn play(
     oracle: &Oracle,
     seeds: (u64, u64),
@@ -174,7 +170,7 @@ fn batch(
         let aborted = refused.iter().filter(broke_down).count() as u64;
         summary.aborted += aborted;
         summary.refused += refused.len() as u64 - aborted;
-        // A refusal says more than a break-down.
+        // Prefer a rejection as the sample: it is more informative than a crash.
         let spare = refused.last().filter(|_| summary.refusal.is_empty());
         if let Some(text) = refused.iter().find(|text| !broke_down(text)).or(spare) {
             summary.refusal.clone_from(text);

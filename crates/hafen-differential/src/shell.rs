@@ -1,11 +1,11 @@
-//! Files and standard output for `crm_simulate` in this process.
+//! Provides files and standard output to our `crm_simulate`, so that it runs in this process.
 
 use std::io::{Read as _, Write as _};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use hafen_reports::crm_simulate::{self, ReadError, Shell, Source};
 
-/// Runs `crm_simulate` with these words and says its exit status.
+/// Runs `crm_simulate` with these arguments, and returns its exit status.
 pub fn run(words: impl Iterator<Item = String>) -> u8 {
     crm_simulate::main(words, &mut Files { started: Instant::now() })
 }

@@ -1,4 +1,4 @@
-//! Makes a CIB smaller for as long as a difference stays.
+//! Shrinks a CIB while it still shows the same kind of difference.
 
 use std::io;
 
@@ -7,48 +7,45 @@ use crate::oracle::Oracle;
 use crate::ours;
 use crate::tree::Tree;
 
-/// How many tries the oracle is given at a time.
+/// Number of candidate CIBs per call of the oracle.
 const BATCH: usize = 24;
-/// How many tries in all.
+/// Limit of candidates per shrink.
 const TRIES: usize = 6000;
 
-/// A CIB with a difference.
+/// A CIB on which the schedulers differ.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// The CIB.
     pub cib: Tree,
-    /// The difference.
     pub difference: Difference,
-    /// The oracle's answer.
     pub oracle: Answer,
 }
 
-/// One way to make a CIB smaller. The order is the reverse of that in which several can be applied.
+/// One way to shrink a CIB. Several cuts must be applied in descending order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Cut {
-    /// An id's element, with all that refers to it.
+    /// Removes the element with this ID, and all references to it.
     Everywhere(String),
-    /// At a path.
+    /// Removes a part at a path of child indexes.
     At(Vec<usize>, Part),
 }
 
-/// What is cut at a path.
+/// The part that a cut removes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
-    /// The element.
+    /// The whole element.
     Element,
-    /// The element, but what is in it takes its place.
+    /// Only the enclosing group or clone. Its resources replace it.
     Shell,
     /// An attribute of the element.
     Attribute(String),
 }
 
-/// Whether two differences are of one kind: the same level, and something in common.
+/// Whether two differences are of one kind: they have the same level, and their signatures overlap.
 fn alike(first: &Difference, second: &Difference) -> bool {
     first.level == second.level && first.signature.iter().any(|word| second.signature.contains(word))
 }
 
-/// How our answer, if there is one, differs from the oracle's.
+/// Compares our result with the oracle's. An error on our side counts as a difference.
 #[must_use]
 pub fn difference(oracle: &Answer, ours: Result<Answer, String>, level: Level) -> Option<Difference> {
     match ours {
@@ -60,11 +57,7 @@ pub fn difference(oracle: &Answer, ours: Result<Answer, String>, level: Level) -
     }
 }
 
-/// Judges CIBs: which of them show a difference.
-///
-/// # Errors
-///
-/// What kept the oracle from being asked.
+/// Returns for each CIB its difference, or `None` if there is none or the oracle rejects it. Fails if the oracle cannot be run.
 pub fn judge(oracle: &Oracle, cibs: &[Tree], level: Level) -> io::Result<Vec<Option<Found>>> {
     let sources: Vec<String> = cibs.iter().map(Tree::to_xml).collect();
     let answers = oracle.ask(&sources)?;
@@ -76,11 +69,7 @@ pub fn judge(oracle: &Oracle, cibs: &[Tree], level: Level) -> io::Result<Vec<Opt
     Ok(judged.collect())
 }
 
-/// The smallest CIB that was found to show the same kind of difference.
-///
-/// # Errors
-///
-/// What kept the oracle from being asked.
+/// Returns the smallest CIB found that shows the same kind of difference. Fails if the oracle cannot be run.
 pub fn shrink(oracle: &Oracle, found: Found) -> io::Result<Found> {
     let level = found.difference.level;
     let mut best = found;
@@ -124,7 +113,7 @@ fn together(oracle: &Oracle, best: &Found, kept: Vec<(Cut, Found)>) -> io::Resul
     let mut cuts: Vec<Cut> = kept.iter().map(|(cut, _)| cut.clone()).collect();
     while cuts.len() > 1 {
         let mut made = best.cib.clone();
-        // From the back, so that paths stay right; ids last.
+        // Cut from the back, so that the remaining paths stay valid. Cuts by ID come last.
         let mut ordered = cuts.clone();
         ordered.sort_by(|left, right| right.cmp(left));
         for cut in &ordered {
@@ -140,7 +129,7 @@ fn together(oracle: &Oracle, best: &Found, kept: Vec<(Cut, Found)>) -> io::Resul
     Ok(kept.into_iter().next().map(|(_, one)| one))
 }
 
-/// All ways, the greatest first.
+/// Returns all possible cuts, the largest first.
 fn cuts(cib: &Tree) -> Vec<Cut> {
     let mut found = Vec::new();
     let named = |parent: &str| {
@@ -227,8 +216,7 @@ fn apply(cib: &Tree, cut: &Cut) -> Option<Tree> {
     (made != *cib && valid(&made) && whole(&made) && natural(&made)).then_some(made)
 }
 
-/// Whether what history shows could be: nothing is promoted that cannot be, and an anonymous clone has no two instances
-/// at a host.
+/// Whether the history is plausible: only promotable resources are promoted, and no anonymous clone has two instances on a host.
 fn natural(cib: &Tree) -> bool {
     let mut promotable = Vec::new();
     let mut unique = Vec::new();
@@ -272,7 +260,7 @@ fn natural(cib: &Tree) -> bool {
     })
 }
 
-/// Whether all that is named exists.
+/// Whether all references to resources, templates and tags resolve.
 fn whole(cib: &Tree) -> bool {
     let mut known: Vec<&str> = Vec::new();
     let mut open: Vec<&Tree> = cib.all("resources");
@@ -301,11 +289,11 @@ fn whole(cib: &Tree) -> bool {
     true
 }
 
-/// Removes what has the id, or names it.
+/// Removes the elements that have the ID or refer to it.
 fn remove_all(tree: &mut Tree, id: &str) {
     let names = ["rsc", "with-rsc", "first", "then", "uname"];
     tree.children.retain(|child| {
-        // Instances of a clone, and the parts of a bundle, begin with its id.
+        // The IDs of a clone's instances and of a bundle's parts begin with this ID.
         let rest = child.attribute("id").and_then(|known| known.strip_prefix(id));
         let own = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '-']));
         let own = own && child.name != "lrm" && child.name != "transient_attributes";
@@ -322,7 +310,7 @@ fn remove_all(tree: &mut Tree, id: &str) {
     });
 }
 
-/// What a schema would ask for, as far as shrinking can break it.
+/// Checks the schema's requirements that shrinking can violate.
 fn valid(tree: &Tree) -> bool {
     let has = |names: &[&str]| names.iter().all(|name| tree.attribute(name).is_some());
     let holds = |names: &[&str]| tree.children.iter().any(|child| names.contains(&child.name.as_str()));

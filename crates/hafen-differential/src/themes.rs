@@ -1,4 +1,5 @@
-//! The themes of scheduling, and which of them occur in a CIB: found by looking at it, not by asking who made it.
+//! The scheduling features (themes) that the test covers. They are detected by inspecting a CIB, regardless of what the generator
+//! selected.
 
 use std::collections::BTreeSet;
 
@@ -6,21 +7,19 @@ use crate::tree::Tree;
 
 macro_rules! themes {
     ($($theme:ident $area:literal $name:literal,)*) => {
-        /// Something that a CIB can have in it.
+        /// A scheduling feature that a CIB can use.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Theme { $($theme,)* }
 
-        /// All of them.
         pub const THEMES: &[Theme] = &[$(Theme::$theme,)*];
 
         impl Theme {
-            /// What it is called.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self { $(Theme::$theme => $name,)* }
             }
 
-            /// What it belongs to.
+            /// Returns the group of related themes that this one belongs to.
             #[must_use]
             pub fn area(self) -> &'static str {
                 match self { $(Theme::$theme => $area,)* }
@@ -99,7 +98,7 @@ struct Look<'a> {
     found: BTreeSet<Theme>,
 }
 
-/// Which themes occur.
+/// Returns the themes that occur in a CIB.
 #[must_use]
 pub fn occurring(cib: &Tree) -> BTreeSet<Theme> {
     let mut look = Look { cib, found: BTreeSet::new() };
@@ -111,7 +110,7 @@ pub fn occurring(cib: &Tree) -> BTreeSet<Theme> {
     look.found
 }
 
-/// How many areas of scheduling a set of themes touches.
+/// Counts the areas that a set of themes covers.
 #[must_use]
 pub fn areas(themes: &BTreeSet<Theme>) -> usize {
     themes.iter().map(|theme| theme.area()).collect::<BTreeSet<_>>().len()
@@ -269,7 +268,7 @@ impl<'a> Look<'a> {
             self.note(Theme::Failures, failed);
             self.note(Theme::Pending, op.says("op-status", "-1"));
             self.note(Theme::Reload, op.attribute("op-restart-digest").is_some());
-            // The generator writes this beside a digest that does not fit.
+            // The generator writes this exit reason next to a stale digest.
             self.note(Theme::Digests, op.says("exit-reason", "ran with other parameters"));
         }
         let mut configured: BTreeSet<&str> = BTreeSet::new();

@@ -1,54 +1,49 @@
-//! XML that is easy to build and to take apart.
+//! A minimal XML tree that is easy to build and to edit.
 
 use std::fmt::Write as _;
 
 use hafen_cib::xml::{Document, Element, escaped_value};
 
-/// An element with all that is in it; text does not occur in what is generated.
+/// An element with its descendants. Generated CIBs contain no text nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tree {
-    /// The element's name.
     pub name: String,
-    /// Its attributes, in their order.
     pub attributes: Vec<(String, String)>,
-    /// What is in it.
     pub children: Vec<Tree>,
 }
 
 impl Tree {
-    /// An empty element.
     #[must_use]
     pub fn new(name: &str) -> Tree {
         Tree { name: name.to_owned(), ..Tree::default() }
     }
 
-    /// The same with one more attribute.
+    /// Appends an attribute.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl ToString) -> Tree {
         self.attributes.push((name.to_owned(), value.to_string()));
         self
     }
 
-    /// The same with one more element in it.
+    /// Appends a child.
     #[must_use]
     pub fn holding(mut self, child: Tree) -> Tree {
         self.children.push(child);
         self
     }
 
-    /// The value of an attribute.
     #[must_use]
     pub fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    /// Whether an attribute has that value.
+    /// Whether the attribute `name` has the given value.
     #[must_use]
     pub fn says(&self, name: &str, value: &str) -> bool {
         self.attribute(name) == Some(value)
     }
 
-    /// The elements of that name anywhere within, this one included.
+    /// Returns all elements with this name in the subtree, including its root.
     #[must_use]
     pub fn all(&self, name: &str) -> Vec<&Tree> {
         let mut found = Vec::new();
@@ -65,11 +60,7 @@ impl Tree {
         }
     }
 
-    /// Reads XML.
-    ///
-    /// # Errors
-    ///
-    /// What is not well-formed.
+    /// Parses XML. Fails if it is not well-formed.
     pub fn parse(source: &str) -> Result<Tree, String> {
         let document = Document::parse(source).map_err(|error| error.to_string())?;
         Ok(Tree::from_element(document.root()))
@@ -86,7 +77,7 @@ impl Tree {
         }
     }
 
-    /// The element as indented text.
+    /// Serialises the element as indented XML.
     #[must_use]
     pub fn to_xml(&self) -> String {
         let mut text = String::new();

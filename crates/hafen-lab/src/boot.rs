@@ -1,4 +1,4 @@
-//! When a host that was switched on can be used.
+//! Waits for a host to become usable after it is powered on.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,18 +8,18 @@ use crate::init::SERVICES_SOCKET;
 use crate::power::PowerSwitch;
 use crate::{LabError, Layout};
 
-/// How long a host's first process may take to prepare the host.
+/// Timeout for a host's init to prepare the host.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(30);
 const LOOK_INTERVAL: Duration = Duration::from_millis(5);
-/// Bytes of a host's console that are shown when it does not come up.
+/// Number of bytes from the end of a host's console log that are shown if it fails to boot.
 const CONSOLE_BYTES: usize = 2_000;
 
-/// Waits until a host's first process takes orders.
+/// Waits until the host's init accepts requests.
 pub(crate) fn wait(layout: &Layout, host: &str) -> Result<(), LabError> {
     let switch = PowerSwitch::at(layout.power_socket());
     let deadline = Instant::now() + BOOT_TIMEOUT;
     loop {
-        // The way through /proc leads into the host's own files.
+        // `/proc/PID/root` shows the host's own file systems.
         let init = switch.init_of(host);
         let is_there = |init: u32| PathBuf::from(format!("/proc/{init}/root{SERVICES_SOCKET}")).exists();
         if init.as_ref().is_ok_and(|init| is_there(*init)) {

@@ -1,4 +1,4 @@
-//! A lab as a whole: up, down, and what is done to it in between.
+//! Starts and removes a lab, and acts on its hosts while it is up.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
@@ -17,16 +17,16 @@ use crate::power::{PidNamespace, PowerSwitch};
 use crate::record::{HeldProcess, Record};
 use crate::{LabError, LabSpec, Layout};
 
-/// The switch's name as a process, and as the subcommand of `hafen lab`.
+/// Name of the power switch's process, and of its subcommand of `hafen lab`.
 pub const SWITCH_PROCESS: &str = "power-switch";
-/// How long a lab's process may take until it serves.
+/// Timeout for the power switch to start serving requests.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the processes of a lab may take to end.
+/// Timeout for the lab's processes to exit.
 const END_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a host may take from being switched on until it takes requests, and how often that is looked at.
+/// Timeout from powering a host on until it accepts requests.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(20);
 const BOOT_POLL: Duration = Duration::from_millis(5);
-/// Folders of the machine on which hosts mount their own ones.
+/// Directories of the machine over which hosts mount their own.
 const MOUNT_POINTS: [&str; 2] = [STORE, "/etc/corosync"];
 
 /// A lab that is up.
@@ -36,7 +36,7 @@ pub struct Lab {
     spec: LabSpec,
 }
 
-/// Ends a lab when it is dropped, or when its process dies.
+/// Guard that takes a lab down when it is dropped. The lab's processes also end if the owning process dies.
 #[derive(Debug)]
 pub struct Lease {
     layout: Layout,
@@ -51,13 +51,13 @@ impl Drop for Lease {
     }
 }
 
-/// Sets a lab up and switches its hosts on. The lab ends with the lease. What a failure leaves is removed.
+/// Sets up a lab and powers its hosts on. The lab ends with the lease. Cleans up on failure.
 pub fn up_leased(layout: &Layout, spec: LabSpec, executable: &Path) -> Result<(Lab, Lease), LabError> {
     let (lab, pipe) = up(layout, spec, executable, true)?;
     Ok((lab, Lease { layout: layout.clone(), _pipe: Some(pipe) }))
 }
 
-/// Sets a lab up that goes on when the calling process has ended. What a failure leaves is removed.
+/// Sets up a lab that outlives the calling process. Cleans up on failure.
 pub fn up_detached(layout: &Layout, spec: LabSpec, executable: &Path) -> Result<Lab, LabError> {
     up(layout, spec, executable, false).map(|(lab, _)| lab)
 }
@@ -90,7 +90,7 @@ fn up(layout: &Layout, spec: LabSpec, executable: &Path, lease: bool) -> Result<
     }
 }
 
-/// Takes a lab down: ends all of its processes, proves that none is left, and removes its folder. Whether there was one.
+/// Kills all processes of a lab, verifies that none is left, and removes its directory. Returns whether the directory existed.
 pub fn down(layout: &Layout) -> Result<bool, LabError> {
     let _lock = lock(layout)?;
     let there_was = layout.root().exists();
@@ -98,7 +98,7 @@ pub fn down(layout: &Layout) -> Result<bool, LabError> {
     Ok(there_was)
 }
 
-/// Makes the folder with all that the processes expect.
+/// Creates the lab's directory with everything that its processes expect.
 fn build(layout: &Layout, spec: &LabSpec, executable: &Path) -> Result<(), LabError> {
     let mut record = Record::default();
     if spec.net.is_none() {
@@ -132,7 +132,7 @@ fn create_folder(path: &Path) -> Result<(), LabError> {
     fs::create_dir_all(path).map_err(LabError::system("create", path))
 }
 
-/// Starts the switch, and through it all the rest.
+/// Starts the power switch, which starts everything else.
 fn start(layout: &Layout, spec: &LabSpec, lease: bool) -> Result<ChildStdin, LabError> {
     let (mut child, mut pipe) = start_switch(layout, lease)?;
     let mut record = Record::load(layout);
@@ -143,7 +143,7 @@ fn start(layout: &Layout, spec: &LabSpec, lease: bool) -> Result<ChildStdin, Lab
         start_time_ticks: identity.start_time_ticks,
     });
     record.save(layout)?;
-    // From here on the record knows it; without this line it ends by itself.
+    // The switch is in the record from here on. If it never receives this line, it exits by itself.
     pipe.write_all(b"go\n").map_err(LabError::system("start", "the power switch"))?;
     await_switch(layout, &mut child)?;
     let switch = PowerSwitch::at(layout.power_socket());
@@ -192,7 +192,7 @@ fn await_switch(layout: &Layout, child: &mut Child) -> Result<(), LabError> {
     }
 }
 
-/// A lab that did not come up is removed; what its processes said is worth more than its folder.
+/// Prints the power switch's log, because a lab that failed to start is removed with its logs.
 fn keep_logs_of_failure(layout: &Layout) {
     let said = fs::read_to_string(layout.log(SWITCH_PROCESS)).unwrap_or_default();
     if !said.trim().is_empty() {
@@ -200,7 +200,7 @@ fn keep_logs_of_failure(layout: &Layout) {
     }
 }
 
-/// Ends what the record names and everything below it, then removes the folder. The lock is held by the caller.
+/// Kills the recorded processes and their descendants, then removes the directory. The caller holds the lock.
 fn remove(layout: &Layout) -> Result<(), LabError> {
     let record = Record::load(layout);
     for process in record.running() {
@@ -208,10 +208,10 @@ fn remove(layout: &Layout) -> Result<(), LabError> {
     }
     if layout.root().exists() {
         check_is_lab(layout)?;
-        // The record goes last: a removal that was cut off is taken up again.
+        // Remove the record last, so that an interrupted removal can be resumed.
         remove_contents(layout)?;
         for folder in record.folders.iter().rev().filter(|folder| !is_mounted_on(folder)) {
-            // A folder that is in use by now is not the lab's any more.
+            // A directory that something else has begun to use is not the lab's to remove.
             let _ = fs::remove_dir(folder);
         }
         fs::remove_dir_all(layout.root()).map_err(LabError::system("remove", layout.root()))?;
@@ -219,7 +219,7 @@ fn remove(layout: &Layout) -> Result<(), LabError> {
     Ok(())
 }
 
-/// Whether a process, such as a host of another lab, has something mounted there: removing the folder would take it away.
+/// Whether any process, such as a host of another lab, has a mount at or below `folder`. Removing it would detach that mount.
 fn is_mounted_on(folder: &Path) -> bool {
     let is_there =
         |line: &str| line.split(' ').nth(4).is_some_and(|place| Path::new(place).starts_with(folder));
@@ -253,7 +253,7 @@ fn remove_contents(layout: &Layout) -> Result<(), LabError> {
     Ok(())
 }
 
-/// Ends the switch. Its hosts and the hub end with it; that they did is proved.
+/// Kills the power switch, and verifies that its hosts and the hub have ended with it.
 fn end_process(process: &HeldProcess) -> Result<(), LabError> {
     let failed = |source| LabError::System { what: "end", path: process.name.clone().into(), source };
     let Ok(handle) = PidFd::open(process.pid) else { return Ok(()) };
@@ -291,7 +291,7 @@ fn ignore_missing(outcome: std::io::Result<()>) -> std::io::Result<()> {
     }
 }
 
-/// Holds off other commands that set up or remove the same lab, until it is dropped.
+/// Lock that excludes other commands that set up or remove the same lab. Released on drop.
 struct Lock {
     _file: File,
     path: PathBuf,
@@ -299,7 +299,7 @@ struct Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // Whoever waits for the lock of a removed file finds that out, and takes the next one.
+        // A process that waits for the lock detects that the file was removed, and retries with a new one.
         let _ = fs::remove_file(&self.path);
     }
 }
@@ -322,7 +322,7 @@ fn lock(layout: &Layout) -> Result<Lock, LabError> {
 }
 
 impl Lab {
-    /// The lab that is up in this folder.
+    /// Opens the lab that is up in this directory.
     pub fn open(layout: &Layout) -> Result<Self, LabError> {
         let spec = LabSpec::load(layout)?;
         if Record::load(layout).running().next().is_none() {
@@ -334,28 +334,26 @@ impl Lab {
         Ok(Self { layout: layout.clone(), spec })
     }
 
-    /// Where it is.
     pub fn layout(&self) -> &Layout {
         &self.layout
     }
 
-    /// What it consists of.
     pub fn spec(&self) -> &LabSpec {
         &self.spec
     }
 
-    /// Its power switch.
+    /// Returns a client of the lab's power switch.
     pub fn power(&self) -> PowerSwitch {
         PowerSwitch::at(self.layout.power_socket())
     }
 
-    /// Switches a host on, and waits until its first process takes orders.
+    /// Powers a host on, and waits until its init accepts requests.
     pub fn boot(&self, host: &str) -> Result<(), LabError> {
         self.power().on(host)?;
         crate::boot::wait(&self.layout, host)
     }
 
-    /// The switch that joins the hosts; an error where they have no networks of their own.
+    /// Returns a client of the frame switch that connects the hosts. Fails if the hosts share a hub instead.
     pub fn frame_switch(&self) -> Result<FrameSwitch, LabError> {
         if self.spec.net.is_none() {
             return Err(LabError::State(
@@ -365,19 +363,19 @@ impl Lab {
         Ok(FrameSwitch::at(self.layout.switch_socket()))
     }
 
-    /// The socket of a host's daemon, seen from outside.
+    /// Returns the path of a host's daemon socket, as seen from outside the host.
     pub fn daemon_socket(&self, host: &str) -> Result<PathBuf, LabError> {
         self.spec.host(host)?;
         let init = self.power().init_of(host)?;
         Ok(PathBuf::from(format!("/proc/{init}/root{SOCKET_PATH}")))
     }
 
-    /// A connection to a host's daemon.
+    /// Connects to a host's daemon.
     pub fn client(&self, host: &str, timeout: Duration) -> Result<Client, LabError> {
         Ok(Client::connect(&self.daemon_socket(host)?, timeout)?)
     }
 
-    /// A connection to the first daemon that answers, and its host. The error is that of the last one.
+    /// Connects to the first reachable daemon, and also returns its host. If none is reachable, returns the last error.
     pub fn any_client(&self, timeout: Duration) -> Result<(String, Client), LabError> {
         let mut last = LabError::State("the lab has no hosts".to_owned());
         for host in &self.spec.hosts {
@@ -389,19 +387,19 @@ impl Lab {
         Err(last)
     }
 
-    /// Runs a command in a host and waits for its end.
+    /// Runs a command in a host and waits for it to exit.
     pub fn exec(&self, host: &str, command: Command) -> Result<ExitStatus, LabError> {
         let mut child = self.spawn_in(host, command)?;
         child.wait().map_err(LabError::system("wait for a command in", host))
     }
 
-    /// Starts a command in a host. There it means this host: of the lab's processes nothing can be seen.
+    /// Starts a command in a host. `HAFEN_LAB` is unset, so that it addresses this host: it cannot see the lab's processes.
     pub fn spawn_in(&self, host: &str, mut command: Command) -> Result<Child, LabError> {
         command.env_remove(FOLDER_VARIABLE);
         self.spec.host(host)?;
         let pid = self.power().init_of(host)?;
         let init = PidFd::open(pid).map_err(LabError::system("find", host))?;
-        // A host that is just switched on has its own file systems when its first process takes requests.
+        // A host that was just powered on has mounted its own file systems once its init accepts requests.
         let requests = PathBuf::from(format!("/proc/{pid}/root{SERVICES_SOCKET}"));
         let deadline = Instant::now() + BOOT_TIMEOUT;
         while !requests.exists() && Instant::now() < deadline {
@@ -411,8 +409,8 @@ impl Lab {
             .map_err(LabError::system("run a command in", host))
     }
 
-    /// The processes of a host with these words in their command lines, by their ids as seen here: each word begins an
-    /// argument, or the program's name.
+    /// Returns the PIDs, as seen by the caller, of the host's processes that match all `words`. Each word must be a prefix of an
+    /// argument or of the program's name.
     pub fn processes(&self, host: &str, words: &[&str]) -> Result<Vec<u32>, LabError> {
         let init = self.power().init_of(host)?;
         let found = PidNamespace::of(init).and_then(|namespace| namespace.processes());
@@ -428,7 +426,7 @@ impl Lab {
         Ok(found)
     }
 
-    /// Kills processes of a host (`SIGKILL`). How many there were.
+    /// Sends `SIGKILL` to the host's processes that match `words`. Returns how many were killed.
     pub fn kill_processes(&self, host: &str, words: &[&str]) -> Result<usize, LabError> {
         let found = self.processes(host, words)?;
         let mut killed = 0;
@@ -443,10 +441,10 @@ impl Lab {
         Ok(killed)
     }
 
-    /// Fills a host's disk to the last byte. How many bytes that took.
+    /// Fills a host's disk to the last byte. Returns the size of the filler file in bytes.
     pub fn fill_disk(&self, host: &str) -> Result<u64, LabError> {
         let path = self.fill_file(host)?;
-        // What is there stays: blocks of a file that was emptied are free only at ext4's next commit, after this.
+        // Append, do not truncate: ext4 would free the truncated blocks only at its next commit, after this function.
         let file = OpenOptions::new().create(true).append(true).open(&path);
         let mut file = file.map_err(LabError::system("create", &path))?;
         let mut written = file.metadata().map_err(LabError::system("look at", &path))?.len();

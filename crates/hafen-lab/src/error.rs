@@ -1,55 +1,52 @@
-//! What goes wrong in a lab.
+//! The lab's error type.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use hafen_client::ClientError;
 
-/// An error of the lab. Its text says what was wrong, where, and what to do.
+/// An error of the lab. Its message names the cause, the object and the next step.
 #[derive(Debug, thiserror::Error)]
 pub enum LabError {
-    /// The system refused something.
+    /// A system call failed.
     #[error("cannot {what} {path}: {source}")]
     System {
-        /// What was tried (`create`, `mount`, …).
+        /// The attempted action (`create`, `mount`, …).
         what: &'static str,
-        /// On what.
+        /// The object of the action.
         path: PathBuf,
-        /// What the system said.
         source: io::Error,
     },
     /// A program that the lab needs failed.
     #[error("`{command}` failed: {detail}")]
     Program {
-        /// The command line.
         command: String,
-        /// What it said.
+        /// The program's error output.
         detail: String,
     },
-    /// There is no lab, or there is one already, or it is not as asked.
+    /// The lab does not exist, exists already, or is in the wrong state for the request.
     #[error("{0}")]
     State(String),
-    /// The power switch refused or did not answer.
+    /// The power switch refused a request or did not reply.
     #[error("the power switch at {path}: {detail}")]
     Switch {
-        /// Its socket.
+        /// The switch's socket.
         path: PathBuf,
-        /// What was wrong.
         detail: String,
     },
-    /// A daemon refused or did not answer.
+    /// A daemon refused a request or did not reply.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
 
 impl LabError {
-    /// Wraps what the system said about a path.
+    /// Returns a closure that wraps an I/O error with the action and the path.
     pub fn system(what: &'static str, path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> Self {
         let path = path.as_ref().to_owned();
         move |source| Self::System { what, path, source }
     }
 
-    /// For system calls that are wrapped by rustix.
+    /// Like [`LabError::system`], for errors from rustix.
     pub(crate) fn errno(
         what: &'static str,
         path: impl AsRef<Path>,

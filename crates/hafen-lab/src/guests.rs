@@ -1,4 +1,4 @@
-//! The virtual machines that a lab begins with, and the configuration around them.
+//! The initial VMs of a lab, and its initial CIB.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,36 +11,36 @@ use crate::net::address::GATEWAY_ADDRESS;
 use crate::spec::{RECORDERS_MAXIMUM, VMS_MAXIMUM};
 use crate::{LabError, LabSpec, Layout};
 
-/// The size of a guest's disk, in bytes: the guest keeps 2,048 blocks of 512 bytes.
+/// Size of a VM's disk in bytes. The guest uses 2,048 blocks of 512 bytes.
 const DISK_BYTES: u64 = 2 << 20;
-/// How long a guest of the lab may take to shut down, in seconds.
+/// Timeout for a lab VM to shut down.
 const SHUTDOWN_TIMEOUT: &str = "20s";
-/// The resource that fences.
+/// ID of the fencing resource.
 pub const FENCING_RESOURCE: &str = "fencing";
 
-/// The names of all that a lab begins with and that says that it runs: virtual machines and recorders.
+/// Returns the names of the initial resources that write heartbeats: VMs and recorders.
 pub fn names(spec: &LabSpec) -> Vec<String> {
     [machines(spec), recorders(spec)].concat()
 }
 
-/// The names of the virtual machines that a lab begins with.
+/// Returns the names of the initial VMs.
 fn machines(spec: &LabSpec) -> Vec<String> {
     (1..=spec.vms).map(|number| format!("vm{number}")).collect()
 }
 
-/// The names of the recorders that a lab begins with.
+/// Returns the names of the initial recorders.
 fn recorders(spec: &LabSpec) -> Vec<String> {
     let count = spec.net.as_ref().map_or(0, |net| net.recorders);
     (1..=count).map(|number| format!("r{number}")).collect()
 }
 
-/// A virtual machine of the lab: its guest's kernel, a disk and a serial port in the shared folder, live migration.
+/// Defines a lab VM: the guest kernel, a disk and a serial port in the shared directory, and live migration.
 pub fn definition(layout: &Layout, name: &str, memory_mib: u32) -> VmDefinition {
     let text = |path: std::path::PathBuf| path.display().to_string();
     let mut definition = VmDefinition::new(name, u64::from(memory_mib));
     definition.kernel = Some(text(layout.guest().join("kernel")));
     definition.initrd = Some(text(layout.guest().join("initrd")));
-    // Without its self-tests and relocation, an emulated kernel boots a sixth sooner.
+    // Without self-tests and KASLR, an emulated kernel boots a sixth sooner.
     definition.append =
         Some(format!("console=ttyS0 quiet panic=1 cryptomgr.notests nokaslr hafen.name={name}"));
     definition.disks = vec![text(layout.guest_disk(name))];
@@ -51,7 +51,7 @@ pub fn definition(layout: &Layout, name: &str, memory_mib: u32) -> VmDefinition 
     definition
 }
 
-/// Makes a guest's disk, if it has none yet.
+/// Creates a VM's disk unless it exists.
 pub fn create_disk(layout: &Layout, name: &str) -> Result<(), LabError> {
     let path = layout.guest_disk(name);
     if path.exists() {
@@ -61,7 +61,7 @@ pub fn create_disk(layout: &Layout, name: &str) -> Result<(), LabError> {
     made.map_err(LabError::system("create", &path))
 }
 
-/// Takes the guests' kernel and initramfs into the lab, and makes their disks.
+/// Copies the guest kernel and initramfs into the lab, and creates the VMs' disks.
 pub(crate) fn prepare(layout: &Layout, spec: &LabSpec) -> Result<(), LabError> {
     if recorders(spec).len() > RECORDERS_MAXIMUM as usize {
         return Err(LabError::State(format!("a lab begins with at most {RECORDERS_MAXIMUM} recorders")));
@@ -76,7 +76,8 @@ pub(crate) fn prepare(layout: &Layout, spec: &LabSpec) -> Result<(), LabError> {
         let from = source.join(name);
         fs::copy(&from, layout.guest().join(name)).map_err(|_| no_guest(source))?;
     }
-    // Where KVM hangs, the agent needs 8 s to find that out. Without this file, or with one of another boot, it does.
+    // If KVM hangs, the agent needs 8 s to detect that. This file caches the result. If it is missing or from another boot, the
+    // agent repeats the test.
     let _ = fs::copy(
         source.join(hafen_vm::KVM_VERDICT_FILE),
         layout.receivers().join(hafen_vm::KVM_VERDICT_FILE),
@@ -92,13 +93,13 @@ fn no_guest(folder: &Path) -> LabError {
     ))
 }
 
-/// Writes the configuration that the cluster begins with.
+/// Writes the initial CIB.
 pub(crate) fn write_initial_cib(layout: &Layout, spec: &LabSpec) -> Result<(), LabError> {
     let path = layout.initial_cib();
     fs::write(&path, initial_cib(layout, spec)?).map_err(LabError::system("write", &path))
 }
 
-/// The configuration that the cluster begins with: fencing by the lab's power switch, and the virtual machines.
+/// Returns the initial CIB: fencing through the lab's power switch, and the VMs.
 pub fn initial_cib(layout: &Layout, spec: &LabSpec) -> Result<String, LabError> {
     let wrong = |error: String| LabError::State(format!("the lab's configuration cannot be made: {error}"));
     let mut cib = Cib::parse(EMPTY_CIB).map_err(|error| wrong(error.to_string()))?;
@@ -109,7 +110,7 @@ pub fn initial_cib(layout: &Layout, spec: &LabSpec) -> Result<String, LabError> 
         ("stonith-enabled", "true"),
         ("have-watchdog", "false"),
         ("dc-deadtime", "20s"),
-        // The hosts share one machine, whose load says nothing of any of them.
+        // The hosts share one machine, so its load is meaningless for any single host.
         ("load-threshold", "0%"),
     ];
     let more = spec.net.iter().flat_map(|net| &net.properties);
@@ -173,7 +174,7 @@ fn append_recorder(layout: &Layout, name: &str, cib: &mut Cib) {
     append_monitor(document, primitive, name, "5s");
 }
 
-/// A clone that pings the gateway, and the rule that whatever says that it runs does so where the gateway answers.
+/// Appends a clone that pings the gateway, and constraints that keep VMs and recorders on hosts that reach it.
 fn append_lan(spec: &LabSpec, cib: &mut Cib) {
     let resources = cib.section_or_new("resources");
     let constraints = cib.section_or_new("constraints");
@@ -215,7 +216,7 @@ fn append_monitor(document: &mut Document, primitive: NodeId, id: &str, interval
     }
 }
 
-/// Appends a set of names and values with ids of their own.
+/// Appends a set of `nvpair` elements, whose IDs are derived from the set's.
 fn append_values(document: &mut Document, parent: NodeId, element: &str, id: &str, values: &[(&str, &str)]) {
     let set = document.append_element(parent, element);
     document.set_attribute(set, "id", id);
@@ -227,7 +228,7 @@ fn append_values(document: &mut Document, parent: NodeId, element: &str, id: &st
     }
 }
 
-/// What a configuration begins with.
+/// The skeleton of the initial CIB.
 const EMPTY_CIB: &str = "<cib crm_feature_set=\"3.20.0\" validate-with=\"pacemaker-4.0\" admin_epoch=\"0\" epoch=\"1\" \
     num_updates=\"0\"><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";
 

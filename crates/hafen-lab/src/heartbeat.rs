@@ -1,24 +1,24 @@
-//! What guests say over their serial ports, and what that proves: each line names the boot, a counter that lives on the
-//! guest's disk, and the guest's uptime.
+//! Parses the heartbeats that guests write to their serial ports, and detects double runs from them. Each line has the boot ID, a
+//! counter that is stored on the guest's disk, and the guest's uptime.
 
 use std::collections::BTreeSet;
 use std::fs;
 
 use crate::{LabError, Layout};
 
-/// One line of a guest.
+/// One heartbeat line.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Heartbeat {
-    /// The boot of the guest.
+    /// The guest's boot ID.
     pub boot: String,
-    /// The counter on its disk.
+    /// The counter that is stored on the guest's disk.
     pub count: u64,
     /// Seconds since the guest's boot.
     pub uptime_seconds: f64,
 }
 
 impl Heartbeat {
-    /// Reads `HB name=NAME boot=BOOT n=COUNT up=SECONDS`; anything else is none.
+    /// Parses `HB name=NAME boot=BOOT n=COUNT up=SECONDS`. Returns `None` for any other line.
     fn parse(line: &str) -> Option<Self> {
         let words = line.trim().strip_prefix("HB ")?;
         let value = |name: &str| words.split(' ').find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
@@ -30,17 +30,17 @@ impl Heartbeat {
     }
 }
 
-/// Everything that a guest has said.
+/// All heartbeats and conflict reports of one guest.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct History {
     /// In the order of the serial file.
     pub beats: Vec<Heartbeat>,
-    /// Lines in which a guest itself saw another one at its disk.
+    /// Lines in which the guest reported that another instance uses its disk.
     pub conflicts: Vec<String>,
 }
 
 impl History {
-    /// Reads a guest's serial file; a missing one is empty.
+    /// Reads a VM's serial log. A missing file counts as empty.
     pub fn read(layout: &Layout, vm: &str) -> Result<Self, LabError> {
         let path = layout.guest_serial(vm);
         let bytes = match fs::read(&path) {
@@ -51,7 +51,7 @@ impl History {
     }
 
     fn parse(text: &str) -> Self {
-        // A line that is being written has no end yet.
+        // Skip an unterminated last line: it is still being written.
         let whole = text.rsplit_once('\n').map_or("", |(whole, _)| whole);
         Self {
             beats: whole.lines().filter_map(Heartbeat::parse).collect(),
@@ -59,17 +59,18 @@ impl History {
         }
     }
 
-    /// The last boot that was heard of.
+    /// Returns the boot ID of the last heartbeat.
     pub fn boot(&self) -> Option<&str> {
         self.beats.last().map(|beat| beat.boot.as_str())
     }
 
-    /// The last count that was heard of; 0 before the first.
+    /// Returns the counter of the last heartbeat, or 0 if there is none.
     pub fn count(&self) -> u64 {
         self.beats.last().map_or(0, |beat| beat.count)
     }
 
-    /// What proves that two of the guest ran at once: boots that alternate, or a count or an uptime that does not grow.
+    /// Returns the evidence that two instances ran at once: reported conflicts, alternating boot IDs, a counter that does not
+    /// increase, or an uptime that decreases.
     pub fn doubles(&self) -> Vec<String> {
         let mut found = self.conflicts.clone();
         let mut ended = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The hub's process, and what is asked of it.
+//! Runs the hub, the simulated network of `hafen lab`, and sends control requests to it.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +36,7 @@ pub fn run(layout: &Layout) -> Result<(), LabError> {
 }
 
 impl Lab {
-    /// Cuts a host off from one other, or from all, on all links.
+    /// Cuts a host off from `other`, or from all hosts if that is `None`, on all links.
     pub fn cut(&self, host: &str, other: Option<&str>) -> Result<(), LabError> {
         if self.spec().net.is_some() {
             return self.frame_switch()?.cut(host, other, None);
@@ -54,7 +54,7 @@ impl Lab {
         self.ask_hub(&Control::Heal { host, other: None })
     }
 
-    /// Whether a host of the cluster is cut off from all others of it.
+    /// Whether a host is cut off from all other hosts of the cluster.
     pub fn is_cut_off(&self, host: &str) -> Result<bool, LabError> {
         let others = self.spec().hosts.iter().filter(|other| other.name != host);
         let mut others: Vec<&str> = others.map(|other| other.name.as_str()).collect();
@@ -67,7 +67,7 @@ impl Lab {
                 let matches = |one: &Direction| one.from == from && one.to == to && one.link == link;
                 shapes.iter().any(|(direction, shape)| matches(direction) && shape.cut)
             };
-            // Corosync needs both directions of one of its links.
+            // Corosync needs at least one link that works in both directions.
             let is_cut = |other: &str, link: Link| cut(host, other, link) || cut(other, host, link);
             others.retain(|other| [Link::Eth0, Link::Eth1].into_iter().any(|link| !is_cut(other, link)));
         } else {
@@ -81,12 +81,12 @@ impl Lab {
         Ok(others.is_empty())
     }
 
-    /// Sets how long the loss of a host takes to be noticed, in milliseconds.
+    /// Sets the time until the loss of a host is detected.
     pub fn set_detection(&self, milliseconds: u64) -> Result<(), LabError> {
         self.ask_hub(&Control::Detection { minimum_ms: milliseconds, maximum_ms: milliseconds })
     }
 
-    /// How the hub sees the cluster.
+    /// Returns the hub's view of the cluster.
     pub fn hub_status(&self) -> Result<HubStatus, LabError> {
         match self.request_hub(&Control::Status)? {
             ControlReply::Status(status) => Ok(status),

@@ -1,8 +1,8 @@
-//! Shell: a whole cluster on one machine, in one folder. Hosts are processes in namespaces of their own; the hub is their
-//! network; the power switch starts and ends them and tells the truth about it; guests are QEMU's.
+//! Shell: a whole cluster on one machine, in one directory. Hosts are processes in their own namespaces, connected by the hub or
+//! the frame switch. The power switch starts and kills them, and reports their true power state. VMs run in QEMU.
 //!
-//! Two processes hold a lab: the hub, and the power switch. Everything else descends from the switch and ends with it,
-//! mounts included, because they exist in the switch's mount namespace only.
+//! The power switch owns the lab. All other processes descend from it and end with it. So do the mounts, which exist only in its
+//! mount namespace.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod boot;

@@ -1,4 +1,4 @@
-//! How fast the cluster is.
+//! Measures the failover time.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,17 +8,17 @@ use hafen_protocol::client::Event;
 use crate::scenario::world;
 use crate::{Lab, LabError};
 
-/// How long the cluster may take to settle between two kills.
+/// Timeout for the cluster to settle between two kills.
 const SETTLE_LIMIT: Duration = Duration::from_secs(240);
 
-/// Times of recoveries, in milliseconds.
+/// Recovery times in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Measured {
     milliseconds: Vec<u64>,
 }
 
 impl Measured {
-    /// The median; 0 without any.
+    /// Returns the median, or 0 if there are no measurements.
     pub fn median_ms(&self) -> u64 {
         let mut sorted = self.milliseconds.clone();
         sorted.sort_unstable();
@@ -35,8 +35,8 @@ impl fmt::Display for Measured {
     }
 }
 
-/// Kills hosts that run virtual machines, one after the other, and measures each time from the view without the host to the
-/// last start of an agent elsewhere, less the time that the fence agent took.
+/// Repeatedly powers off the host with the most VMs. Measures the time from the view without that host to the last start on
+/// another host, minus the fence agent's run time.
 pub fn failover(lab: &Lab, kills: u32, tell: &mut dyn FnMut(&str)) -> Result<Measured, LabError> {
     let state = |what: String| LabError::State(format!("the cluster does not settle: {what}"));
     let mut milliseconds = Vec::new();
@@ -61,7 +61,7 @@ pub fn failover(lab: &Lab, kills: u32, tell: &mut dyn FnMut(&str)) -> Result<Mea
     Ok(Measured { milliseconds })
 }
 
-/// From the first view after the loss to the last start that began because of it, less the fencing.
+/// Returns the time from the first view without `victim` to the last resulting start, minus the fencing time.
 fn recovery_ms(events: &[Event], victim: &str) -> Option<u64> {
     let lost = events.iter().find(|event| event.kind == "host-lost" && event.subject == victim)?.wall_ms;
     let fenced = events.iter().find(|event| event.kind == "fence-result" && event.subject == victim)?;

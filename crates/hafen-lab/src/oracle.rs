@@ -1,4 +1,4 @@
-//! The interchange test: Pacemaker's own tools read the live CIB, find it valid, and find nothing to do.
+//! The interchange test: Pacemaker's own tools (the oracle) must find the live CIB valid, and plan no action for it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,23 +7,23 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::LabError;
 
-/// Names the Debian 13 root with Pacemaker's tools.
+/// Environment variable with the path of the Debian 13 chroot that has Pacemaker's tools.
 pub const ORACLE_VARIABLE: &str = "HAFEN_ORACLE";
-/// That root where nothing else is said.
+/// Default path of the oracle's chroot.
 const ORACLE_DEFAULT: &str = "/var/cache/hafen-oracle";
 
-/// What the oracle says of a CIB.
+/// The oracle's verdict on a CIB.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// Valid, and nothing to do.
+    /// The CIB is valid, and the transition is empty.
     Settled,
     /// There is no oracle on this machine.
     Missing(String),
-    /// What is wrong.
+    /// The CIB is invalid or needs actions, as the text describes.
     Wrong(String),
 }
 
-/// Asks the oracle about a live CIB with its status.
+/// Checks a live CIB, including its status, with the oracle.
 pub fn ask(cib: &str) -> Result<Verdict, LabError> {
     let root = std::env::var_os(ORACLE_VARIABLE).map_or_else(|| PathBuf::from(ORACLE_DEFAULT), PathBuf::from);
     if !root.join("usr/sbin/crm_simulate").exists() {
@@ -50,7 +50,7 @@ pub fn ask(cib: &str) -> Result<Verdict, LabError> {
     Ok(Verdict::Wrong(format!("Pacemaker would take {steps} steps: {}", summary.trim())))
 }
 
-/// Runs a tool in the root: what it printed, or what it said when it failed.
+/// Runs a tool in the chroot. The inner result is its standard output, or its exit status and output if it failed.
 fn run(root: &Path, words: &[&str]) -> Result<Result<String, String>, LabError> {
     let mut command = Command::new("chroot");
     command.arg(root).args(words).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("LC_ALL", "C");

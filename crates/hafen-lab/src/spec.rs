@@ -1,4 +1,4 @@
-//! What a lab consists of.
+//! The spec of a lab: its hosts, VMs, network and timings.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,69 +7,66 @@ use serde::{Deserialize, Serialize};
 
 use crate::{LabError, Layout};
 
-/// The most hosts of a lab.
 pub const HOSTS_MAXIMUM: u32 = 32;
-/// The most recorders that a lab is set up with.
+/// Limit of a lab's initial recorders.
 pub const RECORDERS_MAXIMUM: u32 = 256;
-/// The most virtual machines that a lab is set up with.
+/// Limit of a lab's initial VMs.
 pub const VMS_MAXIMUM: u32 = 64;
 
-/// A lab as it was asked for, kept in its folder.
+/// The requested setup of a lab, stored in its directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LabSpec {
-    /// The cluster's name.
     pub cluster: String,
-    /// The hosts.
     pub hosts: Vec<HostSpec>,
-    /// How many virtual machines (`vm1`, `vm2`, …) it begins with.
+    /// Number of initial VMs (`vm1`, `vm2`, …).
     pub vms: u32,
-    /// The memory of each virtual machine, in MiB.
+    /// Memory of each VM.
     pub vm_memory_mib: u32,
-    /// The size of each host's `/var/lib/hafen`, in MiB.
+    /// Size of each host's `/var/lib/hafen`.
     pub disk_mib: u32,
-    /// How the hub delivers.
+    /// The hub's delivery mode.
     pub network: Network,
-    /// From what the hub draws delays and orders.
+    /// Seed of the network's random decisions, such as delays and ordering.
     pub seed: u64,
-    /// How long a host may be without its daemon, in milliseconds.
+    /// Time for which a host may be without its daemon.
     pub daemon_restart_timeout_ms: u64,
-    /// How long a cluster that starts waits for all of its hosts, in milliseconds.
+    /// Time for which a starting cluster waits for all of its hosts.
     pub startup_wait_ms: u64,
-    /// How long the power switch takes for `off` and `on`, in milliseconds.
+    /// Delay of the power switch's `off` and `on`.
     pub power_delay_ms: u64,
-    /// A folder with the guests' `kernel` and `initrd`; needed where there are virtual machines.
+    /// The directory with the guests' `kernel` and `initrd`. Required if there are VMs.
     pub guest_dir: Option<PathBuf>,
-    /// Variables for daemons and executors, beside their usual environment.
+    /// Additional environment variables for daemons and executors.
     pub environment: Vec<(String, String)>,
-    /// Hosts have networks of their own, joined by a switch; none: they share the hub.
+    /// The options for hosts with their own networks, on the frame switch. With `None` the hosts share the hub.
     #[serde(default)]
     pub net: Option<NetSpec>,
 }
 
-/// Hosts with interfaces, files and services of their own, as after an installation.
+/// Options for hosts with their own interfaces, files and services, as after an installation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetSpec {
-    /// Neither Corosync nor Hafen is configured: that is left to `hafen init` and `hafen join`.
+    /// Whether Corosync and Hafen are left unconfigured, for `hafen init` and `hafen join`.
     pub bare: bool,
-    /// How many recorders (`r1`, `r2`, …: resources that say that they run) the cluster begins with.
+    /// Number of initial recorders (`r1`, `r2`, …), which are resources that write heartbeats.
     #[serde(default)]
     pub recorders: u32,
-    /// A further host, that is none of the cluster's, runs `corosync-qnetd`, and has a vote.
+    /// An extra host outside the cluster that runs `corosync-qnetd` and provides a vote.
     #[serde(default)]
     pub qnetd: Option<HostSpec>,
-    /// How long a shot at the first host waits, in seconds, so that of two hosts that shoot each other one survives.
+    /// Delay before the first host is fenced, so that one of two hosts survives a fence race.
     #[serde(default)]
     pub fence_delay_seconds: u32,
-    /// Virtual machines and recorders run only where the gateway of the LAN answers.
+    /// Whether VMs and recorders may run only on hosts that reach the LAN's gateway.
     #[serde(default)]
     pub needs_lan: bool,
-    /// Within what time a lost host is noticed, in milliseconds; none: as `hafen init` has it.
+    /// Time until a lost host is detected. `None` means the default of `hafen init`.
     #[serde(default)]
     pub detection_ms: Option<u64>,
-    /// Further properties of the cluster.
+    /// Additional cluster properties.
     #[serde(default)]
     pub properties: Vec<(String, String)>,
-    /// Hosts run libvirtd from this folder, which `guest/libvirt.sh` makes.
+    /// The directory from which the hosts run libvirtd. `guest/libvirt.sh` creates it.
     #[serde(default)]
     pub libvirt: Option<PathBuf>,
 }
@@ -81,27 +78,26 @@ impl NetSpec {
     }
 }
 
-/// How the hub delivers.
+/// The hub's delivery mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Network {
-    /// At once, and nothing is lost that need not be.
+    /// Delivers at once, without avoidable loss.
     Calm,
-    /// The worst that the contract of messaging allows, drawn from the seed.
+    /// The worst behaviour that the bus's contract allows, drawn from the seed.
     Worst,
 }
 
 /// One host of a lab.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSpec {
-    /// Its name.
     pub name: String,
-    /// Its number in the cluster.
+    /// The node ID in the cluster.
     pub id: u32,
 }
 
 impl LabSpec {
-    /// Hosts `host1`, `host2`, … and nothing configured.
+    /// Creates a spec with the hosts `host1`, `host2`, … and no VMs.
     pub fn with_hosts(count: u32) -> Result<Self, LabError> {
         if !(1..=HOSTS_MAXIMUM).contains(&count) {
             return Err(LabError::State(format!("a lab has 1 to {HOSTS_MAXIMUM} hosts, not {count}")));
@@ -123,17 +119,17 @@ impl LabSpec {
         })
     }
 
-    /// All hosts that can be switched on: the cluster's, and that of the quorum device.
+    /// Returns the cluster's hosts and the quorum device's host.
     pub fn all_hosts(&self) -> impl Iterator<Item = &HostSpec> {
         self.hosts.iter().chain(self.net.as_ref().and_then(|net| net.qnetd.as_ref()))
     }
 
-    /// The folder with the hosts' libvirt, if they have one.
+    /// Returns the directory of the hosts' libvirt, if they use one.
     pub fn libvirt(&self) -> Option<&Path> {
         self.net.as_ref()?.libvirt.as_deref()
     }
 
-    /// The host of that name. The error names those that there are.
+    /// Finds a host by name. The error lists the existing hosts.
     pub fn host(&self, name: &str) -> Result<&HostSpec, LabError> {
         self.all_hosts().find(|host| host.name == name).ok_or_else(|| {
             let names: Vec<&str> = self.all_hosts().map(|host| host.name.as_str()).collect();
@@ -141,7 +137,7 @@ impl LabSpec {
         })
     }
 
-    /// Writes it into the lab's folder.
+    /// Writes the spec into the lab's directory.
     pub fn save(&self, layout: &Layout) -> Result<(), LabError> {
         let path = layout.spec();
         let text = serde_json::to_vec_pretty(self)
@@ -149,7 +145,7 @@ impl LabSpec {
         fs::write(&path, text).map_err(LabError::system("write", &path))
     }
 
-    /// Reads it from the lab's folder.
+    /// Reads the spec from the lab's directory.
     pub fn load(layout: &Layout) -> Result<Self, LabError> {
         let path = layout.spec();
         let text = match fs::read(&path) {

@@ -1,8 +1,8 @@
-//! Giving a running virtual machine to Hafen's own agent.
+//! Switches a running VM to Hafen's own agent.
 //!
-//! The scheduler restarts a resource whose history names another agent. So the machine and what depends on it go into maintenance,
-//! the agent changes, the history is forgotten, and the new agent probes. Maintenance ends only if that agent has found the machine.
-//! The configuration tells how far this is, so a second run completes the first.
+//! The scheduler restarts a resource whose history names another agent. So the VM and its dependents go into maintenance, the
+//! agent is changed, the history is cleared, and the new agent probes the VM. Maintenance ends only if that probe finds it.
+//! Progress is recorded in the configuration, so a second run completes an interrupted one.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -23,7 +23,7 @@ fn refused(vm: &str, why: impl ToString) -> Failure {
     Failure::NotAdopted { resource: vm.to_owned(), why: why.to_string() }
 }
 
-/// What it takes to adopt a machine.
+/// Plans the adoption of a VM.
 pub fn adoption(cib: &Cib, vm: &str) -> Result<Adoption, Failure> {
     Adoption::of(cib, vm).map_err(|error| refused(vm, error))
 }
@@ -33,8 +33,8 @@ fn runs(status: &StatusReport, id: &str) -> bool {
 }
 
 impl Cluster {
-    /// Changes a machine to Hafen's agent while it runs. Parameters without an equivalent are removed. `on_xen` are the guests of
-    /// libvirt's Xen driver. The caller makes sure that all hosts have the agent.
+    /// Switches a VM to Hafen's agent while it runs. Parameters without an equivalent are removed. `on_xen` lists the VMs that
+    /// use libvirt's Xen driver. The caller makes sure that all hosts have the agent.
     pub fn adopt(&mut self, vm: &str, on_xen: &[String]) -> Result<(), Failure> {
         let cib = self.cib(false)?;
         let plan = adoption(&cib, vm)?;
@@ -55,7 +55,7 @@ impl Cluster {
 
     fn hold_for(&mut self, vm: &str, plan: &Adoption) -> Result<(), Failure> {
         let status = self.settled(vm)?;
-        // For a moment the machines will seem to be stopped. Whatever would react to that is held, too.
+        // The VMs will briefly appear stopped. Put everything that would react to that into maintenance too.
         let machines: Vec<&str> = plan.machines.iter().map(String::as_str).collect();
         let (_, preview) = self.forecast(|draft| draft.switch(&machines, Switch::Stop))?;
         let affected = preview.consequences.iter().filter_map(|one| one.subject.split(':').next());
@@ -101,7 +101,7 @@ impl Cluster {
     ) -> Result<(), Failure> {
         let ((), preview) = self.forecast(|draft| draft.change_unasked(&act))?;
         let cib = self.cib(false)?;
-        // Who has stopped a machine meanwhile wants what follows from that.
+        // If the user has stopped a VM meanwhile, the resulting interruptions are intended.
         let is_stopped = |id: &String| {
             Adoption::was_running(&cib, id)
                 && virtual_machine(&cib, id).is_some_and(|machine| !machine.should_run)

@@ -1,4 +1,4 @@
-//! Alerts: where they go ([`Target`]), and which messages are sent when ([`Notifier`]). Nothing here does input or output.
+//! Alert targets ([`Target`]), and the decision of which messages to send when ([`Notifier`]). This module does no I/O.
 
 mod causes;
 mod ledger;

@@ -1,4 +1,4 @@
-//! Attributes of hosts, options of the cluster and defaults: pairs that stand in sets, in the configuration or in the status.
+//! Node attributes, cluster options and defaults: name-value pairs in sets, in the configuration or in the status.
 
 use hafen_cib::values::Score;
 use hafen_cib::{Cib, Element, NodeId, PairIds};
@@ -8,27 +8,26 @@ use hafen_scheduler::preview;
 use crate::cluster::now;
 use crate::{Cluster, Failure, Transient};
 
-/// What an attribute belongs to.
+/// The kind of object that an attribute belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// The cluster: its options.
+    /// Cluster options.
     Cluster,
-    /// All resources: defaults of their meta attributes.
+    /// Defaults for the meta attributes of all resources.
     ResourceDefaults,
-    /// All operations: defaults of their options.
+    /// Defaults for the options of all operations.
     OperationDefaults,
-    /// A host, for good.
+    /// Permanent attributes of a host.
     Host,
-    /// A host: what it has to offer.
+    /// The capacity of a host.
     Utilization,
-    /// A host, until it leaves the cluster.
+    /// Attributes of a host that last until it leaves the cluster.
     Transient,
-    /// Tickets.
     Tickets,
 }
 
 impl Scope {
-    /// The section that holds them.
+    /// The CIB section that holds attributes of this scope.
     #[must_use]
     pub fn section(self) -> &'static str {
         match self {
@@ -41,46 +40,42 @@ impl Scope {
         }
     }
 
-    /// Whether they belong to a host.
+    /// Whether attributes of this scope belong to a host.
     #[must_use]
     pub fn is_of_host(self) -> bool {
         matches!(self, Self::Host | Self::Utilization | Self::Transient)
     }
 }
 
-/// Whose attributes are meant.
+/// The owner of attributes: a scope, and a host if the scope needs one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holder {
-    /// What they belong to.
     pub scope: Scope,
-    /// The host, where they are a host's.
+    /// `None` if the scope does not belong to a host.
     pub host: Option<Host>,
 }
 
-/// A host that the configuration knows.
+/// A configured host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
-    /// Its name.
     pub name: String,
-    /// Its id in the configuration.
+    /// The node id in the configuration.
     pub id: String,
 }
 
-/// An attribute as it stands.
+/// An attribute and its location in the CIB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attribute {
-    /// Its name.
     pub name: String,
-    /// Its value.
     pub value: String,
-    /// The id of the pair; empty where it does not stand in the configuration.
+    /// The id of the pair. Empty if the attribute is not in the configuration.
     pub id: String,
     /// The id of the set that holds it.
     pub set: String,
 }
 
 impl Holder {
-    /// The attributes of a host, or those of that scope that are nobody's.
+    /// Returns the holder for a scope. `host` is ignored if the scope does not belong to a host.
     ///
     /// # Errors
     /// [`Failure::NoSuchHost`]
@@ -93,7 +88,7 @@ impl Holder {
         Ok(Self { scope, host: Some(Host { name: host.to_owned(), id }) })
     }
 
-    /// The name of the sets, and the id of the set that is made where there is none.
+    /// Returns the element name of the sets, and the id to give a new set.
     #[must_use]
     pub fn set(&self) -> (&'static str, String) {
         let id = self.host.as_ref().map_or("", |host| host.id.as_str());
@@ -165,7 +160,7 @@ impl Holder {
         self.pairs(cib).map(attribute).collect()
     }
 
-    /// Those of that name, and of those ids where they are given.
+    /// Returns the attributes with this name, restricted to the given ids.
     #[must_use]
     pub fn named(&self, cib: &Cib, name: &str, ids: PairIds<'_>) -> Vec<Attribute> {
         let fits = |wanted: Option<&str>, actual: &str| wanted.is_none_or(|wanted| wanted == actual);
@@ -174,11 +169,11 @@ impl Holder {
         found
     }
 
-    /// Sets a value where it stands, or in a new pair.
+    /// Updates an existing pair, or adds a new one.
     pub fn put(&self, cib: &mut Cib, ids: PairIds<'_>, name: &str, value: &str) {
         let element = self.element_or_new(cib);
         let (kind, default_id) = self.set();
-        // What is new goes into the set of that id, whichever others there are: they may hold at times alone.
+        // A new pair goes into the default set even if there are others, since they may apply only at certain times.
         let is_old = !self.named(cib, name, PairIds { set: None, ..ids }).is_empty();
         let ids = if is_old { ids } else { PairIds { set: ids.set.or(Some(&default_id)), ..ids } };
         let new = |old: Option<&str>| old.map_or_else(|| value.to_owned(), |old| added(old, value));
@@ -201,7 +196,7 @@ fn state<'a>(cib: &'a Cib, host: &Host) -> Option<Element<'a>> {
     cib.node_states().find(|state| state.id() == Some(host.id.as_str()))
 }
 
-/// A value with the old one added to it where it asks for that (`value++`, `value+=N`: the XML attribute's name).
+/// Returns `value`, or the sum with `old` for `value++` and `value+=N`. There, `value` is literal: the name of the XML attribute.
 fn added(old: &str, value: &str) -> String {
     let score = |text| Score::parse(text).unwrap_or(Score::new(0));
     let addend = match value.strip_prefix("value") {
@@ -212,7 +207,7 @@ fn added(old: &str, value: &str) -> String {
     addend.map_or_else(|| value.to_owned(), |addend| (score(old) + addend).value().to_string())
 }
 
-/// One of several attributes of a name, where one alone can be meant.
+/// Returns the only attribute found. Fails if there are several.
 fn only<'a>(name: &str, found: &'a [Attribute]) -> Result<Option<&'a Attribute>, Failure> {
     match found {
         [] => Ok(None),
@@ -225,14 +220,14 @@ fn only<'a>(name: &str, found: &'a [Attribute]) -> Result<Option<&'a Attribute>,
 }
 
 impl Cluster {
-    /// Whose attributes are meant: a host's, or those of a scope that are nobody's.
+    /// Returns the holder for a scope. `host` is ignored if the scope does not belong to a host.
     pub fn holder(&mut self, scope: Scope, host: &str) -> Result<Holder, Failure> {
-        // Who may set an option need not be one who may read it.
+        // Do not read the CIB: a user may be allowed to set an option but not to read it.
         if !scope.is_of_host() {
             return Ok(Holder { scope, host: None });
         }
         let cib = self.cib(false)?;
-        // The node of a bundle is not listed, and has its name as its id.
+        // A bundle's node is not in the `nodes` section. Its id is its name.
         if scope == Scope::Transient && node(&cib, host).is_none() && primitive_on(&cib, host).is_some() {
             return Ok(Holder { scope, host: Some(Host { name: host.to_owned(), id: host.to_owned() }) });
         }
@@ -261,7 +256,7 @@ impl Cluster {
         })
     }
 
-    /// Deletes an attribute. What was deleted, where it stood in the configuration.
+    /// Deletes an attribute, and returns it. Returns `None` if it was absent, or was a transient attribute of a running cluster.
     pub fn delete_attribute(
         &mut self,
         holder: &Holder,
@@ -283,7 +278,7 @@ impl Cluster {
         })
     }
 
-    /// Asks about a change that is none of the configuration: what it leads to is the same.
+    /// Asks for confirmation of a change outside the configuration, which has the same effects as one inside it.
     fn ask_about(&mut self, act: impl FnOnce(&mut Cib)) -> Result<(), Failure> {
         if !self.is_asked() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! How long it takes until everything of a lost host runs again.
+//! Failover budgets: how long it takes until all resources of a lost host run again.
 
 use hafen_cib::Cib;
 use hafen_protocol::client::FenceOutcome;
@@ -9,10 +9,10 @@ use hafen_scheduler::{Whereabouts, whereabouts};
 use crate::cluster::now;
 use crate::{Cluster, Detection, Failure};
 
-/// So many resources are named that stay down.
+/// Limit of names in the list of resources that stay down.
 const NAMES_MAXIMUM: usize = 10;
 
-/// The gap of a budget after whose loss nothing starts.
+/// The entry in a budget's `gaps` if losing the host ends quorum.
 pub const ENDS_QUORUM: &str = "the other hosts would have no quorum, so nothing would be recovered";
 
 /// Whether fewer than half of the hosts would be left. With exactly half, Corosync's settings decide.
@@ -28,7 +28,8 @@ fn ends_quorum(cib: &Cib, lost: &str) -> bool {
 }
 
 impl Cluster {
-    /// The budget for the loss of each of these hosts. `detection` may be the reason why that time is not known.
+    /// Returns the budget for the loss of each of these hosts. An error in `detection` explains why the detection time is
+    /// unknown.
     pub fn budgets(
         &mut self,
         hosts: &[&str],
@@ -44,7 +45,7 @@ impl Cluster {
                 ..Timings::default()
             },
         );
-        // What a human vouched for says nothing about devices.
+        // A manually confirmed fencing does not show how long a device takes.
         let records = self.running()?.fence_history(None)?.into_iter();
         let by_device = records
             .filter(|one| one.outcome == FenceOutcome::Succeeded && one.proof != Some(ProofLevel::Human));
@@ -68,7 +69,7 @@ impl Cluster {
     }
 }
 
-/// What runs on the lost host alone, and starts nowhere else.
+/// Returns a note on the resources that run only on the lost host and would start nowhere else.
 fn stays_down(resources: &[Whereabouts], budget: &Budget) -> Option<String> {
     let in_clone = |resource: &Whereabouts| {
         let above = |one: &Whereabouts| resources.get(one.parent?).cloned();
@@ -87,7 +88,7 @@ fn stays_down(resources: &[Whereabouts], budget: &Budget) -> Option<String> {
     (!down.is_empty()).then(|| format!("nothing starts these again: {}{more}", first.join(", ")))
 }
 
-/// What would make a part shorter.
+/// Returns advice on how to shorten a part of a budget.
 #[must_use]
 pub fn shortening(part: &Part) -> String {
     match part.kind {

@@ -15,23 +15,23 @@ use crate::guests::{Hosts, fill_host};
 use crate::hypervisor::{Facts, Question, Session};
 use crate::{Cluster, Failure, Passing, Wish, reconfigured};
 
-/// So many shortfalls get advice: each takes several plans.
+/// Limit of shortfalls that get advice, since each takes several plans.
 const ADVISED_MAXIMUM: usize = 8;
-/// The constraint of a move ends by itself after this time, should the command be killed.
+/// Lifetime of a move's constraint, in case the command is killed.
 const MOVE_SECONDS: u64 = 1800;
 
-/// What `hafen capacity` has found.
+/// The result of `hafen capacity`.
 #[derive(Debug, Clone)]
 pub struct CapacityReport {
     /// The hosts that may run resources.
     pub hosts: Vec<HostLoad>,
-    /// How many of them were taken away.
+    /// The number of hosts assumed lost.
     pub hosts_lost: usize,
-    /// The smallest losses that go wrong, each with what would help.
+    /// The smallest sets of lost hosts that cause a shortfall, each with advice.
     pub shortfalls: Vec<(Shortfall, Vec<String>)>,
     /// VMs whose size is not known.
     pub unsized_vms: Vec<String>,
-    /// How many of all hosts would be left, and of how many.
+    /// The number of hosts that would be left, and the number of all hosts.
     pub votes: (usize, usize),
 }
 
@@ -93,7 +93,7 @@ impl Cluster {
         })
     }
 
-    /// The CIB with its status and with all sizes that can be found out, and the VMs that are left without one.
+    /// Returns the CIB with its status and all sizes that can be determined, and the VMs that remain without a size.
     fn sized(&mut self) -> Result<(Cib, Vec<String>), Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
@@ -101,7 +101,7 @@ impl Cluster {
         missing.retain(|vm| {
             vm.should_run && cib.resource(&vm.id).is_some_and(|one| one.utilization().is_empty())
         });
-        // Where the cluster places by size, it does not know these either: a copy that did would be planned differently.
+        // If the cluster places by utilization, it lacks these sizes too. A copy that had them would be planned differently.
         let may_fill = cib.property("placement-strategy") == Some("default") && self.client().is_some();
         let mut hosts = Hosts::default();
         if may_fill {
@@ -128,7 +128,7 @@ impl Cluster {
         Ok((cib, unsized_vms))
     }
 
-    /// Plans the loss of every set of up to so many hosts; by default `capacity-hosts-lost`.
+    /// Plans the loss of every set of up to `hosts_lost` hosts. The default is `capacity-hosts-lost`.
     pub fn capacity(&mut self, hosts_lost: Option<usize>) -> Result<CapacityReport, Failure> {
         let (cib, unsized_vms) = self.sized()?;
         let (capacity, hosts_lost) =
@@ -172,7 +172,7 @@ impl Cluster {
         Ok((balance(&cib, now(), |shift| self.check_move(&shift.resource, &shift.to).is_ok()), unsized_vms))
     }
 
-    /// Makes one of those moves and waits for it. It leaves no constraint.
+    /// Carries out one move from `balance` and waits for it. Leaves no constraint.
     pub fn shift(&mut self, Shift { resource, to, .. }: &Shift) -> Result<(), Failure> {
         let wish = Wish { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..Wish::default() };
         let Some(moving) = self.move_to(resource, to, &wish)?.moving() else { return Ok(()) };
@@ -185,7 +185,7 @@ impl Cluster {
         Err(Failure::Machine(format!("{resource} did not reach {to}. `hafen status` says why")))
     }
 
-    /// The status when the cluster has done what it can, or after so many seconds.
+    /// Waits until the cluster has settled or lost quorum, for at most `seconds`, and returns the status.
     pub(crate) fn quiet(
         &mut self,
         what: &str,

@@ -1,4 +1,4 @@
-//! What is worked on: a running cluster, a file, or a draft in memory. Each is read and changed in the same way.
+//! One interface for reading and changing a running cluster, a CIB file, or a draft in memory.
 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -16,16 +16,16 @@ use crate::rights::refuse_beyond_role;
 use crate::validity::{count, fault, stays_valid};
 use crate::{Failure, Named, Refusal};
 
-/// How often a change is made anew because another came first.
+/// Limit of attempts when concurrent changes keep coming first.
 const ATTEMPTS: u32 = 100;
 
-/// A cluster to read and to change.
+/// A running cluster, a CIB file or a draft.
 pub struct Cluster {
     place: Place,
-    /// Who works on it, and with what, for the record of changes.
+    /// The user and program that changes are recorded under.
     origin: String,
     consent: Box<dyn Consent>,
-    /// What the daemon had to say beside that the last change is made.
+    /// The daemon's note on the last successful change.
     note: Option<String>,
 }
 
@@ -40,9 +40,9 @@ enum Checks {
 enum Place {
     /// The cluster's daemon on a host.
     Daemon(Box<Client>),
-    /// A file, which nobody else works on; and with whose rights, where they are not root's.
+    /// A file that no other process changes, and the user whose ACLs apply. `None` means root.
     File(PathBuf, Option<User>),
-    /// A copy, whose changes count for nobody else.
+    /// A copy in memory, whose changes affect nothing else.
     Draft(Box<Cib>, Option<User>),
 }
 
@@ -51,50 +51,50 @@ impl Cluster {
         Self { place, origin: "hafen".to_owned(), consent: Box::new(Unasked), note: None }
     }
 
-    /// A running cluster, by the daemon of one of its hosts.
+    /// Works on a running cluster through the daemon of one of its hosts.
     #[must_use]
     pub fn of_daemon(client: Client) -> Self {
         Self::new(Place::Daemon(Box::new(client)))
     }
 
-    /// A file that holds a CIB.
+    /// Works on a CIB file, after validating it.
     pub fn of_file(path: PathBuf) -> Result<Self, Failure> {
         valid_cib(&path, &read(&path)?)?;
         Ok(Self::new(Place::File(path, None)))
     }
 
-    /// A copy. With the status of a cluster it tells what operations would lead to.
+    /// Works on a copy. If it includes a cluster's status, it can preview operations.
     #[must_use]
     pub fn of_draft(cib: Cib) -> Self {
         Self::new(Place::Draft(Box::new(cib), None))
     }
 
-    /// Has changes recorded as that person's and program's.
+    /// Sets the user and program that changes are recorded under.
     #[must_use]
     pub fn by(mut self, origin: impl Into<String>) -> Self {
         self.set_origin(origin);
         self
     }
 
-    /// The same for those from here on.
+    /// Sets the user and program that later changes are recorded under.
     pub fn set_origin(&mut self, origin: impl Into<String>) {
         self.origin = origin.into();
     }
 
-    /// Whose changes are recorded.
+    /// The user and program that changes are recorded under.
     #[must_use]
     pub fn origin(&self) -> &str {
         &self.origin
     }
 
-    /// Has somebody asked before a change of a running cluster counts.
+    /// Sets the [`Consent`] that confirms changes of a running cluster.
     #[must_use]
     pub fn asking(mut self, consent: impl Consent + 'static) -> Self {
         self.consent = Box::new(consent);
         self
     }
 
-    /// Goes on with the rights of another user.
+    /// Continues with the permissions of another user.
     pub fn act_as(&mut self, user: User) {
         match &mut self.place {
             Place::File(_, own) | Place::Draft(_, own) => *own = Some(user),
@@ -102,7 +102,7 @@ impl Cluster {
         }
     }
 
-    /// The connection to the daemon of a running cluster, to ask it things.
+    /// The connection to the daemon. `None` for a file or a draft.
     pub fn client(&mut self) -> Option<&mut Client> {
         match &mut self.place {
             Place::Daemon(client) => Some(client),
@@ -110,22 +110,22 @@ impl Cluster {
         }
     }
 
-    /// The same, for what only a running cluster does.
+    /// Like [`Self::client`], but fails for a file or a draft.
     pub fn running(&mut self) -> Result<&mut Client, Failure> {
         self.client().ok_or(Failure::NeedsCluster)
     }
 
-    /// What the daemon had to say beside that the last change is made.
+    /// Takes the daemon's note on the last successful change.
     pub fn take_note(&mut self) -> Option<String> {
         self.note.take()
     }
 
-    /// Whether anybody is asked before a change of a running cluster counts.
+    /// Whether changes of a running cluster need confirmation.
     pub(crate) fn is_asked(&self) -> bool {
         self.consent.is_asked()
     }
 
-    /// Whether whoever is asked agrees to what a change leads to.
+    /// Asks for confirmation of a previewed change.
     pub(crate) fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool {
         self.consent.agrees(before, preview)
     }
@@ -140,7 +140,7 @@ impl Cluster {
         }
     }
 
-    /// The CIB as it is now; a daemon's without its status unless that is asked for.
+    /// Returns the current CIB. A daemon includes the status only if `status` is set.
     pub fn cib(&mut self, status: bool) -> Result<Cib, Failure> {
         let cib = self.whole(status)?;
         let Some(user) = self.restricted(&cib) else { return Ok(cib) };
@@ -153,7 +153,7 @@ impl Cluster {
         Cib::from_document(view).map_err(|_| Failure::NotPermitted)
     }
 
-    /// Whose rights the access lists restrict. Those of a daemon's, the daemon knows.
+    /// Returns the user if ACLs restrict them. Always `None` for a daemon, which enforces ACLs itself.
     fn restricted(&self, cib: &Cib) -> Option<&User> {
         match &self.place {
             Place::File(_, user) | Place::Draft(_, user) => {
@@ -172,7 +172,7 @@ impl Cluster {
         Cib::parse(&xml).map_err(|error| Failure::Unreadable(error.to_string()))
     }
 
-    /// The CIB with its status, and a resource in it as it was named.
+    /// Returns the CIB with its status, and the result of looking up `resource` in it.
     pub(crate) fn named(&mut self, resource: &str) -> Result<(Cib, Named), Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
@@ -180,13 +180,13 @@ impl Cluster {
         Ok((cib, named))
     }
 
-    /// Has `act` change the CIB and keeps what comes of it, once more from the start where another change came first. Of a running
-    /// cluster the configuration alone is kept, after whoever is asked has agreed.
+    /// Applies `act` to the CIB and stores the result. Starts over if a concurrent change came first. In a running cluster, only
+    /// the configuration is stored, and only after any confirmation.
     pub fn change<T, E: Refusal>(&mut self, act: impl FnMut(&mut Cib) -> Result<T, E>) -> Result<T, E> {
         self.make(Checks::All, act)
     }
 
-    /// The same without a question: what the change leads to was shown before, or it only tidies up.
+    /// Like [`Self::change`], without confirmation: for changes that were already previewed, or that only clean up.
     pub fn change_unasked<T, E: Refusal>(
         &mut self,
         act: impl FnMut(&mut Cib) -> Result<T, E>,
@@ -194,7 +194,7 @@ impl Cluster {
         self.make(Checks::Unasked, act)
     }
 
-    /// The same for facts that the cluster has found out. No policy may refuse them.
+    /// Like [`Self::change`], for facts that the cluster has detected. No policy may refuse them.
     pub(crate) fn record(&mut self, act: impl FnMut(&mut Cib) -> Result<(), Failure>) -> Result<(), Failure> {
         self.make(Checks::None, act)
     }
@@ -208,11 +208,11 @@ impl Cluster {
         let mut is_asked = checks == Checks::All;
         for _ in 0..ATTEMPTS {
             let mut before = self.whole(false)?;
-            // The copy takes the hashes along: what is compared later is what was changed.
+            // The clone inherits the cached hashes, so the later diff compares only what changed.
             before.refresh_digest();
             let mut after = before.clone();
             let outcome = act(&mut after);
-            // What is not permitted is refused as such, also where it would lead to something that is not valid.
+            // A permission error takes precedence over a validation error.
             let is_made = outcome.as_ref().map_or_else(E::is_of_the_result, |_| true);
             if let (Some(user), true) = (self.restricted(&before), is_made) {
                 acl::allowed(&before, &after, user).map_err(|_| Failure::NotPermitted)?;
@@ -239,7 +239,7 @@ impl Cluster {
                     if checks != Checks::None {
                         check(client, self.consent.as_ref(), &before, &after)?;
                     }
-                    // Once is enough where other changes come first.
+                    // Ask only once, even if the change is retried.
                     if std::mem::take(&mut is_asked) && !agreed(client, self.consent.as_mut(), &after) {
                         return Err(Failure::Declined.into());
                     }
@@ -258,8 +258,8 @@ impl Cluster {
         Err(Failure::Overtaken.into())
     }
 
-    /// Makes edits of named objects, all or none. Others may have changed the same meanwhile: the edits count. `without_quorum` makes
-    /// them in a part of the cluster that has none.
+    /// Applies edits of named objects, all or none. They override concurrent changes of the same objects. `without_quorum` allows
+    /// them in a partition without quorum.
     pub fn edit(&mut self, edits: Vec<Edit>, without_quorum: bool) -> Result<(), Failure> {
         let edited = |cib: &Cib| {
             let edited = hafen_protocol::client::edited(cib, &edits);
@@ -276,7 +276,7 @@ impl Cluster {
         };
         if self.consent.is_asked() || !self.consent.may_fence() || edits.iter().any(may_need_capacity) {
             let before = client.cib(false).ok().and_then(|xml| Cib::parse(&xml).ok());
-            // What cannot be made, the daemon refuses with the reason.
+            // If the edits do not apply, the daemon refuses them with the reason.
             let after: Option<Cib> = before.as_ref().and_then(|before| edited(before).ok());
             if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
                 check(client, self.consent.as_ref(), before, after)?;
@@ -289,7 +289,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// What operations would lead to, and what they answer; nothing is changed.
+    /// Runs `act` on a draft, and returns its result and a preview of the effects. Changes nothing.
     pub fn forecast<T>(
         &mut self,
         act: impl FnOnce(&mut Self) -> Result<T, Failure>,
@@ -303,7 +303,7 @@ impl Cluster {
     }
 }
 
-/// The refusals of a change to a running cluster. They come before any preview or question.
+/// Runs the checks that can refuse a change of a running cluster. They come before any preview or confirmation.
 fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) -> Result<(), Failure> {
     if consent.is_asked() {
         refuse_beyond_role(before, after, consent)?;
@@ -317,19 +317,19 @@ fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) 
     admit(client, before, after)
 }
 
-/// The cluster with its status, and what a changed configuration leads to. `None` if the user may not read that.
+/// Returns the live CIB with its status, and the preview of a changed configuration. `None` if the user may not read the CIB.
 fn live_preview(client: &mut Client, after: &Cib) -> Option<(Cib, Preview)> {
     let before = Cib::parse(&client.cib(true).ok()?).ok()?;
     let preview = preview(&before, &reconfigured(&before, after), now());
     Some((before, preview))
 }
 
-/// Whether whoever is asked agrees to a changed configuration of a running cluster.
+/// Asks for confirmation of a changed configuration of a running cluster, if the caller wants that.
 fn agreed(client: &mut Client, consent: &mut dyn Consent, after: &Cib) -> bool {
     if !consent.is_asked() {
         return true;
     }
-    // Who may not read all of it may still be permitted to change it: that is for the daemon to judge.
+    // A user who may not read the whole CIB may still be allowed to change it. The daemon decides.
     live_preview(client, after).is_none_or(|(before, preview)| consent.agrees(&before, &preview))
 }
 
@@ -338,7 +338,7 @@ pub(crate) fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
-/// The CIB that a file holds, or what came instead of one.
+/// Parses and validates the text of the CIB file at `path`.
 ///
 /// # Errors
 /// [`Failure::NoCib`]
@@ -362,12 +362,12 @@ pub fn read_within(source: impl std::io::Read, limit: usize) -> std::io::Result<
     Ok(bytes)
 }
 
-/// The content of a CIB or of crm text, unpacked and in UTF-8 as far as its encoding is known.
+/// Reads a CIB or crm text, decompresses it, and converts it to UTF-8 if its encoding is known.
 pub fn read_plain(source: impl std::io::Read) -> std::io::Result<Vec<u8>> {
     plain(read_within(source, hafen_cib::xml::Limits::DEFAULT.size_bytes)?).map_err(std::io::Error::other)
 }
 
-/// The text of a file that holds a CIB, unpacked and in UTF-8.
+/// Reads a CIB file, decompressed and as UTF-8.
 pub fn read_text(path: &Path) -> std::io::Result<String> {
     String::from_utf8(read_plain(std::fs::File::open(path)?)?).map_err(std::io::Error::other)
 }
@@ -376,7 +376,7 @@ fn read(path: &Path) -> Result<String, Failure> {
     read_text(path).map_err(|reason| Failure::File { path: path.to_owned(), reason })
 }
 
-/// Writes a CIB into its file, compressed if that was.
+/// Writes a CIB to its file, with the compression that the file had.
 fn write(path: &Path, cib: &Cib) -> Result<(), Failure> {
     let packing = std::fs::File::open(path).map_or(Ok(Packing::None), Packing::of);
     let bytes = packing.and_then(|packing| packing.pack(cib.root().to_xml() + "\n"));

@@ -1,28 +1,28 @@
-//! How something is.
+//! Health levels for display.
 
 use serde::Serialize;
 
-/// How something is, the worst last.
+/// The health of an object, ordered from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Condition {
-    /// It is as it shall be, and that is worth no word.
+    /// Normal, and not worth mentioning.
     #[default]
     Plain,
-    /// It is off on purpose.
+    /// Off on purpose.
     Idle,
-    /// It works.
+    /// Working.
     Good,
-    /// Something is being done to it.
+    /// An operation is in progress.
     Busy,
-    /// Somebody should look at it some time.
+    /// Needs attention, but not urgently.
     Warn,
-    /// It is broken.
+    /// Broken.
     Wrong,
 }
 
 impl Condition {
-    /// The sign before a line, for terminals and eyes without colours.
+    /// The marker before a line, for terminals without colour and colour-blind users.
     #[must_use]
     pub fn sign(self) -> &'static str {
         match self {

@@ -1,15 +1,15 @@
-//! Whoever is asked before a change of a running cluster counts, and what they are asked about.
+//! Confirmation of changes to a running cluster, and which changes need it.
 
 use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::{Consequence, Extent, Preview};
 
-/// Says whether a change is made.
+/// Decides whether a change may be made.
 pub trait Consent: Send {
-    /// Whether anybody wants to know what a change leads to; otherwise it is not forecast.
+    /// Whether the caller wants to confirm changes. If not, no preview is computed.
     fn is_asked(&self) -> bool;
 
-    /// Whether a change may be made that leads to this. `before` is the cluster with its status.
+    /// Whether a change with this preview may be made. `before` is the CIB with its status.
     fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool;
 
     /// Whether a change may end maintenance mode although a lost host is then fenced.
@@ -19,7 +19,7 @@ pub trait Consent: Send {
     fn user(&self) -> Option<User>;
 }
 
-/// Nobody is asked, and the caller has its own checks.
+/// Asks for no confirmation. The caller has its own checks.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unasked;
 
@@ -41,17 +41,17 @@ impl Consent for Unasked {
     }
 }
 
-/// What makes a change one that somebody should agree to.
+/// The reason why a change needs confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Danger {
-    /// More is interrupted than what was named, or what was named is left without a place.
+    /// The change interrupts more than the named resources, or leaves a resource with no host to run on.
     Interrupts,
     /// More than a single resource or host loses its protection.
     Unprotects,
 }
 
 impl Danger {
-    /// As a sentence.
+    /// A warning for the user.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -61,7 +61,7 @@ impl Danger {
     }
 }
 
-/// What is dangerous about a change. `named` are the resources that it is about: to interrupt these is what was wanted.
+/// Returns why a change is dangerous, if it is. `named` are the resources that the user named, so interrupting them is intended.
 #[must_use]
 pub fn danger(preview: &Preview, named: &[String]) -> Option<Danger> {
     let is_other = |one: &Consequence| one.interrupts && !named.contains(&one.subject);
@@ -72,7 +72,8 @@ pub fn danger(preview: &Preview, named: &[String]) -> Option<Danger> {
     unprotects.then_some(Danger::Unprotects)
 }
 
-/// An error for each host that a change would have fenced by ending maintenance mode. `preview` is called only for such a change.
+/// Returns an error for each host that would be fenced because a change ends maintenance mode. `preview` is called only for such
+/// a change.
 pub fn fencings_after_maintenance(
     before: &Cib,
     after: &Cib,
@@ -84,7 +85,7 @@ pub fn fencings_after_maintenance(
     fenced.map(|one| format!("the end of maintenance mode would fence {}", one.subject)).collect()
 }
 
-/// The resources that are named, with what is in them.
+/// Returns the ids of the named resources and of everything inside them.
 #[must_use]
 pub fn named_parts(cib: &Cib, named: &[String]) -> Vec<String> {
     let found = named.iter().filter_map(|id| cib.document().by_id(id));
@@ -92,7 +93,7 @@ pub fn named_parts(cib: &Cib, named: &[String]) -> Vec<String> {
     parts.filter_map(Element::id).map(str::to_owned).collect()
 }
 
-/// A cluster with another configuration. Its hosts stay, whether that names them or not.
+/// Returns `cluster` with the configuration of `wanted`. Its hosts are kept even if `wanted` omits them.
 #[must_use]
 pub fn reconfigured(cluster: &Cib, wanted: &Cib) -> Cib {
     let mut changed = cluster.clone();

@@ -1,4 +1,4 @@
-//! Changes that somebody has in mind, looked at together, and made together.
+//! Previews several proposed changes together, and applies them together.
 
 use std::collections::BTreeMap;
 
@@ -14,36 +14,34 @@ use crate::history::state_before;
 use crate::hosts::ends_of;
 use crate::{Cluster, Failure, Forget, Passing, Proposal, merged};
 
-/// What several changes would make of a cluster.
+/// The preview of several changes.
 #[derive(Debug, Clone, Default)]
 pub struct Considered {
-    /// The cluster as it is.
+    /// The current CIB.
     pub before: Cib,
-    /// The cluster as it would be.
+    /// The CIB after the changes.
     pub after: Cib,
-    /// What that leads to.
+    /// The actions that the cluster would then take.
     pub preview: Preview,
-    /// Moves that are made once, and restarts: their constraints go when the resource has arrived or stopped.
+    /// Temporary constraints of one-time moves and restarts. They are removed when the resource has arrived or stopped.
     pub passing: Vec<Passing>,
-    /// Others have changed the configuration since these were thought of, and what they changed is not on record.
+    /// Whether conflicts could not be checked: the configuration has changed since the proposals were made, and those changes are
+    /// not on record.
     pub is_unchecked: bool,
 }
 
-/// Something that does not leave a host.
+/// A resource that stays on a host that enters standby or maintenance mode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Staying {
-    /// The resource.
     pub resource: String,
-    /// The host.
     pub host: String,
-    /// Why.
     pub why: &'static str,
-    /// The host goes into maintenance mode, where that is so for all.
+    /// Whether this is intended: the host enters maintenance mode, in which all resources stay.
     pub is_meant: bool,
 }
 
 impl Considered {
-    /// What stays on hosts that go into standby or maintenance mode. In standby nothing is to run there.
+    /// Returns the resources that stay on hosts that enter standby or maintenance mode. In standby, none should stay.
     #[must_use]
     pub fn staying(&self, proposals: &[Proposal]) -> Vec<Staying> {
         let hosts = proposals.iter().filter_map(|one| match one {
@@ -64,7 +62,7 @@ impl Considered {
         staying
     }
 
-    /// The cluster as it would be once the changes are carried out, and everything that is restarted runs again.
+    /// Returns the CIB as it would be once the changes are carried out and all restarted resources run again.
     #[must_use]
     pub fn lasting(&self) -> Cib {
         let mut after = self.after.clone();
@@ -72,7 +70,8 @@ impl Considered {
         carried_out(&after, now(), PLANS_MAXIMUM)
     }
 
-    /// What the plan does not show: constraints that a move replaces, and requests that take effect only later.
+    /// Returns warnings about effects that the plan does not show: constraints that a move replaces, and requests that take
+    /// effect only later.
     #[must_use]
     pub fn caveats(&self, proposals: &[Proposal]) -> Vec<String> {
         let all = std::cell::LazyCell::new(|| whereabouts(&self.after, now()));
@@ -127,25 +126,25 @@ fn why_staying(one: &Whereabouts, is_meant: bool) -> &'static str {
     }
 }
 
-/// An object that somebody else has changed, too.
+/// An object that a concurrent change has also modified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Disputed {
     /// Its element and id.
     pub object: Conflict,
-    /// It as somebody else has made it, in the crm language; nothing: it is gone.
+    /// The concurrent version, in the crm language. `None` if the object was deleted.
     pub theirs: Option<String>,
-    /// It as these changes would make it.
+    /// The version that the proposals would produce.
     pub ours: Option<String>,
-    /// The places of the changes that touch it.
+    /// The indexes of the proposals that touch the object.
     pub proposals: Vec<usize>,
 }
 
-/// Why changes cannot be made together.
+/// The reason why proposals cannot be applied together.
 #[derive(Debug)]
 pub enum Obstacle {
-    /// One of them cannot be made: its place in the list, and why.
+    /// One proposal fails: its index, and the error.
     Proposal(usize, Failure),
-    /// Somebody else has changed the same meanwhile.
+    /// Concurrent changes have modified the same objects.
     Conflict(Vec<Disputed>),
     /// The cluster does not answer, or refuses.
     Failed(Failure),
@@ -157,12 +156,12 @@ impl From<Failure> for Obstacle {
     }
 }
 
-/// What was made.
+/// The result of applying proposals.
 #[derive(Debug)]
 pub struct CarriedOut {
-    /// The version of the configuration that it led to; nothing where that did not change, or is not on record.
+    /// The resulting version of the configuration. `None` if it did not change, or is not on record.
     pub version: Option<String>,
-    /// What could not be done beside the change of the configuration.
+    /// Errors of the steps that follow the change of the configuration.
     pub left: Vec<Failure>,
 }
 
@@ -174,8 +173,8 @@ enum Others {
 }
 
 impl Cluster {
-    /// What changes would lead to together, made in the configuration of now. `since` is the version that they were thought of with: an object
-    /// that others have changed after it, too, is a conflict, unless `settled` has its id.
+    /// Previews proposals together against the current configuration. `since` is the version that they are based on. An object
+    /// that others have also changed since then is a conflict, unless `settled` has its id.
     pub fn consider(
         &mut self,
         proposals: &[Proposal],
@@ -188,7 +187,7 @@ impl Cluster {
         let is_undo = proposals.iter().any(|one| matches!(one, Proposal::Undo { .. }));
         let (records, present) = match is_past || is_undo {
             true => match self.records() {
-                // Who may not read everything is told nothing of others' changes.
+                // A user who may not read everything gets no information about others' changes.
                 Err(Failure::Daemon(error)) if !is_undo && error.kind() == "permission" => Default::default(),
                 read => read?,
             },
@@ -202,7 +201,7 @@ impl Cluster {
         let mut passing = Vec::new();
         let mut disputed: BTreeMap<Conflict, Vec<usize>> = BTreeMap::new();
         for (place, proposal) in proposals.iter().enumerate() {
-            // An undo refuses by itself what was changed again.
+            // An undo has its own check for objects that were changed again.
             let is_undo = matches!(proposal, Proposal::Undo { .. });
             let was = matches!(&others, Others::Touched(theirs) if !theirs.is_empty() && !is_undo);
             let was = was.then(|| draft.cib(false)).transpose()?;
@@ -236,10 +235,10 @@ impl Cluster {
         Ok(Considered { before, after, preview, passing, is_unchecked: matches!(others, Others::Unknown) })
     }
 
-    /// Makes what was considered: the configuration as a whole, then what is asked of the cluster beside it.
+    /// Applies previewed proposals: first the configuration change as a whole, then the other requests to the cluster.
     ///
     /// # Errors
-    /// [`Failure::Outdated`] where the configuration is not the one that it was considered with: it might lead to something else now.
+    /// [`Failure::Outdated`] if the configuration has changed since the preview, because the effects might differ.
     pub fn carry_out(
         &mut self,
         proposals: &[Proposal],
@@ -259,13 +258,13 @@ impl Cluster {
         Ok(CarriedOut { version, left })
     }
 
-    /// What of a change is no change of the configuration.
+    /// Carries out the part of a proposal that is not a configuration change.
     fn beside(&mut self, proposal: &Proposal, before: &Cib) -> Result<(), Failure> {
         match proposal {
             Proposal::CleanUp { resource, host } => {
                 self.forget(Some(resource), &Forget { host: host.clone(), ..Forget::default() }).map(drop)
             }
-            // What was said of a host until its next start.
+            // Also end the modes that were set only until the host's next start.
             Proposal::Online { host } => {
                 ends_of(before, host).into_iter().try_for_each(|end| self.set_host_mode(&[host], end))
             }
@@ -273,10 +272,10 @@ impl Cluster {
         }
     }
 
-    /// The version that the first own change after another one led to.
+    /// Returns the version produced by this user's first change after `version`.
     fn own_change_after(&mut self, version: &str) -> Option<String> {
         let (records, _) = self.records().ok()?;
-        // Where the other one is not on record, only the newest can be known to be later.
+        // If `version` is not on record, only the newest record is known to be later.
         let later = records.iter().position(|record| record.version == version).unwrap_or(1);
         let mut own =
             records.into_iter().take(later).filter(|record| record.origin.starts_with(self.origin()));
@@ -301,11 +300,11 @@ fn touched_by_others(records: &[ChangeRecord], present: &Cib, since: &str, own: 
     if after.version().to_string() == since { Others::Touched(found) } else { Others::Unknown }
 }
 
-/// An object as people read it: in the crm language, or as a name and its value.
+/// Formats an object for the user: in the crm language, or as `name=value`.
 fn in_words(cib: &Cib, object: &Conflict) -> Option<String> {
     let element = cib.document().by_id(&object.id);
     match object.element.as_str() {
-        // The shell knows hosts by name.
+        // The crm language identifies hosts by name.
         "node" => in_crm(cib, element?.attribute("uname")?),
         "nvpair" => {
             let pair = element?;
@@ -323,7 +322,7 @@ fn in_crm(cib: &Cib, id: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    /// `vm1` runs on host1 and was kept off host2 once.
+    /// `vm1` runs on host1 and is banned from host2.
     fn cluster() -> Cluster {
         let xml = r#"<cib admin_epoch="0" epoch="7" num_updates="0" have-quorum="1" dc-uuid="1"><configuration><crm_config>
             <cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
@@ -396,7 +395,7 @@ mod tests {
     fn what_does_not_leave_a_host_is_named() {
         let mut cluster = cluster();
         let considered = cluster.consider(&[standby("host1")], None, &[]).expect("it can be made");
-        // Where it is banned from the other host, it stops; that is told as such.
+        // vm1 is banned from the other host, so it stops. That is reported as a stop.
         assert_eq!(considered.staying(&[standby("host1")]), []);
         cluster.switch(&["vm1"], crate::Switch::Unmanage).expect("a draft");
         let considered = cluster.consider(&[standby("host1")], None, &[]).expect("it can be made");

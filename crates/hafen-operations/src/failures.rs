@@ -1,4 +1,4 @@
-//! What histories tell of resources: forgetting failures, and having a resource taken as failed.
+//! Cleans up failures and operation histories, and marks resources as failed.
 
 use std::collections::BTreeSet;
 
@@ -8,22 +8,23 @@ use hafen_scheduler::Whereabouts;
 
 use crate::{Cluster, Failure, Named, hosts};
 
-/// What is to be forgotten.
+/// The scope of a cleanup.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Forget {
-    /// On that host alone.
+    /// Only on this host.
     pub host: Option<String>,
-    /// Which failures; nothing: the whole history.
+    /// The failures to clear. `None` clears the whole history.
     pub failures: Option<FailuresOf>,
-    /// Of the resource alone, not of the whole group or clone that it is part of.
+    /// Only the resource itself, not the whole group or clone that contains it.
     pub alone: bool,
 }
 
 impl Cluster {
-    /// Forgets failures or histories, and has the cluster look afresh: of a resource, or of all. Which resources were cleaned up, each
-    /// with a host that knew it.
+    /// Clears the failures or histories of a resource, or of all, so that the cluster probes again. Returns the cleaned
+    /// resources, each with a host that had a history of it.
     ///
-    /// In a draft, failures are gone as if the fresh look found what is known now; files have no cluster that looks.
+    /// In a draft, the failures are removed as if the probes confirmed the known state. A file is refused, since it cannot be
+    /// probed.
     pub fn forget(
         &mut self,
         resource: Option<&str>,
@@ -45,7 +46,7 @@ impl Cluster {
         let failed = failed_histories(&cib);
         self.running()?;
         for history in histories {
-            // One request each is dear: what cannot have failed is left alone.
+            // Each history costs a request, so skip those without failures.
             if resource.is_none() && what.failures.is_some() && !failed.contains(history) {
                 continue;
             }
@@ -54,7 +55,7 @@ impl Cluster {
         Ok(places)
     }
 
-    /// Forgets what the history of that name tells, and has the cluster look afresh.
+    /// Cleans up the history with this name, so that the cluster probes again.
     pub fn forget_history(
         &mut self,
         history: &str,
@@ -67,7 +68,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Has a resource taken as failed on a host, as if a monitor had said so.
+    /// Marks a resource as failed on a host, as if a monitor had failed.
     pub fn take_as_failed(&mut self, resource: &str, host: &str) -> Result<(), Failure> {
         let (cib, named) = self.named(resource)?;
         hosts::known(&cib, host)?;
@@ -82,7 +83,7 @@ impl Cluster {
 }
 
 impl Named {
-    /// The primitives that are meant: of the resource, or all.
+    /// Returns the primitives of the named resource, or all primitives.
     fn parts(&self, is_named: bool, what: &Forget) -> Vec<&Whereabouts> {
         match is_named {
             true => self.primitives(what.alone),
@@ -90,7 +91,7 @@ impl Named {
         }
     }
 
-    /// Where the histories are that would be forgotten, of the resource or of all: each primitive with a host.
+    /// Returns the histories that a cleanup would affect, as pairs of primitive and host.
     #[must_use]
     pub fn places(&self, is_named: bool, what: &Forget) -> Vec<(String, String)> {
         let hosts = |part: &Whereabouts| {
@@ -102,7 +103,7 @@ impl Named {
     }
 }
 
-/// A copy of a CIB without the failures of a resource, and the names that the resource has in histories.
+/// Returns a resource's names in histories, and a copy of the CIB without its failures.
 #[must_use]
 pub fn forgotten(named: &Named, cib: &Cib) -> (BTreeSet<String>, Cib) {
     let histories = named.primitives(false).iter().map(|part| part.history.clone()).collect();
@@ -141,7 +142,7 @@ fn without_failures(histories: &BTreeSet<String>, cib: &Cib) -> Cib {
     after
 }
 
-/// The names in histories of what has failed somewhere.
+/// Returns the history names of the resources that have failed on any host.
 fn failed_histories(cib: &Cib) -> BTreeSet<String> {
     let mut failed = BTreeSet::new();
     let Some(status) = cib.document().root().child("status") else { return failed };

@@ -1,4 +1,4 @@
-//! Cutting a host's power, giving one's word that it is off, and what is to be seen to afterwards.
+//! Client side of fencing: requests to fence a host, manual confirmation that a host is off, drills, and acknowledgements.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,22 +7,19 @@ use hafen_protocol::client::{FenceCheck, FenceRecord, Reply, Request};
 
 use crate::{Cluster, Failure};
 
-/// How long the record of a person's word may take to appear.
+/// Timeout for the record of a manual confirmation to appear.
 const WORD_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How a host is fenced.
+/// A fencing action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fence {
-    /// Off, and on again.
     Reboot,
-    /// Off.
     Off,
-    /// On.
     On,
 }
 
 impl Fence {
-    /// The word that agents have for it.
+    /// The name of the action for fence agents.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -33,36 +30,36 @@ impl Fence {
     }
 }
 
-/// What came of trying the fence devices of a host for real.
+/// The result of a drill that really fences a host.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Drilled {
-    /// The host was fenced; nothing where it takes longer than was waited.
+    /// The record of the fencing. `None` if it did not end within the timeout.
     Fenced(Option<FenceRecord>),
-    /// Nothing was fenced: this is what the devices answered.
+    /// The host was not fenced. Holds the results of the device checks.
     Refused(Vec<FenceCheck>),
 }
 
 impl Cluster {
-    /// Fences a host, and waits for the end; nothing where it takes longer than `limit`.
+    /// Fences a host and waits for the result. Returns `None` if that takes longer than `limit`.
     pub fn fence(&mut self, host: &str, how: Fence, limit: Duration) -> Result<Option<FenceRecord>, Failure> {
         let action = how.as_str().to_owned();
         let request = Request::Fence { host: host.to_owned(), action, origin: self.origin().to_owned() };
         self.ask_for_fencing(host, request, limit)
     }
 
-    /// A person says that a host is off. The record of it, once it is there.
+    /// Reports the operator's confirmation that a host is off. Returns its record, if that appears in time.
     pub fn confirm_off(&mut self, host: &str) -> Result<Option<FenceRecord>, Failure> {
         let request = Request::ConfirmOff { host: host.to_owned(), origin: self.origin().to_owned() };
         self.ask_for_fencing(host, request, WORD_TIMEOUT)
     }
 
-    /// A person says that a host is off for good, and the cluster goes on without its vote.
+    /// Reports the operator's confirmation that a host is off permanently, so that the cluster continues without its vote.
     pub fn proceed_without(&mut self, host: &str) -> Result<Option<FenceRecord>, Failure> {
         let request = Request::ProceedWithout { host: host.to_owned(), origin: self.origin().to_owned() };
         self.ask_for_fencing(host, request, WORD_TIMEOUT)
     }
 
-    /// Tries the fence devices of a host by fencing it.
+    /// Tests a host's fence devices by fencing it.
     pub fn drill(&mut self, host: &str, limit: Duration) -> Result<Drilled, Failure> {
         self.ask(host, Request::FenceDrill { host: Some(host.to_owned()), real: true }, limit)
     }
@@ -89,12 +86,12 @@ impl Cluster {
         Ok(Drilled::Fenced(client.fencing_ended(host, &known, limit)?))
     }
 
-    /// Takes note of alarms: what ran on two hosts has been looked after. Of a resource, or (`*`) of all.
+    /// Acknowledges the alarms that a resource ran on two hosts. `*` means all resources.
     pub fn acknowledge_alarms(&mut self, resource: &str) -> Result<(), Failure> {
         self.acknowledge(Some(resource), None)
     }
 
-    /// Forgets the fencings on record, of a host, or (`*`) of all.
+    /// Clears the fencing history of a host. `*` means all hosts.
     pub fn forget_fencings(&mut self, host: &str) -> Result<(), Failure> {
         self.acknowledge(None, Some(host))
     }

@@ -1,4 +1,5 @@
-//! The life of guests whose definitions the cluster keeps. Each change is first [`Prepared`], which changes nothing, and then carried out.
+//! The life cycle of VMs whose definitions the cluster stores. Each change is first [`Prepared`], which changes nothing, and then
+//! carried out.
 
 mod change;
 mod create;
@@ -31,43 +32,43 @@ use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};
 use crate::{Cluster, Considered, Failure, merged, reconfigured};
 
-/// So long an import waits for the probes.
+/// How long an import waits for the probes.
 const PROBE_SECONDS: u64 = 20;
 
-/// A change that all hosts were asked about.
+/// A change that has been checked on all hosts.
 pub struct Prepared {
-    /// What will be done, and what to know about it.
+    /// A description of the change for the user, with warnings.
     pub lines: Vec<String>,
-    /// What the cluster will do then.
+    /// The actions that the cluster will then take.
     pub preview: Preview,
-    /// The guests that are left out, with causes and fixes.
+    /// The VMs that are left out, with causes and fixes.
     pub refused: Vec<String>,
-    /// The cluster with its status, as it is and as it would be.
+    /// The CIB with its status, before and after the change.
     states: (Cib, Cib),
     base: Cib,
     work: Cib,
     hosts: Hosts,
-    /// The definitions that are stored, by resource.
+    /// The definitions to store, by resource.
     guests: Vec<(String, Guest)>,
-    /// What is made before the change, and by which host.
+    /// The host that creates files before the commit, and those files.
     files: Option<(String, Vec<NewFile>)>,
     /// The resource whose disks are copied.
     original: Option<String>,
-    /// What a host does instead of a change of the configuration.
+    /// A host and the request that it carries out instead of a configuration change.
     act: Option<(String, Question)>,
-    /// What hosts do after the change, and what it means if that fails.
+    /// Requests to send after the commit: the host, the request, and the message if it fails.
     afterwards: Vec<(String, Question, String)>,
 }
 
 impl Prepared {
-    /// The same as a change of the configuration.
+    /// Returns the preview in the form used for configuration changes.
     #[must_use]
     pub fn considered(&self) -> Considered {
         let (before, after) = self.states.clone();
         Considered { before, after, preview: self.preview.clone(), ..Considered::default() }
     }
 
-    /// The names of the guests whose definitions it stores.
+    /// The names of the VMs whose definitions the change stores.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
         self.guests.iter().map(|(_, guest)| guest.name.clone()).collect()
@@ -139,7 +140,7 @@ impl Cluster {
         Ok(change)
     }
 
-    /// Makes the files and the change, all or nothing. Returns what failed afterwards.
+    /// Creates the files and commits the change, all or nothing. Returns the errors of the steps after the commit.
     pub fn carry_out_prepared(&mut self, mut change: Prepared) -> Result<Vec<String>, Failure> {
         if let Some((host, question)) = change.act.take() {
             return change.hosts.ask(&host, &question).map(|()| Vec::new());
@@ -155,7 +156,7 @@ impl Cluster {
             .and_then(|()| if made.is_empty() { Ok(()) } else { change.hosts.ask(&home, &Question::Keep) });
         match kept.and_then(|()| self.commit_guests(&change)) {
             Ok(()) => {}
-            // The change may count, and then the guest needs its disks.
+            // The commit may have taken effect, and then the VM needs its disks.
             Err(Failure::Daemon(error))
                 if !matches!(error.kind(), "no-quorum" | "invalid" | "permission") =>
             {
@@ -172,7 +173,7 @@ impl Cluster {
                 && change.hosts.running(&guest.name).is_ok_and(|place| place.is_some())
         };
         if change.guests.iter().any(is_imported) {
-            // Until it is probed, it would be listed as stopped.
+            // Until it is probed, the VM would be listed as stopped.
             let _ = self.quiet("the cluster to find the guests", PROBE_SECONDS);
         }
         let failed = change.afterwards.iter().filter_map(|(host, question, meaning)| {

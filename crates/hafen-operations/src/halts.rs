@@ -1,5 +1,6 @@
-//! Restarts that nobody has to see through: a constraint keeps the resource off every host, and ends by itself some minutes later. Whoever
-//! restarted it takes it away as soon as everything has stopped; if they are gone by then, the resource starts again all the same.
+//! Restarts that complete even if their initiator disappears. A constraint bans the resource from every host, and expires after a
+//! few minutes. The initiator removes it as soon as everything has stopped. If the initiator is gone by then, the resource starts
+//! when the constraint expires.
 
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::date::parse;
@@ -12,21 +13,21 @@ use crate::moves::{append, remove};
 use crate::restart::is_active;
 use crate::{Cluster, Failure};
 
-/// So long it may take until everything was told to stop, and so long a resource may be down because somebody else has failed.
+/// Lifetime of the constraint. All stops must be ordered within it, and it limits the downtime if the initiator fails.
 const HALT_SECONDS: u64 = 300;
-/// After so long whoever restarted it is gone.
+/// Age of the constraint after which the initiator is presumed gone.
 const FORGOTTEN_SECONDS: u64 = 20;
-/// So many plans are played out to find out what starts again.
+/// Limit of plans that are simulated to find out what starts again.
 pub(crate) const PLANS_MAXIMUM: usize = 8;
 
-/// A resource that is stopped, to be started again.
+/// A resource that is stopped for a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Halt {
-    /// The resource; a clone where it is in one.
+    /// The resource, or its clone if it is in one.
     pub(crate) resource: String,
     /// The id of the constraint.
     pub(crate) constraint: String,
-    /// When it ends, in seconds since 1970.
+    /// When the constraint expires, in seconds since the Unix epoch.
     pub(crate) end: u64,
 }
 
@@ -36,12 +37,12 @@ pub(crate) fn constraint_of(resource: &str) -> String {
 }
 
 impl Halt {
-    /// Whether it has ended by itself, at this time in seconds since 1970.
+    /// Whether the constraint has expired at `now`, in seconds since the Unix epoch.
     pub(crate) fn is_over(&self, now: u64) -> bool {
         self.end <= now
     }
 
-    /// Whether it keeps a resource down though that could start again.
+    /// Whether the constraint still keeps the resource down although it could start again.
     pub(crate) fn is_forgotten(&self, all: &[Whereabouts], now: u64) -> bool {
         !self.is_over(now) && now + HALT_SECONDS >= self.end + FORGOTTEN_SECONDS && self.has_stopped(all)
     }
@@ -50,12 +51,12 @@ impl Halt {
         i64::try_from(self.end).ok().and_then(format_until)
     }
 
-    /// Whether nothing of the resource runs any more.
+    /// Whether all parts of the resource have stopped.
     pub(crate) fn has_stopped(&self, all: &[Whereabouts]) -> bool {
         all.iter().filter(|one| one.name == self.resource).all(|one| !is_active(all, &one.id))
     }
 
-    /// As something that is left behind.
+    /// Describes the constraint as a [`Leftover`].
     pub(crate) fn leftover(&self) -> Leftover {
         Leftover {
             id: self.constraint.clone(),
@@ -69,7 +70,7 @@ impl Halt {
     }
 }
 
-/// The resources that are stopped for a restart, or were when somebody was prevented from tidying up.
+/// Returns the restart constraints in the configuration, including those that an initiator failed to remove.
 pub(crate) fn halts(cib: &Cib) -> Vec<Halt> {
     let all = cib.constraints().into_iter().flat_map(|all| all.children_named("rsc_location"));
     let halt = |location: Element<'_>| {
@@ -83,7 +84,7 @@ pub(crate) fn halts(cib: &Cib) -> Vec<Halt> {
 }
 
 impl Cluster {
-    /// Stops a resource and what depends on it; the end of the constraint starts them again.
+    /// Stops a resource and its dependents. They start again when the constraint is removed or expires.
     pub(crate) fn halt(&mut self, resource: &str) -> Result<Halt, Failure> {
         let (_, named) = self.named(resource)?;
         let found = named.within_clone().map_or_else(|| named.resource(), Ok)?;
@@ -117,12 +118,12 @@ fn put(halt: &Halt, end: &str, cib: &mut Cib) {
     append(document, rule, "date_expression", &[("id", &date), ("operation", "lt"), ("end", end)]);
 }
 
-/// The configuration without what stops resources for a restart.
+/// Removes the constraints of these restarts from the configuration.
 pub(crate) fn without(halts: impl Iterator<Item = Halt>, cib: &mut Cib) {
     remove(cib, &halts.map(|halt| halt.constraint).collect::<Vec<_>>());
 }
 
-/// What changes lead to, with what is stopped for a restart started again.
+/// Previews changes, including the starts that complete restarts.
 pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) -> Preview {
     let first = preview(before, after, now);
     if halts.is_empty() {
@@ -135,7 +136,7 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
     let mut consequences: Vec<Consequence> = Vec::new();
     for mut one in first.consequences {
         match again(&one, &starts).map(|place| starts.remove(place)) {
-            // What it needs does not start again.
+            // A dependency does not start again.
             Some(start) if start.is_blocked => one.reason = start.reason,
             Some(start) => {
                 one.to = start.to;
@@ -146,7 +147,7 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
         }
         consequences.push(one);
     }
-    // What is restarted comes before what that takes along.
+    // List the restarted resources before their dependents.
     consequences.sort_by_key(|one| !halts.iter().any(|halt| halt.resource == one.subject));
     consequences.append(&mut starts);
     for idle in &mut second.idle {
@@ -156,7 +157,7 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
     Preview { consequences, ..second }
 }
 
-/// The place of the start that follows on a stop: at the same host, if there is one.
+/// Returns the index of the start that follows a stop, preferring one on the same host.
 fn again(stop: &Consequence, starts: &[Consequence]) -> Option<usize> {
     let is_its = |start: &&Consequence| start.verb == "Start" && start.subject == stop.subject;
     let found = starts.iter().position(|start| is_its(&start) && start.to == stop.from);
@@ -249,7 +250,7 @@ mod tests {
         }
     }
 
-    /// Whoever restarted it is gone, and nobody takes the constraint away.
+    /// The initiator is gone, so the constraint is never removed.
     #[test]
     fn what_was_stopped_starts_again_by_itself() {
         let began = now();
@@ -259,7 +260,7 @@ mod tests {
         let halts = halts(&stopped);
         let [halt] = halts.as_slice() else { panic!("{halts:?}") };
         assert!(halt.has_stopped(&hafen_scheduler::whereabouts(&stopped, began)) && !halt.is_over(began));
-        // A restart is no alarm, unless whoever made it is gone.
+        // A restart is a problem only if its initiator is gone.
         let problems = |now| {
             let picture = Picture::of(StatusReport::default(), &stopped, Vec::new(), now);
             crate::problems(&picture, &|wall_ms| wall_ms.to_string())
@@ -272,7 +273,7 @@ mod tests {
         assert!(halt.is_over(later));
         let healed = carried_out(&stopped, later, PLANS_MAXIMUM);
         assert_eq!(running(&healed, later), ["db", "web", "ping", "ping"]);
-        // What is left of it is named, and goes with what moves left.
+        // The expired constraint is listed as a leftover, and is cleared like those of moves.
         let mut left = Cluster::of_draft(healed);
         assert!(halt.leftover().text(i64::try_from(later).expect("a time")).contains("is over"));
         assert_eq!(left.clear("db", None).expect("a draft"), std::slice::from_ref(&halt.constraint));

@@ -1,4 +1,4 @@
-//! Whether a change of the configuration made a later failure worse.
+//! Finds out whether a change of the configuration made a later failure worse.
 
 use std::collections::BTreeSet;
 
@@ -11,28 +11,28 @@ use crate::halts::PLANS_MAXIMUM;
 use crate::history::state_before;
 use crate::{Cluster, Failure};
 
-/// So many of the changes before a failure are tried: each takes several plans.
+/// Limit of changes before a failure that are tested, since each takes several plans.
 const TRIED_MAXIMUM: usize = 5;
 
-/// A change without which more would have run.
+/// A change without which more resources would have run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Regret {
-    /// The version of the configuration that it led to.
+    /// The version of the configuration that the change produced.
     pub version: String,
-    /// Who made it.
+    /// The user and program that made the change.
     pub origin: String,
-    /// What stayed down because of it.
+    /// The resources that stayed down because of the change.
     pub resources: Vec<String>,
 }
 
-/// What is meant to run, and does not once all plans are carried out.
+/// Returns the resources that should run, but do not once all plans are carried out.
 fn down(cib: &Cib, now: u64) -> BTreeSet<String> {
     let all = whereabouts(&carried_out(cib, now, PLANS_MAXIMUM), now).into_iter();
     let down = all.filter(|one| one.is_primitive && one.hosts.is_empty() && !one.marks.contains(&"disabled"));
     down.map(|one| one.id).collect()
 }
 
-/// What would run in `then` without the change from `before` to `after`, and does not with it.
+/// Returns the resources that are down in `then`, but would run without the change from `before` to `after`.
 fn lost_by(then: &Cib, down_then: &BTreeSet<String>, before: &Cib, after: &Cib, now: u64) -> Vec<String> {
     let mut without = then.clone();
     if merge(after, before, &mut without).is_err() {
@@ -43,7 +43,8 @@ fn lost_by(then: &Cib, down_then: &BTreeSet<String>, before: &Cib, after: &Cib, 
 }
 
 impl Cluster {
-    /// The last changes before `then`, the input of a plan at the time `now`, without which more would have run.
+    /// Returns the last changes before `then` without which more resources would have run. `then` is the input of a plan made at
+    /// the time `now`.
     pub fn regrets(&mut self, then: &Cib, now: u64) -> Result<Vec<Regret>, Failure> {
         let (down_then, mut found) = (down(then, now), Vec::new());
         if down_then.is_empty() {

@@ -1,4 +1,4 @@
-//! The changes that were made, and undoing one of them.
+//! The history of configuration changes, and undo.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
@@ -11,19 +11,19 @@ use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
 
 use crate::{Cluster, Failure, conforms};
 
-/// What the record of a change says where it undoes another one; that one's version follows.
+/// The marker in the origin of a change that undoes another one. The undone version follows it.
 const UNDOES: &str = ", undoes ";
 
-/// The daemon writes a change down a moment after it counts: so often it is looked at again, with this pause.
+/// The daemon records a change shortly after it takes effect. These are the limit of reads of the history, and the pause between
+/// them.
 const LOOKS_MAXIMUM: u32 = 10;
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
-/// A change that was made.
+/// A recorded change.
 #[derive(Debug, Clone)]
 pub struct PastChange {
-    /// What is on record of it.
     pub record: ChangeRecord,
-    /// What it created, changed or deleted; nothing where the record does not go so far.
+    /// The objects that it created, changed or deleted. `None` if the records do not reach back that far.
     pub objects: Option<Vec<ChangedObject>>,
     /// The version of a later change that undid it.
     pub undone_by: Option<String>,
@@ -32,16 +32,16 @@ pub struct PastChange {
 /// An object that a change touched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangedObject {
-    /// What became of it.
+    /// Whether the object was created, changed or deleted.
     pub touch: Touch,
     /// Its element and id.
     pub object: Conflict,
-    /// The names of the values that changed in it, such as a machine's `memory`.
+    /// The names of the values that changed in it, such as a VM's `memory`.
     pub values: BTreeSet<String>,
 }
 
 impl ChangedObject {
-    /// What became of it: `changed primitive vm1 (memory)`.
+    /// Describes the change: `changed primitive vm1 (memory)`.
     #[must_use]
     pub fn words(&self) -> String {
         let word = match self.touch {
@@ -56,7 +56,7 @@ impl ChangedObject {
 }
 
 impl Cluster {
-    /// The last changes of a running cluster, the newest first: `count` at most.
+    /// Returns the last `count` changes of a running cluster, newest first.
     pub fn history(&mut self, count: usize) -> Result<Vec<PastChange>, Failure> {
         let (records, present) = self.records()?;
         Ok(history_of(records, present, count))
@@ -70,8 +70,8 @@ impl Cluster {
         states_around(present, later, &rest[0])
     }
 
-    /// Undoes a change of a running cluster: the one that led to a version, or the last one that somebody made and that still counts, so
-    /// that one undo after another goes back step by step. What was changed since stays; refused where the same was changed again.
+    /// Undoes a change of a running cluster: the one that produced `version`, or else the last change by a user that is still in
+    /// effect, so that repeated undos go back step by step. Later changes are kept. Fails if the same objects were changed again.
     pub fn undo(&mut self, version: Option<&str>) -> Result<ChangeRecord, Failure> {
         let (records, present) = self.records()?;
         self.undo_of(&records, &present, version)
@@ -93,7 +93,7 @@ impl Cluster {
         }
     }
 
-    /// Undoes a change as [`Cluster::undo`] does, in a draft, too. `present` is the configuration that the records lead to.
+    /// Like [`Cluster::undo`], but also works on a draft. `present` is the configuration that the records lead to.
     pub(crate) fn undo_of(
         &mut self,
         records: &[ChangeRecord],
@@ -138,7 +138,7 @@ impl Cluster {
     }
 }
 
-/// The configuration before and after a change, from the present one and the changes after it.
+/// Reconstructs the configuration before and after a change, from the present one and the later changes.
 fn states_around(present: Cib, later: &[ChangeRecord], record: &ChangeRecord) -> Result<(Cib, Cib), Failure> {
     let after = later.iter().try_fold(present, state_before);
     let before = after.clone().and_then(|after| state_before(after, record));
@@ -154,7 +154,8 @@ fn undoes(record: &ChangeRecord) -> Option<&str> {
     record.origin.split_once(UNDOES)?.1.split_whitespace().next()
 }
 
-/// The changes that were undone, each with the version that did it. Where an undo was undone, the first change counts again.
+/// Returns the changes that were undone, each with the version that undid it. If an undo was undone, the original change is in
+/// effect again.
 fn undone(records: &[ChangeRecord]) -> BTreeMap<&str, &str> {
     let mut undone = BTreeMap::new();
     for record in records {
@@ -173,7 +174,7 @@ fn to_undo<'r>(
     version: Option<&str>,
 ) -> Result<(&'r [ChangeRecord], &'r ChangeRecord), Failure> {
     let undone = undone(records);
-    // The cluster changes its configuration, too; only who is somebody has a name.
+    // The cluster also changes its own configuration. Only a user's change has a name and a colon in its origin.
     let is_next = |record: &ChangeRecord| {
         record.origin.contains(": ")
             && undoes(record).is_none()
@@ -193,7 +194,7 @@ fn to_undo<'r>(
     }
 }
 
-/// The state that a change began with, by the one that it led to.
+/// Reconstructs the state before a change from the state that it produced.
 pub(crate) fn state_before(mut state: Cib, record: &ChangeRecord) -> Option<Cib> {
     if state.version().to_string() != record.version {
         return None;
@@ -307,7 +308,7 @@ mod tests {
             "{refused}"
         );
 
-        // A record that does not reach the present configuration says nothing.
+        // Records that do not lead to the present configuration are unusable.
         let other = cib(9, "");
         assert!(history_of(records.clone(), other.clone(), 10).iter().all(|one| one.objects.is_none()));
         let refused = cluster.undo_of(&records, &other, None);

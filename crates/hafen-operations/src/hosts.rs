@@ -1,4 +1,4 @@
-//! Hosts: whether they carry resources, and whether the cluster leaves them alone.
+//! Operations on hosts: standby, maintenance mode, transient attributes and shutdown.
 
 use hafen_cib::values::parse_boolean;
 use hafen_cib::{Cib, Element};
@@ -7,16 +7,16 @@ use hafen_scheduler::bundles;
 
 use crate::{Cluster, Failure};
 
-/// What is said of a host.
+/// A mode to set on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HostMode {
-    /// Nothing runs on it.
+    /// The host runs no resources.
     Standby,
-    /// It carries resources.
+    /// Ends standby.
     Online,
-    /// What runs on it is left alone.
+    /// The cluster does not manage the resources on the host.
     Maintenance,
-    /// That is over.
+    /// Ends maintenance mode.
     Ready,
 }
 
@@ -30,7 +30,7 @@ impl HostMode {
         }
     }
 
-    /// Whether it ends the other mode of its kind.
+    /// Whether this ends standby or maintenance mode.
     fn is_end(self) -> bool {
         matches!(self, Self::Online | Self::Ready)
     }
@@ -39,22 +39,21 @@ impl HostMode {
 /// The value of [`hafen_scheduler::SHUTDOWN_ALL`] with which hosts power off at the end.
 pub const POWER_OFF: &str = "poweroff";
 
-/// A change of an attribute that holds until its host leaves the cluster.
+/// A change of a transient attribute, which lasts until its host leaves the cluster.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Transient<'a> {
-    /// Whose; nothing: that of the host that is asked.
+    /// `None` means the host that receives the request.
     pub host: Option<&'a str>,
-    /// Its name.
     pub name: &'a str,
-    /// The new value (`value++` and `value+=2` add to a number); nothing: it is deleted.
+    /// The new value (`value++` and `value+=2` add to a number). `None` deletes the attribute.
     pub value: Option<&'a str>,
     /// How long the new value waits for further changes on all hosts, in milliseconds.
     pub dampen_ms: Option<u64>,
-    /// What of it is meant.
+    /// Whether the request sets the value, the dampening, or both.
     pub mode: AttributeMode,
 }
 
-/// Refuses a name that is of no host in the configuration, and of no bundle's node.
+/// Checks that a name is that of a configured host or of a bundle's node.
 ///
 /// # Errors
 /// [`Failure::NoSuchHost`]
@@ -68,7 +67,7 @@ pub fn known(cib: &Cib, host: &str) -> Result<(), Failure> {
     }
 }
 
-/// The pairs of that name which hold until the host leaves the cluster.
+/// Returns a host's transient attributes with this name.
 fn transient<'a>(cib: &'a Cib, host: &'a str, name: &'a str) -> impl Iterator<Item = Element<'a>> {
     let states = cib.node_states().filter(move |state| state.attribute("uname") == Some(host));
     let attributes = states.filter_map(|state| state.child("transient_attributes"));
@@ -76,7 +75,7 @@ fn transient<'a>(cib: &'a Cib, host: &'a str, name: &'a str) -> impl Iterator<It
     pairs.filter(move |pair| pair.name() == "nvpair" && pair.attribute("name") == Some(name))
 }
 
-/// What ends the modes that a host is in.
+/// Returns the modes that end a host's current standby and maintenance mode.
 pub(crate) fn ends_of(cib: &Cib, host: &str) -> Vec<HostMode> {
     let own = cib.configured_node(host).into_iter().flat_map(|node| node.element().descendants());
     let own: Vec<_> = own.filter(|pair| pair.name() == "nvpair").collect();
@@ -90,7 +89,7 @@ pub(crate) fn ends_of(cib: &Cib, host: &str) -> Vec<HostMode> {
 }
 
 impl Cluster {
-    /// Changes what hosts are for, until somebody changes it again: all of them or none.
+    /// Sets a permanent mode on hosts, on all of them or none.
     pub fn set_host_mode(&mut self, hosts: &[&str], mode: HostMode) -> Result<(), Failure> {
         let (name, value) = mode.pair();
         let cib = self.cib(mode.is_end())?;
@@ -105,7 +104,7 @@ impl Cluster {
             }
             Ok(())
         })?;
-        // What was said until the next start would go on to count.
+        // A transient attribute would keep the mode in effect.
         let is_transient = |host: &&&str| mode.is_end() && transient(&cib, host, name).next().is_some();
         hosts.iter().filter(is_transient).try_for_each(|host| self.end_transient(host, name))
     }
@@ -121,7 +120,7 @@ impl Cluster {
         })
     }
 
-    /// Changes an attribute that holds until its host leaves the cluster.
+    /// Changes a transient attribute.
     pub fn set_transient(&mut self, attribute: &Transient<'_>) -> Result<(), Failure> {
         let request = Request::SetAttribute {
             host: attribute.host.map(str::to_owned),
@@ -134,7 +133,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Removes the entry of a host that is no host of the cluster any more. False: there is none.
+    /// Removes the node entry of a host that has left the cluster. Returns `false` if there is none.
     pub fn forget_host(&mut self, host: &str) -> Result<bool, Failure> {
         let cib = self.cib(false)?;
         if hafen_scheduler::joined::certificates(&cib).contains_key(host) {
@@ -146,8 +145,8 @@ impl Cluster {
         Ok(true)
     }
 
-    /// Has all resources stopped and all hosts leave. Nothing of it is stored, so all starts again with the hosts. Returns the hosts that
-    /// are not reached.
+    /// Stops all resources and makes all hosts leave. The request is not stored, so everything starts again with the hosts.
+    /// Returns the hosts that were not reached.
     pub fn shut_down_all(
         &mut self,
         power_off: bool,
@@ -159,7 +158,7 @@ impl Cluster {
         self.tell_all_hosts(hafen_scheduler::SHUTDOWN_ALL, Some(if power_off { POWER_OFF } else { "stop" }))
     }
 
-    /// The hosts that run unmanaged resources, with those. A shutdown of all hosts leaves them running.
+    /// Returns the hosts that run unmanaged resources, each with those resources. A shutdown of all hosts leaves them running.
     pub fn unmanaged_by_host(&mut self) -> Result<Vec<(String, Vec<String>)>, Failure> {
         let cib = self.cib(true)?;
         let hosts = self.running()?.status()?.hosts.into_iter().filter(|host| host.is_member());
@@ -187,7 +186,7 @@ impl Cluster {
         }
     }
 
-    /// Takes a shutdown back, for the hosts that have not left yet.
+    /// Cancels a shutdown on the hosts that have not left yet. Returns the hosts that were not reached.
     pub fn cancel_shutdown(&mut self) -> Result<Vec<String>, Failure> {
         let missed = self.tell_all_hosts(hafen_scheduler::SHUTDOWN_ALL, None)?;
         self.tell_all_hosts(hafen_scheduler::SHUTDOWN_STOP_LIMIT, None).map(|_| missed)
@@ -197,7 +196,7 @@ impl Cluster {
         let status = self.running()?.status()?;
         let (mut present, absent): (Vec<_>, Vec<_>) =
             status.hosts.into_iter().partition(|host| host.is_member());
-        // The daemon that is asked may end as soon as it is told.
+        // Notify our own daemon last, since it may exit as soon as it has the attribute.
         present.sort_by_key(|host| host.name == status.host);
         for host in present {
             self.set_transient(&Transient { host: Some(&host.name), name, value, ..Transient::default() })?;
@@ -205,7 +204,7 @@ impl Cluster {
         Ok(absent.into_iter().map(|host| host.name).collect())
     }
 
-    /// Stops what runs on the daemon's host, and then the daemon.
+    /// Stops the resources on the daemon's host, and then the daemon.
     pub fn shut_down(&mut self) -> Result<(), Failure> {
         self.running()?.done(Request::Shutdown)?;
         Ok(())

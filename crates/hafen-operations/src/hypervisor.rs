@@ -1,5 +1,6 @@
-//! Questions to a host's hypervisor. Its daemon starts a process for each session, which answers each line of JSON with one:
-//! `Result<ANSWER, String>`. When the session ends, that process removes the files that it was not told to keep.
+//! Requests to a host's hypervisor. The host's daemon starts a helper process for each session, which replies to each line of
+//! JSON with one line: `Result<ANSWER, String>`. When the session ends, the helper removes the files that it created, unless it
+//! was asked to keep them.
 
 mod disks;
 mod identify;
@@ -20,23 +21,23 @@ use crate::{Failure, Inquiry};
 pub use disks::{DiskQuestion, Footprint, Overlay, Part};
 pub use identify::identify_elsewhere;
 
-/// Which questions this release answers. It grows with each release that adds some, and the previous one has 0.
+/// The level of requests that this release supports. It grows with each release that adds some. The previous release has 0.
 pub const LEVEL: u32 = 1;
-/// The answer to a need for a CPU model that the host's CPU does not fit, unlike one that could not be checked.
+/// The reply when the host's CPU is incompatible with a CPU model, as opposed to a check that failed.
 pub const INCOMPATIBLE_CPU: &str = "lacks features of the VM's CPU model";
-/// No question and no answer is longer.
+/// Size limit of a request or a reply.
 pub const LINE_BYTES_MAXIMUM: u64 = 64 << 20;
-/// How long a host may take for an answer.
+/// Timeout for a reply.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
-/// The same where it writes a disk.
+/// Timeout for slow requests: writing a disk, or running a fix on the host.
 pub const COPY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-/// A question, and the type of its answer where it has one.
+/// A request to a host. Each variant names the type of its reply, if it has one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Question {
     /// [`Facts`]
     Facts,
-    /// The guests that the hypervisor has, and those of these files: `Vec<Found>`.
+    /// The VMs that the hypervisor has, and those defined in these files: `Vec<Found>`.
     Guests(Vec<String>),
     /// Put an empty file of this name beside each path that must be shared.
     Mark(Vec<Need>, String),
@@ -48,27 +49,27 @@ pub enum Question {
     Bases(Vec<String>),
     /// The definition as the hypervisor completes it, or its refusal: `Guest`. With `true`, unknown elements are refused too.
     Complete(Guest, bool),
-    /// The definition with the hardware that the guest runs with: `Guest`.
+    /// The definition with the hardware that the VM runs with: `Guest`.
     Live(Guest),
-    /// How each of these differs from the running guest: `Vec<Option<String>>`.
+    /// How each of these definitions differs from its running VM: `Vec<Option<String>>`.
     Differences(Vec<Guest>),
-    /// Give the running guest this definition's memory.
+    /// Give the running VM this definition's memory.
     Balloon(Guest),
     /// Take the hypervisor's own definition out of use.
     Release(Guest),
-    /// Make a file, or a volume of a pool.
+    /// Create a file, or a volume in a pool.
     Make(NewFile),
-    /// The size of the guest's disk of this name, in MiB: `u64`.
+    /// The size of the VM's disk with this name, in MiB: `u64`.
     DiskSize(Guest, String),
-    /// Enlarge that disk to so many MiB.
+    /// Enlarge the VM's disk with this name to this size in MiB.
     Grow(Guest, String, u64),
-    /// Keep the files that were made.
+    /// Keep the files that this session has created.
     Keep,
     /// Remove this file.
     Remove(String),
-    /// Something about the host itself.
+    /// A request about the host itself.
     Host(Inquiry),
-    /// Connect to a resource's console. After the answer, the session carries its bytes.
+    /// Connect to a resource's console. After the reply, the session carries the console's bytes.
     Console(String, ConsoleKind),
     /// The domains of these resources and files: `Vec<Option<DomainId>>`.
     Identify(Vec<(String, String)>),
@@ -78,7 +79,7 @@ pub enum Question {
     List(BTreeSet<String>),
     /// Pause this instance of a resource's VM, which the cluster did not start.
     Pause(String, u64),
-    /// Something about disks.
+    /// A request about disks.
     Disks(DiskQuestion),
 }
 
@@ -88,30 +89,28 @@ impl Question {
     }
 }
 
-/// A file that must not exist yet.
+/// A file to create. It must not exist yet.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewFile {
-    /// Its path.
     pub path: String,
-    /// Its size, if it is empty.
+    /// The size in MiB. Not used for a copy.
     pub mib: u64,
-    /// What it is a copy of.
+    /// The file to copy. `None` creates an empty file.
     pub original: Option<String>,
-    /// Whether that is opened as qcow2. The copy then also holds what the original reads from other files.
+    /// Whether the original is opened as qcow2. The copy then also holds the data that the original reads from other files.
     #[serde(default)]
     pub is_qcow2: bool,
-    /// Whether its space is taken only when it is written.
+    /// Whether space is allocated only when it is written.
     pub is_thin: bool,
 }
 
-/// What a host has.
+/// A host's capacity and capabilities.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Facts {
-    /// The memory that guests may use.
+    /// The memory that VMs may use.
     pub memory_mib: u64,
-    /// Its CPU threads.
+    /// The number of CPU threads.
     pub cpus: u64,
-    /// What can run guests.
     pub hypervisors: Vec<Hypervisor>,
     /// Whether it has hardware virtualization.
     pub has_hardware: bool,
@@ -126,29 +125,29 @@ pub struct Facts {
 }
 
 impl Facts {
-    /// Whether the host answers all questions of this release.
+    /// Whether the host supports all requests of this release.
     #[must_use]
     pub fn is_current(&self) -> bool {
         self.level >= LEVEL
     }
 }
 
-/// A guest on a host.
+/// A VM that a host reports.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Found {
     /// The domain's name.
     pub name: String,
     /// Whether it runs there, or is paused.
     pub is_running: bool,
-    /// What it would start from.
+    /// The definition that it would start from.
     pub defined: Option<Guest>,
-    /// What it runs with, where that is known.
+    /// The definition that it runs with, if known.
     pub live: Option<Guest>,
-    /// The file that was asked for.
+    /// The file from the request that defines it. `None` for the hypervisor's own VMs.
     pub file: Option<String>,
-    /// Why it cannot be taken over, with the fix.
+    /// Why it cannot be imported, with the fix.
     pub obstacle: Option<String>,
-    /// Why it cannot migrate for now.
+    /// Why it temporarily cannot migrate.
     #[serde(default)]
     pub busy: Option<String>,
 }
@@ -156,24 +155,24 @@ pub struct Found {
 /// How a host meets a need.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Offer {
-    /// Equal on hosts that have the same thing. For a CPU, its features.
+    /// Equal on hosts that have the same item. For a CPU, its features.
     pub identity: String,
-    /// Of a disk: `raw` or `qcow2`.
+    /// For a disk: `raw` or `qcow2`.
     pub format: String,
-    /// The path is on a file system that libvirt does not know as shared.
+    /// Whether the path is on a file system that libvirt does not know as shared.
     pub looks_local: bool,
-    /// Of a path: where it leads.
+    /// For a path: its resolved form.
     #[serde(default)]
     pub path: String,
-    /// Of a disk: its data file and backing files.
+    /// For a disk: its data file and backing files.
     #[serde(default)]
     pub parts: Vec<Part>,
-    /// Of a CPU: the features that `identity` leaves out, because the previous release does not report them.
+    /// For a CPU: the features that `identity` leaves out, because the previous release does not report them.
     #[serde(default)]
     pub more_features: Option<BTreeSet<String>>,
 }
 
-/// New random bits.
+/// Returns fresh random bits for UUIDs and MAC addresses.
 pub fn identities() -> Identities {
     use std::hash::{BuildHasher, RandomState};
     let half = || u128::from(RandomState::new().hash_one(0));
@@ -195,7 +194,7 @@ impl Session {
         match self.exchange::<Result<T, String>>(question) {
             Ok(answer) => answer.map_err(|why| Failure::Machine(format!("{}: {why}", self.host))),
             Err(_) => {
-                // A late answer must not be taken for that of the next question.
+                // A late reply must not be mistaken for the reply to the next request.
                 let _ = self.stream.get_ref().shutdown(std::net::Shutdown::Both);
                 Err(Failure::Silent(format!(
                     "{} stopped answering. Check its daemon and its storage",

@@ -1,4 +1,4 @@
-//! What only root on a host can find out or do. It is asked in a session of [`crate::hypervisor`], and needs the same rights.
+//! Requests that need root on a host. They are sent in a [`crate::hypervisor`] session, and need the same permissions.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use crate::hypervisor::{Question, Session};
 use crate::{Cluster, Failure};
 
-/// A question to a host, and the type of its answer.
+/// A request about a host itself, with the type of its reply.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Inquiry {
     /// The findings of `hafen check`, without asking the fence devices.
     Check,
-    /// When Corosync notices a loss: [`Detection`].
+    /// Corosync's times for detecting a lost host: [`Detection`].
     Detection,
     /// The users who can reach the daemon: [`crate::Accounts`].
     Accounts,
@@ -21,15 +21,15 @@ pub enum Inquiry {
     Input(u64),
     /// The links and disks of all hosts, and their drift.
     Site,
-    /// What `hafen site init` writes: [`Printed`].
+    /// The output of `hafen site init`: [`Printed`].
     SiteInit,
-    /// What `hafen site plan` prints: [`Printed`].
+    /// The output of `hafen site plan`: [`Printed`].
     SitePlan(SiteOrder),
-    /// Begin `hafen site apply`. It outlasts the session and the daemon.
+    /// Start `hafen site apply`. It outlasts the session and the daemon.
     SiteApply(SiteOrder),
-    /// What the last such apply has printed: `Option<Printed>`.
+    /// The output of the last such apply: `Option<Printed>`.
     SiteProgress,
-    /// What a fix would do: [`Printed`].
+    /// The preview of a fix: [`Printed`].
     MendPlan(Mend),
     /// Carry a fix out: [`Printed`].
     Mend(Mend),
@@ -58,7 +58,7 @@ pub enum Mend {
 }
 
 impl Mend {
-    /// The arguments of `hafen` that do it.
+    /// The arguments of `hafen` that carry out the fix.
     #[must_use]
     pub fn words(&self) -> Vec<&str> {
         match self {
@@ -73,7 +73,7 @@ impl Mend {
         }
     }
 
-    /// What it does, and the arguments that show the details without changing anything.
+    /// Returns a description of the fix, and the arguments of `hafen` that show its details without changing anything.
     #[must_use]
     pub fn plan(&self) -> (String, &'static [&'static str]) {
         let (text, look): (&str, &[&str]) = match self {
@@ -123,38 +123,37 @@ impl Mend {
 /// A site file to plan or apply.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct SiteOrder {
-    /// The file.
+    /// The content of the site file.
     pub text: String,
     /// The LUNs whose content may be destroyed.
     pub erase: Vec<String>,
-    /// Whether what was written by hand may be lost.
+    /// Whether manual edits may be overwritten.
     pub overwrite: bool,
-    /// Who applies it, for the history.
+    /// The user who applies it, for the history.
     pub origin: String,
 }
 
 /// The output of a command.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Printed {
-    /// What it has printed.
     pub text: String,
-    /// None while it runs.
+    /// `None` while the command runs.
     pub succeeded: Option<bool>,
 }
 
 /// Corosync's times, in milliseconds.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Detection {
-    /// Without a token for so long, the ring is broken.
+    /// The token timeout, after which the ring counts as broken.
     pub token_ms: u64,
     /// The hosts agree on a new ring within this time.
     pub consensus_ms: u64,
-    /// How much later a lost host knows that it has no quorum.
+    /// The additional time until a lost host knows that it has no quorum.
     pub quorum_known_ms: u64,
 }
 
 impl Cluster {
-    /// Asks a host.
+    /// Sends a request to a host, and returns its reply.
     pub fn inquire<T: DeserializeOwned>(&mut self, host: &str, inquiry: Inquiry) -> Result<T, Failure> {
         Session::open(self.running()?, host)?.ask(&Question::Host(inquiry))
     }

@@ -1,8 +1,8 @@
-//! Shell: what administrators do to a cluster. Every front end does it through a [`Cluster`], which is a running daemon, a file, or
-//! a draft in memory.
+//! Shell: administrative operations on a cluster. Every front end uses them through a [`Cluster`], which is a running daemon, a
+//! file, or a draft in memory.
 //!
-//! Nothing here prints, reads a command line or keeps a state of its own: what is wanted comes typed, and so does what came of it.
-//! What an operation would lead to, a draft tells: [`Cluster::forecast`].
+//! This crate prints nothing, reads no command line and has no global state. Requests and results are typed.
+//! [`Cluster::forecast`] previews an operation on a draft.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod adopt;

@@ -1,4 +1,4 @@
-//! Virtual machines that come to a cluster.
+//! Adds VMs to a cluster.
 
 use hafen_protocol::client::Edit;
 use hafen_vm::VmDefinition;
@@ -6,7 +6,7 @@ use hafen_vm::VmDefinition;
 use crate::{Cluster, Failure};
 
 impl Cluster {
-    /// Makes a virtual machine part of the cluster, which then starts it.
+    /// Adds a VM to the cluster, which then starts it.
     pub fn create_machine(&mut self, machine: &VmDefinition) -> Result<(), Failure> {
         let mut machine = machine.clone();
         for (name, value) in hafen_vm::recovery_defaults(&self.cib(false)?) {

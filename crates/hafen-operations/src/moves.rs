@@ -1,4 +1,4 @@
-//! Moves and bans: the constraints that Pacemaker's tools write for them, with ids of a known form, and their end.
+//! Moves and bans: creates and clears the constraints that Pacemaker's tools write for them, with the same ids.
 
 use hafen_cib::xml::{Document, NodeId};
 use hafen_cib::{Cib, Element};
@@ -8,36 +8,35 @@ use hafen_vm::format_until;
 use crate::halts::constraint_of;
 use crate::{Cluster, Failure, Named, hosts};
 
-/// What somebody wants of a move.
+/// The options of a move or a ban.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wish {
-    /// It is about where the resource is promoted, not about where it runs.
+    /// Whether it applies to the promoted role rather than to where the resource runs.
     pub promoted: bool,
-    /// When it ends by itself, in seconds since the Unix epoch.
+    /// When it expires, in seconds since the Unix epoch.
     pub until: Option<i64>,
-    /// It may run there already, and is kept there.
+    /// Whether the resource may already be on the target host, and is then pinned there.
     pub keeps: bool,
-    /// The host that it leaves is banned, too.
+    /// Whether the host that the resource leaves is also banned.
     pub bans_present: bool,
 }
 
-/// A move or a ban, ready to be made.
+/// A move or a ban, ready to be applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move {
-    /// What moves.
     pub resource: String,
-    /// In which role: `Started` or `Promoted`.
+    /// `Started` or `Promoted`.
     pub role: &'static str,
-    /// When it ends by itself, as the CIB has it.
+    /// When it expires, in the CIB's format.
     pub end: Option<String>,
-    /// Where it is to run.
+    /// The host to run on.
     pub preferred: Option<String>,
-    /// Where it is not to run.
+    /// The host to stay off.
     pub banned: Option<String>,
 }
 
 impl Move {
-    /// To a host.
+    /// Plans a move to a host.
     pub fn to(named: &Named, host: &str, wish: &Wish) -> Result<Self, Failure> {
         let mut wanted = Self::of(named, wish)?;
         let present = named.only_host().ok();
@@ -50,7 +49,7 @@ impl Move {
         Ok(wanted)
     }
 
-    /// Away from a host; from the one where it is, where none is named.
+    /// Plans a ban from `host`, or by default from the resource's current host.
     pub fn away(named: &Named, host: Option<&str>, wish: &Wish) -> Result<Self, Failure> {
         let mut wanted = Self::of(named, wish)?;
         let host = host.map_or_else(|| named.only_host(), Ok)?;
@@ -58,14 +57,14 @@ impl Move {
         Ok(wanted)
     }
 
-    /// To nowhere yet.
+    /// Returns a move that has no hosts yet.
     pub(crate) fn of(named: &Named, wish: &Wish) -> Result<Self, Failure> {
         let end = wish.until.map(|until| format_until(until).ok_or(Failure::TooLate)).transpose()?;
         let role = if wish.promoted { "Promoted" } else { "Started" };
         Ok(Self { resource: named.resource()?.name.clone(), role, end, preferred: None, banned: None })
     }
 
-    /// For looking at what becomes of it; nothing for a ban.
+    /// Returns the move in the form that the scheduler checks. `None` for a ban.
     #[must_use]
     pub fn moving(&self) -> Option<Moving> {
         Some(Moving {
@@ -76,7 +75,7 @@ impl Move {
         })
     }
 
-    /// Puts the constraints in. An earlier move's goes, and the ban of the host that it moves to; other bans stay.
+    /// Adds the constraints. A move replaces an earlier move's constraint and any ban from its target. Other bans stay.
     pub fn put(&self, cib: &mut Cib) {
         if let Some(host) = &self.preferred {
             remove(cib, &made_for(cib, &self.resource, Some(host), None));
@@ -113,7 +112,7 @@ impl Move {
 
 struct Constraint<'a> {
     id: String,
-    /// The ids of its parts, where it ends some time.
+    /// The ids of the rule and its two expressions, used if the constraint expires.
     parts: [String; 3],
     of: &'a Move,
     host: &'a str,
@@ -128,7 +127,7 @@ impl Constraint<'_> {
         let document = cib.document_mut();
         let head = [("id", self.id.as_str()), ("rsc", &self.of.resource), ("role", self.of.role)];
         let location = append(document, section, "rsc_location", &head);
-        // It takes the place of its predecessor.
+        // Keep the position of the constraint that it replaces.
         if let Some((old, position)) = old {
             document.remove(old);
             document.move_to(location, section, position);
@@ -168,8 +167,8 @@ pub(crate) fn append(
     node
 }
 
-/// The constraints that moves and bans have made for a resource: on one host or on all; with `over_at` (seconds since the Unix
-/// epoch) those alone whose time is over then.
+/// Returns the ids of the constraints that moves, bans and restarts have created for a resource, on one host or on all. With
+/// `over_at` (seconds since the Unix epoch), only those that have expired by then.
 fn made_for(cib: &Cib, resource: &str, host: Option<&str>, over_at: Option<i64>) -> Vec<String> {
     let all = cib.constraints().into_iter().flat_map(|all| all.children_named("rsc_location"));
     let now = over_at.map(|at| format_until(at).unwrap_or_default());
@@ -187,13 +186,13 @@ fn made_for(cib: &Cib, resource: &str, host: Option<&str>, over_at: Option<i64>)
         if !is_own || host.is_some_and(|host| on != Some(host)) {
             continue;
         }
-        // The ends are written in one form, in which the order of texts is that of time.
+        // End times are written in one format, which sorts chronologically as text.
         let end = value("date_expression", "end");
         if now.as_ref().is_none_or(|now| end.is_some_and(|end| end < now.as_str())) {
             ids.push((nodes.iter().position(|node| Some(*node) == on), id.to_owned()));
         }
     }
-    // Node by node.
+    // Sort in the order of the configured nodes.
     ids.sort_by_key(|(place, _)| *place);
     ids.into_iter().map(|(_, id)| id).collect()
 }
@@ -206,8 +205,8 @@ pub(crate) fn remove(cib: &mut Cib, ids: &[String]) {
     }
 }
 
-/// Removes the constraints that moves and bans have made for a resource, on one host or on all; with `over_at` those alone whose
-/// time is over then. Their ids.
+/// Removes the constraints that moves, bans and restarts have created for a resource, on one host or on all, and returns their
+/// ids. With `over_at`, only those that have expired by then.
 pub fn clear_moves(cib: &mut Cib, resource: &str, host: Option<&str>, over_at: Option<i64>) -> Vec<String> {
     let ids = made_for(cib, resource, host, over_at);
     remove(cib, &ids);
@@ -215,7 +214,7 @@ pub fn clear_moves(cib: &mut Cib, resource: &str, host: Option<&str>, over_at: O
 }
 
 impl Cluster {
-    /// What it takes to have a resource go to a host.
+    /// Plans a move to a host, without applying it.
     pub fn planned_move(&mut self, resource: &str, host: &str, wish: &Wish) -> Result<Move, Failure> {
         let (cib, named) = self.named(resource)?;
         named.resource()?;
@@ -223,7 +222,7 @@ impl Cluster {
         Move::to(&named, host, wish)
     }
 
-    /// What it takes to keep a resource off a host; off the one where it is, where none is named.
+    /// Plans a ban from `host`, or by default from the resource's current host, without applying it.
     pub fn planned_ban(&mut self, resource: &str, host: Option<&str>, wish: &Wish) -> Result<Move, Failure> {
         let (cib, named) = self.named(resource)?;
         named.resource()?;
@@ -231,7 +230,7 @@ impl Cluster {
         Move::away(&named, host, wish)
     }
 
-    /// Makes what was planned.
+    /// Applies a planned move or ban.
     pub fn make_move(&mut self, planned: &Move) -> Result<(), Failure> {
         self.change(|cib| {
             planned.put(cib);
@@ -239,7 +238,7 @@ impl Cluster {
         })
     }
 
-    /// Has a resource go to a host, and stay there until the move is cleared or over.
+    /// Moves a resource to a host, and keeps it there until the move is cleared or expires.
     pub fn move_to(&mut self, resource: &str, host: &str, wish: &Wish) -> Result<Move, Failure> {
         let planned = self.planned_move(resource, host, wish)?;
         self.check_move(resource, host)?;
@@ -247,14 +246,14 @@ impl Cluster {
         Ok(planned)
     }
 
-    /// Keeps a resource off a host; off the one where it is, where none is named.
+    /// Bans a resource from `host`, or by default from its current host.
     pub fn ban(&mut self, resource: &str, host: Option<&str>, wish: &Wish) -> Result<Move, Failure> {
         let planned = self.planned_ban(resource, host, wish)?;
         self.make_move(&planned)?;
         Ok(planned)
     }
 
-    /// Removes what moves and bans of a resource left, on one host or on all. The ids of what is gone.
+    /// Removes the constraints left by a resource's moves and bans, on one host or on all. Returns their ids.
     pub fn clear(&mut self, resource: &str, host: Option<&str>) -> Result<Vec<String>, Failure> {
         let name = self.named(resource)?.1.resource()?.name.clone();
         self.change(|cib| Ok(clear_moves(cib, &name, host, None)))

@@ -1,4 +1,4 @@
-//! Moves that are made once, and restarts: their constraints go when the resource has arrived, or has stopped.
+//! Temporary constraints of one-time moves and restarts. They are removed when the resource has arrived or stopped.
 
 use hafen_cib::Cib;
 use hafen_scheduler::settle::leaves;
@@ -10,20 +10,21 @@ use crate::moves::remove;
 use crate::prospects::reasons;
 use crate::{Cluster, Failure};
 
-/// So many moves are judged when they are proposed: each takes a plan or more. The others are judged when they have ended.
+/// Limit of moves that are checked when they are proposed, since each takes at least one plan. The others are checked when they
+/// have ended.
 const JUDGED_MAXIMUM: usize = 8;
 
-/// What constraints are there for, and are taken away when it is reached.
+/// The goal of temporary constraints. They are removed when it is reached.
 #[derive(Debug, Clone)]
 pub(crate) enum Aim {
     /// A resource is on a host.
     Arrival(Moving),
-    /// A resource has stopped, to be started again.
+    /// A resource has stopped for a restart.
     Standstill(Halt),
 }
 
 impl Aim {
-    /// What is stopped.
+    /// The restart. `None` for a move.
     pub(crate) fn halt(&self) -> Option<&Halt> {
         match self {
             Self::Arrival(_) => None,
@@ -46,21 +47,21 @@ impl Aim {
     }
 }
 
-/// A move or a restart that leaves nothing behind.
+/// A move or a restart whose constraints are temporary.
 #[derive(Debug, Clone)]
 pub struct Passing {
     aim: Aim,
-    /// Its constraints as they were placed: what somebody changes later stays.
+    /// The XML of its constraints as they were added. If a user changes one later, they are not removed.
     placed: Vec<String>,
 }
 
 impl Cluster {
-    /// Takes the constraints of moves away once their resources have arrived, and those of restarts once all has stopped. What is left in the
-    /// list is still on its way.
+    /// Removes the constraints of moves whose resources have arrived, and those of restarts once everything has stopped. Entries
+    /// that remain in `passing` are still in progress.
     pub fn tidy_up_after(&mut self, passing: &mut Vec<Passing>) -> Result<(), Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
-        // Somebody else has taken them away, or wants something else by now.
+        // Drop entries whose constraints a user has removed or changed.
         passing.retain(|one| one.is_placed(&cib));
         if passing.is_empty() {
             return Ok(());
@@ -68,7 +69,7 @@ impl Cluster {
         let is_quiet = self.running()?.status()?.waiting_for.is_none();
         let all = hafen_scheduler::whereabouts(&cib, now());
         let is_reached = |one: &Passing| match &one.aim {
-            // Whatever else the cluster has to do: what has stopped is to start again.
+            // Do not wait for the cluster to settle: a stopped resource must start again.
             Aim::Standstill(halt) => halt.has_stopped(&all) || halt.is_over(now()),
             Aim::Arrival(Moving { resource, host, .. }) => {
                 is_quiet && all.iter().any(|found| found.name == *resource && found.hosts == [host.as_str()])
@@ -76,7 +77,7 @@ impl Cluster {
         };
         let (reached, left): (Vec<_>, Vec<_>) = std::mem::take(passing).into_iter().partition(is_reached);
         *passing = left;
-        // After other changes it might not stay: then the constraint does, and the status names it.
+        // After other changes, the resource might not stay. Then the constraint is kept, and the status lists it.
         let together = constraints_of(reached.iter().map(|one| &one.aim));
         let stays = |one: &Passing| {
             one.aim.moving().is_none_or(|moving| {
@@ -94,7 +95,7 @@ impl Cluster {
             }
             Ok(())
         });
-        // The next look tries again.
+        // The next call retries.
         removed.inspect_err(|_: &Failure| passing.extend(reached))
     }
 }
@@ -103,14 +104,14 @@ fn constraints_of<'a>(all: impl Iterator<Item = &'a Aim>) -> Vec<String> {
     all.flat_map(|aim| aim.constraints().iter().cloned()).collect()
 }
 
-/// Constraints as they stand in a CIB.
+/// Returns the current XML of these constraints.
 fn as_they_stand(cib: &Cib, ids: &[String]) -> Vec<String> {
     let found = ids.iter().filter_map(|id| cib.document().by_id(id));
     found.map(hafen_cib::Element::to_xml_compact).collect()
 }
 
 impl Passing {
-    /// A move whose constraints are in a CIB.
+    /// Tracks a move whose constraints are already in `cib`.
     #[must_use]
     pub fn new(moving: Moving, cib: &Cib) -> Self {
         Self::of(Aim::Arrival(moving), cib)
@@ -120,23 +121,23 @@ impl Passing {
         Self { placed: as_they_stand(cib, aim.constraints()), aim }
     }
 
-    /// Whether a resource is down until its constraint is taken away: that is urgent.
+    /// Whether this is a restart. That is urgent, because the resource is down until the constraint is removed.
     #[must_use]
     pub fn is_restart(&self) -> bool {
         self.aim.halt().is_some()
     }
 
-    /// What it stops to start it again.
+    /// The restart. `None` for a move.
     pub(crate) fn halt(&self) -> Option<&Halt> {
         self.aim.halt()
     }
 
-    /// Whether its constraints are there as they were placed.
+    /// Whether its constraints are still present and unchanged.
     fn is_placed(&self, cib: &Cib) -> bool {
         as_they_stand(cib, self.aim.constraints()) == self.placed
     }
 
-    /// Takes its constraints away; none where somebody has changed one meanwhile, and then it is false.
+    /// Removes its constraints. If one of them was changed meanwhile, removes none and returns `false`.
     pub fn remove_from(&self, cib: &mut Cib) -> bool {
         let present = as_they_stand(cib, self.aim.constraints());
         let is_own = present.iter().all(|one| self.placed.contains(one));
@@ -146,8 +147,8 @@ impl Passing {
         is_own
     }
 
-    /// What has its constraints in a CIB, each with its place among the changes. The first move that would not last without them is refused:
-    /// all constraints go together.
+    /// Tracks the aims, whose constraints are in `after`. Each aim comes with the index of its proposal. Refuses the first move
+    /// that would not last once all these constraints are removed together.
     pub(crate) fn all(after: &Cib, aims: Vec<(usize, Aim)>) -> Result<Vec<Self>, (usize, Failure)> {
         let together = constraints_of(aims.iter().map(|(_, aim)| aim));
         let moves = aims.iter().filter_map(|(place, aim)| Some((*place, aim.moving()?)));

@@ -1,4 +1,4 @@
-//! The cluster as it was looked at.
+//! A snapshot of the cluster, with the health of its hosts and resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,39 +12,39 @@ use crate::cluster::now;
 use crate::halts::{Halt, halts};
 use crate::{Cluster, Condition, Failure};
 
-/// All that was seen of the cluster at one moment.
+/// A snapshot of the cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Picture {
-    /// What the daemon tells.
+    /// The daemon's status report.
     pub status: StatusReport,
-    /// The resources, outer ones before inner ones.
+    /// The resources, parents before their children.
     pub resources: Vec<Whereabouts>,
-    /// How each of them is.
+    /// The condition of each entry of `resources`.
     pub conditions: Vec<Condition>,
     /// The fencings on record, the oldest first.
     pub fencings: Vec<FenceRecord>,
     /// Constraints that moves and bans left behind.
     pub leftovers: Vec<Leftover>,
-    /// When it was looked at, in seconds since 1970.
+    /// When the snapshot was taken, in seconds since the Unix epoch.
     pub seen_at: u64,
-    /// The states of the status, by resource.
+    /// The states from the status report, by resource.
     states: BTreeMap<String, ResourceState>,
-    /// What is stopped to be started again.
+    /// The resources that are stopped for a restart.
     halted: Vec<Halt>,
     /// The positions of failed operations in the status, by the resource's name in histories.
     failures: BTreeMap<String, Vec<usize>>,
-    /// The remote nodes and guest nodes of the status, told as hosts are.
+    /// The remote nodes and guest nodes of the status, as host reports.
     remotes: Vec<HostReport>,
     /// Resources by their ids, each with the absent remote node or guest node that it would run on.
     awaited: BTreeMap<String, String>,
 }
 
 impl Cluster {
-    /// Looks at a running cluster.
+    /// Takes a snapshot of a running cluster.
     pub fn look(&mut self) -> Result<(Picture, Cib), Failure> {
         let client = self.running()?;
         let status = client.status()?;
-        // Who may not read the history is shown all else.
+        // A user who may not read the fencing history still sees everything else.
         let fencings = match client.fence_history(None) {
             Err(error) if error.kind() == "permission" => Vec::new(),
             answered => answered?,
@@ -59,8 +59,8 @@ impl Cluster {
 }
 
 impl Picture {
-    /// Puts together what was fetched: the CIB is brought to the present schema, and has its status. `now` is in seconds since
-    /// 1970.
+    /// Builds a snapshot from fetched data. The CIB must be upgraded to the current schema and include its status. `now` is in
+    /// seconds since the Unix epoch.
     #[must_use]
     pub fn of(status: StatusReport, cib: &Cib, fencings: Vec<FenceRecord>, now: u64) -> Self {
         let resources = whereabouts(cib, now);
@@ -87,19 +87,19 @@ impl Picture {
         };
         picture.judge();
         let absent: Vec<&str> = picture.absent_remotes().map(|node| node.name.as_str()).collect();
-        // That takes a plan.
+        // This costs a plan, so do it only when needed.
         if !absent.is_empty() && picture.idle().next().is_some() {
             picture.awaited = planned_on_return(cib, now, &absent);
         }
         picture
     }
 
-    /// The hosts, then the remote nodes and guest nodes in the order of the status, told as hosts are.
+    /// The hosts, then the remote nodes and guest nodes in the order of the status, all as host reports.
     pub fn nodes(&self) -> impl Iterator<Item = &HostReport> {
         self.status.hosts.iter().chain(&self.remotes)
     }
 
-    /// The remote nodes and guest nodes alone, told as hosts are.
+    /// The remote nodes and guest nodes, as host reports.
     #[must_use]
     pub fn remotes(&self) -> &[HostReport] {
         &self.remotes
@@ -119,7 +119,7 @@ impl Picture {
         self.awaited.get(id)
     }
 
-    /// How many virtual machines should run, and how many of them are down or on a lost host.
+    /// Returns how many VMs should run, and how many of them are down or on a lost host.
     #[must_use]
     pub fn machines(&self) -> (usize, usize) {
         let machines = self.status.resources.iter().filter(|report| report.virtual_machine);
@@ -146,7 +146,7 @@ impl Picture {
             && self.is_unknown(resource)
     }
 
-    /// The answer before all else: whether the machines run. Nothing where there are none.
+    /// Returns the first line of the status: whether the VMs run. `None` if no VM should run.
     #[must_use]
     pub fn headline(&self) -> Option<String> {
         let is_vm =
@@ -187,7 +187,8 @@ impl Picture {
         }
     }
 
-    /// Whether the host that answers is with the others: else what they run may be well.
+    /// Whether the reporting host has quorum and contact with the others. If not, their resources may be running without its
+    /// knowledge.
     #[must_use]
     pub fn sees_all(&self) -> bool {
         self.status.quorate && self.status.bus_lost.is_none()
@@ -204,7 +205,7 @@ impl Picture {
         its.filter_map(|at| self.status.failed_operations.get(*at))
     }
 
-    /// Whether the host that answers cannot know if it runs: others, which it does not see, may do it.
+    /// Whether the reporting host cannot know if a resource runs, since it may run on hosts that are out of reach.
     pub fn is_unknown(&self, resource: &Whereabouts) -> bool {
         resource.hosts.is_empty() && self.state_of(resource) == Some(ResourceState::Unknown)
     }
@@ -220,13 +221,13 @@ impl Picture {
         self.status.resources.iter().find(|report| report.id == name)?.waits_for.as_deref()
     }
 
-    /// A resource with how it is.
+    /// Returns the resource at an index, with its condition.
     pub fn resource(&self, at: usize) -> Option<(&Whereabouts, Condition)> {
         Some((self.resources.get(at)?, self.conditions.get(at).copied().unwrap_or_default()))
     }
 
-    /// What should run and does not, though it is not known to have failed where it is. What this host cannot see is left out,
-    /// and so is the connection to a node that is absent.
+    /// Returns the resources that should run but are active on no host. Leaves out those whose state is unknown to this host, and
+    /// the connections to absent nodes.
     pub fn idle(&self) -> impl Iterator<Item = (&Whereabouts, Condition)> {
         let all = self.resources.iter().zip(self.conditions.iter().copied());
         all.filter(|(resource, condition)| {
@@ -236,7 +237,7 @@ impl Picture {
         })
     }
 
-    /// What ran on a host that is lost, and nowhere else.
+    /// Returns the resources that ran on a lost host and nowhere else.
     pub fn lost_with<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a Whereabouts> {
         let only = move |one: &&Whereabouts| {
             one.is_primitive && !one.hosts.is_empty() && one.hosts.iter().all(|on| on == host)
@@ -244,7 +245,7 @@ impl Picture {
         self.resources.iter().filter(only)
     }
 
-    /// Whether something contains it that has instances.
+    /// Whether a resource is inside a clone.
     pub fn is_in_clone(&self, resource: &Whereabouts) -> bool {
         let mut parent = resource.parent;
         while let Some(above) = parent.and_then(|at| self.resources.get(at)) {
@@ -256,7 +257,7 @@ impl Picture {
         false
     }
 
-    /// Whether it, or what contains it, is stopped to be started again.
+    /// Whether a resource, or one of its parents, is stopped for a restart.
     #[must_use]
     pub fn is_restarting(&self, resource: &Whereabouts) -> bool {
         let above = |one: &&Whereabouts| one.parent.and_then(|at| self.resources.get(at));
@@ -264,7 +265,7 @@ impl Picture {
             .any(|one| self.halted.iter().any(|halt| halt.resource == one.name))
     }
 
-    /// Restarts that stand still: whoever made them is gone.
+    /// Returns the restarts that are stalled because their initiator is gone.
     pub(crate) fn forgotten_restarts(&self) -> impl Iterator<Item = &Halt> {
         self.halted.iter().filter(|halt| halt.is_forgotten(&self.resources, self.seen_at))
     }
@@ -272,7 +273,7 @@ impl Picture {
     fn judge(&mut self) {
         let unclean: BTreeSet<String> = self.lost_hosts().map(str::to_owned).collect();
         let mut conditions: Vec<Condition> = vec![Condition::Plain; self.resources.len()];
-        // What contains comes before what it contains.
+        // Parents come before their children, so go backwards.
         for (at, resource) in self.resources.iter().enumerate().rev() {
             let condition = if resource.is_primitive {
                 self.condition_of(resource, &unclean)
@@ -294,7 +295,7 @@ impl Picture {
         let in_clone = self.is_in_clone(resource);
         let offline = self.absent_node_of(resource).filter(|node| node.state == "offline" && !has("blocked"));
         match resource.state {
-            // That connections fail is to be expected while a remote node is off, and a guest node is off with its machine.
+            // Connection failures are expected while a remote node is off. A guest node is off when its VM is.
             _ if offline.is_some_and(|node| node.machine.is_none()) && !has("disabled") => Condition::Warn,
             _ if offline.is_some() && is_off && self.failures_of(resource).next().is_none() => {
                 Condition::Idle
@@ -319,12 +320,12 @@ fn as_host(node: &RemoteReport) -> HostReport {
     HostReport { name, state, reason, ..HostReport::default() }
 }
 
-/// Fence devices start elsewhere before the host that had them is known to be off: they have nothing that two could spoil.
+/// Whether a resource is a fence device. It may start elsewhere before its old host is known to be off, since two instances
+/// cannot corrupt anything.
 pub(crate) fn is_fence_device(resource: &Whereabouts) -> bool {
     resource.agent.starts_with("stonith:")
 }
 
-/// How a host is.
 pub fn condition_of_host(host: &HostReport) -> Condition {
     match host.state.as_str() {
         "unclean" | "daemon lost" => Condition::Wrong,
@@ -336,7 +337,7 @@ pub fn condition_of_host(host: &HostReport) -> Condition {
     }
 }
 
-/// The state of a host in letters that are seen: capitals where it is broken.
+/// Returns the state of a host for display, in capitals if the host is broken.
 pub fn word_of_host(host: &HostReport) -> String {
     if condition_of_host(host) == Condition::Wrong { host.state.to_uppercase() } else { host.state.clone() }
 }

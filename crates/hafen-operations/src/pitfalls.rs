@@ -4,15 +4,15 @@ use hafen_cib::Cib;
 use hafen_protocol::client::HostReport;
 use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
 
-/// The attribute in which a host tells what on it can let a resource run twice, a line for each.
+/// The node attribute in which a host reports local conditions that can let a resource run twice, one per line.
 pub const HOST_DANGERS: &str = "#dangers";
 
-/// The lines of that attribute.
+/// Returns the lines of a host's [`HOST_DANGERS`].
 pub fn dangers_of(host: &HostReport) -> impl Iterator<Item = &str> {
     host.attributes.get(HOST_DANGERS).into_iter().flat_map(|text| text.lines())
 }
 
-/// Each with its fix.
+/// Returns the risky settings in a configuration, each with its fix.
 #[must_use]
 pub fn pitfalls(cib: &Cib) -> Vec<(String, &'static str)> {
     let (mut all, vms) = (Vec::new(), virtual_machines(cib));

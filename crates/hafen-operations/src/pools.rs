@@ -11,14 +11,14 @@ pub(crate) fn pools(cib: &Cib) -> BTreeMap<String, Pool> {
     Site::stored(cib).ok().flatten().unwrap_or_default().pools
 }
 
-/// The pool of which a path is a volume.
+/// Returns the pool that contains the volume at `path`.
 pub(crate) fn pool_of_volume(cib: &Cib, path: &str) -> Option<String> {
     let holds =
         |pool: &Pool| pool.has_volumes() && Path::new(path).parent() == Some(Path::new(&pool.folder()));
     pools(cib).into_iter().find(|(_, pool)| holds(pool)).map(|(name, _)| name)
 }
 
-/// The space of the pools, as it was last measured. The coordinator does that, unless the site has a SAN of its own.
+/// Returns the space of the pools, as last measured. The coordinator measures it, unless the site has a SAN of its own.
 #[must_use]
 pub fn pool_spaces(status: &StatusReport) -> BTreeMap<String, Space> {
     let coordinator = status.hosts.iter().find(|host| Some(&host.name) == status.coordinator.as_ref());

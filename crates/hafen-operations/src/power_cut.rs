@@ -1,4 +1,4 @@
-//! Stops for a power cut: of some VMs until the hosts boot again, and of everything within the time that a battery lasts.
+//! Stops for a power cut: stopping single VMs until the hosts boot again, and stopping everything before a battery runs out.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ pub fn has_ended_stops<'a>(
     marked(cib).any(|one| has_booted || !is_stopped(one))
 }
 
-/// The longest chain of resources that must stop one after the other.
+/// Returns the length of the longest chain of VMs that must stop one after the other.
 fn order_depth(cib: &Cib) -> u64 {
     let orders = cib.constraints().into_iter().flat_map(|all| all.children_named("rsc_order"));
     let is_vm = |id: &&str| hafen_vm::virtual_machine(cib, id).is_some();
@@ -69,7 +69,8 @@ fn order_depth(cib: &Cib) -> u64 {
     depth
 }
 
-/// How many VMs stop one after the other at most: by priority, by order constraints, and by the limit of a host's operations.
+/// Returns the number of sequential rounds that stopping all VMs takes at most, given priorities, order constraints and each
+/// host's limit of operations.
 fn rounds(cib: &Cib, status: &StatusReport, at_once: impl Fn(&str) -> u64) -> u64 {
     let mut by_priority: BTreeMap<i32, BTreeMap<&str, u64>> = BTreeMap::new();
     for vm in status.resources.iter().filter(|one| one.virtual_machine) {
@@ -85,7 +86,7 @@ fn rounds(cib: &Cib, status: &StatusReport, at_once: impl Fn(&str) -> u64) -> u6
 }
 
 impl Cluster {
-    /// Stops a VM until somebody starts it, or all hosts have booted again.
+    /// Stops a VM until a user starts it, or all hosts have booted again.
     pub fn stop_until_boot(&mut self, vm: &str) -> Result<(), Failure> {
         for host in self.running()?.status()?.hosts.iter().filter(|host| host.is_member()) {
             self.set_transient(&Transient {
@@ -97,7 +98,7 @@ impl Cluster {
         }
         self.change(|cib| {
             let resource = cib.resource(vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
-            // One that was stopped for good stays so.
+            // A VM that is already stopped permanently stays so.
             if !is_stopped(resource) {
                 let node = resource.element().node();
                 switch(cib, vm, Switch::Stop);
@@ -109,7 +110,7 @@ impl Cluster {
 
     /// Starts the VMs that were stopped until a boot that has happened, and removes the marks that are out of date.
     pub fn end_stops_until_boot(&mut self) -> Result<(), Failure> {
-        // The hosts get their attribute before a VM gets its mark.
+        // Read the marks first: the hosts get their attribute before a VM gets its mark.
         let known: Vec<String> = marked(&self.cib(false)?).map(|one| one.id().to_owned()).collect();
         let hosts = self.running()?.status()?.hosts;
         let has_booted =
@@ -126,12 +127,12 @@ impl Cluster {
         })
     }
 
-    /// How long each guest may take to shut down if all must be off within this time, in milliseconds.
+    /// Returns how long each guest may take to shut down if all must be off within `within_ms`, in milliseconds.
     pub fn shutdown_limit_ms(&mut self, within_ms: u64) -> Result<u64, Failure> {
         let (cib, status) = (self.cib(false)?, self.running()?.status()?);
         let limit =
             |name| cib.property(name).and_then(|text| text.parse::<u64>().ok()).filter(|limit| *limit > 0);
-        // A host runs two operations for each thread, and its utilization is four for each.
+        // A host runs two operations per CPU thread, and its `cpu` utilization is four per thread.
         let by_size = |host: &str| {
             cib.configured_node(host)?.utilization().get("cpu")?.parse::<u64>().ok().map(|cpus| cpus / 2)
         };

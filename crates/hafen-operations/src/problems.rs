@@ -1,5 +1,5 @@
-//! What is wrong with a cluster: one list for the status, the screen and the console. One cause is one row, with what it holds up and the
-//! next step; what waits for a human comes first.
+//! The list of a cluster's problems, shared by the status, the terminal UI and the web console. Each cause is one row, with the
+//! affected resources and the next step. Problems that wait for an operator come first.
 
 mod failures;
 mod hosts;
@@ -16,55 +16,41 @@ use crate::{Condition, Picture};
 pub use failures::failure_words;
 pub use hosts::{fencing_details, fencing_words};
 
-/// So many names are told in a line.
+/// Limit of names listed in one line.
 const NAMES_MAXIMUM: usize = 40;
 
-/// How soon somebody has to see to a problem, the most urgent first.
+/// How urgent a problem is, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Urgency {
-    /// The cluster waits for a human, or does not protect anything until one acts.
+    /// The cluster waits for an operator, or protects nothing until one acts.
     Human,
     /// Something stays down, and the cluster does nothing more about it.
     Stuck,
-    /// The cluster is mending it.
+    /// The cluster is recovering by itself.
     Mending,
-    /// Nothing is down; the next failure may end badly.
+    /// Nothing is down, but the next failure may cause an outage.
     Risk,
-    /// Left over from something that is past.
+    /// A remnant of a past event.
     Leftover,
 }
 
-/// What can be done about a problem from where it is shown.
+/// An action that a front end can offer for a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "do")]
 pub enum Act {
     /// Move a resource to a host.
-    Move {
-        /// The resource.
-        resource: String,
-        /// Where to.
-        host: String,
-    },
-    /// Forget a resource's failures, so that it is looked at afresh.
-    CleanUp {
-        /// The resource.
-        resource: String,
-    },
+    Move { resource: String, host: String },
+    /// Clear a resource's failures, so that it is probed again.
+    CleanUp { resource: String },
     /// Acknowledge that a resource ran on several hosts at once.
-    Acknowledge {
-        /// The resource.
-        resource: String,
-    },
-    /// Forget the fencings on record of a host.
-    ForgetFencings {
-        /// The host.
-        host: String,
-    },
+    Acknowledge { resource: String },
+    /// Clear the fencing history of a host.
+    ForgetFencings { host: String },
 }
 
 impl Act {
-    /// What is done, in words.
+    /// The label of the action.
     #[must_use]
     pub fn words(&self) -> String {
         match self {
@@ -76,38 +62,34 @@ impl Act {
     }
 }
 
-/// Something that is wrong.
+/// One row in the list of problems.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Problem {
-    /// How soon somebody has to see to it.
     pub urgency: Urgency,
-    /// How bad it is.
     pub condition: Condition,
-    /// A stable word for programs.
+    /// A stable identifier for programs.
     pub kind: &'static str,
     /// The cause, in a few words.
     pub cause: String,
-    /// Why, and what follows from it, without a full stop; may be empty.
+    /// The reason and its consequences, without a full stop. May be empty.
     pub why: String,
-    /// The host that it is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// The resource that it is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource: Option<String>,
-    /// The resources that do not run because of it, or of which nobody knows.
+    /// The resources that do not run because of the problem, or whose state is unknown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub holds_up: Vec<String>,
-    /// Since when, in milliseconds since the Unix epoch, where that is known.
+    /// When the problem began, in milliseconds since the Unix epoch, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<u64>,
-    /// The next step, in a sentence; nothing where the cluster mends it.
+    /// The next step, in a sentence. Empty if the cluster recovers by itself.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub fix: String,
-    /// What takes it away at once.
+    /// The action that resolves the problem immediately.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub act: Option<Act>,
-    /// What else is known of it, line by line.
+    /// Further details, line by line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<String>,
 }
@@ -136,13 +118,13 @@ impl Problem {
         }
     }
 
-    /// The same with the next step.
+    /// Returns [`Self::text`] followed by the next step.
     #[must_use]
     pub fn text_with_fix(&self) -> String {
         if self.fix.is_empty() { self.text() } else { format!("{}. {}", self.text(), self.fix) }
     }
 
-    /// What is wrong, why, and what it holds up: a sentence or two without the last full stop.
+    /// Describes the cause, the reason and the affected resources, without a final full stop.
     #[must_use]
     pub fn text(&self) -> String {
         let why = if self.why.is_empty() { String::new() } else { format!(": {}", self.why) };
@@ -155,7 +137,7 @@ impl Problem {
     }
 }
 
-/// As many names as are told in a line.
+/// Joins names for one line, and only counts those beyond the limit.
 pub(crate) fn names(ids: &[impl AsRef<str>]) -> String {
     let more = ids.len().saturating_sub(NAMES_MAXIMUM);
     let told: Vec<&str> = ids.iter().take(NAMES_MAXIMUM).map(AsRef::as_ref).collect();
@@ -163,15 +145,14 @@ pub(crate) fn names(ids: &[impl AsRef<str>]) -> String {
     told.join(", ") + &more
 }
 
-/// How the cluster is, for programs: what its daemon tells, and what is wrong as a person is told it.
+/// The state of the cluster for programs: the daemon's status, and the problems as users see them.
 #[derive(Debug, Serialize)]
 pub struct Overview<'p> {
-    /// The status.
     #[serde(flatten)]
     pub status: &'p StatusReport,
-    /// Whether the virtual machines run.
+    /// Whether the VMs run, in one line.
     pub headline: Option<String>,
-    /// What is wrong, the most urgent first.
+    /// The problems, the most urgent first.
     pub problems: Vec<Problem>,
     /// The space of the site file's pools.
     #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
@@ -179,7 +160,7 @@ pub struct Overview<'p> {
 }
 
 impl<'p> Overview<'p> {
-    /// `moment` words a time in milliseconds since the Unix epoch.
+    /// `moment` formats a time in milliseconds since the Unix epoch.
     #[must_use]
     pub fn of(picture: &'p Picture, moment: &dyn Fn(u64) -> String) -> Self {
         Self {
@@ -191,7 +172,7 @@ impl<'p> Overview<'p> {
     }
 }
 
-/// All that is wrong. `moment` words a time in milliseconds since the Unix epoch.
+/// Returns all problems, the most urgent first. `moment` formats a time in milliseconds since the Unix epoch.
 #[must_use]
 pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Problem> {
     let status = &picture.status;
@@ -216,7 +197,7 @@ pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Proble
         all.insert(0, Problem { fix: Advice::Leave.text(), ..removed });
         return all;
     }
-    // What is told of a lost host or remote node is part of its own row.
+    // A gap that concerns a lost host or remote node is reported in that node's row.
     let gaps = status.protection.iter().filter(|gap| gap.host.is_none());
     all.extend(gaps.map(unprotected));
     all.extend(without_cluster(picture));
@@ -228,12 +209,12 @@ pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Proble
     let warning = |text: &String| Problem::new(Urgency::Risk, Condition::Warn, "warning", text, "");
     all.extend(status.other_warnings().map(warning));
     all.extend(picture.leftovers.iter().map(|one| left_over(one, picture.seen_at)));
-    // Within the same urgency the order above holds, unless more machines wait for one.
+    // Within an urgency, problems that affect more resources come first. Otherwise the order above holds.
     all.sort_by_key(|problem| (problem.urgency, std::cmp::Reverse(problem.holds_up.len())));
     all
 }
 
-/// A restart whose author is gone.
+/// Describes a restart whose initiator is gone.
 fn standing_still(halt: &Halt, moment: &dyn Fn(u64) -> String) -> Problem {
     let name = &halt.resource;
     let why = format!("it starts again by itself at {}", moment(halt.end.saturating_mul(1000)));
@@ -270,7 +251,7 @@ fn unprotected(gap: &ProtectionGap) -> Problem {
     Problem { fix: gap.fix.clone(), ..problem }
 }
 
-/// What keeps the whole cluster from doing anything.
+/// Returns the problem that blocks the whole cluster: no contact, no quorum or no coordinator.
 fn without_cluster(picture: &Picture) -> Option<Problem> {
     let status = &picture.status;
     let stuck =

@@ -1,4 +1,4 @@
-//! Changes that somebody has in mind, kept as data.
+//! Proposed changes, kept as data until they are applied.
 
 use hafen_cib::Cib;
 use hafen_protocol::client::ChangeRecord;
@@ -10,117 +10,96 @@ use crate::hosts::ends_of;
 use crate::passing::Aim;
 use crate::{Cluster, Failure, Forget, HostMode, Switch, Wish, rewriting};
 
-/// How many changes are made together, at most.
+/// Limit of proposals that are applied together.
 pub const PROPOSALS_MAXIMUM: usize = 200;
 
-/// A change that somebody has in mind.
+/// A change that a user proposes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "change")]
 pub enum Proposal {
-    /// A resource goes to a host.
+    /// Move a resource to a host.
     Move {
-        /// The resource.
         resource: String,
-        /// The host.
         host: String,
-        /// How long it is held there (`2h`, or a date); nothing: it is moved once, and no constraint stays.
+        /// How long the resource is held there (`2h`, or a date). With `None`, it is moved once and no constraint remains.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         until: Option<String>,
     },
-    /// A resource is kept off a host.
+    /// Ban a resource from a host.
     Ban {
-        /// The resource.
         resource: String,
-        /// The host.
         host: String,
     },
-    /// What moves and bans of a resource left is removed.
+    /// Remove the constraints left by a resource's moves and bans.
     Clear {
-        /// The resource.
         resource: String,
     },
-    /// A resource is to run.
     Start {
-        /// The resource.
         resource: String,
     },
-    /// A resource is not to run.
     Stop {
-        /// The resource.
         resource: String,
     },
-    /// A resource is stopped and started again, with what depends on it.
+    /// Stop and start a resource, with its dependents.
     Restart {
-        /// The resource.
         resource: String,
     },
-    /// The cluster starts and stops a resource again.
+    /// Let the cluster start and stop a resource again.
     Manage {
-        /// The resource.
         resource: String,
     },
-    /// The cluster leaves a resource as it is.
+    /// Keep the cluster from starting or stopping a resource.
     Unmanage {
-        /// The resource.
         resource: String,
     },
-    /// The cluster leaves a resource as it is, and does not monitor it.
+    /// Put a resource into maintenance: it is neither managed nor monitored.
     Maintain {
-        /// The resource.
         resource: String,
     },
-    /// The maintenance of a resource is over.
     EndMaintenance {
-        /// The resource.
         resource: String,
     },
-    /// The failures of a resource are forgotten, and it is looked at afresh.
+    /// Clear the failures of a resource, so that it is probed again.
     CleanUp {
-        /// The resource.
         resource: String,
-        /// On that host alone.
+        /// Only on this host.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         host: Option<String>,
     },
-    /// A host carries resources, and the cluster manages them.
+    /// End a host's standby and maintenance mode.
     Online {
-        /// The host.
         host: String,
     },
-    /// Nothing runs on a host.
+    /// Put a host into standby, so that it runs no resources.
     Standby {
-        /// The host.
         host: String,
     },
-    /// What runs on a host is left alone.
+    /// Put a host into maintenance mode, so that its resources are not managed.
     Maintenance {
-        /// The host.
         host: String,
     },
-    /// An object of the configuration is removed, such as a constraint.
+    /// Remove an object of the configuration, such as a constraint.
     Remove {
-        /// Its id.
         id: String,
     },
-    /// Statements of the crm language are added, or take the place of objects.
+    /// Add statements in the crm language, or replace objects with them.
     Configure {
-        /// The statements.
         text: String,
         /// The ids of the objects that were edited. Those that the text leaves out are deleted.
         #[serde(default)]
         replaces: Vec<String>,
     },
-    /// Old names of agents, parameters and options become those of today.
+    /// Replace old names of agents, parameters and options with the current ones.
     Translate,
-    /// An earlier change is undone.
+    /// Undo an earlier change.
     Undo {
-        /// The version of the configuration that it led to.
+        /// The version of the configuration that the change produced.
         version: String,
     },
 }
 
 impl Proposal {
-    /// What it is, in a few words.
+    /// A short description of the proposal.
     #[must_use]
     pub fn words(&self) -> String {
         match self {
@@ -152,7 +131,7 @@ impl Proposal {
         }
     }
 
-    /// The same for the crm shell; nothing where it has no word for it.
+    /// The equivalent command of the crm shell, if there is one.
     #[must_use]
     pub fn command(&self) -> Option<String> {
         Some(match self {
@@ -205,8 +184,8 @@ impl Proposal {
         }
     }
 
-    /// Does it to a draft. `present` is the configuration that the records lead to. What a move that is made once or a restart aims at is given
-    /// back: its constraint has to go then.
+    /// Applies the proposal to a draft. `present` is the configuration that the records lead to. For a one-time move or a
+    /// restart, returns the goal at which its constraint must be removed.
     pub(crate) fn put(
         &self,
         draft: &mut Cluster,

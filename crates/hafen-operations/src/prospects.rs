@@ -1,4 +1,4 @@
-//! What a move would lead to, before it is made: a quick answer for all hosts, and all that follows for one.
+//! Previews of moves: a quick check of all hosts, and the full effects for one host.
 
 use hafen_cib::Cib;
 use hafen_scheduler::explain::{Destination, Explanation, destinations, turned_away};
@@ -7,57 +7,54 @@ use hafen_scheduler::{Fate, Preview, Settling, forecast, preview, settle};
 use crate::cluster::now;
 use crate::{Cluster, Failure, Move, Named, Wish, clear_moves, hosts, named_parts};
 
-/// What the move of a resource to a host would lead to.
+/// The preview of moving a resource to a host.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Prospect {
-    /// It runs there.
+    /// The resource already runs there.
     Here,
-    /// It would not get there; why, a sentence each.
+    /// The resource would not get there. Holds the reasons, one sentence each.
     No(Vec<String>),
-    /// It would get there.
+    /// The resource would get there.
     Yes(Box<Outcome>),
 }
 
-/// What comes of a move that is possible.
+/// The effects of a possible move.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Outcome {
-    /// How it gets there.
     pub way: Way,
-    /// Why it would leave again as soon as the move's constraint is gone; empty: it would stay.
+    /// Why the resource would leave again once the move's constraint is gone. Empty if it would stay.
     pub leaves: Vec<String>,
-    /// What happens to it and to others.
+    /// The actions on this resource and on others.
     pub preview: Preview,
 }
 
 /// How a resource gets to another host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Way {
-    /// It runs on while it moves.
+    /// It keeps running while it migrates.
     Live,
     /// It is stopped, and started there.
     Restart,
-    /// It does not run now, and would be started there.
+    /// It is not running, and would be started there.
     Start,
-    /// The host that it was on is lost, and has to be known to be off before.
+    /// Its current host is lost, and must first be known to be off.
     AfterFencing(String),
 }
 
-/// What would not run any more if a host were lost.
+/// The resources that could run nowhere if a host were lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stranded {
-    /// The host that is lost.
     pub host: String,
-    /// The resources.
     pub resources: Vec<String>,
 }
 
 impl Cluster {
-    /// Whether a resource could be moved, to each host. That is quick also for large clusters; what follows from a move,
-    /// [`Cluster::prospect`] tells.
+    /// Returns, for each host, whether a resource could move there. This is fast even for large clusters. [`Cluster::prospect`]
+    /// gives the effects of one move.
     pub fn destinations(&mut self, resource: &str) -> Result<Vec<Destination>, Failure> {
         let (mut cib, named) = self.named(resource)?;
         let name = named.resource()?.name.clone();
-        // A move begins by taking back the last one.
+        // A move first removes the previous move's constraint.
         clear_moves(&mut cib, &name, None, None);
         let mut all = destinations(&cib, now(), &name).map_err(|_| Failure::NoSuchResource(name))?;
         if named.primitives(false).iter().any(|one| one.is_unmanaged && !one.hosts.is_empty()) {
@@ -65,7 +62,7 @@ impl Cluster {
                 place.obstacles = vec!["it is unmanaged, or it or its host is in maintenance".to_owned()];
             }
         }
-        // What it is colocated with may come along, or be promoted there. Only a plan with the move can tell.
+        // A resource that it is colocated with may move along, or be promoted there. Only a plan with the move shows that.
         for place in
             all.iter_mut().filter(|place| place.obstacles.iter().any(|why| why.starts_with("colocation ")))
         {
@@ -76,15 +73,15 @@ impl Cluster {
         Ok(all)
     }
 
-    /// What the move of a resource to a host would lead to.
+    /// Previews the move of a resource to a host.
     pub fn prospect(&mut self, resource: &str, host: &str) -> Result<Prospect, Failure> {
         let (cib, named) = self.named(resource)?;
         hosts::known(&cib, host)?;
         prospect(&cib, &named, host)
     }
 
-    /// What the loss of any one host would leave without a place; hosts whose loss leaves nothing are not in it. In a draft this tells
-    /// what a change means for the next failure.
+    /// Returns, for each host, the resources that its loss would leave with nowhere to run. Hosts without such resources are
+    /// omitted. On a draft, this shows what a change means for the next failure.
     pub fn stranded(&mut self) -> Result<Vec<Stranded>, Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
@@ -133,13 +130,13 @@ fn prospect(cib: &Cib, named: &Named, host: &str) -> Result<Prospect, Failure> {
     Ok(Prospect::Yes(Box::new(Outcome { way, leaves, preview })))
 }
 
-/// Whether a host with a history is not there.
+/// Whether the status shows a host as offline.
 fn is_lost(cib: &Cib, host: &str) -> bool {
     let mut states = cib.node_states().filter(|state| state.attribute("uname") == Some(host));
     states.any(|state| matches!(state.attribute("crmd"), Some("offline" | "0")))
 }
 
-/// The answer of an explanation, and what it says of the host that was asked about.
+/// Returns the notes of an explanation, and the last reason or else the headline of each of its parts.
 pub(crate) fn reasons(why: &Explanation) -> Vec<String> {
     let parts = why.parts.iter().flat_map(|part| match part.because.last() {
         Some(because) => vec![because.clone()],
@@ -206,7 +203,7 @@ mod tests {
         let Ok(Prospect::No(why)) = cluster.prospect("vm1", "host3") else { panic!("it has no room") };
         assert!(why.concat().contains("memory"), "{why:?}");
         assert!(cluster.prospect("vm1", "host9").is_err());
-        // With the host that it was on gone.
+        // The VM's current host is gone.
         let lost = |changes: &[(&str, &str)]| {
             let whole = self::cluster().cib(true).expect("a draft").root().to_xml();
             let changes = [("crmd=\"online\"", "crmd=\"offline\"")].iter().chain(changes);

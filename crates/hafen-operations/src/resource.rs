@@ -1,30 +1,30 @@
-//! Resources as people name them.
+//! Looks up resources by the names that users give.
 
 use hafen_cib::Cib;
 use hafen_scheduler::{Whereabouts, whereabouts};
 
 use crate::Failure;
 
-/// A resource that was named, among all others.
+/// The result of looking up a resource, together with all other resources.
 #[derive(Debug, Clone)]
 pub struct Named {
-    /// All resources, outer ones before inner ones.
+    /// All resources, parents before their children.
     pub all: Vec<Whereabouts>,
-    /// The position of the one that was named; none where there is no such one.
+    /// The index of the named resource in `all`. `None` if it does not exist.
     pub at: Option<usize>,
-    /// As it was named.
+    /// The name as the user gave it.
     pub name: String,
 }
 
 impl Named {
-    /// Finds a resource by its id, or by the name of a clone's instances where these are all alike, or where only the
-    /// configuration counts. `now` is in seconds since the Unix epoch.
+    /// Finds a resource by its id, or by the name that a clone's instances share. That name counts if the instances are
+    /// anonymous, or if `is_configuration` is set. `now` is in seconds since the Unix epoch.
     #[must_use]
     pub fn find(cib: &Cib, now: u64, name: &str, is_configuration: bool) -> Self {
         Self::among(whereabouts(cib, now), name, is_configuration)
     }
 
-    /// The same where all resources are known already.
+    /// Like [`Self::find`], for resources that are already known.
     #[must_use]
     pub fn among(all: Vec<Whereabouts>, name: &str, is_configuration: bool) -> Self {
         let by_name = |found: &Whereabouts| found.name == name && (is_configuration || !found.is_unique);
@@ -32,13 +32,13 @@ impl Named {
         Self { all, at, name: name.to_owned() }
     }
 
-    /// The resource itself.
+    /// Returns the named resource, or an error if it does not exist.
     pub fn resource(&self) -> Result<&Whereabouts, Failure> {
         let found = self.at.and_then(|at| self.all.get(at));
         found.ok_or_else(|| Failure::NoSuchResource(self.name.clone()))
     }
 
-    /// The clone that contains it, or that it is.
+    /// Returns the clone that is or contains the resource.
     #[must_use]
     pub fn within_clone(&self) -> Option<&Whereabouts> {
         let mut at = self.at;
@@ -51,8 +51,8 @@ impl Named {
         None
     }
 
-    /// The hosts where something of it is active (its own primitive, or the instances of its clone that are meant), and whether it
-    /// is promoted there.
+    /// Returns the hosts on which the resource, or the named instances of its clone, are active, each with whether it is promoted
+    /// there.
     #[must_use]
     pub fn active(&self) -> Vec<(&str, bool)> {
         let Some(resource) = self.at.and_then(|at| self.all.get(at)) else { return Vec::new() };
@@ -70,7 +70,7 @@ impl Named {
         parts.iter().flat_map(|part| part.hosts.iter().map(|host| (host.as_str(), part.promoted))).collect()
     }
 
-    /// The one host that it is to be taken away from when none is named: where it runs alone, or where it alone is promoted.
+    /// Returns the default host for a ban: the only one on which the resource runs, or the only one on which it is promoted.
     pub fn only_host(&self) -> Result<&str, Failure> {
         let active = self.active();
         if let [(host, _)] = active.as_slice() {
@@ -83,7 +83,8 @@ impl Named {
         }
     }
 
-    /// The primitives that are meant: those of the whole group or clone, unless the resource is meant alone.
+    /// Returns the primitives of the whole group or clone that contains the resource. With `alone`, only those of the resource
+    /// itself.
     #[must_use]
     pub fn primitives(&self, alone: bool) -> Vec<&Whereabouts> {
         let mut top = self.at;

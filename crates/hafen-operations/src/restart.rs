@@ -1,5 +1,5 @@
-//! Restarting a resource, and what goes with it: by its target role, or on one host by a ban. Whatever happens, what stopped it is
-//! taken back, or told.
+//! Restarts a resource and its dependents: through its target role, or on one host through a ban. Whatever happens, the setting
+//! that stopped the resource is reverted, or the failure to revert it is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -16,86 +16,85 @@ use crate::{
     resource_element,
 };
 
-/// The pause between two looks.
+/// The polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// How often a cluster that has nothing to do may be found without what is awaited, before it is given up.
+/// Limit of consecutive polls that find the cluster settled without the awaited result. Then the restart gives up.
 const IDLE_LOOKS: u32 = 8;
-/// How long a daemon may be away, as one that is started anew.
+/// How long the daemon may be unreachable, for example while it restarts.
 const ABSENCE_MAXIMUM: Duration = Duration::from_secs(30);
 
 const TARGET_ROLE: &str = "target-role";
 
-/// What is restarted.
+/// The options of a restart.
 #[derive(Debug, Clone, Copy)]
 pub struct Restart<'a> {
-    /// The resource.
     pub resource: &'a str,
-    /// There alone: that instance of a clone.
+    /// Restart only the instance of a clone on this host.
     pub host: Option<&'a str>,
-    /// How long it may take.
+    /// Timeout for the whole restart.
     pub limit: Duration,
 }
 
-/// How a restart goes on.
+/// A progress report of a restart.
 #[derive(Debug)]
 pub enum Step<'a> {
-    /// The target role was changed, to that value or to none: it stops, or may start again.
+    /// The target role was set to this value, or deleted: the resource stops, or may start again.
     Role(&'a ValueChange, Option<&'a str>),
-    /// These are stopped.
+    /// These resources are being stopped.
     Stopping(&'a [String]),
-    /// These start again.
+    /// These resources are being started again.
     Starting(&'a [String]),
-    /// What is waited for at the moment.
+    /// The restart is waiting for this.
     WaitingFor(&'a str),
 }
 
-/// Whoever restarts something.
+/// The caller's side of a restart: it reconnects, shows progress, and can cancel.
 pub trait Attendant {
-    /// A new connection to the cluster: the daemon may have been started anew.
+    /// Opens a new connection to the cluster, since the daemon may have restarted.
     fn connect(&mut self) -> Result<Client, ClientError>;
 
-    /// Hears how it goes on.
+    /// Receives a progress report.
     fn hears(&mut self, step: &Step<'_>);
 
-    /// Waits a while. Whether they want to end it: what was changed is put right first.
+    /// Waits for `time`, and returns whether the user wants to cancel. A cancelled restart first reverts its changes.
     fn pause(&mut self, time: Duration) -> bool;
 
-    /// What was changed is put right from now on. That they wanted to end the restart does not end this.
+    /// Called when reverting begins. An earlier request to cancel must not cancel the reverting too.
     fn puts_right(&mut self);
 }
 
-/// What stops a resource.
+/// The setting that stops a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Stop {
-    /// The target role of that resource; and those that it, what contains it and what is in it had before, by their ids.
+    /// The target role of this resource. The map holds the previous target roles of the resource, its parents and its children,
+    /// by id.
     Role(String, BTreeMap<String, String>),
-    /// A ban from that host.
+    /// A ban from this host.
     Ban(String),
 }
 
-/// Why something was not restarted.
+/// The error of a restart.
 #[derive(Debug)]
 pub struct Unfinished {
-    /// What went wrong; nothing where it was only the taking back.
+    /// The original error. `None` if only reverting failed.
     pub cause: Option<Cause>,
-    /// What became of the changes that stopped it.
+    /// Whether the setting that stopped the resource was reverted.
     pub restored: Restored,
 }
 
-/// What goes wrong with a restart.
+/// The reason why a restart failed.
 #[derive(Debug)]
 pub enum Cause {
-    /// It does not run, or not there.
+    /// The resource does not run, or not on the given host.
     NotActive,
-    /// The cluster leaves it alone.
+    /// The resource is unmanaged.
     Unmanaged,
     /// The cluster has refused something, or does not answer.
     Failed(Failure),
-    /// It took too long.
     TimedOut,
-    /// So many resources are not as they should be; and what the cluster says of them.
+    /// The number of resources that have not reached the expected state, and the cluster's reasons by resource.
     Remaining(usize, Vec<(String, String)>),
-    /// Whoever restarted it wanted to end.
+    /// The user cancelled the restart.
     Ended,
 }
 
@@ -105,14 +104,14 @@ impl From<Failure> for Cause {
     }
 }
 
-/// What becomes of what stopped a resource.
+/// The outcome of reverting the setting that stopped a resource.
 #[derive(Debug)]
 pub enum Restored {
-    /// There is nothing to take back.
+    /// There was nothing to revert.
     Untouched,
-    /// It is taken back: the resource starts again.
+    /// The setting was reverted, so the resource starts again.
     TakenBack,
-    /// It is still there, because taking it back failed.
+    /// The setting is still in effect, because reverting it failed.
     Left(Stop, Failure),
 }
 
@@ -129,7 +128,7 @@ impl From<Failure> for Box<Unfinished> {
 }
 
 impl Cluster {
-    /// Stops a resource and lets it start again, with what depends on it, and waits for that.
+    /// Stops a resource and its dependents, lets them start again, and waits for that.
     pub fn restart(
         &mut self,
         restart: &Restart<'_>,
@@ -154,7 +153,7 @@ impl Cluster {
         }
     }
 
-    /// Goes on with another connection to the same cluster.
+    /// Switches to a new connection to the same cluster.
     fn reconnect(&mut self, client: Client) {
         if let Some(own) = self.client() {
             *own = client;
@@ -162,7 +161,7 @@ impl Cluster {
     }
 }
 
-/// A restart on its way.
+/// A restart in progress.
 struct Run<'a> {
     cluster: &'a mut Cluster,
     named: &'a Named,
@@ -185,7 +184,7 @@ impl Run<'_> {
         self.take_back(stop, stopped)?;
         self.attendant.hears(&Step::Starting(&stops));
         self.until(|all| {
-            // What has failed may be active, but is not started.
+            // A failed resource may be active, but does not count as started.
             let running = active(all, |part| !part.has_failed);
             stops.iter().filter(|stop| !running.contains(*stop)).cloned().collect()
         })?;
@@ -210,7 +209,7 @@ impl Run<'_> {
         })
     }
 
-    /// An instance of a clone on one host.
+    /// Restarts the instance of a clone on one host.
     fn by_ban(&mut self, host: &str) -> Result<(), Box<Unfinished>> {
         let name = &self.named.name;
         let count = |all: &[Whereabouts], counts: &dyn Fn(&Whereabouts) -> usize| -> usize {
@@ -225,18 +224,18 @@ impl Run<'_> {
             self.until(|all| left(count(all, &here) == 0))
         });
         self.take_back(Stop::Ban(host.to_owned()), stopped)?;
-        // Another host may have got it meanwhile.
+        // The instance may have started on another host meanwhile.
         let healthy = |part: &Whereabouts| if part.has_failed { 0 } else { part.hosts.len() };
         self.until(|all| left(count(all, &healthy) >= before))?;
         Ok(())
     }
 
-    /// Takes back what stopped the resource, however that ended.
+    /// Reverts the setting that stopped the resource, whether or not the stop succeeded.
     fn take_back(&mut self, stop: Stop, stopped: Result<(), Cause>) -> Result<(), Box<Unfinished>> {
         self.attendant.puts_right();
         let began = Instant::now();
         let why = loop {
-            // The connection may be one to a daemon that is gone.
+            // Reconnect, since the daemon of the old connection may be gone.
             let connected = self.attendant.connect().map(|client| self.cluster.reconnect(client));
             match connected.map_err(Failure::from).and_then(|()| self.undo(&stop)) {
                 Ok(is_changed) => {
@@ -251,7 +250,7 @@ impl Run<'_> {
         Err(Box::new(Unfinished { cause: stopped.err(), restored: Restored::Left(stop, why) }))
     }
 
-    /// Whether there was something to take back.
+    /// Reverts a stop, and returns whether there was anything to revert.
     fn undo(&mut self, stop: &Stop) -> Result<bool, Failure> {
         let (name, before) = match stop {
             Stop::Role(name, before) => (name, before),
@@ -281,7 +280,7 @@ impl Run<'_> {
         Ok(true)
     }
 
-    /// Waits until nothing is left of what `left` names, and the cluster has settled.
+    /// Waits until `left` returns no resources, and the cluster has settled.
     fn until(&mut self, left: impl Fn(&[Whereabouts]) -> Vec<String>) -> Result<(), Cause> {
         let (mut is_connected, mut idle, mut heard) = (true, 0, Instant::now());
         loop {
@@ -304,7 +303,7 @@ impl Run<'_> {
                         return Err(incomplete(&remaining, &all, &status));
                     }
                 }
-                // The daemon may have been started anew.
+                // Tolerate errors for a while: the daemon may be restarting.
                 Err(failure) if heard.elapsed() >= ABSENCE_MAXIMUM || !is_passing(&failure) => {
                     return Err(failure.into());
                 }
@@ -319,7 +318,7 @@ impl Run<'_> {
         }
     }
 
-    /// The resources and the state of the cluster, over the connection that there is, or another.
+    /// Fetches the resources and the status, after reconnecting if necessary.
     fn look(&mut self, is_connected: &mut bool) -> Result<(Vec<Whereabouts>, StatusReport), Failure> {
         if !*is_connected {
             let client = self.attendant.connect()?;
@@ -331,7 +330,7 @@ impl Run<'_> {
     }
 }
 
-/// What is not as it should be, and why.
+/// Returns the error for resources that have not reached the expected state, with the cluster's reasons.
 fn incomplete(remaining: &[String], all: &[Whereabouts], status: &StatusReport) -> Cause {
     let parts = all.iter().filter(|part| remaining.iter().any(|name| belongs(all, part, name)));
     let ids: BTreeSet<&str> = parts.flat_map(|part| [part.id.as_str(), part.history.as_str()]).collect();
@@ -341,7 +340,7 @@ fn incomplete(remaining: &[String], all: &[Whereabouts], status: &StatusReport) 
     Cause::Remaining(remaining.len(), reasons.collect())
 }
 
-/// Whether the same may succeed a little later: the daemon is away or busy, not against it.
+/// Whether a retry may succeed: the daemon is unreachable or busy, and has not refused the request.
 fn is_passing(failure: &Failure) -> bool {
     const LASTING: [&str; 6] = ["permission", "no-quorum", "not-found", "exists", "invalid", "version"];
     match failure {
@@ -351,7 +350,7 @@ fn is_passing(failure: &Failure) -> bool {
     }
 }
 
-/// The roles that a resource, what contains it and what is in it have of their own.
+/// Returns the target roles that are set directly on a resource, its parents and its children.
 fn roles(cib: &Cib, name: &str) -> BTreeMap<String, String> {
     let Some(element) = resource_element(cib, name) else { return BTreeMap::new() };
     let outer = std::iter::successors(element.parent(), |parent| parent.parent());
@@ -364,19 +363,20 @@ fn roles(cib: &Cib, name: &str) -> BTreeMap<String, String> {
     ids.filter_map(|id| Some((id.to_owned(), role(id)?.to_owned()))).collect()
 }
 
-/// What runs and counts, instances by the name of their clone.
+/// Returns the active primitives that satisfy `counts`. Instances appear under the name of their clone.
 fn active(all: &[Whereabouts], counts: impl Fn(&Whereabouts) -> bool) -> BTreeSet<String> {
     let active = all.iter().filter(|part| part.is_primitive && !part.hosts.is_empty() && counts(part));
     active.map(|part| shown(all, part).to_owned()).collect()
 }
 
-/// Whether a part is the resource of that name, or within it.
+/// Whether a part is the resource with this name, or inside it.
 fn belongs(all: &[Whereabouts], part: &Whereabouts, name: &str) -> bool {
     let mut outer = std::iter::successors(Some(part), |part| part.parent.and_then(|parent| all.get(parent)));
     outer.any(|part| part.id == name || part.name == name)
 }
 
-/// The name of a part, or of the outermost clone that it is in. The parts of a bundle stop without each other.
+/// Returns the name of a part, or of the clone that contains it. The parts of a bundle keep their names, since they stop
+/// independently.
 fn shown<'a>(all: &'a [Whereabouts], part: &'a Whereabouts) -> &'a str {
     let mut at = part;
     while let Some(parent) = at.parent.and_then(|parent| all.get(parent)) {
@@ -388,7 +388,7 @@ fn shown<'a>(all: &'a [Whereabouts], part: &'a Whereabouts) -> &'a str {
     &part.name
 }
 
-/// Which of those that run are planned to stop, in the order of the configuration.
+/// Returns the running resources that are planned to stop, in the order of the configuration.
 fn stopping(cib: &Cib, running: &BTreeSet<String>, own: &str) -> Vec<String> {
     let all = whereabouts(cib, now());
     let plan = hafen_scheduler::schedule(cib, now());
@@ -423,9 +423,9 @@ pub(crate) fn is_active(all: &[Whereabouts], id: &str) -> bool {
     false
 }
 
-/// Takes back the ban of a host. Whether there was one.
+/// Removes the ban from a host, and returns whether there was one.
 fn lift_ban(cluster: &mut Cluster, named: &Named, host: &str) -> Result<bool, Failure> {
-    // An instance may have been named (`ping:0`); the ban is that of its clone.
+    // The user may have named an instance (`ping:0`), but the ban uses the name without its number.
     let name = &named.resource()?.name;
     let clear = |cib: &mut Cib| Ok::<_, Failure>(clear_moves(cib, name, Some(host), None));
     Ok(!cluster.change_unasked(clear)?.is_empty())
@@ -435,7 +435,7 @@ fn lift_ban(cluster: &mut Cluster, named: &Named, host: &str) -> Result<bool, Fa
 mod tests {
     use super::*;
 
-    /// An instance may be named by its number: what keeps it off the host is the ban of its clone.
+    /// An instance may be named by its number. Its ban uses the name without the number.
     #[test]
     fn the_ban_that_stops_an_instance_is_taken_back() {
         let cib = Cib::parse(

@@ -1,4 +1,4 @@
-//! Objects of the configuration as text for an editor, and the edited text in their place. Secrets stay in the cluster.
+//! Shows objects of the configuration as text for an editor, and replaces them with the edited text. Secrets stay in the cluster.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,11 @@ use hafen_crm::{Diagnostic, Filter, Mode, RewriteError, Statement};
 
 use crate::Failure;
 
-/// Stands for a value that is not shown. In an edited text it means that the value stays.
+/// Placeholder for a hidden value. In an edited text, it means that the value is unchanged.
 const HIDDEN: &str = "******";
-/// Stands for a secret that an editor has not kept.
+/// Placeholder for a secret that the editor has not kept.
 const DROPPED: &str = "??????";
-/// What the text is called in messages.
+/// The name of the text in error messages.
 const SOURCE: &str = "text";
 const PCS: &str = "These are commands of pcs, and this is the crm language. Write
   primitive NAME AGENT params ...    for pcs resource create
@@ -49,7 +49,7 @@ fn is_options(statement: &Statement) -> bool {
     matches!(statement.word.word, "property" | "rsc_defaults" | "op_defaults")
 }
 
-/// What a text does to the objects that it replaces, in a few words.
+/// Summarizes what a text adds, changes, deletes and sets.
 pub(crate) fn words(replaces: &[String], text: &str) -> String {
     let statements = hafen_crm::parse(&hafen_crm::plain_text(text)).unwrap_or_default();
     let name = |one: &Statement| match one.word.word {
@@ -76,7 +76,7 @@ pub(crate) fn words(replaces: &[String], text: &str) -> String {
     words
 }
 
-/// Puts a text in place of these objects. Those that it leaves out are deleted, and it overwrites no others.
+/// Replaces these objects with a text. Those that the text omits are deleted. No other object is overwritten.
 pub(crate) fn replace(cib: &mut Cib, replaces: &[String], text: &str) -> Result<(), Failure> {
     let text = &*hafen_crm::plain_text(text);
     if text.lines().any(|line| line.split_whitespace().take(3).any(|word| word == "pcs")) {
@@ -119,7 +119,7 @@ pub(crate) fn replace(cib: &mut Cib, replaces: &[String], text: &str) -> Result<
     restore_hidden(&before, cib, &renamed)
 }
 
-/// The id of what has a value: a resource, an operation, a host, or a set of options.
+/// Returns the id of a pair's owner: a resource, an operation, a host, or a set of options.
 fn owner(pair: Element<'_>) -> &str {
     let set = pair.parent();
     set.and_then(Element::parent).and_then(Element::id).or(set.and_then(Element::id)).unwrap_or_default()
@@ -138,7 +138,7 @@ fn restore_hidden(before: &Cib, after: &mut Cib, renamed: &[(String, String)]) -
                 let old = before.document().by_id(old_id).into_iter().flat_map(Element::descendants);
                 let old: Vec<_> =
                     old.filter(|one| one.attribute("name") == Some(name) && owner(*one) == old_id).collect();
-                // Several sets with rules may each have one.
+                // Several sets with rules may each have a pair with this name.
                 let same = old.iter().find(|one| old.len() == 1 || one.id() == pair.id());
                 let value = same
                     .and_then(|one| one.attribute("value"))

@@ -1,4 +1,4 @@
-//! What the access lists will say to a change, before it is made. The daemon decides; this only tells it early, and in words.
+//! Checks a change against the ACLs before it is made. The daemon decides; these checks only give an early and readable refusal.
 
 use hafen_cib::Cib;
 use hafen_cib::acl::roles::{self, Role};
@@ -7,8 +7,8 @@ use hafen_client::ClientError;
 
 use crate::{Consent, Considered, Failure};
 
-/// Refuses a change that the user's ready roles do not permit, so that no preview or question comes before the daemon's refusal.
-/// A custom role may hide the ACLs from its user, so then only the daemon can judge.
+/// Refuses a change that the user's predefined roles do not permit, so that no preview or confirmation comes before the daemon's
+/// refusal. A custom role may hide the ACLs from its user, so then only the daemon can decide.
 pub fn refuse_beyond_role(before: &Cib, after: &Cib, consent: &dyn Consent) -> Result<(), Failure> {
     let Some(user) = before.property_boolean("enable-acl").then(|| consent.user()).flatten() else {
         return Ok(());
@@ -26,7 +26,7 @@ pub fn refuse_beyond_role(before: &Cib, after: &Cib, consent: &dyn Consent) -> R
     acl::allowed(before, &with_configuration(before, after), &user).map_err(refusal)
 }
 
-/// `before` with the configuration of `after`. The status has rights of its own.
+/// Returns `before` with the configuration of `after`. The status has its own permissions.
 fn with_configuration(before: &Cib, after: &Cib) -> Cib {
     let mut changed = crate::reconfigured(before, after);
     changed.set_version(before.version());
@@ -42,7 +42,7 @@ pub fn administers(cib: &Cib, user: &User) -> bool {
 }
 
 impl Considered {
-    /// Why a user may not make these changes. Nothing where they may, or cannot read their own rights.
+    /// Returns why a user may not make these changes. `None` if they may, or cannot read their own permissions.
     #[must_use]
     pub fn denied_to(&self, user: &User) -> Option<String> {
         let lists = self.before.configuration()?.child("acls");
@@ -54,7 +54,7 @@ impl Considered {
             .map(|denied| format!("{}. Ask an administrator for a role that permits it", denied.summary()))
     }
 
-    /// Whether a user who may change the rights now could not take these changes back.
+    /// Whether a user who may currently change the ACLs would be unable to undo these changes.
     #[must_use]
     pub fn locks_out(&self, user: &User) -> bool {
         !administers(&self.after, user) && administers(&self.before, user)

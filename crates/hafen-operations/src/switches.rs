@@ -1,4 +1,4 @@
-//! `start`, `stop`, `manage` and their like: one meta attribute, set where it counts.
+//! `start`, `stop`, `manage` and similar commands. Each sets one meta attribute on the resource where it takes effect.
 
 use hafen_cib::values::parse_boolean;
 use hafen_cib::xml::{Element, NodeId};
@@ -8,24 +8,20 @@ use crate::{Cluster, Failure};
 
 const META: &str = "meta_attributes";
 
-/// What is said of a resource and of all that is in it.
+/// A setting for a resource and everything in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Switch {
-    /// It is to run.
     Start,
-    /// It is not to run.
     Stop,
-    /// It is to be promoted.
     Promote,
-    /// It is to run, and not to be promoted.
+    /// The resource runs unpromoted.
     Demote,
-    /// The cluster starts and stops it.
+    /// The cluster starts and stops the resource.
     Manage,
-    /// The cluster leaves it as it is, and monitors it.
+    /// The cluster monitors the resource, but does not start or stop it.
     Unmanage,
-    /// The cluster leaves it as it is, and does not monitor it.
+    /// The cluster neither manages nor monitors the resource.
     Maintain,
-    /// That is over.
     EndMaintenance,
 }
 
@@ -43,21 +39,19 @@ impl Switch {
         }
     }
 
-    /// What lets go of resources holds for every member. The other way round, members that were stopped or left alone on purpose
-    /// stay so.
+    /// Whether the switch overrides the members' own values. Stopping, unmanaging and maintenance do. The others do not, so
+    /// members that were stopped or unmanaged on purpose stay so.
     fn holds_for_all(self) -> bool {
         matches!(self, Self::Stop | Self::Unmanage | Self::Maintain)
     }
 }
 
-/// A member that goes on as it is, since it has a value of its own.
+/// A member that a switch does not affect, since it has its own value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kept {
-    /// The member.
     pub member: String,
     /// The meta attribute.
     pub name: &'static str,
-    /// Its value.
     pub value: String,
 }
 
@@ -68,7 +62,8 @@ impl std::fmt::Display for Kept {
 }
 
 impl Cluster {
-    /// Switches resources, all of them or none; instances of a clone are switched with the others. Which members keep what they had.
+    /// Switches resources, all of them or none. An instance of a clone switches the whole clone. Returns the members that keep
+    /// their own values.
     pub fn switch(&mut self, resources: &[&str], to: Switch) -> Result<Vec<Kept>, Failure> {
         let ids = resources.iter().map(|id| id.split(':').next().unwrap_or(id)).collect::<Vec<_>>();
         self.change(|cib| {
@@ -80,11 +75,11 @@ impl Cluster {
     }
 }
 
-/// Switches one resource. Which members keep what they had.
+/// Switches one resource. Returns the members that keep their own values.
 pub fn switch(cib: &mut Cib, id: &str, to: Switch) -> Vec<Kept> {
     let Some(named) = cib.resource(id).map(|resource| resource.element()) else { return Vec::new() };
     let (name, value) = to.pair();
-    // A clone and what it is of are one.
+    // A clone and its child are switched as one.
     let clone = std::iter::once(named).chain(named.parent()).find(|element| is_clone(*element));
     let owner = clone.unwrap_or(named);
     let (node, set) = (owner.node(), format!("{}-{META}", owner.id().unwrap_or_default()));
@@ -119,7 +114,7 @@ fn members(holder: Element<'_>) -> impl Iterator<Item = Element<'_>> {
     holder.children().filter(|child| matches!(child.name(), "primitive" | "group"))
 }
 
-/// The resource's own pairs of that name.
+/// Returns the resource's own meta attributes with this name.
 fn pairs<'a>(resource: Element<'a>, name: &'a str) -> impl Iterator<Item = Element<'a>> {
     let pairs = resource.children_named(META).flat_map(|set| set.children_named("nvpair"));
     pairs.filter(move |pair| pair.attribute("name") == Some(name))
@@ -130,7 +125,7 @@ fn is_same(one: &str, other: &str) -> bool {
     one.eq_ignore_ascii_case(other) || boolean.is_some() && boolean == parse_boolean(other)
 }
 
-/// Takes the resource's own pairs of that name away, and sets that have become empty.
+/// Removes the resource's own meta attributes with this name, and sets that become empty.
 fn remove(document: &mut Document, resource: NodeId, name: &str) {
     let found: Vec<NodeId> = pairs(document.element(resource), name).map(Element::node).collect();
     for pair in found {

@@ -1,26 +1,25 @@
-//! Several resources that move to one host at once: who gets there, as one plan of all these moves decides.
+//! Checks which of several resources reach a host if all move there at once, with one plan for all the moves.
 
 use hafen_scheduler::explain::turned_away;
 
 use crate::cluster::now;
 use crate::{Cluster, Failure, Move, Named, Wish};
 
-/// A host, and what several resources could do there together.
+/// The result of moving several resources to one host together.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Together {
-    /// The host.
     pub host: String,
-    /// Those that run there.
+    /// The resources that already run there.
     pub here: Vec<String>,
-    /// Those that get there if all of them move there.
+    /// The resources that get there if all of them move there.
     pub fit: Vec<String>,
-    /// Those that do not, each with why, in sentences.
+    /// The resources that do not get there, each with the reasons as sentences.
     pub stay: Vec<(String, Vec<String>)>,
 }
 
 impl Cluster {
-    /// Which of several resources get to a host if all of them move there at once, for each host. What follows from it, [`Cluster::consider`]
-    /// tells.
+    /// Returns, for each host, which of the resources get there if all of them move there at once. [`Cluster::consider`] gives
+    /// the effects.
     pub fn destinations_together(&mut self, resources: &[String]) -> Result<Vec<Together>, Failure> {
         let Some(first) = resources.first() else { return Ok(Vec::new()) };
         let (cib, mut named) = self.named(first)?;

@@ -20,7 +20,7 @@ pub struct HostAccounts {
 }
 
 impl HostAccounts {
-    /// The hosts on which a user, or all members of a group, are not in `haclient`.
+    /// Returns the hosts on which the user, or every member of the group, is missing from `haclient`.
     pub fn lacking(&self, grantee: &Grantee) -> Vec<&str> {
         let lacks = |accounts: &Accounts| !accounts.iter().any(|(name, groups)| grantee.covers(name, groups));
         self.known.iter().filter(|(_, accounts)| lacks(accounts)).map(|(host, _)| host.as_str()).collect()
@@ -35,13 +35,14 @@ pub fn without_role<'a>(cib: &Cib, hosts: &'a HostAccounts) -> BTreeSet<&'a str>
     bare.map(|(name, _)| name.as_str()).collect()
 }
 
-/// Gives roles to a user or group, and turns ACLs on. Named VMs add to those granted before, other ready roles are replaced, and custom ones stay.
+/// Gives roles to a user or group, and turns ACLs on. Roles for named VMs add to earlier ones, other predefined roles are
+/// replaced, and custom roles stay.
 pub fn grant(cib: &mut Cib, grantee: &Grantee, wanted: &[Role]) {
     let is_scoped = wanted.iter().any(|role| matches!(role, Role::OperatorOf(_)));
     let stays =
         |role: &Role| matches!(role, Role::Custom(_)) || is_scoped && matches!(role, Role::OperatorOf(_));
     let kept = roles::granted(cib).remove(grantee).into_iter().flatten().filter(stays);
-    // A preview needs the whole configuration.
+    // An operator of single VMs also becomes a viewer: a preview needs the whole configuration.
     let all: BTreeSet<Role> =
         kept.chain(wanted.iter().cloned()).chain(is_scoped.then_some(Role::Viewer)).collect();
     roles::set(cib, grantee, &Vec::from_iter(all));
@@ -49,7 +50,7 @@ pub fn grant(cib: &mut Cib, grantee: &Grantee, wanted: &[Role]) {
 }
 
 impl Cluster {
-    /// Asks the hosts for their accounts. Only an administrator gets answers.
+    /// Queries the hosts for their accounts. Only an administrator gets replies.
     pub fn accounts(&mut self) -> Result<HostAccounts, Failure> {
         let mut all = HostAccounts::default();
         for host in self.running()?.status()?.hosts {

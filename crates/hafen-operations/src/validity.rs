@@ -1,4 +1,4 @@
-//! Which configurations a cluster takes in.
+//! Checks which configurations a cluster accepts.
 
 use hafen_cib::upgrade::{self, Claim};
 use hafen_cib::{Cib, Element, schema};
@@ -6,13 +6,13 @@ use hafen_scheduler::second_starts;
 
 use crate::Failure;
 
-/// Whether a CIB follows the schema that it claims to follow, and the present one when it is brought to that.
+/// Whether a CIB is valid against the schema that it claims, and against the current schema after an upgrade.
 #[must_use]
 pub fn conforms(cib: &Cib) -> bool {
     fault(cib).is_none()
 }
 
-/// The first thing that keeps a CIB from that.
+/// Returns the first validation error of a CIB.
 pub(crate) fn fault(cib: &Cib) -> Option<String> {
     match upgrade::claim(cib) {
         Claim::Unchecked => None,
@@ -26,7 +26,7 @@ pub(crate) fn fault(cib: &Cib) -> Option<String> {
     }
 }
 
-/// No change makes a configuration that nobody would read again. One that is wrong already may be mended in steps.
+/// Refuses a change that makes a valid configuration invalid. One that is already invalid may be fixed in steps.
 pub(crate) fn stays_valid(before: &Cib, after: &Cib) -> Result<(), Failure> {
     match fault(after).filter(|_| conforms(before)) {
         Some(why) => Err(Failure::NotValid(why)),
@@ -34,15 +34,15 @@ pub(crate) fn stays_valid(before: &Cib, after: &Cib) -> Result<(), Failure> {
     }
 }
 
-/// Why a running cluster must not take in a configuration: the status section that came with it, and is not kept, tells of
-/// resources on remote nodes, which hosts would start a second time. `now` is in seconds since the Unix epoch.
+/// Returns why a running cluster must refuse a configuration: the status section that came with it, which is discarded, shows
+/// resources on remote nodes that hosts would start a second time. `now` is in seconds since the Unix epoch.
 #[must_use]
 pub fn would_start_twice(wanted: &Cib, status: Element<'_>, now: u64) -> Option<String> {
     let found = second_starts(wanted, status, now)?;
     Some(format!("{}. {}", found.message, found.mend))
 }
 
-/// Raises the version as the node does that makes a change: the epoch for one of the configuration, else the updates.
+/// Raises the version as the node does for a change: `epoch` if the configuration changed, otherwise `num_updates`.
 pub(crate) fn count(before: &Cib, after: &mut Cib) {
     if after.version() != before.version() {
         return;

@@ -6,14 +6,14 @@ use hafen_scheduler::rule_holds_at;
 
 use crate::{Cluster, Failure, Named, cluster::now};
 
-/// What a value of a resource says.
+/// The kind of a resource's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ValueOf {
-    /// What its agent is told.
+    /// A parameter of its agent.
     Parameter,
-    /// How the cluster treats it: `target-role`, `priority`, …
+    /// A meta attribute: `target-role`, `priority`, …
     Meta,
-    /// What it needs of its host: `memory`, `cpu`, …
+    /// A capacity that it needs on its host: `memory`, `cpu`, …
     Utilization,
     /// An attribute of the element: `type`, `description`, …
     Element,
@@ -31,67 +31,62 @@ impl ValueOf {
     }
 }
 
-/// A value of a resource, as it is named.
+/// Identifies a value of a resource.
 #[derive(Debug, Clone, Copy)]
 pub struct ResourceValue<'a> {
-    /// Whose.
     pub resource: &'a str,
-    /// Its kind.
     pub of: ValueOf,
-    /// Its name.
     pub name: &'a str,
-    /// The set and the pair that are meant, where the name does not tell.
+    /// The ids of the set and the pair, if the name is ambiguous.
     pub ids: PairIds<'a>,
-    /// At that very resource. A member's own meta attribute wins over that of its clone or group: without this, a value is changed
-    /// where it counts.
+    /// Whether to change exactly this resource. Otherwise a meta attribute is changed where it takes effect, since a member's own
+    /// value wins over that of its clone or group.
     pub exactly: bool,
-    /// A new value holds for all that is colocated with the resource, too.
+    /// Whether a new meta attribute is also set on all resources that are colocated with this one.
     pub with_colocated: bool,
 }
 
-/// What came of a change of a value.
+/// The result of changing a value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ValueChange {
-    /// Values of that name and the ids of their pairs, where there are several.
+    /// The values with this name and the ids of their pairs, if there are several.
     pub several: Vec<(String, String)>,
-    /// Where it was changed, because it counts there.
+    /// The resource that was changed instead, because the value takes effect there.
     pub instead: Option<Instead>,
-    /// What was changed, resource by resource.
+    /// The changes, by resource.
     pub made: Vec<ChangedValue>,
-    /// Whether there was nothing to delete at one of them.
+    /// Whether one of the resources had no value to delete.
     pub is_missing: bool,
 }
 
-/// Another resource than the one that was named.
+/// A resource that is changed instead of the named one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Instead {
     /// The primitive of a clone, which has a value of its own.
     Member(String),
-    /// The clone that it is in.
+    /// The clone that contains the named resource.
     Clone(String),
 }
 
 /// A value that was set or deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangedValue {
-    /// At which resource.
     pub resource: String,
-    /// Its element: `primitive`, `group`, …
+    /// The resource's element name: `primitive`, `group`, …
     pub element: String,
-    /// The pair; nothing for an attribute of the element.
+    /// `None` for an attribute of the element.
     pub pair: Option<PairSet>,
 }
 
 impl<'a> ResourceValue<'a> {
-    /// The value of that name, wherever it stands.
+    /// Identifies a value by its name, in any set.
     #[must_use]
     pub fn new(resource: &'a str, of: ValueOf, name: &'a str) -> Self {
         let ids = PairIds::default();
         Self { resource, of, name, ids, exactly: false, with_colocated: false }
     }
 
-    /// The value that counts now: the resource's own, its template's, that of what contains it, then (of meta attributes) the
-    /// defaults.
+    /// Returns the effective value: the resource's own, its template's, its parents', then (for meta attributes) the default.
     #[must_use]
     pub fn present<'c>(&self, cib: &'c Cib) -> Option<&'c str> {
         let own = resource_element(cib, self.resource)?;
@@ -110,7 +105,7 @@ impl<'a> ResourceValue<'a> {
         self.ids.set.is_some() || self.ids.pair.is_some()
     }
 
-    /// Whose value is changed.
+    /// Returns the resources on which the value is changed.
     fn owners(&self, named: &Named, cib: &Cib) -> Result<(ValueChange, Vec<String>), Failure> {
         let own = named.resource()?.name.as_str();
         let only = |change: ValueChange, id: &str| Ok((change, vec![id.to_owned()]));
@@ -152,7 +147,7 @@ impl<'a> ResourceValue<'a> {
         }
     }
 
-    /// The pairs of that name, where there are several.
+    /// Returns the values and ids of the pairs with this name, if there are several.
     fn several<'c>(&self, pairs: impl Iterator<Item = Element<'c>>) -> Vec<(String, String)> {
         let fits = |pair: &Element<'_>| {
             pair.attribute("name") == Some(self.name) && self.ids.pair.is_none_or(|id| pair.id() == Some(id))
@@ -177,7 +172,7 @@ impl<'a> ResourceValue<'a> {
                     None
                 }
                 of => {
-                    // What is new goes into the set of that id, whatever other sets there are.
+                    // A new pair goes into the resource's default set, even if there are other sets.
                     let own = format!("{owner}-{}", of.sets());
                     let is_new = !has_pair(found, of, self.name);
                     let set = self.ids.set.or(is_new.then_some(own.as_str()));
@@ -215,7 +210,7 @@ impl<'a> ResourceValue<'a> {
         Ok(change)
     }
 
-    /// The pair of that name at a resource, and its id.
+    /// Returns a resource's pair with this name, and its id.
     fn pair(&self, resource: Element<'_>) -> Option<(NodeId, String)> {
         let fits = |element: &Element<'_>, id: Option<&str>| id.is_none_or(|id| element.id() == Some(id));
         let sets = resource.children_named(self.of.sets()).filter(|set| fits(set, self.ids.set));
@@ -239,7 +234,7 @@ impl Cluster {
         self.change(|cib| value.delete(&named, cib))
     }
 
-    /// A resource as it was named, where only its configuration counts.
+    /// Looks up a resource by its name in the configuration.
     fn configured(&mut self, resource: &str) -> Result<Named, Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
@@ -261,7 +256,7 @@ fn is_clone(element: Element<'_>) -> bool {
     matches!(element.name(), "clone" | "master")
 }
 
-/// What contains a resource, from the inside out.
+/// Returns the parents of a resource, innermost first.
 fn containers(resource: Element<'_>) -> impl Iterator<Item = Element<'_>> {
     std::iter::successors(resource.parent(), |parent| parent.parent())
         .take_while(|parent| parent.name() != "resources")

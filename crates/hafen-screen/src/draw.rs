@@ -1,4 +1,4 @@
-//! Drawing. What is wrong is at the top, in words; of lists only what is seen is put into words.
+//! Draws the screen, with the problems as text at the top. Only the visible rows of a list are formatted.
 
 mod reading;
 mod summary;
@@ -14,10 +14,10 @@ use crate::rows::Words;
 use crate::screen::{Mode, Pane, Screen};
 use crate::text;
 
-/// On less than this nothing can be read.
+/// Minimum size of a usable terminal.
 const COLUMNS_MINIMUM: u16 = 36;
 const LINES_MINIMUM: u16 = 9;
-/// The keys, the most wanted first.
+/// Key hints for the footer, most important first.
 const KEYS: [&str; 10] = [
     "q quit",
     "? help",
@@ -32,13 +32,13 @@ const KEYS: [&str; 10] = [
 ];
 const KEYS_OF_A_FILTER: [&str; 2] = ["Enter apply", "Esc clear"];
 
-/// A place to draw, line by line.
+/// A drawing area that is filled line by line.
 pub(crate) struct Paper<'p> {
     buffer: &'p mut Buffer,
     area: Rect,
-    /// The next line that is free at the top.
+    /// The next free line from the top.
     pub(crate) line: u16,
-    /// The first line that is taken at the bottom.
+    /// The first line that is already used at the bottom.
     pub(crate) end: u16,
 }
 
@@ -51,12 +51,12 @@ impl<'p> Paper<'p> {
         usize::from(self.area.width)
     }
 
-    /// How many lines are free.
+    /// Returns the number of free lines.
     pub(crate) fn free(&self) -> usize {
         usize::from(self.end.saturating_sub(self.line))
     }
 
-    /// Writes the next line from the top, if one is free. Nothing that a terminal would obey gets through.
+    /// Writes the next line from the top, if one is free. Control characters are removed.
     pub(crate) fn put(&mut self, text: &str, style: Style) {
         if self.line < self.end {
             self.put_at(self.line, text, style);
@@ -77,20 +77,20 @@ impl<'p> Paper<'p> {
         self.buffer.set_stringn(self.area.x, self.area.y + line, text, self.columns(), style);
     }
 
-    /// A line that separates, with a title.
+    /// Writes a separator line with a title.
     pub(crate) fn separate(&mut self, title: &str) {
         let title = text::fitted(title, self.columns().saturating_sub(6));
         let rest = self.columns().saturating_sub(text::width(&title) + 4);
         self.put(&format!("-- {title} {}", "-".repeat(rest)), Style::new().add_modifier(Modifier::DIM));
     }
 
-    /// A line that begins with the sign of how something is.
+    /// Writes a line that begins with the symbol of a condition.
     pub(crate) fn put_sign(&mut self, look: Condition, text: &str) {
         self.put(&format!("{} {text}", look.sign()), look::style(look));
     }
 }
 
-/// Draws the screen. Where a list begins is decided here, where its height is known, and remembered.
+/// Draws the screen. Also computes and stores the scroll position, because only drawing knows a list's height.
 pub fn draw(screen: &Screen, frame: &mut Frame<'_>) {
     let area = frame.area();
     let mut paper = Paper::new(frame.buffer_mut(), area);
@@ -111,7 +111,7 @@ pub fn draw(screen: &Screen, frame: &mut Frame<'_>) {
     }
 }
 
-/// The cluster at a glance.
+/// Draws the main view.
 fn glance(screen: &Screen, paper: &mut Paper<'_>) {
     footer(screen, paper);
     if let Some((look, words)) = note(screen) {
@@ -145,7 +145,7 @@ fn glance(screen: &Screen, paper: &mut Paper<'_>) {
     }
 }
 
-/// What came of something, or what is awaited.
+/// Returns the notice to show: the pending request, or else the result of the last action.
 fn note(screen: &Screen) -> Option<(Condition, String)> {
     match &screen.mode {
         Mode::Wait { what } => Some((Condition::Busy, format!("{what} ... (Esc: stop waiting)"))),
@@ -158,7 +158,7 @@ fn footer(screen: &Screen, paper: &mut Paper<'_>) {
     paper.put_last(&fitting(keys, paper.columns()), Style::new().add_modifier(Modifier::REVERSED));
 }
 
-/// As many of them as have room, whole.
+/// Joins as many whole key hints as fit into `columns`.
 fn fitting(keys: &[&str], columns: usize) -> String {
     let mut line = String::new();
     for key in keys {
@@ -172,7 +172,7 @@ fn fitting(keys: &[&str], columns: usize) -> String {
     line
 }
 
-/// How many lines are kept for events, their title among them.
+/// Returns the number of lines reserved for recent events, including their title.
 fn events_kept(paper: &Paper<'_>) -> u16 {
     match paper.area.height {
         0..18 => 0,
@@ -183,7 +183,7 @@ fn events_kept(paper: &Paper<'_>) -> u16 {
     .min(paper.end.saturating_sub(paper.line + 4))
 }
 
-/// The first of `count` things that is drawn, so that the chosen one is among the `page` that are seen.
+/// Returns the first of `count` rows to draw, such that the selected row is among the `page` visible ones.
 fn first(screen: &Screen, chosen: usize, count: usize, page: usize) -> usize {
     let page = page.max(1);
     let top = screen.top.get().min(count.saturating_sub(page));
@@ -249,7 +249,7 @@ fn resources_title(screen: &Screen, count: usize) -> String {
     title
 }
 
-/// A pane of entries with details.
+/// Draws the pane of problems, fencings or events.
 fn entries(screen: &Screen, paper: &mut Paper<'_>) {
     let count = screen.entry_count();
     let (title, none) = match screen.pane {
@@ -265,7 +265,7 @@ fn entries(screen: &Screen, paper: &mut Paper<'_>) {
     }
     let page = paper.free();
     let columns = paper.columns();
-    // The entries before the chosen one, as long as all of it has room.
+    // Include earlier entries for as long as the selected one still fits completely.
     let (mut top, mut lines) = (chosen, entry_lines(screen, chosen, columns).len());
     while top > 0 && top > screen.top.get() {
         lines += entry_lines(screen, top - 1, columns).len();
@@ -287,7 +287,7 @@ fn entries(screen: &Screen, paper: &mut Paper<'_>) {
     }
 }
 
-/// An entry with its details, within the columns.
+/// Returns the lines of an entry and its details, wrapped to `columns`.
 fn entry_lines(screen: &Screen, at: usize, columns: usize) -> Vec<(String, Condition)> {
     let Some(entry) = screen.entry_at(at) else { return Vec::new() };
     screen.worded.set(screen.worded.get() + 1);

@@ -1,15 +1,15 @@
-//! The panes beside the resources: what is wrong, fencings, events. Each is a list of entries with details.
+//! The panes for problems, fencings and events. Each is a list of entries with details.
 
 use hafen_operations::{Condition, fencing_details, fencing_words};
 use hafen_scheduler::TransitionKey;
 
 use crate::screen::{Pane, Screen};
 
-/// Kinds of events that say that something is wrong.
+/// Kinds of events that are shown as errors.
 const WRONG: [&str; 8] =
     ["alarm", "host-lost", "fence-failed", "disk-failed", "bus-lost", "plan-refused", "conflict", "overdue"];
 
-/// A line and what else there is to say.
+/// An entry of a pane: a headline and its details.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) look: Condition,
@@ -17,7 +17,7 @@ pub(crate) struct Entry {
     pub(crate) details: Vec<String>,
 }
 
-/// Why something happened: a sentence, or the key of a plan's step.
+/// Formats an event's cause, which is a sentence or a transition key.
 fn cause(text: &str) -> String {
     match TransitionKey::parse(text) {
         Some(key) => format!("step {} of transition {}", key.action, key.transition),
@@ -26,7 +26,7 @@ fn cause(text: &str) -> String {
 }
 
 impl Screen {
-    /// How many entries the pane has.
+    /// Returns the number of entries in the current pane.
     pub(crate) fn entry_count(&self) -> usize {
         match self.pane {
             Pane::Resources => 0,
@@ -36,7 +36,7 @@ impl Screen {
         }
     }
 
-    /// An entry of the pane.
+    /// Returns an entry of the current pane.
     pub(crate) fn entry_at(&self, at: usize) -> Option<Entry> {
         match self.pane {
             Pane::Resources => None,
@@ -47,7 +47,7 @@ impl Screen {
                 Some(Entry { look, head, details })
             }
             Pane::Fencings => {
-                // The newest first.
+                // Newest first.
                 let record = self.picture.as_ref()?.fencings.iter().rev().nth(at)?;
                 let (look, head) = fencing_words(record);
                 Some(Entry { look, head, details: fencing_details(record, &|at| self.moment(at)) })
@@ -61,7 +61,7 @@ impl Screen {
         }
     }
 
-    /// An event in a line.
+    /// Formats an event as one line.
     pub(crate) fn event_words(&self, at: usize) -> (Condition, String) {
         let Some(event) = self.events.get(at) else { return (Condition::Plain, String::new()) };
         let look = if WRONG.contains(&event.kind.as_str()) { Condition::Wrong } else { Condition::Plain };

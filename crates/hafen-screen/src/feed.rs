@@ -1,65 +1,50 @@
-//! What the screen lives on, and acts through.
+//! The interface through which the screen reads and changes the cluster.
 
 use hafen_protocol::client::Event;
 
 use hafen_operations::Picture;
 
-/// Events as they come; it ends, or tells why, when the daemon goes away.
+/// A stream of events. It ends, or yields an error, when the connection to the daemon is lost.
 pub type Events = Box<dyn Iterator<Item = Result<Event, String>> + Send>;
 
-/// A cluster to look at. What cannot be done is told in a sentence.
+/// A connection to a cluster. Errors are messages for the user.
 pub trait Feed: Send {
-    /// How the cluster is now.
+    /// Returns a snapshot of the cluster.
     ///
     /// # Errors
-    /// No daemon answers. The next look connects anew.
+    ///
+    /// No daemon answers. The next call reconnects.
     fn look(&mut self) -> Result<Picture, String>;
 
-    /// All events that the daemon remembers, and then those to come, over a connection of their own.
+    /// Opens a separate connection that streams the daemon's stored events, and then new ones.
     ///
     /// # Errors
+    ///
     /// No daemon answers.
     fn events(&mut self) -> Result<Events, String>;
 
-    /// Why a resource is where it is, as text.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// Explains why a resource runs where it does.
     fn explain(&mut self, resource: &str) -> Result<String, String>;
 
-    /// What moving a resource to a host would lead to, line by line.
+    /// Previews the effects of moving a resource to a host, as lines of text.
     ///
     /// # Errors
-    /// It cannot be moved there.
+    ///
+    /// The resource cannot be moved there.
     fn preview_move(&mut self, resource: &str, host: &str) -> Result<Vec<String>, String>;
 
-    /// Moves a resource to a host. What there is to say then.
-    ///
-    /// # Errors
-    /// It was refused.
+    /// Moves a resource to a host. Returns a message for the user.
     fn make_move(&mut self, resource: &str, host: &str) -> Result<String, String>;
 
-    /// What forgetting a resource's failures would lead to, line by line.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// Previews the effects of clearing a resource's failures, as lines of text.
     fn preview_clean_up(&mut self, resource: &str) -> Result<Vec<String>, String>;
 
-    /// Forgets a resource's failures, so that it is looked at afresh. What there is to say then.
-    ///
-    /// # Errors
-    /// It was refused.
+    /// Clears a resource's failures, so that it is probed again. Returns a message for the user.
     fn clean_up(&mut self, resource: &str) -> Result<String, String>;
 
-    /// Acknowledges that a resource ran on several hosts at once. What there is to say then.
-    ///
-    /// # Errors
-    /// It was refused.
+    /// Acknowledges the alarm that a resource ran on several hosts at once. Returns a message for the user.
     fn acknowledge(&mut self, resource: &str) -> Result<String, String>;
 
-    /// Forgets the fencings on record of a host. What there is to say then.
-    ///
-    /// # Errors
-    /// It was refused.
+    /// Deletes a host's fencing history. Returns a message for the user.
     fn forget_fencings(&mut self, host: &str) -> Result<String, String>;
 }

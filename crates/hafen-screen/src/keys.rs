@@ -1,4 +1,4 @@
-//! What keys do.
+//! Handles key presses.
 
 use hafen_operations::{Act, Condition};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
@@ -6,10 +6,10 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use crate::rows::{self, Row};
 use crate::screen::{Ask, Mode, Pane, Screen};
 
-/// A filter is not longer.
+/// Limit of a filter's length, in characters.
 const FILTER_MAXIMUM: usize = 64;
 
-/// How far a key goes in a list or a text.
+/// Returns the number of lines that a navigation key moves, or `None` for other keys.
 fn stride(code: KeyCode, page: usize) -> Option<isize> {
     let page = isize::try_from(page.max(1)).unwrap_or(1);
     Some(match code {
@@ -28,7 +28,7 @@ fn gone(from: usize, stride: isize, count: usize) -> usize {
 }
 
 impl Screen {
-    /// A key was pressed. What is to be asked of the cluster then.
+    /// Handles a key press. Returns the request that it causes, if any.
     pub fn handle(&mut self, key: KeyEvent) -> Option<Ask> {
         if key.kind == KeyEventKind::Release {
             return None;
@@ -122,7 +122,7 @@ impl Screen {
         }
     }
 
-    /// Chooses the next row in which something is wrong; after the last one comes the first.
+    /// Selects the next resource with a problem, wrapping around at the end.
     fn seek(&mut self) {
         self.turn_to(Pane::Resources);
         let Some(picture) = &self.picture else { return };
@@ -151,7 +151,7 @@ impl Screen {
         self.arrange();
     }
 
-    /// What takes away the chosen trouble or fencing, where it is neither a resource's nor under way.
+    /// Returns the action that clears the selected problem or finished fencing. `None` if the entry has no action of its own.
     fn seen_to(&self) -> Option<Act> {
         match self.pane {
             Pane::Problems => self.problems.get(self.entry)?.act.clone(),
@@ -163,7 +163,7 @@ impl Screen {
         }
     }
 
-    /// The chosen resource, or a word that one is to be chosen.
+    /// Returns the selected resource. If there is none, shows a notice that asks the user to select one.
     fn meant(&mut self, what: &str) -> Option<String> {
         let resource = self.resource();
         if resource.is_none() {
@@ -190,7 +190,7 @@ impl Screen {
         let its = (0..picture.resources.len()).filter(|at| name(at) == Some(resource.as_str()));
         let its: Vec<_> = its.filter_map(|at| picture.resources.get(at)).collect();
         let runs_on = |host: &str| its.iter().any(|one| one.hosts.iter().any(|on| on == host));
-        // Where it does not run already; hosts that are here come first.
+        // Offer the hosts where the resource does not run yet, online ones first.
         let mut hosts: Vec<_> = picture.nodes().filter(|host| !runs_on(&host.name)).collect();
         hosts.sort_by_key(|host| host.state != "online");
         let hosts: Vec<String> = hosts.into_iter().map(|host| host.name.clone()).collect();
@@ -222,7 +222,7 @@ impl Screen {
 
     fn text_key(&mut self, code: KeyCode, mode: Mode) {
         match stride(code, self.page.get()) {
-            // How far there is text, drawing knows.
+            // The position is clamped during drawing, which knows the length of the text.
             Some(stride) => {
                 self.top.set(self.top.get().saturating_add_signed(stride));
                 self.mode = mode;

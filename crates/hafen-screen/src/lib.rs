@@ -1,7 +1,7 @@
-//! Shell: the full screen of the cluster: what is read at a glance, and keys to act on it.
+//! Shell: the full-screen terminal UI, with an overview of the cluster and keys to act on it.
 //!
-//! The core does no input or output: a [`Screen`] is given pictures of the cluster, events and keys, answers with what is
-//! asked of the cluster, and is drawn. [`run`] is the thin shell around it: terminal, threads and signals.
+//! The core does no I/O. A [`Screen`] takes cluster snapshots, events and keys, returns requests for the cluster, and can be
+//! drawn. [`run`] is the thin shell around it, which handles the terminal, threads and signals.
 
 mod draw;
 mod entries;

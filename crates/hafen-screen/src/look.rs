@@ -1,4 +1,4 @@
-//! How things look: the colour repeats what a word says, and never says it alone.
+//! Text styles. A colour only repeats what the text states, and is never the only signal.
 
 use hafen_operations::Condition;
 use ratatui::style::{Color, Modifier, Style};

@@ -1,4 +1,4 @@
-//! The tree of resources, as rows: which there are, and what stands in one. Words are made for a row when it is drawn.
+//! Flattens the resource tree into rows. A row's text is formatted only when it is drawn.
 
 use hafen_operations::{Condition, Picture, condition_of_host, failure_words, word_of_host};
 use hafen_protocol::client::ResourceState;
@@ -9,27 +9,27 @@ use crate::screen::View;
 /// A row of the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Row {
-    /// A host, remote node or guest node, by its position among the picture's nodes; what runs there follows.
+    /// A host, remote node or guest node, by its index among the snapshot's nodes. Its resources follow.
     Host(usize),
-    /// What runs nowhere follows.
+    /// Heading of the resources that do not run.
     Nowhere,
-    /// A resource, by its position in the picture.
+    /// A resource, by its index in the snapshot.
     Resource { at: usize, depth: usize, host: Option<usize> },
 }
 
-/// The rows, and how many resources are off on purpose and not shown.
+/// The rows, and the number of resources that are hidden because they are stopped on purpose.
 #[derive(Debug, Default)]
 pub(crate) struct Rows {
     pub(crate) rows: Vec<Row>,
     pub(crate) hidden: usize,
 }
 
-/// What stands in a row.
+/// The formatted content of a row.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Words {
     pub(crate) look: Condition,
     pub(crate) depth: usize,
-    /// Whether what it contains is folded away; nothing: it contains nothing.
+    /// Whether the row is collapsed. `None` if it has no children.
     pub(crate) is_folded: Option<bool>,
     pub(crate) name: String,
     pub(crate) state: String,
@@ -37,7 +37,7 @@ pub(crate) struct Words {
 }
 
 impl Row {
-    /// By what a row is known again when there is a new picture.
+    /// Returns a key that identifies the row across snapshots.
     pub(crate) fn key(self, picture: &Picture) -> String {
         let host = |at: usize| picture.nodes().nth(at).map_or("", |host| host.name.as_str());
         let id = |at: usize| picture.resources.get(at).map_or("", |resource| resource.id.as_str());
@@ -49,7 +49,7 @@ impl Row {
         }
     }
 
-    /// What stands in it.
+    /// Formats the row.
     pub(crate) fn words(self, picture: &Picture, view: &View) -> Words {
         let is_folded = self.contains(picture).then(|| is_folded(self, picture, view));
         let words = match self {
@@ -60,7 +60,7 @@ impl Row {
         Words { is_folded, ..words }
     }
 
-    /// Whether something belongs to it that can be folded away.
+    /// Whether the row has children that can be collapsed.
     fn contains(self, picture: &Picture) -> bool {
         match self {
             Row::Host(_) | Row::Nowhere => true,
@@ -72,7 +72,8 @@ impl Row {
     }
 }
 
-/// Whether what belongs to a row is folded away: as somebody has set it, else a clone in which nothing is wrong.
+/// Whether a row is collapsed. The user's choice wins, and by default only healthy clones are collapsed. A filter expands all
+/// rows.
 pub(crate) fn is_folded(row: Row, picture: &Picture, view: &View) -> bool {
     if !view.filter.is_empty() {
         return false;
@@ -86,7 +87,7 @@ pub(crate) fn is_folded(row: Row, picture: &Picture, view: &View) -> bool {
     view.folds.get(&row.key(picture)).copied().unwrap_or(by_itself)
 }
 
-/// The rows of a picture.
+/// Builds the rows for a snapshot.
 pub(crate) fn rows(picture: &Picture, view: &View) -> Rows {
     let mut rows = Rows::default();
     let matches = matching(picture, view);
@@ -102,7 +103,7 @@ pub(crate) fn rows(picture: &Picture, view: &View) -> Rows {
     rows
 }
 
-/// Which resources the filter lets through, with what contains them and what they contain.
+/// Returns for each resource whether it matches the filter, directly or through a parent or child.
 fn matching(picture: &Picture, view: &View) -> Vec<bool> {
     let wanted = view.filter.to_lowercase();
     let has = |text: &str| text.to_lowercase().contains(&wanted);
@@ -121,7 +122,7 @@ fn matching(picture: &Picture, view: &View) -> Vec<bool> {
         .collect();
     let is_named: Vec<bool> = all.iter().map(|resource| !wanted.is_empty() && has(&resource.id)).collect();
     for (at, resource) in all.iter().enumerate() {
-        // What a named resource contains is meant, too.
+        // The members of a resource that matches by name match too.
         let above = resource.parent.is_some_and(|above| {
             is_named.get(above).copied().unwrap_or(false) && matches.get(above).copied().unwrap_or(false)
         });
@@ -145,7 +146,7 @@ impl Rows {
             return;
         }
         if look == Condition::Idle && !view.with_idle && resource.hosts.is_empty() && view.filter.is_empty() {
-            // What a clone has too many of is nobody's purpose.
+            // Surplus clone instances do not count as stopped on purpose.
             self.hidden +=
                 usize::from(resource.marks.contains(&"disabled") || !picture.is_in_clone(resource));
             return;
@@ -162,7 +163,7 @@ impl Rows {
     fn by_host(&mut self, picture: &Picture, view: &View, matches: &[bool]) {
         let wanted = view.filter.to_lowercase();
         let is_in = |at: usize| matches.get(at).copied().unwrap_or(false);
-        // Once through the resources, however many hosts there are.
+        // One pass over the resources, regardless of the number of hosts.
         let mut on: Vec<Vec<usize>> = vec![Vec::new(); picture.nodes().count()];
         let mut nowhere = Vec::new();
         for (at, resource) in
@@ -225,7 +226,7 @@ fn of_host(picture: &Picture, at: usize) -> Words {
     }
 }
 
-/// The word for a resource's state.
+/// Returns the label for a resource's state.
 fn state_of(picture: &Picture, at: usize) -> String {
     let Some((resource, _)) = picture.resource(at) else { return String::new() };
     if !resource.is_primitive {

@@ -1,4 +1,4 @@
-//! The shell around the screen: the terminal, a thread that looks, a thread that follows events, and signals.
+//! The shell around the screen: the terminal, a thread that polls the cluster, a thread that follows events, and signals.
 
 use std::io;
 use std::sync::Arc;
@@ -16,39 +16,40 @@ use crate::feed::{Events, Feed};
 use crate::screen::{Answer, Ask, Screen};
 use crate::{View, draw};
 
-/// How long keys are awaited before the messages are looked at.
+/// Time to wait for a key before checking for messages.
 const TICK: Duration = Duration::from_millis(100);
-/// News is drawn no more often than this: lines may be slow. What a key does is drawn at once.
+/// Minimum time between redraws for new data, because the connection may be slow. A key press redraws at once.
 const FRAME_INTERVAL: Duration = Duration::from_millis(300);
-/// Between two looks, however much happens.
+/// Minimum time between two snapshots, however many events arrive.
 const LOOK_INTERVAL_MINIMUM: Duration = Duration::from_millis(400);
-/// Between two attempts to reach a daemon.
+/// Time between attempts to reach a daemon.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// A signal ends the process itself where the screen has not ended in this time: a terminal that is gone is read without end.
+/// Time after a signal until the process exits even if the screen has not closed. Reading from a vanished terminal never ends.
 const END_PATIENCE: Duration = Duration::from_secs(2);
-/// So many messages are taken before the next key.
+/// Limit of the messages handled before checking for keys again.
 const MESSAGES_MAXIMUM: usize = 2000;
 
-/// What the threads tell.
+/// A message from a background thread to the UI loop.
 enum Message {
     Seen(Box<Picture>),
     Lost(String),
-    /// Events are told from the beginning.
+    /// The event stream restarts from its beginning.
     EventsBegin,
     Happened(Box<Event>),
     Answered(Answer),
 }
 
-/// What the thread that looks is told.
+/// A command for the polling thread.
 enum Order {
     Ask(Ask),
-    /// Something happened.
+    /// An event arrived, so take a new snapshot.
     Look,
 }
 
-/// Shows the cluster until somebody quits, or until a signal ends it. The terminal is then as it was before.
+/// Shows the cluster until the user quits or a signal arrives, and then restores the terminal.
 ///
 /// # Errors
+///
 /// The terminal cannot be used.
 pub fn run(feed: Box<dyn Feed>, view: View, interval: Duration) -> io::Result<()> {
     let is_over = Arc::new(AtomicBool::new(false));
@@ -63,7 +64,7 @@ pub fn run(feed: Box<dyn Feed>, view: View, interval: Duration) -> io::Result<()
         let _alive = alive;
         Looker { feed, interval, tell, order: again, follows: Arc::default() }.run(&orders);
     })?;
-    // A panic, of any thread, gives the terminal back before it is told.
+    // This installs a panic hook, which restores the terminal before any thread's panic message is printed.
     let mut terminal = ratatui::try_init()?;
     let goes_on = || match (is_over.load(Ordering::SeqCst), looks.load(Ordering::SeqCst)) {
         (true, _) => Ok(false),
@@ -76,7 +77,7 @@ pub fn run(feed: Box<dyn Feed>, view: View, interval: Duration) -> io::Result<()
     ended.and(restored)
 }
 
-/// Says when a thread has ended, also by a panic: what others still draw would be drawn over its words.
+/// Clears a flag when its thread ends, also by a panic. The UI would otherwise keep drawing over the panic message.
 struct Alive(Arc<AtomicBool>);
 
 impl Drop for Alive {
@@ -85,7 +86,7 @@ impl Drop for Alive {
     }
 }
 
-/// Signals that end a program end the screen: it gives the terminal back.
+/// Makes termination signals close the screen, so that the terminal is restored.
 fn end_on_signals(is_over: Arc<AtomicBool>, is_shown: Arc<AtomicBool>) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let streams = {
@@ -123,7 +124,7 @@ fn show(
     let mut drawn = Instant::now();
     while goes_on()? {
         if at_once || (is_stale && drawn.elapsed() >= FRAME_INTERVAL) {
-            // Only what differs from what was drawn last is written.
+            // Only the differences from the last frame are written.
             terminal.draw(|frame| draw(&screen, frame))?;
             (at_once, is_stale, drawn) = (false, false, Instant::now());
         }
@@ -142,7 +143,7 @@ fn show(
         for _ in 0..MESSAGES_MAXIMUM {
             match messages.try_recv() {
                 Ok(message) => {
-                    // What somebody waits for is drawn at once.
+                    // The user is waiting for a reply, so draw it at once.
                     at_once |= matches!(message, Message::Answered(_));
                     is_stale |= take(&mut screen, message);
                 }
@@ -158,7 +159,7 @@ fn looker_ended() -> io::Error {
     io::Error::other("the thread that looks at the cluster has ended")
 }
 
-/// Takes a message in. Whether the screen may look different then.
+/// Applies a message to the screen. Returns whether a redraw may be needed.
 fn take(screen: &mut Screen, message: Message) -> bool {
     match message {
         Message::Seen(picture) => screen.show(*picture),
@@ -170,7 +171,7 @@ fn take(screen: &mut Screen, message: Message) -> bool {
     true
 }
 
-/// Looks at the cluster: again and again, when something happens, and when it is asked.
+/// The polling thread. It takes snapshots periodically, after events and on request.
 struct Looker {
     feed: Box<dyn Feed>,
     interval: Duration,
@@ -181,7 +182,7 @@ struct Looker {
 }
 
 impl Looker {
-    /// Until the screen is gone.
+    /// Polls the cluster until the screen is closed.
     fn run(mut self, orders: &Receiver<Order>) {
         loop {
             let began = Instant::now();
@@ -195,7 +196,7 @@ impl Looker {
             if self.tell.send(message).is_err() || (is_there && self.follow().is_err()) {
                 return;
             }
-            // A large cluster is not kept busy by being looked at.
+            // Pause at least as long as the snapshot took, so that polling does not keep a large cluster busy.
             let not_before = Instant::now() + LOOK_INTERVAL_MINIMUM.max(began.elapsed());
             if self.rest(orders, not_before, Instant::now() + pause).is_err() {
                 return;
@@ -203,7 +204,7 @@ impl Looker {
         }
     }
 
-    /// Answers what is asked, until it is time to look again.
+    /// Handles requests until the next snapshot is due.
     fn rest(&mut self, orders: &Receiver<Order>, not_before: Instant, latest: Instant) -> Result<(), ()> {
         let mut due = latest;
         loop {
@@ -255,12 +256,12 @@ impl Looker {
         })
     }
 
-    /// Has a thread follow the events, unless one does.
+    /// Starts the thread that follows events, unless it is running.
     fn follow(&mut self) -> Result<(), ()> {
         if self.follows.load(Ordering::SeqCst) {
             return Ok(());
         }
-        // The next look tries again.
+        // On failure, the next poll retries.
         let Ok(events) = self.feed.events() else { return Ok(()) };
         self.tell.send(Message::EventsBegin).map_err(drop)?;
         self.follows.store(true, Ordering::SeqCst);
@@ -269,7 +270,7 @@ impl Looker {
         let started = follower.spawn(move || {
             pass_on(events, &tell, &order);
             follows.store(false, Ordering::SeqCst);
-            // The daemon may be gone: a look tells.
+            // The daemon may be gone. The next snapshot detects that.
             let _ = order.send(Order::Look);
         });
         started.map(drop).map_err(drop)

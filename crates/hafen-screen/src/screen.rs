@@ -1,4 +1,4 @@
-//! The state of the screen: the cluster as it was seen last, and how it is looked at.
+//! The state of the screen: the last snapshot of the cluster, and the view settings.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
@@ -10,71 +10,62 @@ use jiff::tz::{Offset, TimeZone};
 
 use crate::rows::{self, Row, Rows};
 
-/// So many events are remembered.
+/// Limit of the events kept.
 pub(crate) const EVENTS_MAXIMUM: usize = 500;
 
-/// How the cluster is looked at.
+/// The view settings.
 #[derive(Clone, Debug, Default)]
 pub struct View {
-    /// Resources below the hosts where they run.
+    /// Group resources by node.
     pub by_node: bool,
-    /// With what is stopped on purpose.
+    /// Also show resources that are stopped on purpose.
     pub with_idle: bool,
-    /// Only what has this in its name, its state or its host.
+    /// Show only resources with this text in their ID, agent, state, hosts or marks.
     pub filter: String,
-    /// The fencing history first.
+    /// Start in the fencing history pane.
     pub begins_with_fencings: bool,
-    /// How far the local time is ahead of UTC, in seconds.
+    /// Offset of the local time from UTC, in seconds.
     pub offset_seconds: i32,
-    /// What was folded and unfolded, by the keys of rows.
+    /// Whether a row is collapsed, by row key, for the rows that the user has toggled.
     pub folds: BTreeMap<String, bool>,
 }
 
-/// What is asked of the cluster, or of the shell around the screen.
+/// A request from the screen to the cluster or to its shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
-    /// Leave.
     Quit,
-    /// Look at once.
+    /// Take a new snapshot now.
     Look,
-    /// Why a resource is where it is.
+    /// Explain why a resource runs where it does.
     Explain {
-        /// The resource.
         resource: String,
     },
-    /// What [`Ask::Act`] would lead to.
+    /// Preview the effects of an [`Ask::Act`].
     Preview(Act),
-    /// Do it.
+    /// Perform the action.
     Act(Act),
 }
 
-/// What came of an [`Ask`].
+/// The reply to an [`Ask`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Of [`Ask::Explain`].
-    Explained {
-        /// The resource.
-        resource: String,
-        /// Why, or why it cannot be told.
-        text: Result<String, String>,
-    },
-    /// Of [`Ask::Preview`].
+    /// Reply to [`Ask::Explain`].
+    Explained { resource: String, text: Result<String, String> },
+    /// Reply to [`Ask::Preview`].
     Previewed {
-        /// What would be done.
         act: Act,
-        /// What it would lead to, or why it cannot be done.
+        /// The effects of the action, or the reason why it is not possible.
         lines: Result<Vec<String>, String>,
     },
-    /// Of [`Ask::Act`].
+    /// Reply to [`Ask::Act`].
     Acted {
-        /// What was done.
         act: Act,
-        /// What there is to say, or why it was refused.
+        /// A message for the user, or the reason for the refusal.
         said: Result<String, String>,
     },
 }
 
-/// What is shown below the summary.
+/// The list that is shown below the summary.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Pane {
     #[default]
@@ -95,61 +86,60 @@ impl Pane {
     }
 }
 
-/// What keys mean at the moment.
+/// The input mode, which decides what keys do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Mode {
     #[default]
     Look,
-    /// A filter is typed; what it was before.
+    /// The user is typing a filter. `before` is the previous one.
     Filter { before: String },
-    /// The keys are explained.
+    /// The help is shown.
     Help,
-    /// A text is read.
+    /// A full-screen text is shown.
     Text { title: String, lines: Vec<String> },
-    /// An answer is awaited.
+    /// The screen is waiting for a reply.
     Wait { what: String },
-    /// A host is chosen to move a resource to.
+    /// The user is selecting the target host of a move.
     Hosts { resource: String, hosts: Vec<String>, at: usize },
-    /// Something is to be done, or not.
+    /// The user is asked to confirm an action.
     Confirm { act: Act, lines: Vec<String> },
 }
 
-/// The screen.
+/// The state of the terminal UI.
 #[derive(Debug, Default)]
 pub struct Screen {
     pub(crate) view: View,
     pub(crate) picture: Option<Picture>,
-    /// Why no daemon answers, where none does.
+    /// The connection error, while no daemon answers.
     pub(crate) lost: Option<String>,
-    /// The newest first.
+    /// Newest first.
     pub(crate) events: VecDeque<Event>,
     pub(crate) rows: Rows,
     pub(crate) problems: Vec<Problem>,
     pub(crate) pane: Pane,
     pub(crate) mode: Mode,
-    /// The chosen row, and its key.
+    /// The index of the selected row. `chosen` is its key.
     pub(crate) at: usize,
     pub(crate) chosen: String,
-    /// The chosen entry of another pane.
+    /// The selected entry in the other panes.
     pub(crate) entry: usize,
-    /// The first row, entry or line that was drawn last, and how many had room.
+    /// The first row, entry or line of the last frame. `page` is how many fitted.
     pub(crate) top: Cell<usize>,
     pub(crate) page: Cell<usize>,
-    /// How often words were made for a row since the beginning.
+    /// Total number of rows and entries formatted so far.
     pub(crate) worded: Cell<usize>,
-    /// What came of the last thing that was done.
+    /// The result of the last action.
     pub(crate) notice: Option<(Condition, String)>,
 }
 
 impl Screen {
-    /// An empty screen.
     #[must_use]
     pub fn new(view: View) -> Self {
         let pane = if view.begins_with_fencings { Pane::Fencings } else { Pane::Resources };
         Self { view, pane, ..Self::default() }
     }
 
-    /// The cluster was looked at.
+    /// Takes a new snapshot of the cluster into use.
     pub fn show(&mut self, picture: Picture) {
         self.lost = None;
         self.problems = problems(&picture, &|at| self.moment(at));
@@ -157,27 +147,27 @@ impl Screen {
         self.arrange();
     }
 
-    /// No daemon answers; what was seen last stays.
+    /// Records that no daemon answers. The last snapshot stays visible.
     pub fn lose(&mut self, why: impl Into<String>) {
         self.lost = Some(why.into());
     }
 
-    /// Events are told from the beginning again.
+    /// Clears the events, because their stream restarts from the beginning.
     pub fn forget_events(&mut self) {
         self.events.clear();
     }
 
-    /// Something happened.
+    /// Adds an event.
     pub fn happened(&mut self, event: Event) {
         self.events.push_front(event);
         self.events.truncate(EVENTS_MAXIMUM);
-        // Who reads an older one goes on reading it.
+        // If the user has selected an older event, keep it selected.
         if self.pane == Pane::Events && self.entry > 0 {
             self.entry = (self.entry + 1).min(self.events.len().saturating_sub(1));
         }
     }
 
-    /// What came of something that was asked. What nobody waits for any more is dropped.
+    /// Handles the reply to a request. An explanation or preview is dropped if the screen is not waiting for a reply.
     pub fn answer(&mut self, answer: Answer) {
         let waits = matches!(self.mode, Mode::Wait { .. });
         match answer {
@@ -210,13 +200,13 @@ impl Screen {
         self.mode = Mode::Text { title, lines: text.lines().map(str::to_owned).collect() };
     }
 
-    /// Back to looking at the cluster.
+    /// Returns to the main view.
     pub(crate) fn leave(&mut self) {
         self.mode = Mode::Look;
         self.top.set(0);
     }
 
-    /// Makes the rows anew; the chosen one stays chosen.
+    /// Rebuilds the rows, and keeps the selection.
     pub(crate) fn arrange(&mut self) {
         let Some(picture) = &self.picture else { return };
         self.rows = rows::rows(picture, &self.view);
@@ -225,7 +215,7 @@ impl Screen {
         self.choose(self.at);
     }
 
-    /// Chooses a row.
+    /// Selects a row.
     pub(crate) fn choose(&mut self, at: usize) {
         self.at = at.min(self.rows.rows.len().saturating_sub(1));
         let key = self.row().zip(self.picture.as_ref()).map(|(row, picture)| row.key(picture));
@@ -236,7 +226,7 @@ impl Screen {
         self.rows.rows.get(self.at).copied()
     }
 
-    /// The chosen resource, by its configured name.
+    /// Returns the configured name of the selected resource.
     pub(crate) fn resource(&self) -> Option<String> {
         match (self.pane, self.row()) {
             (Pane::Resources, Some(Row::Resource { at, .. })) => {
@@ -248,12 +238,12 @@ impl Screen {
         }
     }
 
-    /// A time in milliseconds since 1970, as clocks show it here.
+    /// Formats milliseconds since 1970 as a local date and time.
     pub(crate) fn moment(&self, wall_ms: u64) -> String {
         self.worded_time(wall_ms, "%Y-%m-%d %H:%M:%S")
     }
 
-    /// The same without the day.
+    /// Formats milliseconds since 1970 as a local time of day.
     pub(crate) fn time_of_day(&self, wall_ms: u64) -> String {
         self.worded_time(wall_ms, "%H:%M:%S")
     }

@@ -1,18 +1,18 @@
-//! Text that fits.
+//! Truncates, pads and wraps text to a number of terminal columns.
 
 use ratatui::text::Span;
 
-/// How many columns a text takes.
+/// Returns the width of a text in columns.
 pub(crate) fn width(text: &str) -> usize {
     Span::raw(text).width()
 }
 
-/// Without what a terminal would obey; a tabulator is a space.
+/// Removes control characters, and replaces tabs with spaces.
 pub(crate) fn clean(text: &str) -> String {
     text.chars().map(|char| if char == '\t' { ' ' } else { char }).filter(|char| !char.is_control()).collect()
 }
 
-/// As much of it as fits; three dots say that there is more.
+/// Truncates a text to `columns`. A truncated text ends with three dots.
 pub(crate) fn fitted(text: &str, columns: usize) -> String {
     let text = clean(text);
     if width(&text) <= columns {
@@ -34,14 +34,14 @@ fn beginning(text: &str, columns: usize) -> &str {
     text
 }
 
-/// The text and spaces up to that width.
+/// Truncates or pads a text to exactly `columns`.
 pub(crate) fn padded(text: &str, columns: usize) -> String {
     let text = fitted(text, columns);
     let missing = columns.saturating_sub(width(&text));
     text + &" ".repeat(missing)
 }
 
-/// Lines between words, of that width; all but the first begin with so many spaces. What a line begins with stays.
+/// Wraps a text between words. The first line keeps its leading spaces, and the others are indented by `indent`.
 pub(crate) fn wrapped(text: &str, columns: usize, indent: usize) -> Vec<String> {
     let text = clean(text);
     if width(&text) <= columns {
@@ -60,7 +60,7 @@ pub(crate) fn wrapped(text: &str, columns: usize, indent: usize) -> Vec<String> 
         if !line.trim().is_empty() {
             lines.push(std::mem::replace(&mut line, " ".repeat(indent)));
         }
-        // A word that no line holds is cut.
+        // Split a word that is longer than a line.
         while width(&line) + width(word) > columns {
             let part = beginning(word, columns.saturating_sub(width(&line)).max(1));
             if part.is_empty() {

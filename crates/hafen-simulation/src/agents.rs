@@ -1,9 +1,10 @@
-//! What really runs, and the agents that change it. The invariants look here, not at what nodes believe.
+//! The true state of all resources, and the simulated agents that change it. The invariants check this state, not what the nodes
+//! believe.
 //!
-//! An agent that lies (its stop says "stopped" and left the resource running, its probe says "not running" of a
-//! running resource) can bring about a second active instance whatever a cluster does. Such an instance is marked
-//! *hidden* from the moment of the lie until it is gone or started again on its host; `at_most_one_active` counts the
-//! others. A recurring monitor's lie hides nothing: whatever it says, a stop comes before a start elsewhere.
+//! An agent can lie: its stop reports success but leaves the resource running, or its probe reports "not running" for a running
+//! resource. No cluster can then prevent a second active instance. The denied instance is therefore marked *hidden* until it ends
+//! or is started again on its host, and `at_most_one_active` counts only the others. A false result of a recurring monitor hides
+//! nothing, because a stop still precedes any start elsewhere.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,101 +13,99 @@ use hafen_protocol::message::Execute;
 
 use crate::dice::{Bounds, Dice, bounds};
 
-/// How long an honest operation takes, in milliseconds.
+/// Duration of a normal operation, in milliseconds.
 pub const OPERATION_MS: Bounds = bounds(20, 3_000);
 
-/// How long an honest live migration takes, in milliseconds.
+/// Duration of a normal live migration, in milliseconds.
 pub const MIGRATION_MS: Bounds = bounds(1_000, 12_000);
 
-/// OCF: done; running.
+/// OCF exit code: success, or running.
 pub const RC_OK: i32 = 0;
-/// OCF: an error.
+/// OCF exit code: generic error.
 pub const RC_ERROR: i32 = 1;
-/// OCF: cleanly not running.
+/// OCF exit code: cleanly stopped.
 pub const RC_NOT_RUNNING: i32 = 7;
-/// OCF: running, and promoted.
+/// OCF exit code: running and promoted.
 pub const RC_PROMOTED: i32 = 8;
-/// Pacemaker's op-status: the agent ended by itself.
+/// Pacemaker's op-status: the agent exited by itself.
 pub const STATUS_DONE: i32 = 0;
-/// Pacemaker's op-status: killed after its time-out.
+/// Pacemaker's op-status: the agent was killed at its timeout.
 pub const STATUS_TIMEOUT: i32 = 2;
-/// Pacemaker's op-status: could not be run to its end.
+/// Pacemaker's op-status: the agent could not be run to completion.
 pub const STATUS_ERROR: i32 = 4;
 
-/// How agents misbehave at the moment: chances in a thousand for each operation.
+/// Current fault rates of the agents, each in per mille of the operations.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Conduct {
-    /// A start ends with an error, and half of the times leaves the resource running.
+    /// A start fails. Half of the time the resource runs anyway.
     pub start_fails: u64,
-    /// A start never ends.
+    /// A start hangs until its timeout.
     pub start_hangs: u64,
-    /// A start says "running" of a resource that is not.
+    /// A start reports success, but the resource does not run.
     pub start_lies: u64,
-    /// A stop ends with an error, and the resource runs on.
+    /// A stop fails, and the resource keeps running.
     pub stop_fails: u64,
-    /// A stop never ends.
+    /// A stop hangs until its timeout.
     pub stop_hangs: u64,
-    /// A stop says "stopped" of a resource that runs on.
+    /// A stop reports success, but the resource keeps running.
     pub stop_lies: u64,
-    /// A monitor ends with an error.
+    /// A monitor fails.
     pub monitor_fails: u64,
-    /// A monitor never ends.
+    /// A monitor hangs until its timeout.
     pub monitor_hangs: u64,
-    /// A monitor tells the opposite of the truth.
+    /// A monitor reports the opposite of the true state.
     pub monitor_lies: u64,
-    /// A probe ends with an error.
+    /// A probe fails.
     pub probe_fails: u64,
-    /// A promote or demote ends with an error; half of the times the role has changed nevertheless.
+    /// A promote or demote fails. Half of the time the role changes anyway.
     pub role_change_fails: u64,
-    /// A migration ends with an error; half of the times the resource has moved nevertheless.
+    /// A migration fails. Half of the time the resource moves anyway.
     pub migrate_fails: u64,
-    /// A migration never ends.
+    /// A migration hangs until its timeout.
     pub migrate_hangs: u64,
 }
 
 /// One instance of a resource that really runs on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Instance {
-    /// Since when, in simulated milliseconds.
+    /// Start time, in simulated milliseconds.
     pub since_ms: u64,
-    /// An agent denied it while it ran.
+    /// Whether an agent falsely reported this instance as stopped.
     pub hidden: bool,
 }
 
-/// What an operation does to the world, and when; drawn when it begins.
+/// The effect, duration and result of an operation, drawn when it begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Course {
-    /// After how many milliseconds the deed takes hold; `None`: it never does.
+    /// Delay until the operation takes effect. `None` if it never does.
     pub holds_after_ms: Option<u64>,
-    /// After how many milliseconds the agent answers or is killed.
+    /// Delay until the agent exits or is killed.
     pub ends_after_ms: u64,
-    /// What the agent answers.
     pub answer: Answer,
 }
 
-/// What an agent answers.
+/// The kind of result that an agent reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
-    /// What is the case when it ends.
+    /// The true state at the end of the operation.
     Truth,
-    /// That all is well, whatever is the case.
+    /// Success, whatever the true state.
     Good,
-    /// The opposite of what is the case.
+    /// The opposite of the true state.
     Opposite,
-    /// An error.
     Error,
-    /// Nothing: it was killed when its time was over.
+    /// No result: the agent was killed at its timeout.
     Timeout,
 }
 
-/// What really runs, on all hosts.
+/// The resources that really run, on all hosts.
 #[derive(Debug, Clone, Default)]
 pub struct Agents {
     active: BTreeMap<HostId, BTreeMap<String, Instance>>,
 }
 
 impl Agents {
-    /// Draws what will become of an operation.
+    /// Draws the course of an operation.
     pub fn begin(order: &Execute, conduct: &Conduct, dice: &mut Dice) -> Course {
         let migration = matches!(order.task.as_str(), "migrate_to" | "migrate_from");
         let honest_ms = dice.within(if migration { MIGRATION_MS } else { OPERATION_MS });
@@ -143,7 +142,7 @@ impl Agents {
         honest
     }
 
-    /// The deed of an operation takes hold. `reachable` are the hosts that a migration from here can reach.
+    /// Applies the effect of an operation. `reachable` holds the hosts that a migration from this host can reach.
     pub fn hold(&mut self, order: &Execute, now_ms: u64, reachable: &BTreeMap<String, HostId>) {
         let here = self.active.entry(order.host).or_default();
         match order.task.as_str() {
@@ -164,13 +163,14 @@ impl Agents {
         }
     }
 
-    /// A resource begins to run.
+    /// Marks a resource as running on a host, and as not hidden.
     pub fn run(&mut self, host: HostId, resource: &str, now_ms: u64) {
         let instance = Instance { since_ms: now_ms, hidden: false };
         self.active.entry(host).or_default().entry(resource.to_owned()).or_insert(instance).hidden = false;
     }
 
-    /// An operation ends: its exit status and op-status. A lie hides the instance that it denies.
+    /// Ends an operation, and returns its exit code and op-status. A stop or probe that falsely reports "stopped" hides the
+    /// instance.
     pub fn end(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
         let running = self.is_active(order.host, &order.resource);
         let truth = match order.task.as_str() {
@@ -199,14 +199,14 @@ impl Agents {
         (rc, status)
     }
 
-    /// A resource dies by itself. Whether it ran.
+    /// Removes a resource from a host, with its promoted role. Returns whether it was running.
     pub fn die(&mut self, host: HostId, resource: &str) -> bool {
         let Some(here) = self.active.get_mut(&host) else { return false };
         here.remove(&promoted(resource));
         here.remove(resource).is_some()
     }
 
-    /// A host loses its power: nothing runs there any more.
+    /// Removes all resources of a host that has lost power.
     pub fn power_lost(&mut self, host: HostId) {
         self.active.remove(&host);
     }
@@ -216,7 +216,7 @@ impl Agents {
         self.active.get(&host).is_some_and(|here| here.contains_key(resource))
     }
 
-    /// What really runs on a host.
+    /// Returns the instances that really run on a host.
     pub fn active_on(&self, host: HostId) -> impl Iterator<Item = (&str, Instance)> {
         self.active.get(&host).into_iter().flatten().map(|(name, &instance)| (name.as_str(), instance))
     }
@@ -226,14 +226,15 @@ impl Agents {
         self.active.iter().filter(|(_, here)| here.contains_key(resource)).map(|(&host, _)| host).collect()
     }
 
-    /// The hosts on which a resource runs and no agent has denied it.
+    /// Returns the hosts on which a resource runs and is not hidden.
     pub fn openly_active(&self, resource: &str) -> BTreeSet<HostId> {
         let open = |here: &BTreeMap<String, Instance>| here.get(resource).is_some_and(|one| !one.hidden);
         self.active.iter().filter(|(_, here)| open(here)).map(|(&host, _)| host).collect()
     }
 }
 
-/// The promoted role of a resource counts as a resource of this name, so that it is held to run once.
+/// Returns the name under which a resource's promoted role is tracked as a resource of its own, so that it is checked for double
+/// runs too.
 pub fn promoted(resource: &str) -> String {
     format!("{resource} (promoted)")
 }

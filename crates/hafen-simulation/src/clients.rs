@@ -1,4 +1,4 @@
-//! Clients that change the configuration, and remember what they were promised.
+//! Simulated clients that change the configuration, and record which changes were acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,35 +9,24 @@ use hafen_protocol::client::{Edit, Request};
 use crate::configuration::{primitive, uname};
 use crate::dice::{Dice, bounds};
 
-/// Markers that clients write on each node: enough to have several on the way at once.
+/// Number of marker attributes that clients write per node. It is enough to have several changes in flight at once.
 const MARKERS: u64 = 6;
-/// A key whose last change has an unknown outcome is left alone for this long, in microseconds.
+/// Time for which clients do not change a key after a change with an unknown outcome, in microseconds.
 const UNKNOWN_REST_US: u64 = 120_000_000;
 
-/// What a change is about. Two changes with different keys do not touch each other.
+/// The part of the configuration that a change affects. Changes with different keys are independent.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Key {
     /// A permanent attribute of a node.
-    Attribute {
-        /// The node's name.
-        node: String,
-        /// The attribute's name.
-        name: String,
-    },
-    /// A resource or constraint; its value is what tells its versions apart.
+    Attribute { node: String, name: String },
+    /// A resource or constraint.
     Element {
-        /// Its id.
         id: String,
-        /// The attribute that holds the value; `None`: being there is the value.
+        /// The XML attribute that holds the value. With `None`, only the element's existence matters.
         attribute: Option<&'static str>,
     },
     /// A meta attribute of a resource.
-    Meta {
-        /// The resource.
-        resource: String,
-        /// The attribute's name.
-        name: String,
-    },
+    Meta { resource: String, name: String },
 }
 
 impl fmt::Display for Key {
@@ -51,10 +40,10 @@ impl fmt::Display for Key {
     }
 }
 
-/// A value; `None`: it is not there.
+/// The value of a key. `None` means that the key is absent.
 pub type Value = Option<String>;
 
-/// A value, to read.
+/// Formats a value for messages.
 pub fn describe_value(value: &Value) -> &str {
     match value.as_deref() {
         None => "absent",
@@ -63,27 +52,25 @@ pub fn describe_value(value: &Value) -> &str {
     }
 }
 
-/// What is known about a key.
+/// The clients' record of one key.
 #[derive(Debug, Clone, Default)]
 pub struct Knowledge {
-    /// The last acknowledged value, and when the acknowledgement came, in simulated microseconds.
+    /// The last acknowledged value, and the time of the acknowledgement in simulated microseconds.
     pub acknowledged: Option<(Value, u64)>,
-    /// Values that were asked for since then, whose outcome nobody knows.
+    /// Values requested since then whose outcome is unknown.
     pub possible: Vec<Value>,
     busy: bool,
     rest_until_us: u64,
 }
 
-/// A request on its way.
+/// A request that has no reply yet.
 #[derive(Debug, Clone)]
 pub struct Pending {
-    /// What it is about.
     pub key: Key,
-    /// To which value.
     pub value: Value,
-    /// Whether it goes on without quorum: then nothing is promised.
+    /// Whether the request overrides a missing quorum. Such a change need not survive.
     pub without_quorum: bool,
-    /// When it was asked, in simulated microseconds.
+    /// Time of the request, in simulated microseconds.
     pub asked_us: u64,
 }
 
@@ -92,26 +79,25 @@ pub struct Pending {
 pub struct Clients {
     dice: Dice,
     overrides: bool,
-    /// Whether most of their changes move something.
+    /// Whether moves are the most frequent kind of change.
     restless: bool,
     next_request: u64,
-    /// What is known of each key.
     pub ledger: BTreeMap<Key, Knowledge>,
     pending: BTreeMap<(MemberId, u64), Pending>,
-    /// Changes that were acknowledged.
+    /// Number of acknowledged changes.
     pub acknowledged: u64,
-    /// Changes that were refused.
+    /// Number of refused changes.
     pub refused: u64,
-    /// Changes whose outcome is unknown.
+    /// Number of changes with an unknown outcome.
     pub unknown: u64,
     next_value: u64,
     next_created: u64,
-    /// Hosts that were taken away.
+    /// Hosts that were removed from the cluster.
     removed: BTreeSet<String>,
 }
 
 impl Clients {
-    /// Clients that draw from that stream, and override a missing quorum now and then or never.
+    /// Creates the clients. With `overrides`, some of their changes override a missing quorum.
     pub fn new(dice: Dice, overrides: bool, restless: bool) -> Clients {
         Clients {
             dice,
@@ -129,7 +115,8 @@ impl Clients {
         }
     }
 
-    /// Draws a change for a daemon: its number there, and the request. `movable` are resources that may be moved.
+    /// Draws a change to send to a daemon, and returns the request with its number. `movable` lists the resources that may be
+    /// moved.
     pub fn draw(
         &mut self,
         to: MemberId,
@@ -203,7 +190,7 @@ impl Clients {
         Some((Key::Attribute { node, name }, value, edit))
     }
 
-    /// The change that ends a standby, for the end of a run.
+    /// Returns a request that ends a remaining standby, for the end of a run.
     pub fn end_standby(&mut self, to: MemberId, now_us: u64) -> Option<(u64, Request)> {
         let node = match self.standby(String::new())? {
             (Key::Attribute { node, .. }, None, _) => node,
@@ -280,7 +267,8 @@ impl Clients {
         Some((key, None, Edit::Delete { id, missing_ok: true }))
     }
 
-    /// A daemon answered: whether the change is acknowledged (`Some(true)`), refused (`Some(false)`), or unknown.
+    /// Records a daemon's reply: the change is acknowledged (`Some(true)`), refused (`Some(false)`), or has an unknown outcome
+    /// (`None`).
     pub fn answered(
         &mut self,
         from: MemberId,
@@ -307,14 +295,14 @@ impl Clients {
         Some(pending)
     }
 
-    /// What was acknowledged so far may be given up; the next acknowledgement of each key counts again.
+    /// Allows all changes acknowledged so far to be lost. The next acknowledgement of each key is binding again.
     pub fn promises_end(&mut self) {
         for knowledge in self.ledger.values_mut() {
             knowledge.possible.extend(knowledge.acknowledged.take().map(|(value, _)| value));
         }
     }
 
-    /// A run of a daemon is gone: nobody knows what became of what was asked of it.
+    /// Marks all pending requests to a daemon that has ended as having an unknown outcome.
     pub fn daemon_gone(&mut self, member: MemberId, now_us: u64) {
         let numbers: Vec<u64> =
             self.pending.keys().filter(|(to, _)| *to == member).map(|(_, number)| *number).collect();
@@ -323,17 +311,17 @@ impl Clients {
         }
     }
 
-    /// A host is taken away: what was said about it goes with it.
+    /// Records that a host was removed, so that its attributes are not checked.
     pub fn host_removed(&mut self, name: &str) {
         self.removed.insert(name.to_owned());
     }
 
-    /// Whether a key is about a host that was taken away.
+    /// Whether a key belongs to a removed host.
     pub fn is_void(&self, key: &Key) -> bool {
         matches!(key, Key::Attribute { node, .. } if self.removed.contains(node))
     }
 
-    /// Requests that nobody has answered.
+    /// Returns the requests that have no reply yet.
     pub fn pending(&self) -> impl Iterator<Item = (MemberId, &Pending)> {
         self.pending.iter().map(|((to, _), pending)| (*to, pending))
     }

@@ -1,4 +1,4 @@
-//! The clusters that are simulated: their CIBs, drawn from the seed.
+//! Draws the CIB of a simulated cluster from the seed.
 
 pub mod fencing;
 mod promotable;
@@ -12,19 +12,18 @@ use hafen_protocol::HostId;
 use crate::dice::{Bounds, Dice, bounds};
 use fencing::{Fencing, Parts};
 
-/// How many resources a cluster has at its beginning (members of groups counted one by one).
+/// Number of resources in the initial configuration. Each member of a group counts as one.
 pub const RESOURCES: Bounds = bounds(2, 12);
 
-/// A cluster's configuration at its beginning, and what the world must know about it.
+/// A cluster's initial CIB, and the facts about it that the simulation needs.
 #[derive(Debug, Clone)]
 pub struct Configuration {
-    /// The CIB.
     pub xml: String,
-    /// Whether fencing is enabled: only then `at_most_one_active` is claimed.
+    /// Whether fencing is enabled. `at_most_one_active` is checked only then.
     pub fencing: bool,
-    /// Its `no-quorum-policy`.
+    /// The value of `no-quorum-policy`.
     pub policy: &'static str,
-    /// How hosts are fenced.
+    /// The fencing method.
     pub how: Fencing,
     /// Resources that must never be active on two hosts.
     pub exclusive: BTreeSet<String>,
@@ -33,7 +32,7 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// Makes all resources but clones guests of libvirt that migrate live.
+    /// Turns all resources except clones into libvirt VMs that migrate live.
     pub fn use_libvirt(&mut self) {
         for id in &self.exclusive {
             let agent = format!(r#"id="{id}" class="ocf" provider="hafen" type="#);
@@ -52,7 +51,7 @@ impl Configuration {
         }
     }
 
-    /// Gives those guests priorities, retries, a limit on starts, and a drain that ends soon.
+    /// Gives the VMs priorities and retries, and sets a start limit and a short drain timeout.
     pub fn use_pacing(&mut self) {
         let pair = |owner: &str, name: &str, value: &str| {
             format!(r#"<nvpair id="{owner}-{name}" name="{name}" value="{value}"/>"#)
@@ -99,7 +98,7 @@ impl Writer {
     }
 }
 
-/// Draws a configuration for hosts 1 to `hosts`; numbers up to `at_most` may join later.
+/// Draws a configuration for hosts 1 to `hosts`. Hosts with numbers up to `at_most` may join later.
 pub fn draw(hosts: u32, at_most: u32, how: Fencing, dice: &mut Dice) -> Configuration {
     let wanted = dice.within(RESOURCES);
     let mut writer = Writer::new(how.parts(at_most, dice));
@@ -115,8 +114,8 @@ pub fn draw(hosts: u32, at_most: u32, how: Fencing, dice: &mut Dice) -> Configur
     Configuration { xml, fencing, policy, how, exclusive: writer.exclusive, movable: writer.movable }
 }
 
-/// Two hosts without resources, each fenced by a device that the other one may use. The one that shoots host 1 waits,
-/// where `delay_ms` is given, so that host 1 wins: this is what `hafen init --fence` writes.
+/// Returns a cluster of two hosts that have only fence devices, one for each host. With `delay_ms`, the device that fences host 1
+/// waits, so that host 1 wins a fence race. `hafen init --fence` writes the same configuration.
 pub fn double_shoot(delay_ms: Option<u64>) -> Configuration {
     let mut parts = Parts::default();
     for host in 1..=2 {
@@ -140,7 +139,7 @@ pub fn double_shoot(delay_ms: Option<u64>) -> Configuration {
     }
 }
 
-/// A primitive of the simulated agent.
+/// Returns the XML of a primitive that uses the simulated agent.
 pub fn primitive(id: &str, meta: &[(&str, String)], dice: &mut Dice) -> String {
     let interval_s = dice.within(bounds(5, 30));
     let stop_s = dice.within(bounds(10, 40));

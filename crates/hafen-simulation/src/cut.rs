@@ -1,4 +1,4 @@
-//! What is left of a seed's run when parts of it are left out: a short text that the command line takes.
+//! Reduced runs: a seed's run with some faults, hosts or resources left out, and the text form that the command line takes.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,20 +9,20 @@ use crate::configuration::fencing::Fencing;
 use crate::fault::Fault;
 use crate::options::{CALM_START_MS, JOINING_AT_MOST, Options};
 
-/// What is left out of a seed's run.
+/// A reduction of a seed's run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Cut {
-    /// The faults that are left, by their places among the seed's; `None`: all.
+    /// The faults to keep, as indexes into the seed's faults. `None` keeps all.
     pub faults: Option<BTreeSet<usize>>,
-    /// How many hosts are left; `None`: all.
+    /// The number of hosts to keep. `None` keeps all.
     pub hosts: Option<u32>,
-    /// The resources and constraints that are left, by their ids; `None`: all.
+    /// The ids of the resources and constraints to keep. `None` keeps all.
     pub parts: Option<BTreeSet<String>>,
-    /// No client changes anything.
+    /// Whether clients are disabled.
     pub no_clients: bool,
-    /// So many seconds pass at most from one fault to the next, and from the last one to the end of all faults.
+    /// Limit of the time between two faults, and from the last fault to the end of all faults, in seconds.
     pub pause_s: Option<u64>,
-    /// What is left to chance while the run goes on is drawn anew for each number; 0: as the seed draws it.
+    /// Selects other random numbers for the choices made during the run, such as timings. 0 uses the seed's own.
     pub chance: u64,
 }
 
@@ -34,11 +34,11 @@ impl Cut {
 
     /// The fewest hosts that a cluster can be cut down to.
     pub fn hosts_minimum(options: &Options) -> u32 {
-        // Two parts of two hosts may both have quorum: no watchdog ends either.
+        // With two hosts both partitions may have quorum, so neither watchdog would fire.
         if options.configuration.how == Fencing::Watchdogs && !options.quorum.device { 3 } else { 2 }
     }
 
-    /// The options of a run that has only what is left.
+    /// Returns the options of the reduced run.
     pub fn apply(&self, mut options: Options) -> Options {
         let drawn = options.hosts;
         if let Some(hosts) = self.hosts {
@@ -62,7 +62,7 @@ impl Cut {
     }
 }
 
-/// Shortens the time between faults. When the last of them is over.
+/// Shortens the gaps between faults to at most `pause_ms`. Returns the time at which all faults end.
 fn close_up(faults: &mut [Fault], pause_ms: u64) -> u64 {
     let (mut before_ms, mut at_ms) = (CALM_START_MS, CALM_START_MS);
     for fault in faults {
@@ -73,11 +73,11 @@ fn close_up(faults: &mut [Fault], pause_ms: u64) -> u64 {
     at_ms + pause_ms
 }
 
-/// Takes the hosts above a number and whatever has one of these ids out of a configuration, with all that speaks of them.
+/// Removes the hosts numbered above `hosts` and the elements in `gone` from a configuration, with everything that refers to them.
 fn leave_out(configuration: &mut Configuration, (hosts, drawn): (u32, u32), mut gone: BTreeSet<String>) {
     let Ok(mut cib) = hafen_cib::Cib::parse(&configuration.xml) else { return };
     gone.extend((hosts + 1..=drawn).map(|host| host.to_string()));
-    // Hosts up to that number may still join.
+    // Up to `JOINING_AT_MOST` hosts may still join, so references to those stay.
     let unknown = hosts + JOINING_AT_MOST + 1..=drawn + JOINING_AT_MOST;
     let unknown: BTreeSet<String> = unknown.map(crate::configuration::uname).collect();
     gone.extend(unknown.iter().map(|uname| format!("board-{uname}")));
@@ -99,7 +99,7 @@ fn leave_out(configuration: &mut Configuration, (hosts, drawn): (u32, u32), mut 
     configuration.xml = cib.to_xml();
 }
 
-/// The resources and constraints that can be left out: all but fence devices and where they may be used.
+/// Returns the resources and constraints that can be left out: all except fence devices and their constraints.
 pub fn parts(configuration: &Configuration) -> Vec<String> {
     let Ok(cib) = hafen_cib::Cib::parse(&configuration.xml) else { return Vec::new() };
     let resources = cib.resources().into_iter().flat_map(|section| section.children());

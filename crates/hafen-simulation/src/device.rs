@@ -1,17 +1,19 @@
-//! Fence devices, out of reach of the cluster's network: a switch with an outlet for each power supply, and a board in each
-//! host. They take their time, serve requests side by side, may fail, hang or answer late, and tell the truth: "done" means
-//! that it was done after the request had begun. A board has its host's power: where that is cut, it answers nothing.
+//! Simulated fence devices, which the cluster's network faults do not affect: a power switch with an outlet for each power
+//! supply, and a management board (BMC) in each host.
+//!
+//! Devices serve requests concurrently, and may fail, hang or reply late. They never lie: success means that the action happened
+//! after the request began. A BMC shares its host's power, and does not work while that is cut.
 
 use std::collections::BTreeMap;
 
 use crate::dice::{Bounds, Dice, bounds};
 
-/// From the request to its deed, in milliseconds.
+/// Time from a request to its effect, in milliseconds.
 pub const TAKES_MS: Bounds = bounds(200, 4_000);
-/// How much later a late answer comes, in milliseconds.
+/// Extra delay of a late reply, in milliseconds.
 pub const LATE_BY_MS: Bounds = bounds(15_000, 100_000);
 
-/// Reading a device is so many times quicker than switching it.
+/// Factor by which a query is faster than switching the power.
 const READS_PER_SWITCH: u64 = 8;
 
 /// The metadata of all simulated fence agents.
@@ -19,26 +21,26 @@ pub const METADATA: &str = r#"<resource-agent name="fence_simulated"><parameters
 </parameter></parameters><actions><action name="on"/><action name="off"/><action name="reboot"/><action name="status"/>
 <action name="list"/><action name="monitor"/></actions></resource-agent>"#;
 
-/// The agent of a switch that cuts all of a host's supplies at once.
+/// The agent of a switch that cuts all of a host's power supplies at once.
 pub const SWITCH: &str = "fence_simulated";
-/// The agent of a switch that cuts one of two supplies, by its parameter `supply` (`a` or `b`).
+/// The agent of a switch that cuts one of two power supplies, chosen by its parameter `supply` (`a` or `b`).
 pub const OUTLET: &str = "fence_simulated_outlet";
-/// The agent of a board in its host.
+/// The agent of a host's BMC.
 pub const BOARD: &str = "fence_simulated_board";
 
-/// What a device has its hands on.
+/// The part of a host's power that a device controls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// All supplies of a host.
+    /// All power supplies of a host.
     Supplies,
-    /// One supply of a host.
+    /// One power supply of a host.
     Supply(u8),
-    /// The host, from within.
+    /// The host itself, through its BMC.
     Board,
 }
 
 impl Reach {
-    /// What a configured device has its hands on; nothing where no such device is known.
+    /// Returns the reach of a configured device, or `None` for an unknown agent.
     pub fn of(agent: &str, parameters: &BTreeMap<String, String>) -> Option<Reach> {
         match agent {
             SWITCH => Some(Reach::Supplies),
@@ -52,41 +54,40 @@ impl Reach {
     }
 }
 
-/// How devices misbehave at the moment: chances in a thousand for each request.
+/// Current fault rates of the devices, each in per mille of the requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct DeviceConduct {
-    /// It answers "failed"; half of the times after it has done it.
+    /// The device reports a failure. Half of the time the action happens anyway.
     pub fails: u64,
-    /// It does nothing, and answers nothing until the request's time is over.
+    /// The device does nothing, and the request times out.
     pub hangs: u64,
-    /// It does what it was asked, and says so much later.
+    /// The device acts, but replies much later.
     pub answers_late: u64,
-    /// Only boards do so, not switches.
+    /// Whether only BMCs have these faults, and switches do not.
     pub boards_only: bool,
 }
 
-/// What becomes of a request; times are milliseconds after it.
+/// The course of a request. Times count from the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Course {
-    /// When it is done; `None`: never.
+    /// Delay until the action takes effect. `None` if it never does.
     pub holds_after_ms: Option<u64>,
-    /// When whoever asked is answered.
+    /// Delay until the reply or the timeout.
     pub answer_after_ms: u64,
-    /// Whether the answer is "done".
+    /// Whether the reply is a success.
     pub done: bool,
 }
 
 /// All fence devices of a cluster.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Devices {
-    /// How they misbehave.
     pub conduct: DeviceConduct,
-    /// How long a request takes, in milliseconds, where that is not drawn.
+    /// Fixed duration of switching the power. With `None` it is drawn for each request.
     pub takes_ms: Option<u64>,
 }
 
 impl Devices {
-    /// Draws what becomes of a request that whoever asks waits for so long, in milliseconds.
+    /// Draws the course of a request whose timeout is `limit_ms`. `switches` is false for a query.
     pub fn draw(&self, reach: Reach, switches: bool, limit_ms: u64, dice: &mut Dice) -> Course {
         let drawn_ms = dice.within(TAKES_MS);
         let late_ms = dice.within(LATE_BY_MS);
@@ -107,7 +108,7 @@ impl Devices {
             }
         }
         if course.answer_after_ms >= limit_ms {
-            // Whoever asked has given up by then.
+            // The request times out before the reply.
             course.answer_after_ms = limit_ms;
             course.done = false;
         }

@@ -1,32 +1,29 @@
-//! Randomness from a seed. Each part of a world draws from a stream of its own, so that a change in one part does not
-//! throw the others off course.
+//! Seeded random numbers. Each part of the simulation draws from its own stream, so that a change in one part does not change the
+//! numbers of the others.
 
 use rand::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64Mcg;
 
-/// One stream of randomness.
+/// One stream of random numbers.
 #[derive(Debug, Clone)]
 pub struct Dice {
     source: Pcg64Mcg,
 }
 
-/// Bounds of something that is drawn, both included.
+/// An inclusive range to draw from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// The least value.
     pub low: u64,
-    /// The greatest value.
     pub high: u64,
 }
 
-/// Bounds from the least to the greatest value.
 pub const fn bounds(low: u64, high: u64) -> Bounds {
     assert!(low <= high, "bounds the wrong way round");
     Bounds { low, high }
 }
 
 impl Dice {
-    /// The stream of that name below a seed.
+    /// Creates the named stream of a seed.
     pub fn new(seed: u64, stream: &str) -> Dice {
         let mut hash = crate::trace::Hash::new();
         hash.add(&seed.to_be_bytes());
@@ -34,31 +31,29 @@ impl Dice {
         Dice { source: Pcg64Mcg::seed_from_u64(hash.value()) }
     }
 
-    /// Any number.
     pub fn number(&mut self) -> u64 {
         self.source.next_u64()
     }
 
-    /// A number within bounds.
     pub fn within(&mut self, bounds: Bounds) -> u64 {
         let span = u128::from(bounds.high - bounds.low) + 1;
         let offset = (u128::from(self.number()) * span) >> 64;
         bounds.low + u64::try_from(offset).expect("smaller than the span")
     }
 
-    /// Whether something with that many chances in a thousand happens.
+    /// Returns true with a probability of `per_mille` in 1000.
     pub fn chance(&mut self, per_mille: u64) -> bool {
         self.within(bounds(0, 999)) < per_mille
     }
 
-    /// One of the items; `None` when there are none.
+    /// Picks one of the items. Returns `None` if there are none.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         let last = items.len().checked_sub(1)?;
         let index = self.within(bounds(0, u64::try_from(last).expect("a length")));
         items.get(usize::try_from(index).expect("an index"))
     }
 
-    /// One of the items, with the weight that stands beside each; `None` when all weights are 0.
+    /// Picks one of the items by its weight. Returns `None` if all weights are 0.
     pub fn pick_weighted<T: Copy>(&mut self, items: &[(T, u64)]) -> Option<T> {
         let total: u64 = items.iter().map(|(_, weight)| weight).sum();
         let mut roll = self.within(bounds(0, total.checked_sub(1)?));
@@ -71,7 +66,6 @@ impl Dice {
         None
     }
 
-    /// Puts the items into an order of its own.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             let other = self.within(bounds(0, u64::try_from(last).expect("a length")));

@@ -1,8 +1,8 @@
-//! Two hosts that lose sight of each other and shoot at once.
+//! The fence race ("duel"): two hosts lose contact, and fence each other at the same time.
 //!
-//! The switch takes two seconds for each request and serves requests side by side: without a delay both shots are under way
-//! before either host is off. With the delay that `hafen init` writes for the host with the lower number exactly one
-//! survives. The run goes on until the host that was shot has booted again, alone still: it must not shoot back.
+//! The power switch takes two seconds per request and serves requests concurrently. Without a delay, both fencings begin before
+//! either host is off. With the delay that `hafen init` configures for the host with the lower number, exactly one host survives.
+//! The run continues until the fenced host has booted again, still isolated. It must not fence the survivor.
 
 use std::collections::BTreeSet;
 
@@ -11,23 +11,23 @@ use crate::options::Options;
 use crate::runner::Report;
 use crate::world::World;
 
-/// The delay before the host with the lower number is shot, in milliseconds (`pcmk_delay_base`).
+/// Delay before the host with the lower number is fenced, in milliseconds (`pcmk_delay_base`).
 pub const DELAY_MS: u64 = 5_000;
 
-/// How a duel ended.
+/// The outcome of a fence race.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Duel {
-    /// Nobody was shot.
+    /// No host was fenced.
     Nobody,
-    /// One host was shot, once.
+    /// One host was fenced, once.
     One,
-    /// Both were shot.
+    /// Both hosts were fenced.
     Both,
-    /// One host was shot more than once.
+    /// One host was fenced more than once.
     Again,
 }
 
-/// Plays one duel. With a delay anything but one shot is a violation.
+/// Runs one fence race. With a delay, any outcome but [`Duel::One`] is a violation.
 pub fn play(seed: u64, delay_ms: Option<u64>, keep_all: bool) -> (Duel, Report) {
     let mut world = World::new(Options::double_shoot(seed, delay_ms), None, keep_all);
     world.run();
@@ -49,7 +49,7 @@ pub fn play(seed: u64, delay_ms: Option<u64>, keep_all: bool) -> (Duel, Report) 
     (duel, report)
 }
 
-/// The command that plays a duel again.
+/// Returns the command that replays a fence race.
 pub fn replay_command(seed: u64, delay_ms: Option<u64>) -> String {
     let delay = delay_ms.map_or(" --no-delay".to_owned(), |_| String::new());
     format!("./dev simulate --double-shoot --seeds 1 --first {seed}{delay}")

@@ -1,7 +1,8 @@
-//! All states of the ownership ledger for three hosts with up to two resources, under a planner that may order anything at any time.
+//! Enumerates all states of the ownership ledger for three hosts with up to two resources, under a planner that may order
+//! anything at any time.
 //!
 //! Agents succeed, fail before their effect, or fail after it. Results arrive late. Hosts are refreshed, lost, fenced and booted,
-//! and a lost host starts what it likes. No reachable state may have two copies.
+//! and a lost host may start resources on its own. No reachable state may have two copies.
 
 #![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
 
@@ -19,7 +20,7 @@ enum Task {
     Probe,
     Promote,
     Demote,
-    /// Migrates to the host so many places further on.
+    /// Migrates to the host at this offset from the source, modulo 3.
     Send(usize),
     Receive,
     Resume,
@@ -37,7 +38,7 @@ enum Real {
 enum Phase {
     Queued,
     Failed,
-    /// With the state that it left.
+    /// Holds the resource's state after the operation.
     Succeeded(Real),
 }
 
@@ -99,23 +100,23 @@ struct Host {
     jobs: Vec<Job>,
 }
 
-/// Each host by its number in `Model::hosts`.
+/// The state of each of the three hosts, as an index into `Model::hosts`.
 type State = [u32; 3];
-/// The number of a host that is off.
+/// The index of the state of a host that is off.
 const OFF: u32 = 0;
 
-/// What the resources are.
+/// The kind of resources in the model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// The resources are names of one VM, which migrates.
     OneVm,
     /// A clone, of which one instance may be promoted.
     Promotable,
-    /// The resources are instances of a unique clone. All run from the boot on, and one may be promoted.
+    /// The resources are instances of a unique clone. All run from boot, and one may be promoted.
     UniqueClone,
 }
 
-/// A change of one host whose result is remembered.
+/// A change of one host's state, as a key for caching its result.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Change {
     Ordered(Job),
@@ -126,22 +127,22 @@ enum Change {
     ActsAlone,
 }
 
-/// The hosts' states that were found so far.
+/// The model, with the host states found so far.
 pub struct Model {
     kind: Kind,
     names: usize,
-    /// Operations in flight in the whole cluster, at most.
+    /// Limit of operations in flight in the whole cluster.
     in_flight: usize,
     lost: LostSites,
     hosts: Vec<Host>,
     numbers: BTreeMap<Host, u32>,
-    /// The successors of a host by the steps that concern no other host.
+    /// Cache of each host state's successors by the steps that involve no other host.
     local: HashMap<u32, Vec<u32>>,
     changes: HashMap<(u32, Change), u32>,
 }
 
 impl Model {
-    /// A model with so many resources, and so many operations in flight at most.
+    /// Creates a model with `names` resources and at most `in_flight` operations in flight.
     pub fn new(kind: Kind, names: usize, in_flight: usize, lost: LostSites) -> Model {
         Model {
             kind,
@@ -190,7 +191,7 @@ impl Model {
         }
     }
 
-    /// Both names of a VM stand for the same copy.
+    /// Returns a resource's index in `Host::real`. Both names of a VM refer to the same copy.
     fn slot(&self, name: usize) -> usize {
         if self.kind == Kind::OneVm { 0 } else { name }
     }
@@ -215,7 +216,8 @@ impl Model {
         state
     }
 
-    /// Agents run, results arrive, operations are cancelled, resources die or are refreshed, and the host is lost, back or booted.
+    /// Returns the states that a host can reach on its own. An agent runs, a result arrives, an operation is cancelled, a
+    /// resource dies or is refreshed, or the host is lost, returns or boots.
     fn local_steps(&self, host: &Host) -> Vec<Host> {
         if host.standing == Standing::Off {
             return vec![self.booted(Standing::Known)];
@@ -302,14 +304,15 @@ impl Model {
         }
     }
 
-    /// Whether every copy is on a host with a claim for it under this name: some start or probe has settled who owns the VM.
+    /// Whether some host has a claim for this name, and every host with a copy has one. A start or probe has then established who
+    /// owns the VM.
     fn is_owned(&self, state: State, name: usize) -> bool {
         let hosts = || state.iter().map(|number| self.host(*number));
         let claims = |host: &Host| host.claims.may_run(NAMES[name]);
         hosts().any(claims) && hosts().all(|host| host.real[0] == Real::Stopped || claims(host))
     }
 
-    /// The target of a migration expects the VM from the order on, and again when the migration ends.
+    /// Makes the target of a migration expect the VM. This happens when the migration is ordered, and again when it ends.
     fn expected(&mut self, state: State, source: usize, job: Job) -> State {
         let Task::Send(distance) = job.task else { return state };
         let target = (source + distance) % 3;
@@ -319,7 +322,8 @@ impl Model {
         self.changed(state, target, Change::Expects(job.name), |host| host.claims.expect(job.resource()))
     }
 
-    /// A migration moves the running VM or reports its end, and the host is fenced.
+    /// Adds the steps that can involve a second host: a migration moves the running VM, a migration reports its end, or the host
+    /// is fenced.
     fn shared_steps(&mut self, state: State, at: usize, next: &mut Vec<State>) {
         let (real, jobs) = (self.host(state[at]).real[0], self.host(state[at]).jobs.clone());
         let queued = jobs.iter().position(|job| job.phase == Phase::Queued);
@@ -347,7 +351,7 @@ impl Model {
         next.push(jobs.iter().fold(fenced, |state, job| self.expected(state, at, *job)));
     }
 
-    /// A lost host takes the resource unseen, if its own part of the cluster finds that nobody else may have it.
+    /// Lets a lost host start or promote the resource unseen, if no host has it or has a claim for it.
     fn acts_alone(&mut self, state: State, at: usize, next: &mut Vec<State>) {
         let (real, role) = self.exclusive();
         let claims = |host: &Host| NAMES.iter().any(|name| host.claims.claim(name, role).is_raised());
@@ -360,7 +364,7 @@ impl Model {
         {
             next.push(self.changed(state, at, Change::ActsAlone, |host| {
                 host.real[0] = real;
-                // Its claims say so when it returns. Until then the others have the old ones.
+                // The host's claims show this when it returns. Until then the others have its old claims.
                 host.jobs.push(Job { name: 0, task: Task::Probe, phase: Phase::Succeeded(real) });
             }));
         }
@@ -372,7 +376,7 @@ impl Model {
         for at in 0..3 {
             if !self.local.contains_key(&state[at]) {
                 let mut steps = self.local_steps(self.host(state[at]));
-                // A host that returns reports everything that it has done.
+                // A host can return only after it has reported everything that it did alone.
                 let was_lost = self.host(state[at]).standing == Standing::Lost;
                 steps.retain(|host| !was_lost || host.standing == Standing::Lost || has_reported(host));
                 let numbers = steps.into_iter().map(|host| self.number(host)).collect();
@@ -398,7 +402,7 @@ impl Model {
         next
     }
 
-    /// The number of reachable states. At first one copy may run that no ledger knows of.
+    /// Explores all reachable states, and returns their number. Initially one copy may run that no ledger knows of.
     ///
     /// # Errors
     /// A state with two copies, as text.
@@ -414,7 +418,8 @@ impl Model {
                 return Err(format!("{:#?}", state.map(|number| self.host(number))));
             }
             for mut next in self.successors(state) {
-                // Hosts can be swapped. A migration names its target by distance, so there they can only be rotated.
+                // Hosts are interchangeable, so normalize their order. A migration names its target by offset, so with migrations
+                // they can only be rotated.
                 match next {
                     [a, b, c] if self.kind == Kind::OneVm => next = next.min([b, c, a]).min([c, a, b]),
                     _ => next.sort_unstable(),

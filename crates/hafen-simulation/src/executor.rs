@@ -14,36 +14,34 @@ use hafen_protocol::message::Execute;
 use crate::agents::Course;
 use crate::options::DAEMON_RESTART_TIMEOUT_MS;
 
-/// How many agents run at once, at most.
+/// Limit of agents that run concurrently.
 const CONCURRENT_RUNS_LIMIT: usize = 64;
 
-/// An agent that runs.
+/// A running agent.
 #[derive(Debug, Clone)]
 pub struct Flight {
-    /// What was ordered.
     pub order: Arc<Execute>,
-    /// When it began, in seconds on its host's wall clock.
+    /// Start time, in seconds on the host's wall clock.
     pub began_seconds: u64,
-    /// What becomes of it.
     pub course: Course,
 }
 
 /// The executor of one host.
 #[derive(Debug)]
 pub struct Executor {
-    /// Whether the process lives.
+    /// Whether the process is running.
     pub alive: bool,
-    /// Decides what runs when.
+    /// Decides which operation runs when.
     pub engine: Engine,
     /// Decides when the watchdog is fed.
     pub feeding: Feeding,
-    /// The refusal of starts that the engine knows of.
+    /// The watchdog's refusal of starts, as last passed to the engine.
     pub refusal: Option<Refusal>,
-    /// The agents of resources that run, by the number of their run.
+    /// The running resource agents, by run number.
     pub flights: BTreeMap<u64, Flight>,
-    /// Whether it has found operations of a lost executor.
+    /// Whether this process found interrupted operations of its predecessor.
     pub recovered: bool,
-    /// When it is woken next, in simulated microseconds.
+    /// Time of the next scheduled wake-up, in simulated microseconds.
     pub wake_us: Option<u64>,
     /// The orders of recurring operations by call id, so that each is parsed once.
     recurring: BTreeMap<u64, Arc<Execute>>,
@@ -72,14 +70,14 @@ impl Executor {
         }
     }
 
-    /// A new process ends the agents of the last one, and takes over its files.
+    /// Starts a new process, which kills the previous one's agents and takes over its files.
     pub fn restart(&mut self, now: Now) {
         let left = self.feeding.plan.to_remember();
         let feeding = Feeding::new(DAEMON_RESTART_TIMEOUT_MS, left, left.and(self.feeding.allowed_until_ms));
         *self = Executor { alive: true, ..Executor::with(self.engine.state().clone(), feeding, now) };
     }
 
-    /// The order behind an operation.
+    /// Returns the node's order from which an operation was made.
     pub fn order_of(&mut self, call_id: u64, operation: &Operation) -> Option<Arc<Execute>> {
         if let Some(order) = self.recurring.get(&call_id) {
             return Some(Arc::clone(order));
@@ -92,7 +90,7 @@ impl Executor {
         Some(order)
     }
 
-    /// The orders whose agents run.
+    /// Returns the orders whose agents are running.
     pub fn running(&self) -> impl Iterator<Item = &Execute> {
         self.flights.values().map(|flight| &*flight.order)
     }

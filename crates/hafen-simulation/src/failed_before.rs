@@ -1,36 +1,34 @@
-//! Runs that failed once. They are played again with every change: see the file `failed-seeds`.
+//! Regression runs: the seeds in the file `failed-seeds`, which are replayed for every change.
 //!
-//! A change of the node changes how a whole seed goes, and it may then miss its bug. A shrunk run has only the few faults that
-//! matter, and is short enough to be played with many different timings.
+//! A change to the node alters the course of a whole seed, which may then miss its bug. A shrunk run has only the few faults that
+//! matter, and is short enough to run with many different timings.
 
 use crate::cut::Cut;
 use crate::seed::Seed;
 
-/// The file, in its own words.
 const FAILED: &str = include_str!("../failed-seeds");
-/// With so many timings a shrunk run is played.
+/// Number of timings with which a shrunk run is replayed.
 const TIMINGS: u64 = 16;
 
-/// A line of the file.
+/// A line of `failed-seeds`.
 #[derive(Debug)]
 pub struct Failed {
-    /// The seed.
     pub seed: Seed,
-    /// Its shrunk run, if one was recorded.
+    /// The seed's shrunk run, if one was recorded.
     pub cut: Option<Cut>,
-    /// What broke.
+    /// Description of the failure.
     pub words: &'static str,
 }
 
 impl Failed {
-    /// The runs to play: the whole seed, or its shrunk run with the recorded timing and with others.
+    /// Returns the runs to replay: the whole seed, or its shrunk run with the recorded timing and with others.
     pub fn runs(&self) -> Vec<(Seed, Cut)> {
         let Some(cut) = &self.cut else { return vec![(self.seed, Cut::default())] };
         (0..TIMINGS).map(|more| (self.seed, Cut { chance: cut.chance + more, ..cut.clone() })).collect()
     }
 }
 
-/// The lines of the file.
+/// Parses the lines of `failed-seeds`.
 pub fn failed_before() -> impl Iterator<Item = Failed> {
     let lines = FAILED.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
     lines.map(|line| {

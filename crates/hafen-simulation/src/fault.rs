@@ -1,75 +1,72 @@
-//! Faults: each a named kind with bounds, aimed at somebody, drawn from the seed before the run begins.
+//! The faults of a run. Each has a kind, a duration and an aim, and is drawn from the seed before the run begins.
 
 use std::fmt;
 
 use crate::dice::{Bounds, Dice, bounds};
 
-/// What goes wrong.
+/// The kinds of faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultKind {
-    /// A host's daemon is killed, and starts again after the fault's time.
+    /// A host's daemon is killed, and restarts after the fault's duration.
     DaemonKilled,
-    /// The same, for an instant.
+    /// A host's daemon is killed, and restarts almost at once.
     DaemonBlinks,
-    /// A host's executor is killed, and starts again after the fault's time.
+    /// A host's executor is killed, and restarts after the fault's duration.
     ExecutorKilled,
-    /// Both at once.
+    /// A host's daemon and executor are killed together.
     DaemonAndExecutorKilled,
-    /// A host leaves in good order, and its daemon starts again after the fault's time.
+    /// A host leaves cleanly, and its daemon restarts after the fault's duration.
     DaemonLeaves,
-    /// The cluster is in maintenance mode for the fault's time, and a host is stopped in it, as for an upgrade.
+    /// The cluster is in maintenance mode for the fault's duration, and a host is stopped meanwhile, as for an upgrade.
     Maintenance,
-    /// A host loses its power, and gets it back after the fault's time.
+    /// A host loses power for the fault's duration.
     PowerCut,
-    /// All hosts lose their power at once.
+    /// All hosts lose power at once.
     PowerCutOfAll,
-    /// The network falls into two or three parts.
+    /// The network splits into two or three partitions.
     Partition,
-    /// One host is cut off.
+    /// One host is cut off from the network.
     Isolation,
-    /// A daemon loses its engine of the bus.
+    /// A daemon loses its connection to the bus.
     BusLost,
-    /// A host's Corosync is killed under its daemon, and starts again after the fault's time.
+    /// A host's Corosync is killed while its daemon runs, and restarts after the fault's duration.
     CorosyncKilled,
-    /// A host hears the others and is not heard: it is alone, and its ring forms again and again.
+    /// A host receives packets, but its own are lost. It is isolated, and its ring keeps re-forming.
     Mute,
-    /// A host is heard and does not hear: it is alone, and the others' ring forms again and again.
+    /// A host sends packets, but receives none. It is isolated, and the other hosts' ring keeps re-forming.
     Deaf,
-    /// A daemon hangs for the fault's time.
+    /// A daemon hangs for the fault's duration.
     DaemonHangs,
-    /// A daemon hangs until its host is reset or somebody kills it.
+    /// A daemon hangs until its host is reset or it is killed.
     DaemonHangsForGood,
-    /// All hosts lose their power, and one has it back long before the others.
+    /// All hosts lose power, and one gets it back long before the others.
     OneAlone,
-    /// All hosts lose their power, and one gets it back only at the end.
+    /// All hosts lose power, and one gets it back only when the fault ends.
     OneDead,
-    /// The server of the quorum device is out of reach, for one host or for all.
+    /// The server of the quorum device is unreachable, for one host or for all.
     DeviceServerLost,
-    /// A host joins.
+    /// A new host joins the cluster.
     HostJoins,
-    /// A host is removed.
+    /// A host is removed from the cluster.
     HostRemoved,
-    /// Messages take long.
+    /// Messages are delayed.
     SlowNetwork,
-    /// A host's disk takes its time for everything.
+    /// All I/O on a host's disk is slow.
     SlowDisk,
-    /// A host's disk fails at everything.
+    /// All I/O on a host's disk fails.
     FailingDisk,
-    /// A host's disk is full.
     FullDisk,
-    /// Agents fail.
     FailingAgents,
-    /// Agents hang.
     HangingAgents,
-    /// Agents lie.
+    /// Agents report false results.
     LyingAgents,
-    /// A resource dies by itself.
+    /// A resource crashes.
     ResourceDies,
-    /// The fence device fails.
+    /// Fence devices fail.
     FailingDevice,
-    /// The fence device hangs.
+    /// Fence devices hang.
     HangingDevice,
-    /// The fence device answers late.
+    /// Fence devices reply late.
     LateDevice,
     /// Probes, promotes and demotes fail.
     FailingProbes,
@@ -79,58 +76,56 @@ pub enum FaultKind {
     ClockStep,
 }
 
-/// Whom or what a fault waits for, so that it strikes where it hurts.
+/// The host state that a fault waits for, so that it strikes at a critical moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Aim {
     /// Any host, at once.
     Anyone,
     /// The coordinator, at once.
     Coordinator,
-    /// A host that greets in a new view.
+    /// A host that is exchanging hellos in a new view.
     JoiningHost,
-    /// A host that a full copy is on its way to.
+    /// A host that waits for a full copy of the state.
     ReceiverOfCopy,
     /// The coordinator, while a fencing is in flight.
     FencingCoordinator,
-    /// The host that carries out a fencing.
+    /// The host that executes a fencing.
     Fencer,
     /// A host that a resource migrates from.
     MigrationSource,
     /// The coordinator, while a term is being opened.
     ElectedOfNewTerm,
-    /// A host that has accepted an operation.
+    /// A host that is running a non-recurring operation.
     BusyHost,
-    /// A host with unsynced writes.
+    /// A host with pending disk I/O.
     WritingHost,
-    /// A host whose client waits for a change.
+    /// A host whose client waits for the reply to a change.
     ChangingHost,
 }
 
 /// One fault of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
-    /// When it is armed, in simulated milliseconds.
+    /// Time at which the fault is armed, in simulated milliseconds.
     pub at_ms: u64,
-    /// What goes wrong.
     pub kind: FaultKind,
-    /// Whom it waits for, at most `AIM_PATIENCE_MS`.
+    /// The state that the fault waits for, for at most `AIM_PATIENCE_MS`.
     pub aim: Aim,
-    /// How long it lasts, in milliseconds.
     pub lasts_ms: u64,
-    /// Decides between what is still open when it strikes.
+    /// Seed of the random choices made when the fault strikes, such as its victim.
     pub roll: u64,
 }
 
-/// An aimed fault strikes somebody else when nobody fits for this long.
+/// Timeout after which an aimed fault strikes any host, if none has matched its aim.
 pub const AIM_PATIENCE_MS: u64 = 90_000;
 
-/// How many faults a run has.
+/// Number of faults in a run.
 pub const FAULTS: Bounds = bounds(21, 34);
 
-/// How many kinds of faults are drawn for a storm.
+/// Number of kinds of faults that are drawn for a storm.
 const STORM_KINDS: Bounds = bounds(3, 8);
 
-/// The kinds with the weights with which they are drawn, and how long each lasts in milliseconds.
+/// The kinds of faults, each with its weight and its duration in milliseconds.
 const KINDS: &[(FaultKind, u64, Bounds)] = &[
     (FaultKind::DaemonKilled, 14, bounds(100, 45_000)),
     (FaultKind::DaemonBlinks, 5, bounds(10, 400)),
@@ -166,11 +161,11 @@ const KINDS: &[(FaultKind, u64, Bounds)] = &[
 ];
 
 impl FaultKind {
-    /// The aims that make sense for it, with weights.
+    /// Returns the aims that suit this kind, with their weights.
     fn aims(self) -> &'static [(Aim, u64)] {
         use Aim::*;
         match self {
-            // While something runs: the next daemon finds it under way.
+            // Strike during an operation, so that the next daemon finds it in progress.
             FaultKind::DaemonBlinks => &[(BusyHost, 1)],
             FaultKind::DaemonKilled => &[
                 (Anyone, 3),
@@ -219,14 +214,14 @@ impl FaultKind {
     }
 }
 
-/// What a cluster has that faults can strike.
+/// The features of a cluster that decide which faults apply to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Exposed {
-    /// Hosts are fenced.
+    /// Fencing is enabled.
     pub fencing: bool,
-    /// There are devices to fence them.
+    /// The cluster has fence devices.
     pub device: bool,
-    /// There is a quorum device.
+    /// The cluster has a quorum device.
     pub quorum_device: bool,
 }
 
@@ -234,7 +229,7 @@ impl Exposed {
     fn to(self, kind: FaultKind) -> bool {
         match kind {
             FaultKind::FailingDevice | FaultKind::HangingDevice | FaultKind::LateDevice => self.device,
-            // Without fencing nobody ends it.
+            // Without fencing, nothing would end the hang.
             FaultKind::DaemonHangsForGood => self.fencing,
             FaultKind::DeviceServerLost => self.quorum_device,
             _ => true,
@@ -245,26 +240,26 @@ impl Exposed {
 /// The kinds of faults that a run draws from.
 #[derive(Debug, Clone)]
 pub struct Kinds {
-    /// Places in `KINDS`, with their weights.
+    /// Indexes into `KINDS`, with their weights.
     weights: Vec<(usize, u64)>,
     fencing: bool,
 }
 
 impl Kinds {
-    /// All that can strike a cluster.
+    /// Returns all kinds that apply to a cluster.
     pub fn all(exposed: Exposed) -> Kinds {
         let possible = KINDS.iter().enumerate().filter(|(_, (kind, ..))| exposed.to(*kind));
         let weights = possible.map(|(index, &(_, weight, _))| (index, weight)).collect();
         Kinds { weights, fencing: exposed.fencing }
     }
 
-    /// Those of them that are in a list.
+    /// Keeps only the kinds in `wanted`.
     pub fn only(mut self, wanted: &[FaultKind]) -> Kinds {
         self.weights.retain(|(index, _)| wanted.contains(&KINDS[*index].0));
         self
     }
 
-    /// A few of them. Among all kinds, the three that break a cluster together seldom meet.
+    /// Keeps a few random kinds. In a run with all kinds, the three that break a cluster together would seldom coincide.
     pub fn few(self, dice: &mut Dice) -> Kinds {
         let picks = (0..dice.within(STORM_KINDS)).filter_map(|_| dice.pick_weighted(&self.weights));
         Kinds { weights: picks.map(|index| (index, KINDS[index].1)).collect(), fencing: self.fencing }
@@ -283,8 +278,8 @@ impl Fault {
     }
 }
 
-/// Draws the faults of a run between two simulated times, in the order of their times. Some come in bursts: a fault
-/// in the middle of what another one set off is where clusters break.
+/// Draws the faults of a run between two simulated times, sorted by time. Some come in bursts, because clusters tend to break
+/// when a fault interrupts the recovery from another.
 pub fn draw(from_ms: u64, to_ms: u64, kinds: &Kinds, dice: &mut Dice) -> Vec<Fault> {
     let count = dice.within(FAULTS);
     let mut faults: Vec<Fault> = Vec::new();
@@ -300,7 +295,7 @@ pub fn draw(from_ms: u64, to_ms: u64, kinds: &Kinds, dice: &mut Dice) -> Vec<Fau
     faults
 }
 
-/// Some runs have a maintenance window. It is drawn apart from the other faults.
+/// Draws a maintenance window for one run in eight, independently of the other faults.
 pub fn draw_maintenance(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Option<Fault> {
     dice.chance(125).then(|| Fault {
         at_ms: dice.within(bounds(from_ms, to_ms)),
@@ -311,7 +306,7 @@ pub fn draw_maintenance(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Option<Fau
     })
 }
 
-/// The faults that come from administration, with their weights, and how long each lasts in milliseconds.
+/// The faults that come from administration, each with its duration in milliseconds and its weight.
 const ADMINISTRATION: &[((FaultKind, Bounds), u64)] = &[
     ((FaultKind::Refresh, bounds(1, 1)), 10),
     ((FaultKind::FailingProbes, bounds(10_000, 90_000)), 3),
@@ -319,8 +314,9 @@ const ADMINISTRATION: &[((FaultKind, Bounds), u64)] = &[
     ((FaultKind::ClockStep, bounds(1, 1)), 2),
 ];
 
-/// Draws cleanups, maintenance windows, failing probes and clock steps. Half of them follow the previous one closely, and a third
-/// of the refreshes meet a daemon's restart. Half of the maintenance windows break a host's agents, as an upgrade does, and refresh it.
+/// Draws cleanups, maintenance windows, failing probes and clock steps. Half of them closely follow the previous one, and a third
+/// of the refreshes coincide with a daemon's restart. Half of the maintenance windows also break a host's agents, as an upgrade
+/// does, and refresh that host.
 pub fn draw_administration(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Vec<Fault> {
     let (mut faults, mut at_ms) = (Vec::new(), from_ms);
     for _ in 0..dice.within(FAULTS) {

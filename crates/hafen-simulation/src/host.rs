@@ -1,7 +1,7 @@
-//! One host: what it is made of, and what survives what.
+//! The state of one simulated host.
 //!
-//! The disk survives all. `/run` (what the daemon remembers, the executor's journal) lasts for a boot. The daemon is a
-//! process on it.
+//! The disk survives a reboot. `/run`, with the daemon's checkpoint and the executor's journal, lasts for one boot. The daemon's
+//! other state ends with its process.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -16,72 +16,66 @@ use crate::agents::Conduct;
 use crate::executor::Executor;
 use crate::invariants::same_order_same_state::Delivered;
 
-/// How a disk is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskCondition {
-    /// It does what it should.
     Healthy,
-    /// It does so late.
     Slow,
-    /// It has no space left.
+    /// Writes fail for lack of space.
     Full,
-    /// It fails at everything.
+    /// All I/O fails.
     Failing,
 }
 
-/// A run of the daemon.
+/// One daemon process.
 pub struct Daemon {
-    /// The node in it.
     pub node: Node,
-    /// Which run.
     pub incarnation: Incarnation,
-    /// When its node last got the proof of each host's fencing, in simulated microseconds, by name.
+    /// Time at which the node last received the result of each host's fencing, by host name, in simulated microseconds.
     pub proofs_us: BTreeMap<String, u64>,
-    /// When its next time-out is due, in simulated microseconds, as far as one is scheduled.
+    /// Time of the next scheduled wake-up, in simulated microseconds.
     pub wake_us: Option<u64>,
-    /// Storage effects that wait for the disk, with their tokens; the first one is under way.
+    /// Storage effects queued for the disk, with their tokens. The first one is in progress.
     pub effects: VecDeque<(u64, StorageEffect)>,
-    /// Its decisions about the executor.
     pub dispatcher: Dispatcher,
-    /// Its connection to the executor, with that connection's number.
+    /// The connection to the executor, with its number.
     pub session: Option<(u64, Session)>,
-    /// What has come over that connection, and was not handled yet.
+    /// Events from the executor that are not handled yet.
     pub inbox: VecDeque<LinkEvent>,
-    /// Whether it is a part of the group of the bus.
+    /// Whether the daemon has joined the process group of the bus.
     pub attached: bool,
-    /// The last view that it was given.
+    /// The last view delivered to the daemon.
     pub view: Option<View>,
-    /// A message that is held back so that it comes after the next one (a mutant).
+    /// A message that the `ApplyOutOfOrder` mutant holds back until after the next one.
     pub held_back: Option<Delivery>,
-    /// Whether its node was seen to coordinate with an open term.
+    /// Whether the node was coordinator with an open term at the last check.
     pub term_was_open: bool,
-    /// The digests that its configuration has had since the network was last parted, the latest one last.
+    /// The digests of the node's configuration since the network was partitioned, oldest first.
     pub since_parted: Option<Vec<String>>,
-    /// The messages that the network has delivered to it in its view.
+    /// The messages that the network has delivered to the daemon in its view.
     pub delivered: Delivered,
     /// The number of its own multicasts in this view that the network has yet to deliver to it.
     pub undelivered: usize,
-    /// When its last time-out was, in simulated microseconds.
+    /// Time of the last wake-up, in simulated microseconds.
     pub woken_us: u64,
-    /// How many time-outs came before that in the same millisecond.
+    /// Number of earlier wake-ups in the same millisecond.
     pub wakes: u32,
-    /// It hangs: what comes in waits.
+    /// Whether the daemon hangs. Its inputs are queued meanwhile.
     pub hangs: bool,
-    /// What came in while it hung.
+    /// Inputs that arrived while the daemon hung.
     pub waiting: VecDeque<Input>,
 }
 
-/// So many digests are kept of what a daemon went through in one parting.
+/// Limit of digests recorded per daemon during one network partition.
 const DIGESTS_MAXIMUM: usize = 256;
 
 impl Daemon {
-    /// The network is parted: from now on what becomes of its configuration is kept.
+    /// Begins to record the configuration's digests, because the network is partitioned.
     pub fn parted(&mut self) {
         let digest = self.node.replica().digest().to_owned();
         self.since_parted.get_or_insert_with(|| vec![digest]);
     }
 
-    /// Keeps the configuration's digest if it changed, while the network is parted.
+    /// Records the configuration's digest if it has changed, while the network is partitioned.
     pub fn note_digest(&mut self) {
         let Some(digests) = &mut self.since_parted else { return };
         let digest = self.node.replica().digest();
@@ -90,7 +84,6 @@ impl Daemon {
         }
     }
 
-    /// A daemon that has just been started.
     pub fn new(node: Node, incarnation: Incarnation, uname: String, now: Now) -> Daemon {
         Daemon {
             node,
@@ -116,69 +109,61 @@ impl Daemon {
     }
 }
 
-/// A host.
 pub struct Host {
-    /// Its number.
     pub id: HostId,
-    /// Its name.
     pub uname: String,
-    /// Whether it has power.
     pub powered: bool,
-    /// Counts its boots; what was planned for an earlier boot is void.
+    /// Number of the current boot. Events scheduled for an earlier boot are ignored.
     pub boot: u64,
-    /// Whether it has booted.
     pub booted: bool,
-    /// Whether its Corosync runs.
+    /// Whether Corosync is running.
     pub corosync: bool,
-    /// Whether a daemon on it may fence: since it booted it has been in a quorate view with another host, or heard an
-    /// operator's word.
+    /// Whether the host may fence: since its boot it has been in a quorate view with another host, or has received an operator's
+    /// confirmation.
     pub may_fence: bool,
-    /// Since when its Corosync has no quorum, in simulated microseconds.
+    /// Time at which its Corosync lost quorum, in simulated microseconds.
     pub without_quorum_us: Option<u64>,
-    /// When something last kept it, or may have, from doing what it should, in simulated microseconds.
+    /// Last time at which a fault may have kept the host from acting, in simulated microseconds.
     pub disturbed_us: u64,
     /// When its daemon last entered a view with a host that was not in its previous one, in simulated microseconds.
     pub joined_us: u64,
-    /// A stop has failed on it since it booted.
+    /// Whether a stop has failed on this host. With fencing enabled, a loss of power clears this.
     pub stop_failed: bool,
-    /// It is to leave for good.
+    /// Whether the host is being removed from the cluster.
     pub leaves_for_good: bool,
-    /// When its watchdog resets it unless it is fed, in simulated microseconds. Nothing: it is not armed.
+    /// Time at which the watchdog resets the host unless it is fed, in simulated microseconds. `None` if it is not armed.
     pub reset_at_us: Option<u64>,
     /// When its watchdog was last armed, in simulated microseconds.
     pub armed_us: u64,
-    /// Its power supplies.
+    /// The numbers of its power supplies.
     pub supplies: BTreeSet<u8>,
-    /// Those that a switch has switched off.
+    /// The power supplies that a fence device has switched off.
     pub supplies_off: BTreeSet<u8>,
-    /// Its mains are cut.
+    /// Whether its mains power is cut.
     pub cut: bool,
-    /// Whether somebody can give it its power back; else it is dead until the faults end.
+    /// Whether an operator can restore its power. Otherwise it stays off until it is repaired, at the latest when all faults end.
     pub repairable: bool,
-    /// After how many milliseconds its daemon starts again when it has left.
+    /// Delay before the daemon restarts after it has left the cluster.
     pub returns_after_ms: Option<u64>,
-    /// When it got its power, in simulated microseconds.
+    /// Time of the last power-on, in simulated microseconds.
     pub powered_us: u64,
-    /// Its disk.
     pub disk: SimulatedDisk,
-    /// How its disk is.
     pub condition: DiskCondition,
-    /// What its daemon put into `/run`.
+    /// The checkpoint that the daemon has written to `/run`.
     pub remembered: Option<Box<Checkpoint>>,
-    /// Its executor.
     pub executor: Executor,
-    /// Its daemon, while it runs.
+    /// The daemon, while it runs.
     pub daemon: Option<Daemon>,
-    /// The number of the last run of its daemon.
+    /// The incarnation number of the latest daemon.
     pub incarnations: u64,
-    /// How its agents behave.
+    /// The fault rates of its agents.
     pub conduct: Conduct,
-    /// How far its clock is ahead, in milliseconds.
+    /// Offset of its wall clock from the true time.
     pub ahead_ms: i64,
 }
 
 impl Host {
-    /// A host without power and with an empty disk.
+    /// Creates a host without power and with an empty disk.
     pub fn new(id: HostId, uname: String, ahead_ms: u64) -> Host {
         Host {
             id,
@@ -212,27 +197,26 @@ impl Host {
         }
     }
 
-    /// Whether current reaches it.
+    /// Whether mains power reaches the host through at least one supply.
     pub fn supplied(&self) -> bool {
         !self.cut && self.supplies_off != self.supplies
     }
 
-    /// The run of its daemon, if it runs.
+    /// Returns the member id of its daemon, if that runs.
     pub fn member(&self) -> Option<MemberId> {
         self.daemon.as_ref().map(|daemon| MemberId { host: self.id, incarnation: daemon.incarnation })
     }
 
-    /// Whether its daemon hangs.
     pub fn hangs(&self) -> bool {
         self.daemon.as_ref().is_some_and(|daemon| daemon.hangs)
     }
 
-    /// Its node, if its daemon runs.
+    /// Returns its node, if the daemon runs.
     pub fn node(&self) -> Option<&Node> {
         self.daemon.as_ref().map(|daemon| &daemon.node)
     }
 
-    /// Its daemon, if it is still that run of it.
+    /// Returns its daemon, if that is still the given incarnation.
     pub fn daemon_mut(&mut self, incarnation: Incarnation) -> Option<&mut Daemon> {
         self.daemon.as_mut().filter(|daemon| daemon.incarnation == incarnation)
     }

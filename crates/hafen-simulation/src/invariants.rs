@@ -1,5 +1,5 @@
-//! The invariants. Each looks at the world from outside: at what agents really run, what the device's own log
-//! says, what clients were answered.
+//! The invariants. Each is checked from outside the cluster, against what really runs, what the fence devices did, and the
+//! replies that clients got.
 
 pub mod acknowledged_changes_survive;
 pub mod at_most_one_active;
@@ -10,41 +10,42 @@ pub mod stops_in_time;
 
 use std::fmt;
 
-/// What must always hold.
+/// A property that must always hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Invariant {
-    /// Nothing of a lost host starts elsewhere before that host is proven off.
+    /// No resource of a lost host starts elsewhere before that host is proven off.
     AtMostOneActive,
-    /// The same for what runs on a remote node or guest node.
+    /// Like `AtMostOneActive`, for resources on a remote node or guest node.
     RemoteRunsOnce,
-    /// What was acknowledged is still there.
+    /// An acknowledged change is never lost.
     AcknowledgedChangesSurvive,
     /// Members that delivered the same messages are in the same state.
     SameOrderSameState,
-    /// Some time after the last fault the policy's state is reached, and stays.
+    /// Some time after the last fault, the cluster reaches its configured state and stays in it.
     Settles,
     /// A host is fenced only for a recorded cause, and once for each.
     NoFencingStorm,
-    /// A host that has lost quorum runs nothing any more after a stated time, or was reset.
+    /// A host that has lost quorum stops its resources within a fixed time, or is reset.
     StopsInTime,
     /// Once a lost host is proven off, its resources begin to start, whatever unrelated operations are in flight.
     RecoversInTime,
     /// The input that a coordinator saves gives the same plan as the short form that it used.
     InputsReplay,
-    /// A host that has just booted fences nobody before it was in a quorate view with another host, or heard an
-    /// operator's word.
+    /// A freshly booted host fences no other until it has been in a quorate view with another host, or has received an operator's
+    /// confirmation.
     NoPingPong,
-    /// Of two hosts that shoot each other at once exactly one survives, where their devices have delays.
+    /// Exactly one of two hosts survives a fence race, if a device has a delay.
     OneSurvives,
-    /// A host that is said to be off is off.
+    /// A host whose fencing is reported as successful is really off.
     OffIsOff,
-    /// An operator who does what the status advises starts nothing twice.
+    /// Following the advice in the status never makes a resource run twice.
     AdviceIsSafe,
-    /// What is told to have run on several hosts at once did.
+    /// A resource with an alarm really ran on several hosts at once.
     AlarmsAreTrue,
-    /// No plan asks for a copy of a resource that it knows to be active elsewhere. The ledger's refusal shows a bug above it.
+    /// No plan asks for a copy of a resource that it knows to be active elsewhere. A refusal by the ledger shows a bug in the
+    /// planning.
     PlansAreAdmitted,
-    /// A node does not panic, and does not spin.
+    /// A node does not panic, and does not loop endlessly.
     Sound,
 }
 
@@ -71,22 +72,21 @@ impl fmt::Display for Invariant {
     }
 }
 
-/// An invariant that does not hold.
+/// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one.
     pub invariant: Invariant,
-    /// When it was seen, in simulated milliseconds.
+    /// Time of detection, in simulated milliseconds.
     pub at_ms: u64,
-    /// What was seen.
+    /// Description of the observation.
     pub text: String,
 }
 
-/// Begins the text of a violation that is a panic.
+/// Prefix of the text of a violation that is a panic.
 pub const PANIC: &str = "a panic: ";
 
 impl Violation {
-    /// Whether another one breaks the same promise in the same way.
+    /// Whether both violate the same invariant, and both or neither are panics.
     pub fn resembles(&self, other: &Violation) -> bool {
         self.invariant == other.invariant && self.text.starts_with(PANIC) == other.text.starts_with(PANIC)
     }

@@ -1,8 +1,8 @@
-//! Shell, for tests: whole clusters in one discrete-event world on virtual time, under faults drawn from a seed.
+//! Shell, for tests: a discrete-event simulation of whole clusters on virtual time, under faults drawn from a seed.
 //!
-//! `options` draws what a run is made of; `world` plays it: whole hosts around real nodes, a network that produces the
-//! contract's worst, a fence device, clients. `invariants` look at the world from outside. `situations` counts the
-//! awkward moments that runs must reach, `mutant` makes clusters wrong on purpose, `runner` plays many seeds.
+//! `options` draws the parameters of a run. `world` executes it, with simulated hosts around real nodes, a worst-case network,
+//! fence devices and clients. `invariants` check the cluster from outside. `situations` counts the corner cases that runs must
+//! reach, `mutant` injects deliberate bugs, and `runner` runs many seeds.
 
 pub mod agents;
 pub mod clients;

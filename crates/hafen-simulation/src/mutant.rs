@@ -1,41 +1,40 @@
-//! Wrong clusters on purpose, to prove that the invariants catch what they are there for. Most are mistakes that were made
-//! once.
+//! Deliberate bugs (mutants), which prove that the invariants catch what they should. Most reproduce real past bugs.
 //!
-//! Where it is truly the same, the wrong thing is done at the boundary of a node, so that the node under test is the one
-//! that ships; the other mistakes are the node's own (`hafen_node::testing::Mistake`), off unless a test turns one on.
+//! A bug is injected at the node's inputs or outputs if that has the same effect, so that the node under test is the one that
+//! ships. The other bugs are inside the node (`hafen_node::testing::Mistake`), and are off unless a test enables one.
 
 use std::fmt;
 
 use hafen_node::testing::Mistake;
 
-/// A mistake that a cluster is given.
+/// A deliberate bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mutant {
-    /// A fencing counts as done although the device was not even asked.
+    /// A fencing is reported as successful without calling the device.
     SkipTheProof,
-    /// A sync is answered before anything is synced.
+    /// A disk sync reports success without syncing anything.
     AcknowledgeBeforeSync,
-    /// One host is given two messages the wrong way round now and then.
+    /// One host sometimes receives two messages in swapped order.
     ApplyOutOfOrder,
-    /// Each fencing is asked of the device twice.
+    /// Each fencing is executed twice.
     FenceTwice,
-    /// A switch cuts the outlet of the host beside the one that is meant.
+    /// A fence device switches off the next host instead of its target.
     WrongOutlet,
     /// A host with two power supplies counts as off when one of them is.
     OneOutletIsEnough,
     /// Resources start although their host's watchdog could not be armed.
     WatchdogIsNotArmed,
-    /// Results that no daemon has taken are gone with the daemon.
+    /// Results that arrive while no daemon is connected are lost.
     LoseResults,
-    /// A resource's parameters are on record in another spelling than the configuration's.
+    /// Results record a resource's parameters with a spelling that differs from the configuration's.
     SpellParametersOtherwise,
-    /// A result is held back while later ones of the same host go on.
+    /// A result is delayed, so that later results of the same host overtake it.
     ResultOvertakes,
-    /// A human's word that a host is off counts, whatever the fence devices read.
+    /// An operator's confirmation that a host is off counts, whatever the fence devices report.
     BelieveHumans,
-    /// A guest runs as soon as it has arrived, as without `VIR_MIGRATE_PAUSED`.
+    /// A VM resumes as soon as it arrives on the target, as without `VIR_MIGRATE_PAUSED`.
     ResumeOnArrival,
-    /// All nodes make a mistake of their own.
+    /// A bug inside the node, enabled on all hosts.
     Node(Mistake),
 }
 

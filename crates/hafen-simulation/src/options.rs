@@ -1,4 +1,4 @@
-//! What a run is made of, all drawn from its seed before it begins.
+//! The parameters of a run, all drawn from its seed before it begins.
 
 use std::fmt;
 
@@ -9,37 +9,37 @@ use crate::fault::{self, Aim, Exposed, Fault, FaultKind, Kinds};
 use crate::seed::{Kind, Seed};
 use crate::votequorum::QuorumSettings;
 
-/// How many hosts a cluster has.
+/// Number of hosts in a cluster.
 pub const HOSTS: Bounds = bounds(2, 8);
-/// So many hosts join a running cluster at most.
+/// Limit of hosts that join a running cluster.
 pub const JOINING_AT_MOST: u32 = 2;
-/// When the first fault may come, in simulated milliseconds.
+/// Earliest time of the first fault, in simulated milliseconds.
 pub const CALM_START_MS: u64 = 90_000;
-/// So long before all faults end the last one may come, in milliseconds.
+/// Minimum time from the arming of the last fault to the end of all faults.
 const LAST_FAULT_MS: u64 = 120_000;
-/// When all faults end, unless it is a storm, in simulated milliseconds.
+/// Time at which all faults end, except in a storm, in simulated milliseconds.
 pub const FAULTS_UNTIL_MS: u64 = 60 * 60_000;
-/// After this time without faults the cluster must have settled, in milliseconds.
+/// Time without faults after which the cluster must have settled.
 pub const SETTLES_WITHIN_MS: u64 = 10 * 60_000;
-/// For this time it must stay so, in milliseconds.
+/// Time for which the cluster must then stay settled.
 pub const STAYS_SETTLED_MS: u64 = 3 * 60_000;
-/// How often a client changes something, in milliseconds.
+/// Interval between changes by clients.
 const CLIENT_EVERY_MS: Bounds = bounds(5_000, 60_000);
-/// How many hosts a cluster has in a storm.
+/// Number of hosts in a storm.
 const STORM_HOSTS: Bounds = bounds(2, 5);
-/// How long a storm lasts, in milliseconds.
+/// Duration of a storm.
 const STORM_MS: Bounds = bounds(4 * 60_000, 15 * 60_000);
-/// How often a client changes something in a storm, in milliseconds.
+/// Interval between changes by clients in a storm.
 const STORM_CLIENT_EVERY_MS: Bounds = bounds(1_000, 20_000);
 /// `daemon-restart-timeout`, in milliseconds.
 pub const DAEMON_RESTART_TIMEOUT_MS: u64 = 20_000;
-/// How long a host needs from power to its daemon, in milliseconds.
+/// Time from a host's power-on to the start of its daemon.
 pub const BOOT_MS: Bounds = bounds(8_000, 45_000);
-/// How long an operator lets a host lie that was fenced with `off`, in milliseconds.
+/// Time until an operator powers on a host that was fenced with `off`.
 pub const OPERATOR_MS: Bounds = bounds(20_000, 180_000);
-/// How long a healthy disk needs for an effect, in microseconds.
+/// Duration of a storage effect on a healthy disk, in microseconds.
 pub const DISK_US: Bounds = bounds(20, 4_000);
-/// How long a slow one needs, in microseconds.
+/// Duration of a storage effect on a slow disk, in microseconds.
 pub const SLOW_DISK_US: Bounds = bounds(20_000, 2_500_000);
 
 /// The faults of a run with slow operations.
@@ -52,41 +52,36 @@ const SLOW_KINDS: &[FaultKind] = &[
     FaultKind::FailingDevice,
 ];
 
-/// What a run is made of.
+/// The parameters of a run.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The seed.
     pub seed: Seed,
-    /// How many hosts, numbered from 1.
+    /// Number of hosts. They are numbered from 1.
     pub hosts: u32,
-    /// `daemon-restart-timeout`.
     pub daemon_restart_timeout_ms: u64,
     /// How long a starting cluster waits for its configured hosts.
     pub startup_wait_ms: u64,
-    /// Whether clients override a missing quorum now and then: then `acknowledged_changes_survive` is not claimed.
+    /// Whether clients sometimes override a missing quorum. `acknowledged_changes_survive` is not checked then.
     pub overrides: bool,
-    /// What `corosync.conf` says of quorum.
     pub quorum: QuorumSettings,
-    /// The cluster.
     pub configuration: Configuration,
-    /// What goes wrong.
     pub faults: Vec<Fault>,
-    /// When faults end, whatever they are, in simulated milliseconds.
+    /// Time at which all faults end, in simulated milliseconds.
     pub faults_until_ms: u64,
     /// Whether clients change the configuration.
     pub clients: bool,
-    /// What is left to chance while the run goes on is drawn anew for each number; 0: as the seed draws it.
+    /// Selects other random numbers for the choices made during the run, such as timings. 0 uses the seed's own.
     pub chance: u64,
-    /// Nothing but one moment is looked at: the run ends then, whether the cluster has settled or not.
+    /// Set for a run that tests a single event. It ends at a fixed time, whether the cluster has settled or not.
     pub moment: Option<Moment>,
 }
 
-/// A run that is about one moment.
+/// The settings of a run that tests a single event, such as a fence race.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
-    /// When the run ends, in simulated milliseconds.
+    /// End of the run, in simulated milliseconds.
     pub ends_ms: u64,
-    /// How long each request to a fence device takes, in milliseconds.
+    /// Time that a fence device takes to switch the power.
     pub device_takes_ms: u64,
 }
 
@@ -106,7 +101,7 @@ impl Options {
         let quorum = draw_quorum(hosts, &mut Dice::new(seed, "quorum"));
         let how = match Fencing::draw(fencing, &mut Dice::new(seed, "fencing")) {
             _ if !nodes.is_empty() => Fencing::Switch,
-            // Both halves of two hosts may have quorum: then no watchdog ends either.
+            // With two hosts both partitions may have quorum, so neither watchdog would fire.
             Fencing::Watchdogs if hosts == 2 && !quorum.device => Fencing::Boards,
             how => how,
         };
@@ -165,8 +160,8 @@ impl Options {
         }
     }
 
-    /// Two hosts that lose sight of each other, and shoot: each request to the switch takes two seconds, and it serves both
-    /// side by side. `delay_ms` is the `pcmk_delay_base` of the device that shoots the host with the lower number.
+    /// Returns the options of a fence race between two partitioned hosts. The switch takes two seconds per request, and serves
+    /// both concurrently. `delay_ms` is the `pcmk_delay_base` of the device that fences the host with the lower number.
     pub fn double_shoot(seed: u64, delay_ms: Option<u64>) -> Options {
         let mut dice = Dice::new(seed, "double shoot");
         let parted_ms = dice.within(bounds(100_000, 130_000));
@@ -189,13 +184,13 @@ impl Options {
         }
     }
 
-    /// From what the dice of the run itself are seeded.
+    /// Returns the seed of the random choices made during the run.
     pub fn run_seed(&self) -> u64 {
         let seed = self.seed.number;
         if self.chance == 0 { seed } else { Dice::new(seed ^ self.chance << 32, "chance").number() }
     }
 
-    /// How often a client changes something, in milliseconds.
+    /// Returns the interval between changes by clients.
     pub fn client_every_ms(&self) -> Bounds {
         if self.seed.is_storm() { STORM_CLIENT_EVERY_MS } else { CLIENT_EVERY_MS }
     }
@@ -206,7 +201,8 @@ impl Options {
     }
 }
 
-/// Two hosts have `two_node` or a device. More have neither, or a device where they are even, and wait for all at times.
+/// Draws the quorum settings. Two hosts have `two_node` or a quorum device. Larger clusters may have a device if their size is
+/// even, and sometimes have `wait_for_all`.
 fn draw_quorum(hosts: u32, dice: &mut Dice) -> QuorumSettings {
     let even = hosts.is_multiple_of(2);
     let device = even && dice.chance(300);

@@ -1,4 +1,4 @@
-//! Many runs: a seed each, on several threads, with a summary.
+//! Runs many seeds on several threads, and summarizes the results.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -16,38 +16,36 @@ use crate::story::promise;
 pub use crate::world::Report;
 use crate::world::World;
 
-/// Each situation must be reached so often in so many seeds.
+/// Minimum number of times that each situation must be reached per `REACHED_SEEDS` seeds.
 pub const REACHED_MINIMUM: u64 = 20;
 /// See `REACHED_MINIMUM`.
 pub const REACHED_SEEDS: u64 = 500;
 
-/// What came out of many runs.
+/// The summary of many runs.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// How many runs there were.
     pub runs: u64,
-    /// What was reached in all of them.
+    /// Counts of the situations reached in all runs.
     pub table: Table,
-    /// Faults in all runs.
+    /// Number of faults that struck in all runs.
     pub faults: u64,
-    /// The fewest faults in a run.
+    /// The fewest faults in a passing run.
     pub fewest_faults: Option<usize>,
-    /// The shortest run, in simulated milliseconds.
+    /// The shortest passing run, in simulated milliseconds.
     pub shortest_ms: Option<u64>,
     /// Simulated time of all runs, in milliseconds.
     pub simulated_ms: u64,
-    /// Changes that were acknowledged, refused, and of unknown outcome.
+    /// Numbers of changes that were acknowledged, refused, and of unknown outcome.
     pub changes: (u64, u64, u64),
-    /// The runs in which something did not hold, the lowest seeds first.
+    /// The runs with a violation, sorted by seed.
     pub failures: Vec<Report>,
 }
 
-/// Plays one seed.
 pub fn run_seed(seed: impl Into<Seed>, mutant: Option<Mutant>, keep_all: bool) -> Report {
     play(Options::draw(seed), mutant, keep_all, None)
 }
 
-/// Plays one run, up to a simulated time if one is given. A panic becomes a violation, with the log up to it.
+/// Executes one run, up to `until_ms` if given. A panic is reported as a violation, with the log up to that point.
 pub fn play(options: Options, mutant: Option<Mutant>, keep_all: bool, until_ms: Option<u64>) -> Report {
     let mut world = World::new(options, mutant, keep_all);
     let ended = catch_unwind(AssertUnwindSafe(|| world.run_until(until_ms)));
@@ -61,8 +59,8 @@ pub fn play(options: Options, mutant: Option<Mutant>, keep_all: bool, until_ms: 
     report
 }
 
-/// Plays seeds on `threads` threads. Ends early once `enough` runs have failed. After each run `progress` is told how many
-/// there were.
+/// Runs seeds on `threads` threads, and stops early once `enough` runs have failed. Calls `progress` after each run, with the
+/// number of runs so far.
 pub fn run_these(
     seeds: &[(Seed, Cut)],
     threads: usize,
@@ -115,7 +113,7 @@ impl Summary {
         }
     }
 
-    /// Situations that were reached too seldom for that many runs, and how often.
+    /// Returns the situations that were reached too seldom for this number of runs, with their counts.
     pub fn too_seldom(&self) -> Vec<(&'static str, u64)> {
         let least = REACHED_MINIMUM * self.runs / REACHED_SEEDS;
         SITUATIONS
@@ -126,8 +124,8 @@ impl Summary {
     }
 }
 
-/// Plays that many duels of two hosts, from seed `first` on, on `threads` threads: how often each outcome came, and the
-/// first `enough` runs in which something did not hold.
+/// Runs `count` fence races from seed `first` on, on `threads` threads. Returns the count of each outcome, and the first `enough`
+/// runs with a violation.
 pub fn run_duels(
     first: u64,
     count: u64,
@@ -158,19 +156,19 @@ pub fn run_duels(
     outcomes.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-/// The command that plays a seed again.
+/// Returns the command that replays a seed.
 pub fn replay_command(seed: Seed, mutant: Option<Mutant>) -> String {
     let mutant = mutant.map_or(String::new(), |mutant| format!(" --mutant {mutant}"));
     format!("./dev simulate --seeds 1 --first {seed}{mutant}")
 }
 
-/// The command that plays a part of a seed again.
+/// Returns the command that replays a seed's reduced run.
 pub fn replay_cut_command(seed: Seed, mutant: Option<Mutant>, cut: &Cut) -> String {
     let cut = if cut.is_empty() { String::new() } else { format!(" --cut {cut}") };
     format!("{}{cut}", replay_command(seed, mutant))
 }
 
-/// The story of a failed run whose whole log was kept.
+/// Formats the story of a failed run whose whole log was kept.
 pub fn describe_story(report: &Report, mutant: Option<Mutant>, cut: &Cut) -> String {
     let mut text = format!("  {}\n", report.cluster);
     report.story.iter().for_each(|line| text.push_str(&format!("  {line}\n")));
@@ -182,7 +180,7 @@ pub fn describe_story(report: &Report, mutant: Option<Mutant>, cut: &Cut) -> Str
     text
 }
 
-/// A failed run, to read: what did not hold, the end of its log, how to play it again.
+/// Formats a run: the end of its log, the violation, and the command that replays it.
 pub fn describe(report: &Report, mutant: Option<Mutant>, tail_lines: usize) -> String {
     let mut text = format!("seed {}: {}\n", report.seed, report.options);
     let skip = report.tail.len().saturating_sub(tail_lines);
@@ -198,7 +196,7 @@ pub fn describe(report: &Report, mutant: Option<Mutant>, tail_lines: usize) -> S
     text
 }
 
-/// The table of situations, to read.
+/// Formats the counts of situations as a table.
 pub fn describe_table(table: &Table) -> String {
     let lines =
         SITUATIONS.iter().map(|&(situation, name)| format!("{:>8}  {name}\n", table.count(situation)));

@@ -8,11 +8,11 @@ use std::str::FromStr;
 pub enum Kind {
     /// All kinds of faults, spread over an hour.
     Plain,
-    /// A few kinds of faults, again and again within minutes.
+    /// A few kinds of faults, repeated within minutes.
     Storm,
-    /// A storm in which all resources migrate as guests of libvirt do, and half of the migrations break.
+    /// A storm in which the resources are libvirt VMs that migrate live, and half of the migrations break.
     Migration,
-    /// A storm in a cluster with two remote nodes and a guest node, which die and are cut off, too.
+    /// A storm in a cluster with two remote nodes and a guest node, which also die and are cut off.
     Remote,
     /// A storm in a cluster with a remote node and two bundles, one of them promotable.
     Bundle,
@@ -36,12 +36,11 @@ impl Kind {
     }
 }
 
-/// What a run is drawn from.
+/// The kind and number that determine a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed {
-    /// The kind of run.
     pub kind: Kind,
-    /// What the dice begin with.
+    /// The seed of the random number generators.
     pub number: u64,
 }
 
@@ -51,7 +50,7 @@ impl Seed {
         self.kind != Kind::Plain
     }
 
-    /// So many seeds of the same kind, from this one on.
+    /// Returns `count` consecutive seeds of the same kind, beginning with this one.
     pub fn range(self, count: u64) -> impl Iterator<Item = Seed> {
         (self.number..self.number.saturating_add(count)).map(move |number| Seed { number, ..self })
     }

@@ -1,5 +1,5 @@
-//! What all members find out alike, found out once. All hosts of a world are in one process: they are given the same bytes, and
-//! go from the same states to the same states.
+//! Caches work that every member would repeat. All simulated hosts are in one process, decode the same messages, and apply the
+//! same patchsets to the same configurations.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -9,12 +9,12 @@ use hafen_cib::PatchError;
 use hafen_node::replica::Configuration;
 use hafen_protocol::message::Envelope;
 
-/// So many messages, and states, are kept for the members that have not come to them yet.
+/// Limit of cached messages, and of cached configurations.
 const KEPT_MAXIMUM: usize = 64;
 
-/// A state of the configuration that a patchset led to.
+/// The cached result of applying a patchset.
 struct Step {
-    /// The digest of the state before.
+    /// The digest of the configuration before the patchset.
     from: String,
     patchset: String,
     to: Arc<Configuration>,
@@ -25,10 +25,7 @@ thread_local! {
     static STEPS: RefCell<VecDeque<Step>> = const { RefCell::new(VecDeque::new()) };
 }
 
-/// Reads a message as each member does by itself in production.
-///
-/// # Errors
-/// When the bytes are no message.
+/// Decodes a message, through the cache. In production each member does this itself.
 pub fn decode(body: &[u8]) -> serde_json::Result<Envelope> {
     MESSAGES.with_borrow_mut(|latest| {
         if let Some((_, known)) = latest.iter().find(|(known, _)| known == body) {
@@ -40,10 +37,7 @@ pub fn decode(body: &[u8]) -> serde_json::Result<Envelope> {
     })
 }
 
-/// Applies a patchset as each member does by itself in production.
-///
-/// # Errors
-/// Why it does not apply.
+/// Applies a patchset, through the cache. In production each member does this itself.
 pub fn follow(before: &Configuration, patchset: &str) -> Result<Arc<Configuration>, PatchError> {
     STEPS.with_borrow_mut(|latest| {
         let is_it = |step: &&Step| step.from == before.digest() && step.patchset == patchset;

@@ -1,7 +1,8 @@
-//! Looks for a smaller run that breaks the same promise as a seed's: with fewer faults, hosts, resources, in less time.
+//! Searches for a smaller run that violates the same invariant as a failed seed: with fewer faults, hosts and resources, and in
+//! less time.
 //!
-//! What is left out changes the dice of all that comes after it, so each smaller run is tried with a few other chances,
-//! too. The limits are counted in runs and in simulated time: the same seed always shrinks to the same run.
+//! Leaving something out changes all later random choices, so each candidate is also tried with a few other timings. The search
+//! is limited by runs and simulated time, so a seed always shrinks to the same run.
 
 use std::collections::BTreeSet;
 
@@ -12,26 +13,25 @@ use crate::options::Options;
 use crate::runner::{Report, play};
 use crate::seed::Seed;
 
-/// So many runs are tried at most.
+/// Limit of runs in one search.
 pub const RUNS_MAXIMUM: u64 = 1_000;
-/// And so much time is simulated at most in all of them, in milliseconds.
+/// Limit of simulated time in all runs of one search.
 pub const SIMULATED_MAXIMUM_MS: u64 = 60 * 3_600_000;
 
-/// With so many chances each smaller run is tried.
+/// Number of timings (`Cut::chance`) with which each candidate is tried.
 const CHANCES: u64 = 4;
-/// A smaller run must fail at most so much later than the one before it, in milliseconds.
+/// Limit of how much later than the best run so far a candidate may fail.
 const LATER_MS: u64 = 60_000;
 /// The pauses between faults that are tried, in seconds, the shortest first.
 const PAUSES_S: [u64; 4] = [20, 60, 180, 600];
 
-/// A smaller run that breaks the same promise.
+/// A smaller run that violates the same invariant.
 #[derive(Debug)]
 pub struct Shrunk {
-    /// What is left of the seed's run.
     pub cut: Cut,
-    /// How that goes, with its story and the whole log.
+    /// The report of the smaller run, with its story and the whole log.
     pub report: Report,
-    /// How many runs were tried for it.
+    /// Number of runs that the search tried.
     pub runs: u64,
 }
 
@@ -40,13 +40,13 @@ struct Search {
     mutant: Option<Mutant>,
     wanted: Violation,
     best: Cut,
-    /// When the best run fails.
+    /// Time at which the best run so far fails.
     fails_ms: u64,
     runs: u64,
     simulated_ms: u64,
 }
 
-/// Shrinks the run of a seed that failed. Nothing, if it does not fail.
+/// Shrinks a seed's run. Returns `None` if the seed does not fail.
 pub fn shrink(seed: impl Into<Seed>, mutant: Option<Mutant>) -> Option<Shrunk> {
     let drawn = Options::draw(seed);
     let failed = play(drawn.clone(), mutant, false, None);
@@ -74,7 +74,7 @@ impl Search {
         self.runs >= RUNS_MAXIMUM || self.simulated_ms >= SIMULATED_MAXIMUM_MS
     }
 
-    /// Takes a smaller run for the best one if it breaks the same promise, with these chances or with others.
+    /// Makes `cut` the best run if it fails in the same way, with the current timing or another. Returns whether it does.
     fn takes(&mut self, cut: &Cut) -> bool {
         let before = self.best.chance;
         let others = (0..).filter(|&chance| chance != before);
@@ -101,7 +101,7 @@ impl Search {
         self.best.faults.clone().unwrap_or_else(|| (0..self.drawn.faults.len()).collect())
     }
 
-    /// Faults that would have come after the failure have nothing to do with it.
+    /// Drops the faults that come after the failure, since they cannot have caused it.
     fn drop_later_faults(&mut self) {
         let options = self.best.apply(self.drawn.clone());
         let times = self.faults().into_iter().zip(options.faults.iter().map(|fault| fault.at_ms));
@@ -129,7 +129,7 @@ impl Search {
     fn drop_hosts(&mut self) {
         let now = self.best.hosts.unwrap_or(self.drawn.hosts);
         for hosts in Cut::hosts_minimum(&self.drawn)..now {
-            // A quorum device is for even numbers of hosts.
+            // A quorum device is used only with an even number of hosts.
             let even = !self.drawn.quorum.device || hosts.is_multiple_of(2);
             if even && self.takes(&Cut { hosts: Some(hosts), ..self.best.clone() }) {
                 return;
@@ -148,7 +148,8 @@ impl Search {
         self.drop_some(&all, |best, left| Cut { parts: Some(left), ..best.clone() });
     }
 
-    /// Leaves out all, then halves, then smaller parts, down to one by one. `with` gives the run that has only those.
+    /// Tries to drop all items, then each half, and so on down to single items. `with` returns the cut that keeps only the given
+    /// items.
     fn drop_some<T: Clone + Ord>(&mut self, all: &[T], with: impl Fn(&Cut, BTreeSet<T>) -> Cut) {
         let mut left = all.to_vec();
         let mut size = left.len();

@@ -1,17 +1,17 @@
-//! Situations that a run must reach to be worth anything, counted.
+//! Counts the corner cases that runs reach, to show that the simulation covers them.
 
 use std::collections::BTreeMap;
 
-/// Something awkward that clusters get into.
+/// A corner case that a cluster can get into.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Situation {
-    /// The view changed while members greeted.
+    /// The view changed while members exchanged hellos.
     ViewChangeDuringJoin,
-    /// The view changed at a member that waited for a full copy.
+    /// The view changed on a member that was waiting for a full copy of the state.
     ViewChangeDuringTransfer,
-    /// The coordinator was lost while the device was busy with a fencing.
+    /// The coordinator was lost while a fencing was in flight.
     CoordinatorLostWithFencingInFlight,
-    /// The member that carried out a fencing was lost before the device answered.
+    /// The member that executed a fencing was lost before the device replied.
     FencerLostWithFencingInFlight,
     /// A daemon was killed while its host migrated a resource.
     DaemonKilledInMidMigration,
@@ -19,53 +19,51 @@ pub enum Situation {
     ExecutorKilledToo,
     /// A daemon came back while an operation of its predecessor was still under way.
     DaemonBackBeforeOperationEnded,
-    /// Two parts met again that each had changed the configuration since they parted.
+    /// Two partitions merged after each had changed the configuration.
     MergeAfterChangesOnBothSides,
-    /// The coordinator's disk was full when it was to write.
+    /// The coordinator needed its disk while that was full.
     DiskFullOnCoordinator,
     /// The view changed after a term was proposed and before it was open.
     TermElectionInterrupted,
-    /// All hosts lost their power at once.
     PowerCutOfAllHosts,
-    /// A host lost its power with writes that were not synced, and its files came back other than they were seen.
+    /// A host lost power with unsynced writes, so that its files differed after the crash.
     TornFilesOnRecovery,
-    /// A fencing succeeded, and the answer came when its target was a member again.
+    /// The result of a successful fencing arrived after its target had rejoined.
     FenceResultAfterTargetRejoined,
-    /// A member was ordered to fence a host, and the device failed it.
     FencingFailed,
     /// A stop failed, and the host was fenced for it.
     FencedForFailedStop,
     /// A migration was under way when its source or target lost power.
     PowerLostInMidMigration,
-    /// The network fell apart while a configuration change waited for its acknowledgement.
+    /// The network was partitioned while a configuration change waited for its acknowledgement.
     PartitionWithChangeInFlight,
-    /// A daemon was killed with results that no other host had heard of.
+    /// A daemon was killed while its executor held unacknowledged results.
     DaemonKilledWithUnheardResults,
-    /// No part of the cluster had quorum.
+    /// No partition had quorum.
     NobodyQuorate,
     /// A host was fenced while another fencing was in flight.
     TwoFencingsInFlight,
-    /// Two parts of the cluster had quorum at once.
+    /// Two partitions had quorum at once.
     TwoPartsQuorate,
-    /// A host's Corosync died under its daemon.
+    /// A host's Corosync died while its daemon was connected.
     CorosyncDied,
-    /// A ring formed again of the same hosts while somebody was heard that did not get in.
+    /// A ring re-formed with the same hosts, because of a one-way link.
     RingReformed,
-    /// A daemon hung, and went on.
+    /// A daemon hung, and then continued.
     DaemonHung,
-    /// A host was alone with power while all others had none.
+    /// After a power cut of all hosts, one had power long before the others.
     OneAlone,
-    /// The power was back for all but one host.
+    /// After a power cut of all hosts, one stayed off.
     OneDead,
-    /// A board was asked to fence a host that had no power, and it with it.
+    /// A request went to a BMC that had lost power together with its host.
     BoardWithoutPower,
     /// The devices of a level failed, and the next level was tried.
     FencedByLaterLevel,
-    /// An operator said that a host is off, since a status asked for it.
+    /// An operator confirmed that a host is off, as the status advised.
     OperatorProceeds,
-    /// An operator said that a host is off, and a fence device read that it has power.
+    /// An operator's confirmation that a host is off was refused, because a fence device reported that it has power.
     WordRefused,
-    /// An operator restarted a host that nothing could fence, since a status asked for it.
+    /// An operator power-cycled a host that nothing could fence, as the status advised.
     RestartedByHand,
     /// A host joined the running cluster.
     HostJoined,
@@ -75,11 +73,11 @@ pub enum Situation {
     OldNodeList,
     /// A watchdog reset its host.
     WatchdogReset,
-    /// A host was without quorum for so long that it had to run nothing any more.
+    /// A host was without quorum for so long that its resources had to be stopped.
     LongWithoutQuorum,
 }
 
-/// All situations, with what they are called in the table.
+/// All situations, with their labels in the table.
 pub const SITUATIONS: [(Situation, &str); 36] = [
     (Situation::ViewChangeDuringJoin, "view change during join"),
     (Situation::ViewChangeDuringTransfer, "view change during state transfer"),
@@ -126,7 +124,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// A situation is reached once more.
+    /// Counts one occurrence of a situation.
     pub fn reach(&mut self, situation: Situation) {
         *self.counts.entry(situation).or_default() += 1;
     }

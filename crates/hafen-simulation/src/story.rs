@@ -1,4 +1,4 @@
-//! What happened in a run, in plain sentences: for people who want to know what went wrong, not how.
+//! The story of a run: a short account in plain sentences of what led to a violation, without the detail of the log.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,19 +12,18 @@ use crate::invariants::{Invariant, Violation};
 use crate::options::Options;
 use crate::trace::Clock;
 
-/// A story has so many sentences at most: its beginning and its end.
+/// Limit of sentences in a story. A longer one loses its middle.
 pub const SENTENCES_MAXIMUM: usize = 40;
-/// So many of them are of its beginning.
+/// Number of sentences kept from the beginning of a story that is too long.
 const BEGINNING: usize = 12;
 
-/// What happens again and again is told so often, and when it happens last.
+/// Number of times that a repeated sentence is shown. Its last occurrence is shown too.
 const REPEATED: usize = 3;
 
-/// A sentence.
 #[derive(Debug)]
 struct Sentence {
     at_ms: u64,
-    /// What it is about: told only where the promise that broke is about it, too.
+    /// The resource or key that the sentence concerns. The sentence is shown only if the violation mentions it.
     about: Option<String>,
     text: String,
 }
@@ -32,27 +31,27 @@ struct Sentence {
 /// The story of one run.
 #[derive(Debug, Default)]
 pub struct Story {
-    /// `None`: nobody listens.
+    /// `None` if the story is not recorded.
     told: Option<Vec<Sentence>>,
 }
 
 impl Story {
-    /// A story that is told, or not.
+    /// Creates a story, which records sentences only if `told` is true.
     pub fn new(told: bool) -> Story {
         Story { told: told.then(Vec::new) }
     }
 
-    /// Whether anybody listens.
+    /// Whether the story is recorded.
     pub fn is_told(&self) -> bool {
         self.told.is_some()
     }
 
-    /// Tells something that matters whatever breaks.
+    /// Adds a sentence that is relevant to any violation.
     pub fn tell(&mut self, at_ms: u64, text: impl fmt::Display) {
         self.add(at_ms, None, text);
     }
 
-    /// Tells something about a resource, or about a change by its key.
+    /// Adds a sentence about a resource, or about the key of a change.
     pub fn tell_about(&mut self, at_ms: u64, about: impl fmt::Display, text: impl fmt::Display) {
         self.add(at_ms, Some(&about), text);
     }
@@ -64,7 +63,7 @@ impl Story {
         }
     }
 
-    /// The story of how a promise broke, a sentence in each line.
+    /// Returns the sentences that are relevant to a violation, one per line.
     pub fn lines(&self, violation: &Violation) -> Vec<String> {
         let concerns = |about: &str| {
             let ends = |rest: &str| !rest.starts_with(|next: char| next.is_ascii_alphanumeric());
@@ -91,7 +90,7 @@ impl Story {
     }
 }
 
-/// Names in a row: "host1, host2 and host3".
+/// Formats a list of hosts: "host1, host2 and host3".
 pub fn names(hosts: impl IntoIterator<Item = HostId>) -> String {
     let names: Vec<String> = hosts.into_iter().map(|host| uname(host.0)).collect();
     match names.split_last() {
@@ -100,7 +99,7 @@ pub fn names(hosts: impl IntoIterator<Item = HostId>) -> String {
     }
 }
 
-/// What a run's cluster is.
+/// Describes a run's cluster in one line.
 pub fn cluster(options: &Options) -> String {
     let quorum = match (options.quorum.device, options.hosts, options.quorum.wait_for_all) {
         (true, ..) => "a quorum device",
@@ -122,7 +121,7 @@ pub fn cluster(options: &Options) -> String {
     format!("{} hosts, {quorum}, {fencing}, no-quorum-policy={policy}; resources: {resources}", options.hosts)
 }
 
-/// A fault that strikes, where nothing else tells of it.
+/// Describes a fault as it strikes. Returns `None` for the kinds that add their own sentences.
 pub fn fault(fault: &Fault, victim: HostId) -> Option<String> {
     let host = uname(victim.0);
     let text = match fault.kind {
@@ -163,7 +162,7 @@ pub fn fault(fault: &Fault, victim: HostId) -> Option<String> {
     Some(format!("{text} for {} s", fault.lasts_ms.div_ceil(1_000)))
 }
 
-/// What users are promised.
+/// Describes an invariant as a guarantee to users.
 pub fn promise(invariant: Invariant) -> &'static str {
     match invariant {
         Invariant::AtMostOneActive => "nothing runs on two hosts at once",

@@ -1,4 +1,4 @@
-//! The log of a run: a tail to read, and a hash over everything that proves two runs equal.
+//! The log of a run: its last lines, and a hash of all lines that shows whether two runs are identical.
 
 use std::collections::VecDeque;
 use std::fmt::{self, Write as _};
@@ -12,19 +12,16 @@ pub const TAIL_LINES_MAXIMUM: usize = 400;
 pub struct Hash(u64);
 
 impl Hash {
-    /// The hash of nothing.
     pub const fn new() -> Hash {
         Hash(0xcbf2_9ce4_8422_2325)
     }
 
-    /// Adds bytes.
     pub fn add(&mut self, bytes: &[u8]) {
         for &byte in bytes {
             self.0 = (self.0 ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
     }
 
-    /// The value so far.
     pub const fn value(self) -> u64 {
         self.0
     }
@@ -51,7 +48,7 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// An empty log. With `all` it keeps every line, else only the last ones.
+    /// Creates an empty log. With `all` it keeps every line, otherwise only the last ones.
     pub fn new(all: bool) -> Trace {
         Trace { hash: Hash::new(), lines: 0, tail: VecDeque::new(), all }
     }
@@ -72,7 +69,7 @@ impl Trace {
         self.hash.value()
     }
 
-    /// How many lines there were.
+    /// Returns the number of lines written, including those not kept.
     pub fn lines(&self) -> u64 {
         self.lines
     }
@@ -83,7 +80,7 @@ impl Trace {
     }
 }
 
-/// A simulated time as hours, minutes, seconds and milliseconds.
+/// Formats simulated milliseconds as hours, minutes, seconds and milliseconds.
 pub(crate) struct Clock(pub(crate) u64);
 
 impl fmt::Display for Clock {

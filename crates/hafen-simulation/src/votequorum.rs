@@ -1,22 +1,21 @@
-//! Corosync's quorum, as its manual describes it: votequorum with expected votes, `two_node`, `wait_for_all`, a quorum
-//! device that splits evenly (`ffsplit`), and the two overrides of an operator.
+//! A model of Corosync's votequorum, as its manual describes it: expected votes, `two_node`, `wait_for_all`, a quorum device with
+//! `ffsplit`, and an operator's two overrides (cancelling the wait and lowering the expected votes).
 //!
-//! Each host has its own `corosync.conf` (a host that was off when the node list changed has the old one), its own
-//! `wait_for_all`, which is set anew whenever its Corosync starts, and belongs to one ring at most. Every host has one
-//! vote. The world tells which rings form; what this says of a host's ring is what its daemon hears.
+//! Each host has one vote, and is in at most one ring. It has its own `corosync.conf`, which is outdated if the host was off when
+//! the node list changed. It also has its own `wait_for_all` flag, which is set again whenever its Corosync starts. The
+//! simulation reports which rings form, and passes the resulting quorum state to each daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::view::RingId;
 
-/// What `corosync.conf` says of quorum, beside the node list.
+/// The quorum settings in `corosync.conf`, apart from the node list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct QuorumSettings {
-    /// `two_node: 1` where the node list has two nodes and there is no device: one vote is enough, and `wait_for_all` is
-    /// implied.
+    /// `two_node: 1`, effective only with two nodes in the list and no device. One vote is enough, and `wait_for_all` is implied.
     pub two_node: bool,
-    /// `wait_for_all: 1`: no quorum after a start until all nodes were seen at once, or one that has it.
+    /// `wait_for_all: 1`: after a start, a host has no quorum until it has seen all nodes at once, or a node that has quorum.
     pub wait_for_all: bool,
     /// A `corosync-qnetd` with algorithm `ffsplit` and the tie-breaker `lowest`.
     pub device: bool,
@@ -28,14 +27,14 @@ struct Corosync {
     running: bool,
     /// The node list of its `corosync.conf`.
     nodes: BTreeSet<HostId>,
-    /// `wait_for_all` still waits.
+    /// Whether `wait_for_all` still blocks quorum.
     waiting: bool,
-    /// Expected votes as an operator set them, until more votes are there or the node list is read again.
+    /// Expected votes as lowered by an operator. They apply until more votes are present or a changed node list is loaded.
     expected: Option<usize>,
     ring: Option<RingId>,
-    /// Whether its device client reaches the device's server.
+    /// Whether the host reaches the server of the quorum device.
     reaches_device: bool,
-    /// What was said last of its ring.
+    /// The quorum state that was last reported.
     quorate: bool,
 }
 
@@ -46,12 +45,12 @@ pub struct Votequorum {
     hosts: BTreeMap<HostId, Corosync>,
     /// The ring that has the device's vote.
     granted: Option<RingId>,
-    /// Nobody has the device's vote while its server makes up its mind.
+    /// Whether the device's server has yet to decide. No ring has its vote meanwhile.
     undecided: bool,
 }
 
 impl Votequorum {
-    /// No Corosync runs. `nodes` is the node list of every host that is in it.
+    /// Creates a cluster in which no Corosync runs, and every host has the node list `nodes`.
     pub fn new(settings: QuorumSettings, nodes: &BTreeSet<HostId>) -> Votequorum {
         let host = || Corosync { nodes: nodes.clone(), reaches_device: true, ..Corosync::default() };
         let hosts = nodes.iter().map(|&id| (id, host())).collect();
@@ -68,7 +67,7 @@ impl Votequorum {
         self.hosts.get(&host).map(|host| host.nodes.clone()).unwrap_or_default()
     }
 
-    /// A host's Corosync starts.
+    /// Records that a host's Corosync has started.
     pub fn started(&mut self, host: HostId) {
         let settings = self.settings;
         let host = self.hosts.entry(host).or_default();
@@ -79,7 +78,7 @@ impl Votequorum {
         host.waiting = settings.wait_for_all || two_node(settings, host);
     }
 
-    /// A host's Corosync ends, or the whole host.
+    /// Records that a host's Corosync has ended, alone or with the host.
     pub fn ended(&mut self, host: HostId) {
         if let Some(host) = self.hosts.get_mut(&host) {
             host.running = false;
@@ -89,14 +88,14 @@ impl Votequorum {
         self.withdraw();
     }
 
-    /// A ring forms of exactly these hosts.
+    /// Records that exactly these hosts have formed a ring.
     pub fn ring_formed(&mut self, ring: RingId, hosts: &BTreeSet<HostId>) {
         for id in hosts {
             if let Some(host) = self.hosts.get_mut(id).filter(|host| host.running) {
                 host.ring = Some(ring);
             }
         }
-        // Whoever joins brings what it expects, and less is never made of that.
+        // The ring adopts the highest expected votes of its hosts. A lowered value lasts only if every host has one.
         let members = || self.hosts.values().filter(|host| host.ring == Some(ring));
         let lowered = members().map(|host| host.expected).collect::<Option<Vec<usize>>>();
         let expected = lowered.and_then(|expected| expected.into_iter().max());
@@ -107,7 +106,7 @@ impl Votequorum {
         self.see_each_other(ring);
     }
 
-    /// A host reads a new node list: `corosync-cfgtool -R`, or before it starts.
+    /// Loads a new node list on a host, as `corosync-cfgtool -R` or a start of Corosync does.
     pub fn reload(&mut self, host: HostId, nodes: &BTreeSet<HostId>) {
         let host = self
             .hosts
@@ -119,12 +118,12 @@ impl Votequorum {
         }
     }
 
-    /// A host is taken away.
+    /// Removes a host from the model.
     pub fn forget(&mut self, host: HostId) {
         self.hosts.remove(&host);
     }
 
-    /// Cuts or mends a host's way to the device's server.
+    /// Cuts or restores a host's connection to the device's server.
     pub fn set_reaches_device(&mut self, host: HostId, reaches: bool) {
         if let Some(host) = self.hosts.get_mut(&host) {
             host.reaches_device = reaches;
@@ -132,8 +131,8 @@ impl Votequorum {
         self.withdraw();
     }
 
-    /// An operator's word, given at a host: nobody in its ring waits any more, and where that is not enough the votes
-    /// of the absent hosts are not expected.
+    /// Applies an operator's override to the ring of host `at`. It cancels `wait_for_all`. If that does not give quorum, it also
+    /// removes the `absent` hosts from the expected votes.
     pub fn proceed(&mut self, at: HostId, absent: &BTreeSet<HostId>) {
         let Some(ring) = self.hosts.get(&at).and_then(|host| host.ring) else { return };
         for host in self.hosts.values_mut().filter(|host| host.ring == Some(ring)) {
@@ -148,7 +147,7 @@ impl Votequorum {
         }
     }
 
-    /// The hosts whose `wait_for_all` keeps this one from quorum: those of its node list that are not in its ring.
+    /// Returns the hosts that `wait_for_all` would wait for: those in this host's node list that are not in its ring.
     pub fn waits_for(&self, at: HostId) -> BTreeSet<HostId> {
         let Some(host) = self.hosts.get(&at) else { return BTreeSet::new() };
         let Some(ring) = host.ring else { return BTreeSet::new() };
@@ -156,8 +155,8 @@ impl Votequorum {
         host.nodes.difference(&members).copied().collect()
     }
 
-    /// The server makes up its mind: the ring with the most hosts gets the vote, then the one with the most that reach
-    /// it, then the one with the lowest host. Nobody gets it who does not reach it.
+    /// Lets the device's server grant its vote. The ring with the most hosts wins, then the one with the most hosts that reach
+    /// the server, then the one with the lowest host id. A ring in which no host reaches the server cannot win.
     pub fn decide(&mut self) {
         if !self.settings.device || !self.undecided {
             return;
@@ -180,12 +179,11 @@ impl Votequorum {
         self.settings.device && self.undecided
     }
 
-    /// A host's ring.
     pub fn ring(&self, host: HostId) -> Option<RingId> {
         self.hosts.get(&host)?.ring
     }
 
-    /// Whether a host's ring has quorum, as its own Corosync counts.
+    /// Whether a host has quorum, as its own Corosync counts the votes.
     pub fn is_quorate(&self, at: HostId) -> bool {
         let Some(host) = self.hosts.get(&at).filter(|host| host.running && !host.waiting) else {
             return false;
@@ -194,7 +192,7 @@ impl Votequorum {
         self.votes(host, ring, at) >= self.needed(host, ring)
     }
 
-    /// Hosts of which something else is to be said than before: each with its ring and whether that has quorum.
+    /// Returns the hosts whose quorum state has changed since the last call, each with its ring and the new state.
     pub fn changes(&mut self) -> Vec<(HostId, RingId, bool)> {
         let ids: Vec<HostId> = self.hosts.keys().copied().collect();
         let mut changes = Vec::new();
@@ -218,7 +216,8 @@ impl Votequorum {
         self.hosts.iter().filter(|(_, host)| host.ring == Some(ring)).map(|(&id, _)| id).collect()
     }
 
-    /// Votes of those in the ring that the host's node list knows, and the device's, where the host itself reaches it.
+    /// Counts the ring's hosts that are in this host's node list, plus the device's vote if the ring has it and this host reaches
+    /// the server.
     fn votes(&self, host: &Corosync, ring: RingId, at: HostId) -> usize {
         let known = self.members(ring).intersection(&host.nodes).count();
         let device = self.settings.device && self.granted == Some(ring) && self.reaches_device(at);
@@ -231,12 +230,12 @@ impl Votequorum {
         }
         let present = self.members(ring).intersection(&host.nodes).count();
         let configured = host.nodes.len() + usize::from(self.settings.device);
-        // Where more are there than an operator expected, more are expected.
+        // If more hosts are present than the operator expected, the expected votes rise.
         let expected = host.expected.map_or(configured, |expected| expected.max(present));
         expected / 2 + 1
     }
 
-    /// Something changed: the device's vote is nobody's until its server has decided anew.
+    /// Withdraws the device's vote after a change, until its server has decided again.
     fn withdraw(&mut self) {
         if self.settings.device {
             self.granted = None;
@@ -244,7 +243,7 @@ impl Votequorum {
         }
     }
 
-    /// `wait_for_all` ends for hosts that see all nodes, and then for those that share a ring with one that has quorum.
+    /// Ends `wait_for_all` on hosts that see all nodes, and then on hosts that share a ring with a quorate one.
     fn see_each_other(&mut self, ring: RingId) {
         let members = self.members(ring);
         for id in &members {

@@ -1,4 +1,4 @@
-//! The world: hosts, network, fence device and clients on one virtual clock, and one agenda of what happens next.
+//! The simulated world: hosts, network, fence devices and clients on one virtual clock, driven by one event queue (the agenda).
 
 mod aims;
 mod checks;
@@ -56,9 +56,9 @@ use crate::story::{self, Story};
 use crate::trace::Trace;
 use crate::votequorum::Votequorum;
 
-/// The date at which every run begins: milliseconds since the Unix epoch.
+/// Wall-clock time at which every run begins, in milliseconds since the Unix epoch.
 pub const EPOCH_MS: u64 = 1_760_000_000_000;
-/// A run in which more happens than this does not end by itself.
+/// Limit of events in a run. A run that exceeds it counts as endless.
 pub const HAPPENINGS_MAXIMUM: u64 = 20_000_000;
 
 /// How many inputs of the scheduler are kept.
@@ -66,7 +66,6 @@ const INPUTS_MAXIMUM: usize = 6;
 
 /// The whole world of one run.
 pub struct World {
-    /// What the run is made of.
     pub options: Options,
     mutant: Option<Mutant>,
     now_us: u64,
@@ -79,13 +78,13 @@ pub struct World {
     remote_dice: Dice,
     sequencer: Sequencer,
     quorum: Votequorum,
-    /// Counts what the server of the quorum device has to decide.
+    /// Serial number of the latest pending decision of the quorum device's server.
     decision: u64,
     agents: Agents,
     devices: Devices,
-    /// The fencings whose nodes have no result yet, by who carries them out and by their ids.
+    /// The fencings that have no result yet, by executing member and id.
     fencings: BTreeMap<(MemberId, String), fencing::InFlight>,
-    /// Hosts that lost their power by a fence device, and when, in simulated milliseconds.
+    /// Hosts that a fence device has powered off, each with the time in simulated milliseconds.
     shot: Vec<(HostId, u64)>,
     clients: Clients,
     armed: BTreeSet<usize>,
@@ -94,16 +93,15 @@ pub struct World {
     quiet: bool,
     causes: Causes,
     failed_stops: BTreeMap<HostId, u64>,
-    /// Hosts that have joined so far.
+    /// Number of hosts that have joined so far.
     joined: u32,
     observed: Observed,
-    /// When each view was first delivered to anybody.
+    /// Time at which each view was first delivered to any member, in simulated microseconds.
     views: BTreeMap<ViewId, u64>,
-    /// What was reached.
+    /// Counts of the situations reached.
     pub table: Table,
-    /// The log.
     pub trace: Trace,
-    /// What happened, for people; told where the whole log is kept.
+    /// The short account of the run. It is recorded only if the whole log is kept.
     story: Story,
     inputs: VecDeque<(String, Cib, u64)>,
     violation: Option<Violation>,
@@ -113,28 +111,29 @@ pub struct World {
     copies: handover::Copies,
     device_dice: Dice,
     operator_dice: Dice,
-    /// Hosts that an operator keeps off, since the cluster goes on without them.
+    /// Hosts that an operator keeps off, because the cluster proceeds without them.
     kept_off: BTreeSet<HostId>,
-    /// Hosts that went on without each other, until they meet: by an operator's word, or since both had quorum and nothing fences.
+    /// Pairs of hosts that continue without each other until they meet again, after an operator's confirmation or because both
+    /// had quorum without fencing.
     divided: BTreeSet<(HostId, HostId)>,
-    /// What an operator's word may have set free last, and when, in simulated microseconds.
+    /// Resources that an operator's confirmation may have released for a start elsewhere, each with the latest such time in
+    /// simulated microseconds.
     set_free: BTreeMap<String, u64>,
     /// Resources that really ran on several hosts at once.
     ran_twice: BTreeSet<String>,
-    /// The resources that ran on a host when it lost its power, until an agent runs for them.
+    /// The resources that ran on a host when it lost power, until an operation begins for them.
     to_recover: BTreeMap<String, HostId>,
 }
 
-/// How a run ended.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Report {
-    /// The seed.
     pub seed: Seed,
-    /// The part of it that was played.
+    /// The reduction that was applied to the seed's run.
     pub cut: crate::cut::Cut,
-    /// What did not hold, if anything.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// What was reached.
+    /// Counts of the situations reached.
     pub table: Table,
     /// The hash of the log.
     pub hash: u64,
@@ -142,26 +141,26 @@ pub struct Report {
     pub lines: u64,
     /// How many faults struck.
     pub faults: usize,
-    /// How long it was, in simulated milliseconds.
+    /// Duration of the run.
     pub simulated_ms: u64,
-    /// Changes that were acknowledged, refused, and of unknown outcome.
+    /// Numbers of changes that were acknowledged, refused, and of unknown outcome.
     pub changes: (u64, u64, u64),
-    /// Hosts that lost their power by a fence device, and when, in simulated milliseconds.
+    /// Hosts that a fence device powered off, each with the time in simulated milliseconds.
     pub shot: Vec<(HostId, u64)>,
-    /// The last inputs of the scheduler: the host's name and the transition's number, the CIB, and the date.
+    /// The last inputs of the scheduler: a name made of host and transition number, the CIB, and the wall-clock time.
     pub inputs: Vec<(String, String, u64)>,
     /// The end of the log.
     pub tail: Vec<String>,
-    /// The options, to read.
+    /// The options, as text.
     pub options: String,
-    /// What the cluster is, in plain words.
+    /// A one-line description of the cluster.
     pub cluster: String,
-    /// How a promise broke, in plain sentences; empty where the whole log was not kept.
+    /// The events that led to the violation, in plain sentences. Empty unless the whole log was kept.
     pub story: Vec<String>,
 }
 
 impl World {
-    /// A world before its beginning.
+    /// Creates the world of a run. With `keep_all`, it keeps the whole log and records the story.
     pub fn new(options: Options, mutant: Option<Mutant>, keep_all: bool) -> World {
         let seed = options.run_seed();
         let mut skew = Dice::new(seed, "clocks");
@@ -220,12 +219,12 @@ impl World {
         }
     }
 
-    /// Runs it to its end, or to the first violation.
+    /// Runs to the end, or to the first violation.
     pub fn run(&mut self) {
         self.run_until(None);
     }
 
-    /// Runs it to its end, to the first violation, or to a simulated time.
+    /// Runs to the end, to the first violation, or to a simulated time.
     pub fn run_until(&mut self, until_ms: Option<u64>) {
         self.begin();
         let mut count = 0;
@@ -318,7 +317,7 @@ impl World {
             Happening::RemovalEnds(host) => self.removal_ends(host),
             Happening::HostGone(host) => self.host_is_gone(host),
             Happening::CorosyncStarts(host, boot) => {
-                // It reads its file anew, which others may have changed while it was gone.
+                // Corosync rereads its node list, which may have changed while it was down.
                 self.list_reloads(host);
                 self.corosync_starts(host, boot);
             }
@@ -361,7 +360,7 @@ impl World {
         self.now_us / 1_000
     }
 
-    /// What the clocks of a host say.
+    /// Returns the readings of a host's clocks.
     fn now_of(&self, host: HostId) -> Now {
         let (powered_us, ahead_ms) =
             self.hosts.get(&host).map_or((0, 0), |host| (host.powered_us, host.ahead_ms));
@@ -380,13 +379,13 @@ impl World {
         }
     }
 
-    /// Tells people what happened, whatever breaks later.
+    /// Adds a sentence to the story that is relevant to any violation.
     fn tell(&mut self, what: impl fmt::Display) {
         let now_ms = self.now_ms();
         self.story.tell(now_ms, what);
     }
 
-    /// Tells people what happened to a resource, or to a change.
+    /// Adds a sentence to the story about a resource or a change.
     fn tell_about(&mut self, about: impl fmt::Display, what: impl fmt::Display) {
         let now_ms = self.now_ms();
         self.story.tell_about(now_ms, about, what);
@@ -435,7 +434,7 @@ impl World {
         self.options.faults[index]
     }
 
-    /// What came out of it.
+    /// Returns the result of the run so far.
     pub fn report(&self) -> Report {
         Report {
             seed: self.options.seed,

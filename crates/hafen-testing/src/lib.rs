@@ -10,7 +10,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Names the file that collects skips, one line each: test binary, test and reason, separated by tabs.
+/// Environment variable with the path of the file that collects skips. Each line has the test binary, the test and the reason,
+/// separated by tabs.
 const SKIPS_VARIABLE: &str = "HAFEN_SKIPS";
 const ORACLE_DEFAULT: &str = "/var/cache/hafen-oracle";
 
@@ -65,13 +66,13 @@ pub fn require_file(path: impl AsRef<Path>) -> bool {
     require(path.exists(), format_args!("{} is missing: run ./dev setup", path.display()))
 }
 
-/// The oracle: a Debian root with Pacemaker's tools, made by `.ci/oracle`. `HAFEN_ORACLE` names another folder.
+/// Returns the oracle's directory: a Debian chroot with Pacemaker's tools, made by `.ci/oracle`. `HAFEN_ORACLE` overrides it.
 #[must_use]
 pub fn oracle_folder() -> PathBuf {
     std::env::var_os("HAFEN_ORACLE").map_or_else(|| ORACLE_DEFAULT.into(), PathBuf::from)
 }
 
-/// The oracle's folder, if it contains `file` and this process may change its root to it. Skips the test if not.
+/// Returns the oracle's directory, if it contains `file` and this process may chroot into it. Skips the test if not.
 #[must_use]
 #[track_caller]
 pub fn require_oracle(file: &str) -> Option<PathBuf> {
@@ -108,9 +109,10 @@ pub fn test_process(module: &str, test: &str) -> Command {
     command()
 }
 
-/// Runs a command under Valgrind, and returns its instructions in millions. Unlike its time, that is the same on a busy machine.
+/// Runs a command under Valgrind, and returns its instruction count in millions. Unlike time, that does not depend on the load.
 ///
 /// # Panics
+///
 /// The command fails.
 pub fn instructions(work: &Command) -> f64 {
     let output = Command::new("valgrind")

@@ -2,7 +2,7 @@
 
 use hafen_agents::{AgentClass, AgentName, AgentPaths};
 
-/// Classes by their names.
+/// The agent classes by name.
 pub const CLASSES: [(&str, AgentClass); 6] = [
     ("ocf", AgentClass::Ocf),
     ("service", AgentClass::Service),
@@ -12,16 +12,12 @@ pub const CLASSES: [(&str, AgentClass); 6] = [
     ("stonith", AgentClass::Stonith),
 ];
 
-/// The agents of a class; none where they cannot be listed.
+/// Returns the installed agents of a class, or an empty list if they cannot be listed.
 pub fn all(class: AgentClass) -> Vec<AgentName> {
     AgentPaths::default().list(class).unwrap_or_default()
 }
 
-/// Runs work that waits for processes to its end.
-///
-/// # Errors
-///
-/// No runtime can be started.
+/// Runs a future, such as an agent call, to completion. Fails if no runtime can be started.
 pub fn block_on<T>(work: impl Future<Output = T>) -> std::io::Result<T> {
     Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work))
 }

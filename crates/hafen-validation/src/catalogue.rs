@@ -1,4 +1,4 @@
-//! The agents of this host and what they say of themselves, asked in the background: nobody waits for an agent while typing.
+//! A cache of this host's agents and their metadata. It is filled in the background, so that a slow agent does not block typing.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -9,14 +9,14 @@ use hafen_cib::metadata::AgentMetadata;
 
 use crate::agents::block_on;
 
-/// How long somebody who asks for a completion waits for an agent.
+/// Longest time that a completion waits for an agent.
 const WAIT: Duration = Duration::from_secs(2);
-/// More agents are not asked at once.
+/// Limit of concurrent metadata requests.
 const ASKED_AT_ONCE_MAXIMUM: usize = 4;
 const CLASSES: [AgentClass; 5] =
     [AgentClass::Ocf, AgentClass::Stonith, AgentClass::Systemd, AgentClass::Service, AgentClass::Lsb];
 
-/// What an agent said, if it has.
+/// The state of a metadata request. `Known(None)` means that it failed.
 enum Said {
     Asked,
     Known(Option<Arc<AgentMetadata>>),
@@ -34,12 +34,12 @@ struct Shared {
     learned: Condvar,
 }
 
-/// The agents that are installed.
+/// The catalogue of the installed agents.
 #[derive(Clone)]
 pub struct Installed(Arc<Shared>);
 
 impl Installed {
-    /// Begins to look for agents.
+    /// Starts to list the agents in the background.
     pub fn look() -> Self {
         let shared = Arc::new(Shared::default());
         let of_thread = Arc::clone(&shared);
@@ -51,12 +51,13 @@ impl Installed {
         Self(shared)
     }
 
-    /// The agents, once they are known.
+    /// Returns the agents, or an empty list if they are not known within `WAIT`.
     fn names(&self) -> Vec<AgentName> {
         self.0.wait(|known| known.agents.clone()).unwrap_or_default()
     }
 
-    /// Asks an agent about itself, if it is one, and was not asked.
+    /// Requests an agent's metadata in the background, unless the name is invalid, it was requested before, or too many requests
+    /// run.
     pub fn ask(&self, agent: &str) {
         let mut known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
         let asked = known.said.values().filter(|said| matches!(said, Said::Asked)).count();
@@ -80,7 +81,7 @@ impl Shared {
         self.learned.notify_all();
     }
 
-    /// What is known, or will be in a moment.
+    /// Waits up to `WAIT` for `get` to return a value.
     fn wait<T>(&self, mut get: impl FnMut(&Known) -> Option<T>) -> Option<T> {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let waited = self.learned.wait_timeout_while(known, WAIT, |known| get(known).is_none());
@@ -104,7 +105,7 @@ impl hafen_crm::Catalogue for Installed {
         let said = self.0.wait(|known| match known.said.get(agent) {
             Some(Said::Known(said)) => Some(said.clone()),
             Some(Said::Asked) => None,
-            // Too many were asked at once.
+            // Not requested: too many requests were running, or the name is invalid.
             None => Some(None),
         });
         said.flatten()

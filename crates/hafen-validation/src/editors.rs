@@ -1,4 +1,4 @@
-//! What the shell knows about agents and about mistakes, for other editors of the configuration.
+//! The crm shell's agent metadata and checks, for other editors of the configuration.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use super::findings::machines::harm;
 use crate::agents::{CLASSES, all, block_on};
 use crate::{fence_metadata, own_agents};
 
-/// The agents that this host has, with those that are part of this program.
+/// Returns the agents that are installed on this host, and the built-in ones.
 #[must_use]
 pub fn agents() -> BTreeSet<String> {
     let installed = CLASSES.iter().flat_map(|(_, class)| all(*class)).map(|agent| agent.to_string());
@@ -21,7 +21,7 @@ pub fn agents() -> BTreeSet<String> {
     installed.chain(own).chain(["stonith:meatware", "stonith:null"].map(str::to_owned)).collect()
 }
 
-/// What an agent says about itself.
+/// Returns an agent's parsed metadata.
 pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
     let text = match own_agents::is_own(agent) {
         true => own_agents::metadata(agent)?,
@@ -34,7 +34,7 @@ pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
     AgentMetadata::parse(&text).map_err(|error| format!("the metadata of {agent} cannot be read: {error}"))
 }
 
-/// What `commit` says about a change: the errors, which need force, and the warnings.
+/// Returns the findings of `commit` for a change: the errors, which need force, and the warnings.
 #[must_use]
 pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
     let (found, known) = (Findings::of(before, after), wrong_values(before));
@@ -50,7 +50,7 @@ pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
         .into_iter()
         .map(bare)
         .chain(of_devices(after).into_iter().filter(|text| !known.contains(text)));
-    // The shell only warns of this harm, since scripts may rely on that.
+    // Harm to VMs is an error here. The crm shell only warns of it, since scripts may rely on that.
     let errors: Vec<String> = wrong.chain(found.errors).map(bare).chain(harm(before, after)).collect();
     let warnings: BTreeSet<String> =
         warnings.filter(|text| errors.iter().all(|error| !text.starts_with(error.as_str()))).collect();
@@ -64,7 +64,7 @@ fn of_devices(cib: &Cib) -> Vec<String> {
         above.any(|one| one.attribute("class") == Some("stonith") || one.name() == "fencing-level")
     };
     let found = check(cib).into_iter().filter(|one| one.severity != Severity::Error && is_device(&one.id));
-    // The metadata of these scripts call no parameter required.
+    // The metadata of these scripts mark no parameter as required.
     let is_bare = |one: &Resource<'_>| {
         one.agent_type().starts_with("external/")
             && one

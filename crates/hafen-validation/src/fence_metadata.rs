@@ -1,17 +1,17 @@
-//! The metadata of a fence agent as Pacemaker's fencer tells it to programs that configure devices: the host to fence and the
-//! action are the cluster's to say, so no configuration needs them; and each device can be started and stopped.
+//! Rewrites a fence agent's metadata as Pacemaker's fencer presents it to configuration tools. The cluster supplies the target
+//! and the action, so those parameters are not required. Every device also has `start` and `stop`.
 
 use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_cib::{Document, Element};
 
 /// Parameters that the cluster fills in.
 const FILLED_IN: [&str; 3] = ["action", "plug", "port"];
-/// What a device can do because the cluster does it.
+/// Actions that the cluster implements for every device.
 const OWN_ACTIONS: [&str; 2] = ["stop", "start"];
-/// How long they may take, as Pacemaker says.
+/// The timeout that Pacemaker advertises for `OWN_ACTIONS`.
 const OWN_TIMEOUT: &str = "20s";
 
-/// What is told; metadata that is no XML, as it is.
+/// Returns the rewritten metadata. Text that is not XML is returned unchanged.
 pub fn as_told(xml: &str) -> String {
     let Ok(mut document) = Document::parse(xml) else { return xml.to_owned() };
     complete(&mut document);

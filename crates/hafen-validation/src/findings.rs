@@ -1,4 +1,4 @@
-//! What is wrong with a change before it counts. What was wrong before, and is not touched, is in nobody's way.
+//! Checks a change before it is committed. Only new problems are reported, so existing ones do not block it.
 
 mod agents;
 mod constraints;
@@ -12,17 +12,17 @@ use hafen_cib::{Cib, Element, checks};
 
 use crate::verify;
 
-/// What was found, a line each (agents that are missing have several).
+/// The findings for a change, one line each. A missing agent takes several lines.
 #[derive(Debug, Default)]
 pub struct Findings {
-    /// What cannot work: these need force.
+    /// Settings that cannot work. Committing them needs force.
     pub errors: Vec<String>,
-    /// What may be meant otherwise.
+    /// Settings that may be unintended.
     pub warnings: Vec<String>,
 }
 
 impl Findings {
-    /// Holds a change against what the cluster reads, and against what agents say of themselves.
+    /// Checks a change against the configuration's rules and the agents' metadata.
     pub fn of(before: &Cib, after: &Cib) -> Self {
         let mut found = Self { errors: new_errors(before, after), warnings: Vec::new() };
         found
@@ -30,7 +30,7 @@ impl Findings {
             .extend(machines::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
         found.errors.extend(constraints::errors(before, after));
         agents::check(before, after, &mut found);
-        // Of its own what an agent says is clearer.
+        // New findings about names, values and references are only warnings.
         let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.mend);
         let known: BTreeSet<String> = checks::check_writing(before).iter().map(text).collect();
         let new = checks::check_writing(after).into_iter().filter(|finding| !known.contains(&text(finding)));
@@ -44,17 +44,17 @@ impl Findings {
         found
     }
 
-    /// Takes in what is not among what was known.
+    /// Adds the findings that are not in `known`.
     fn extend_with_new(&mut self, found: Self, known: &Self) {
         self.errors.extend(found.errors.into_iter().filter(|line| !known.errors.contains(line)));
         self.warnings.extend(found.warnings.into_iter().filter(|line| !known.warnings.contains(line)));
     }
 
-    /// Meta attributes that are new and that nothing reads, of resources, operations and defaults.
+    /// Warns of new meta attributes that nothing reads, in resources, operations and defaults.
     fn meta_attributes(&mut self, before: &Cib, after: &Cib) {
         let known: BTreeSet<(&str, &str)> = meta_names(before).map(|(id, name, _)| (id, name)).collect();
         for (id, name, options) in meta_names(after).filter(|(id, name, _)| !known.contains(&(id, name))) {
-            // Old names were told of with what they are today.
+            // Skip names that have a warning already, such as deprecated ones with their replacements.
             let is_told = self.warnings.iter().any(|warning| warning.contains(name));
             if options::find(options, name).is_some()
                 || is_told
@@ -73,7 +73,8 @@ impl Findings {
         }
     }
 
-    /// What nothing knows as an option of an operation is a parameter for the agent, also where it was mistyped.
+    /// Warns of new operation parameters that resemble an option. An unknown option, even a mistyped one, goes to the agent as a
+    /// parameter.
     fn misspelt_operations(&mut self, before: &Cib, after: &Cib) {
         let known: BTreeSet<(&str, &str)> = operation_parameters(before).collect();
         for (id, name) in operation_parameters(after).filter(|one| !known.contains(one)) {
@@ -86,13 +87,13 @@ impl Findings {
     }
 }
 
-/// What the cluster cannot read, and could before.
+/// Returns the errors of `crm_verify` that a change adds.
 pub fn new_errors(before: &Cib, after: &Cib) -> Vec<String> {
     let known = verify::errors(before);
     verify::errors(after).into_iter().filter(|error| !known.contains(error)).collect()
 }
 
-/// The parameters that operations have of their own, with the id of the operation.
+/// Returns the operation's ID and the parameter's name for each instance attribute of an operation.
 fn operation_parameters(cib: &Cib) -> impl Iterator<Item = (&str, &str)> {
     let all = cib.configuration().into_iter().flat_map(|configuration| configuration.descendants());
     all.filter(|element| element.name() == "op").flat_map(|operation| {
@@ -103,10 +104,10 @@ fn operation_parameters(cib: &Cib) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
-/// The names of all meta attributes, with the id of what has them, and the options that there are for it.
+/// Returns the owner's ID, the name and the owner's valid options for each meta attribute.
 fn meta_names(cib: &Cib) -> impl Iterator<Item = (&str, &str, &'static [OptionInfo])> {
     let all = cib.configuration().into_iter().flat_map(|configuration| configuration.descendants());
-    // Alerts have others.
+    // Alerts have different meta attributes.
     let is_meant = |set: &Element<'_>| {
         set.name() == "meta_attributes"
             && !set.parent().is_some_and(|owner| matches!(owner.name(), "alert" | "recipient"))

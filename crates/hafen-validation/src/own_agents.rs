@@ -1,21 +1,18 @@
-//! The agents that are part of this program. They need no file on the host where somebody asks about them.
+//! The agents that are built into this program. Their metadata is available without an agent file on the host.
 
 use std::collections::BTreeMap;
 
 use hafen_agents::AgentName;
 
-/// Who provides them.
+/// The OCF provider of the built-in agents.
 const PROVIDER: &str = "hafen";
 
-/// Whether an agent would be part of this program.
+/// Whether an agent has the built-in provider, whether or not it exists.
 pub fn is_own(agent: &AgentName) -> bool {
     agent.provider.as_deref() == Some(PROVIDER)
 }
 
-/// What one of them says of itself.
-///
-/// # Errors
-/// There is none of that name; those that there are.
+/// Returns the metadata of a built-in agent. For an unknown name, the error lists the existing agents.
 pub fn metadata(agent: &AgentName) -> Result<String, String> {
     hafen_ocf::metadata(&agent.kind).ok_or_else(|| {
         let known = hafen_ocf::RESOURCE_AGENTS.map(|kind| format!("ocf:{PROVIDER}:{kind}")).join(", ");
@@ -23,7 +20,7 @@ pub fn metadata(agent: &AgentName) -> Result<String, String> {
     })
 }
 
-/// Why a resource could start with these parameters on no host.
+/// Returns the reason why a resource with these parameters could not start on any host, if there is one.
 pub(crate) fn fault(agent: &AgentName, parameters: &BTreeMap<&str, &str>) -> Option<String> {
     hafen_ocf::fault(&agent.kind, parameters)
 }

@@ -1,9 +1,9 @@
-//! A primitive's agent and operations.
+//! Looks up a primitive's agent, and the agent's actions for its operations.
 
 use hafen_cib::metadata::{Action, AgentMetadata};
 use hafen_cib::{Cib, Element};
 
-/// The agent of a primitive or a template, with what comes from its template.
+/// Returns the agent of a primitive or template. A primitive that uses a template has the template's agent.
 pub fn agent_of(cib: &Cib, id: &str) -> Result<String, String> {
     let found = primitive(cib, id).ok_or_else(|| match cib.document().by_id(id) {
         Some(_) => format!("{id} is not a primitive"),
@@ -18,13 +18,13 @@ pub fn agent_of(cib: &Cib, id: &str) -> Result<String, String> {
     Ok(parts.collect::<Vec<_>>().join(":"))
 }
 
-/// A primitive, or a template of some.
+/// Finds a primitive or template by ID.
 pub fn primitive<'c>(cib: &'c Cib, id: &str) -> Option<Element<'c>> {
     let found = cib.document().all_by_id(id).into_iter();
     found.into_iter().find(|one| matches!(one.name(), "primitive" | "template"))
 }
 
-/// The action of the agent that an operation is: of its role and its depth where there are several.
+/// Finds the agent's action for an operation. Among several of that name, it prefers a matching depth and role.
 pub fn action_of<'m>(operation: Element<'_>, metadata: &'m AgentMetadata) -> Option<&'m Action> {
     let name = operation.attribute("name")?;
     let depth = operation
@@ -41,7 +41,7 @@ pub fn action_of<'m>(operation: Element<'_>, metadata: &'m AgentMetadata) -> Opt
         .or_else(|| actions().next())
 }
 
-/// A time as the language writes it.
+/// Formats a duration in the crm syntax.
 pub fn time(milliseconds: u64) -> String {
     if milliseconds.is_multiple_of(1000) {
         format!("{}s", milliseconds / 1000)

@@ -1,4 +1,4 @@
-//! The checks of `crm_verify`: whether a configuration follows its schema and says what can be done.
+//! The checks of `crm_verify`: whether a configuration conforms to its schema, and whether the scheduler accepts it.
 
 mod complaints;
 
@@ -8,8 +8,8 @@ use hafen_cib::{Cib, Document, checks, schema};
 pub use complaints::Complaint;
 use complaints::complaints;
 
-/// What is wrong with a configuration, as `crm_verify -VV` says it: nothing where it says no error that counts. How the hosts
-/// are is no matter here.
+/// Returns the errors that should block a change, worded as by `crm_verify -VV`. Warnings, errors with a weaker fallback, and the
+/// state of hosts do not count.
 pub fn errors(cib: &Cib) -> Vec<String> {
     let report = judge(cib.document().clone());
     let counts = |complaint: &&Complaint| complaint.is_error && !complaint.is_weakened && !complaint.of_state;
@@ -19,24 +19,24 @@ pub fn errors(cib: &Cib) -> Vec<String> {
     report.schema.into_iter().chain(report.complaints.iter().filter(counts).map(Complaint::line)).collect()
 }
 
-/// What is wrong with a configuration.
+/// The result of verifying a configuration.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// Whether `crm_verify` rejects it.
+    /// Whether `crm_verify` rejects the configuration.
     pub invalid: bool,
-    /// Whether it wants to be held against no schema.
+    /// Whether the configuration turns schema validation off.
     pub unchecked: bool,
-    /// What breaks the schema.
+    /// The schema violations.
     pub schema: Vec<String>,
-    /// Whether it follows its schema.
+    /// Whether the configuration conforms to its schema.
     pub conforms: bool,
-    /// What cannot be done as it is written, in Pacemaker's words.
+    /// The scheduler's configuration errors and warnings, in Pacemaker's wording.
     pub complaints: Vec<Complaint>,
-    /// What the upgrade to the present schema drops.
+    /// The settings that the upgrade to the current schema drops.
     pub lost: Vec<String>,
-    /// What the scheduler notices of the cluster's state.
+    /// The scheduler's messages about the cluster's state.
     pub noticed: Vec<String>,
-    /// What else was found, with lines and mends.
+    /// Hafen's own findings, with line numbers and hints.
     pub found: Vec<String>,
 }
 

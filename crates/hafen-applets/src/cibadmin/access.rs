@@ -1,4 +1,4 @@
-//! `cibadmin -Q --show-access`: what a user may do with each element.
+//! `cibadmin -Q --show-access`: annotates each element with a user's permissions.
 
 use std::io::IsTerminal;
 
@@ -8,7 +8,7 @@ use hafen_cib::{Document, Element};
 use super::super::output::{CrmExit, Failed};
 use super::super::source::user_named;
 
-/// How the permissions are shown.
+/// Output style of the permissions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Style {
     Text,
@@ -16,7 +16,7 @@ enum Style {
     Namespace,
 }
 
-/// The CIB that was printed, once more with the permissions of a user by its own lists, whether or not they are enabled.
+/// Annotates the printed CIB `text` with a user's permissions. Evaluates the ACLs in that CIB, even if they are disabled.
 pub(super) fn shown(text: &str, name: &str, how: &str) -> Result<String, Failed> {
     let failed = |reason: &str| {
         let text = format!("Could not evaluate access per request ({name}, error: {reason})");
@@ -26,7 +26,7 @@ pub(super) fn shown(text: &str, name: &str, how: &str) -> Result<String, Failed>
     if user.is_almighty() {
         return Err(failed("Already in requested state"));
     }
-    // A part of a CIB, or one whose schema that user may not see, is none that could be judged.
+    // ACLs cannot be evaluated on a CIB fragment, or on a CIB whose `validate-with` is hidden from the user.
     let is_cib = |root: Element<'_>| root.name() == "cib" && root.attribute("validate-with").is_some();
     let cib = Document::parse(text).ok().filter(|document| is_cib(document.root()));
     let cib = cib.ok_or_else(|| failed("Update does not conform to the configured schema"))?;
@@ -47,13 +47,13 @@ struct Shown<'a> {
     cib: &'a Document,
     rights: &'a Rights,
     style: Style,
-    /// The elements that the present line lies in: their access, and the prefix of their names.
+    /// Stack of the elements that enclose the current line, each with its access and its name prefix.
     open: Vec<(Access, String)>,
     text: String,
 }
 
 impl Shown<'_> {
-    /// Writes the CIB as it was printed, which has a line for each tag, with the access to each element.
+    /// Writes the printed CIB, which has one tag per line, annotated with the access to each element.
     fn lines(&mut self, printed: &str) {
         let root = self.cib.root();
         let mut elements = std::iter::once(root).chain(root.descendants());
@@ -62,7 +62,7 @@ impl Shown<'_> {
             let tag = line.trim_start();
             let indent = line.get(..line.len() - tag.len()).unwrap_or_default();
             if in_comment || tag.starts_with("<!--") {
-                // Comments get blanks inside and an empty line behind.
+                // Comments are padded with spaces and followed by an empty line.
                 let begun = if in_comment { line.to_owned() } else { line.replacen("<!--", "<!-- ", 1) };
                 in_comment = !line.contains("-->");
                 let ended = if in_comment { begun } else { begun.replacen("-->", " -->\n", 1) };
@@ -79,7 +79,7 @@ impl Shown<'_> {
         }
     }
 
-    /// Writes the line that an element begins with; `rest` is what follows the `<`.
+    /// Writes an element's opening line. `rest` is the text after the `<`.
     fn begin(&mut self, element: Element<'_>, indent: &str, rest: &str) {
         let access = self.rights.access(element);
         let above = self.open.last().map(|(access, _)| *access);
@@ -116,7 +116,7 @@ impl Shown<'_> {
         }
     }
 
-    /// The declarations of the prefixes that are used.
+    /// Returns the `xmlns` declarations of the prefixes in use.
     fn namespaces(&self) -> String {
         let root = self.cib.root();
         let used = |access: &Access| {

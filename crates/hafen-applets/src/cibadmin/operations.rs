@@ -1,4 +1,4 @@
-//! What `cibadmin` does to a CIB.
+//! The operations by which `cibadmin` changes a CIB.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::super::crm_diff::with_version;
 use super::super::output::within;
 use super::{find_section, query};
 
-/// What a change is about.
+/// Part of the CIB that a change applies to.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Target<'a> {
     Whole,
@@ -18,22 +18,22 @@ pub(super) enum Target<'a> {
     XPath(&'a str),
 }
 
-/// A change that is asked for.
+/// A requested change.
 #[derive(Debug)]
 pub(super) struct Change<'a> {
     pub(super) target: Target<'a>,
     pub(super) input: Option<&'a Document>,
     pub(super) allow_create: bool,
-    /// Whether all elements that an XPath finds are meant, not the first one alone.
+    /// Whether the change applies to all XPath matches, instead of only the first.
     pub(super) multiple: bool,
 }
 
-/// Why a change is not made.
+/// Reason why a change is rejected.
 #[derive(Debug)]
 pub(super) enum Refusal {
-    /// There is such an element already (its XML for the answer).
+    /// The element exists already. Holds the XML of the reply.
     Exists(String),
-    /// The section to add to is missing (the XML for the answer).
+    /// The section to add to is missing. Holds the XML of the reply.
     NoSection(String),
     Invalid,
     Missing,
@@ -41,12 +41,12 @@ pub(super) enum Refusal {
     Schema,
     Patch,
     Newer,
-    /// The XPath is not understood.
+    /// The XPath uses an unsupported feature. Holds the error text.
     XPath(String),
 }
 
 impl Refusal {
-    /// What is printed of elements that were not added.
+    /// Returns the XML to print for an element that was not added.
     pub(super) fn answer(&self) -> String {
         match self {
             Self::Exists(xml) | Self::NoSection(xml) => xml.clone(),
@@ -55,13 +55,13 @@ impl Refusal {
     }
 }
 
-/// What was put in its place anew, whether it differs or not.
+/// Part of the CIB that was replaced. A replacement raises the version even if the content is identical.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Renewed {
     Nothing,
     /// A part of the configuration.
     Configured,
-    /// The configuration as a whole, or what stands beside it.
+    /// The whole configuration, or an element outside it.
     Other,
 }
 
@@ -72,8 +72,8 @@ impl Renewed {
     }
 }
 
-/// Raises the version as Pacemaker does for a file: the epoch where the configuration differs or a part of it is new, else the
-/// updates.
+/// Raises the version as Pacemaker does for a file: `epoch` if the configuration changed or a part of it was replaced,
+/// `num_updates` for any other change.
 pub(super) fn count(before: &Cib, after: &mut Cib, renewed: Renewed) {
     let configuration = |cib: &Cib| cib.configuration().map(|configuration| configuration.to_xml());
     let version = after.version();
@@ -120,14 +120,14 @@ impl Change<'_> {
         let mut complete = input.clone();
         let versioned = input.root().child("version").is_some();
         if !versioned {
-            // One without versions fits every version.
+            // A patchset without versions applies to any version.
             complete = with_version(complete, version, version);
         }
         let patchset = Patchset::from_document(complete).map_err(|_| Refusal::Patch)?;
         match patchset.source().cmp(&version) {
             std::cmp::Ordering::Less => return Err(Refusal::Older),
             std::cmp::Ordering::Greater => return Err(Refusal::Newer),
-            // It would lead nowhere.
+            // The patchset would not raise the version.
             std::cmp::Ordering::Equal if versioned && patchset.target() <= version => {
                 return Err(Refusal::Older);
             }
@@ -144,7 +144,7 @@ impl Change<'_> {
     fn by_path(&self, command: char, path: &str, cib: &mut Cib) -> Result<Renewed, Refusal> {
         let found: Vec<NodeId> = match query::elements(cib, path) {
             Ok(elements) => elements.into_iter().map(Element::node).collect(),
-            // Debian's finds nothing with what is no XPath; to delete nothing is no error.
+            // For Debian's `cibadmin`, an invalid XPath matches nothing, and deleting nothing is not an error.
             Err(Some(text)) => return Err(Refusal::XPath(text)),
             Err(None) => Vec::new(),
         };
@@ -154,7 +154,7 @@ impl Change<'_> {
         }
         let found = if self.multiple { found.as_slice() } else { found.get(..1).unwrap_or_default() };
         if deleting {
-            // What is inside of others goes first.
+            // Remove descendants before their ancestors.
             for node in found.iter().rev() {
                 if cib.document().element(*node).parent().is_none() {
                     return Err(Refusal::Invalid);
@@ -180,7 +180,7 @@ impl Change<'_> {
         Ok(renewed)
     }
 
-    /// The input, or the section of it where the input is a whole CIB or configuration.
+    /// Returns the target section of the input if the input is a whole CIB, otherwise the input itself.
     fn input_of<'a>(&self, input: Element<'a>) -> Element<'a> {
         let Target::Section(name) = self.target else { return input };
         if input.name() == name || input.name() != "cib" {
@@ -197,7 +197,7 @@ impl Change<'_> {
     fn create(&self, cib: &mut Cib, input: Element<'_>) -> Result<Renewed, Refusal> {
         let input = self.input_of(input);
         let name = match self.target {
-            // Without a section it sets what exists.
+            // Without a section, create behaves like modify.
             Target::Whole => return self.modify(cib, input).map(|()| Renewed::Nothing),
             Target::Section(name) if input.name() != "cib" => name,
             Target::Section(_) => return self.modify(cib, input).map(|()| Renewed::Nothing),
@@ -219,7 +219,7 @@ impl Change<'_> {
         Ok(Renewed::Nothing)
     }
 
-    /// The element that the target names, for changes of what is inside.
+    /// Returns the element below which a change searches: the target section or the root. `None` if the section is missing.
     fn top(&self, cib: &Cib) -> Option<NodeId> {
         match self.target {
             Target::Section(name) => find_section(cib, name).map(Element::node),
@@ -229,7 +229,7 @@ impl Change<'_> {
 
     fn modify(&self, cib: &mut Cib, input: Element<'_>) -> Result<(), Refusal> {
         let input = self.input_of(input);
-        // An optional section that is named is there.
+        // A named optional section is created if it is missing.
         let top = match (self.target, input.name()) {
             (_, "cib") | (Target::Whole | Target::XPath(_), _) => cib.root().node(),
             (Target::Section("configuration"), _) => cib.configuration().ok_or(Refusal::Schema)?.node(),
@@ -282,13 +282,13 @@ impl Change<'_> {
     }
 }
 
-/// The first element, from one on down, of the same name and id.
+/// Finds the first element with the name and ID of `input`, among `top` and its descendants.
 fn matching(top: Element<'_>, input: Element<'_>) -> Option<NodeId> {
     let like = |element: &Element<'_>| element.name() == input.name() && element.id() == input.id();
     std::iter::once(top).chain(top.descendants()).find(like).map(Element::node)
 }
 
-/// Sets an element's attributes, and merges its children in the same way, or adds them where there are none.
+/// Copies the attributes of `source` to `target`. Children are merged recursively, or added if they have no counterpart.
 fn merge(cib: &mut Cib, target: NodeId, source: Element<'_>) {
     let mut open = vec![(target, source)];
     while let Some((target, source)) = open.pop() {
@@ -309,8 +309,8 @@ fn merge(cib: &mut Cib, target: NodeId, source: Element<'_>) {
     }
 }
 
-/// Adds an element. Where the same id stands twice beside each other in it, the later one is merged into the first, as if it came
-/// alone.
+/// Adds an element. If siblings in it share a name and ID, the later one is merged into the first, as if it were added
+/// separately.
 fn add(cib: &mut Cib, parent: NodeId, element: Element<'_>) {
     let twice = |of: Element<'_>| {
         let mut seen = BTreeSet::new();
@@ -324,7 +324,7 @@ fn add(cib: &mut Cib, parent: NodeId, element: Element<'_>) {
     }
 }
 
-/// What `NAME++` and `NAME+=N` make of a value.
+/// Evaluates `NAME++` or `NAME+=N` on the old value. `None` if `new` is neither.
 fn sum(name: &str, old: &str, new: &str) -> Option<String> {
     let rest = new.strip_prefix(name)?;
     let number = |text: &str| {
@@ -360,8 +360,8 @@ fn erase(cib: &mut Cib) {
     cib.set_version(Version { admin_epoch: version.admin_epoch.saturating_add(1), ..version });
 }
 
-/// The patchset as Pacemaker applies it: to delete what is not there is done already, and a modified element gets the attributes
-/// of the result that is shown, in that order.
+/// Adjusts a patchset so that it applies as in Pacemaker. Deletions of missing elements are dropped, and a modified element gets
+/// the attributes of its `change-result`, in that order.
 pub(in super::super) fn as_pacemaker_applies(patchset: Patchset, cib: &Cib) -> Result<Patchset, PatchError> {
     let mut document = Document::parse(&patchset.to_xml())?;
     let missing = |change: &Element<'_>| {
@@ -392,7 +392,7 @@ pub(in super::super) fn as_pacemaker_applies(patchset: Patchset, cib: &Cib) -> R
     Patchset::from_document(document)
 }
 
-/// The lists of changed attributes, each with the attributes that come of it.
+/// Returns each `change-list` of a patchset with the attributes of its `change-result`.
 fn shown_results(patch: &Document) -> Vec<(NodeId, Vec<(String, String)>)> {
     let result = |change: Element<'_>| {
         let shown = change.child("change-result")?.children().next()?;
@@ -402,7 +402,7 @@ fn shown_results(patch: &Document) -> Vec<(NodeId, Vec<(String, String)>)> {
     patch.root().children_named("change").filter_map(result).collect()
 }
 
-/// The answer to an element that was not added.
+/// Builds the `failed_update` reply for an element that was not added.
 fn answer(element: Element<'_>, reason: &str) -> String {
     let head = format!(
         "failed_update id=\"{}\" object-type=\"{}\" operation=\"cib_create\" reason=\"{reason}\"",

@@ -1,4 +1,4 @@
-//! `cibadmin -Q`.
+//! `cibadmin -Q`: prints the CIB, a section or the matches of an XPath.
 
 use hafen_cib::xpath::{XPath, XPathNode};
 use hafen_cib::{Cib, Document, Element};
@@ -12,19 +12,19 @@ fn no_such() -> Failed {
     call_failed(CrmExit::NoSuchObject, "No such device or address")
 }
 
-/// Prints the CIB, or the part of it that is asked for.
+/// Prints the CIB, or the requested part of it.
 pub(super) fn query(given: &Given, source: &mut Source) -> Result<Printed, Failed> {
     let by_path = given.last(&['o', 'A']) == Some('A');
     let section = if given.last(&['o', 'A']) == Some('o') { section(given)? } else { None };
     let mut cib = source.cib(true)?;
-    // Of what a user may see, only that is printed: no valid CIB has an empty configuration.
+    // No valid CIB has an empty configuration, so ACL filtering emptied it. Print only what the user may see.
     let empty = cib.configuration().filter(|all| all.children().next().is_none()).map(|all| all.node());
     if let (Some(empty), None) = (empty, source.daemon()) {
         cib.document_mut().remove(empty);
     }
     let text = match (by_path, section) {
         (true, _) => found(&cib, given)?,
-        // Paths are told of what an XPath finds.
+        // --node-path prints only the paths of XPath matches.
         _ if given.has('e') && !given.has('S') => String::new(),
         (_, Some(name)) => shown(find_section(&cib, name).ok_or_else(no_such)?, given),
         (_, None) => shown(cib.root(), given),
@@ -36,7 +36,7 @@ pub(super) fn query(given: &Given, source: &mut Source) -> Result<Printed, Faile
     Ok(Printed { text, ..Printed::default() })
 }
 
-/// An element as it is printed.
+/// Formats an element, without its children if `--no-children` is given.
 fn shown(element: Element<'_>, given: &Given) -> String {
     if !given.has('n') {
         return element.to_xml() + "\n";
@@ -54,7 +54,7 @@ fn found(cib: &Cib, given: &Given) -> Result<String, Failed> {
     let elements = match elements(cib, path) {
         Ok(elements) => elements,
         Err(error) => {
-            // Debian's has no other word for it; why is told in addition where it is more than a slip.
+            // Debian's `cibadmin` has only this one error. The reason is added if the XPath uses an unsupported feature.
             let mut failed = no_such();
             failed.text = error;
             return Err(failed);
@@ -74,8 +74,9 @@ fn found(cib: &Cib, given: &Given) -> Result<String, Failed> {
     }
 }
 
-/// The elements that an XPath finds; of anything else, the element around it. The error is what is not understood,
-/// nothing for what is no XPath at all or finds no nodes.
+/// Returns the elements that an XPath matches. A matched attribute yields its element, and the document root yields `cib`.
+///
+/// The error holds a text if the XPath uses an unsupported feature. It is `None` if the XPath is invalid or yields no node set.
 pub(in super::super) fn elements<'a>(cib: &'a Cib, path: &str) -> Result<Vec<Element<'a>>, Option<String>> {
     let told = |error: hafen_cib::xpath::XPathError| match error.is_unsupported() {
         true => Some(error.to_string()),

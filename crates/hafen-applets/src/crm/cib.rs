@@ -1,4 +1,4 @@
-//! The level `cib`: shadow copies, on which changes are tried before they count.
+//! The level `cib`: shadow copies, on which changes can be tried before they are committed.
 
 use std::process::ExitCode;
 
@@ -16,21 +16,21 @@ use crate::options::Given;
 use crate::output::{self, CrmExit, Failed};
 use crate::source::{self, Chosen};
 
-/// Letters of `crm_shadow`.
+/// Option letters of `crm_shadow`.
 const CREATE: char = 'c';
 const CREATE_EMPTY: char = 'e';
 const COMMIT: char = 'C';
 const DELETE: char = 'D';
 const RESET: char = 'r';
 
-/// Has `crm_shadow` do something; what it says of the environment holds for other shells.
+/// Runs a `crm_shadow` command. Its output is dropped, because its hints on the environment are meant for other shells.
 fn crm_shadow(shell: &Shell, letter: char, name: &str) -> Outcome {
     let options = vec![('b', None), ('f', None), (letter, Some(name.to_owned()))];
     let done = crm_shadow::act(&Given { options, ..Given::default() });
     done.map(|_| ()).map_err(|failed| shell.report_failure(&failed))
 }
 
-/// Keeps a copy as it is now as what it was made of; without one, nothing is known of that.
+/// Saves the shadow copy's current content as its merge base. If `is_known` is false, deletes the base instead.
 fn keep_base(shell: &Shell, name: &str, is_known: bool) -> Outcome {
     let base = source::base_file(name);
     let kept = match is_known {
@@ -43,12 +43,12 @@ fn keep_base(shell: &Shell, name: &str, is_known: bool) -> Outcome {
     kept.or_else(|error| shell.fail(&format!("{}: {}", base.display(), output::reason(&error))))
 }
 
-/// What a copy was made of, where that is known.
+/// Returns the CIB that a shadow copy was made from, if it is known.
 fn base_of(name: &str) -> Option<Cib> {
     Cib::parse(&std::fs::read_to_string(source::base_file(name)).ok()?).ok()
 }
 
-/// A copy's name is a part of a file's.
+/// Validates a shadow copy's name, which becomes part of a file name.
 fn named(shell: &Shell, name: &str) -> Outcome {
     let is_name = |char: char| char.is_ascii_alphanumeric() || "-_.+@".contains(char);
     if name.is_empty() || name.starts_with(['-', '.']) || !name.chars().all(is_name) {
@@ -57,7 +57,7 @@ fn named(shell: &Shell, name: &str) -> Outcome {
     Ok(())
 }
 
-/// There is a copy of that name.
+/// Fails unless a shadow copy of that name exists.
 fn known(shell: &Shell, name: &str) -> Outcome {
     named(shell, name)?;
     if source::shadow_file(name).exists() {
@@ -71,7 +71,7 @@ fn known(shell: &Shell, name: &str) -> Outcome {
     shell.fail(&format!("there is no copy {name}: {hint}"))
 }
 
-/// Nothing is changed and not committed: a change belongs to what it was made on.
+/// Fails if there are uncommitted changes, because they belong to the CIB on which they were made.
 fn unchanged(shell: &Shell) -> Outcome {
     if shell.changed_draft().is_some() {
         return shell.fail(
@@ -81,13 +81,13 @@ fn unchanged(shell: &Shell) -> Outcome {
     Ok(())
 }
 
-/// Goes on with another copy, or with the cluster.
+/// Switches to another shadow copy or to the live cluster, and discards the draft.
 fn turn(shell: &mut Shell, chosen: Chosen) {
     shell.forget_draft();
     source::choose(chosen);
 }
 
-/// The copies that there are.
+/// Returns the sorted names of all shadow copies.
 fn names() -> Vec<String> {
     let entries = std::fs::read_dir(source::shadow_folder()).into_iter().flatten().flatten();
     let mut names: Vec<String> = entries
@@ -109,7 +109,7 @@ pub(super) fn list(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// The words that are none of these, and which of these were given.
+/// Splits `words` into those that are not in `known` and those that are.
 fn split<'w>(words: &'w [String], known: &[&str]) -> (Vec<&'w str>, Vec<&'w str>) {
     words.iter().map(String::as_str).partition(|word| !known.contains(word))
 }
@@ -135,11 +135,11 @@ pub(super) fn new(shell: &mut Shell, words: &[String]) -> Outcome {
     begin(shell, name)
 }
 
-/// Works on a copy that was just made, and says so.
+/// Switches to a newly created shadow copy and prints a message.
 fn begin(shell: &mut Shell, name: &str) -> Outcome {
     turn(shell, Chosen::Shadow(name.to_owned()));
     match shell.mode {
-        // Nothing follows.
+        // A one-shot shell exits here, so explain how to select the copy.
         Mode::Once => outln!("copy {name} is made: `hafen crm -c {name}` works on it"),
         Mode::Terminal | Mode::Script => outln!("copy {name} is made, and in use"),
     }
@@ -164,7 +164,7 @@ pub(super) fn use_(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// The copy that is named, or else the one in use.
+/// Returns the shadow copy named in `words`, or else the one in use.
 fn meant(shell: &Shell, words: &[&str], command: &str) -> Result<String, ExitCode> {
     let name = match words {
         [] => source::shadow(),
@@ -209,7 +209,7 @@ pub(super) fn delete(shell: &mut Shell, words: &[String]) -> Outcome {
     keep_base(shell, name, false)
 }
 
-/// Makes a copy the cluster's configuration, after what that leads to was shown.
+/// Commits a shadow copy to the cluster, after a preview of the effects.
 pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
     let (names, given) = split(words, &["force"]);
     let name = meant(shell, &names, "commit")?;
@@ -224,7 +224,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
         return shell.fail(&format!("copy {name} has errors: `commit {name} force` applies it anyway"));
     }
     let before = source::choose(Chosen::Live);
-    // Without knowing what it was made of, or by force, the copy takes the cluster's place as it is.
+    // Without a known base, or with force, the copy replaces the cluster's CIB instead of being merged.
     let outcome = match base_of(&name).filter(|_| !force) {
         Some(base) => merge_live(shell, &name, &base, &copy),
         None => replace_live(shell, &name, &copy),
@@ -241,7 +241,7 @@ fn replace_live(shell: &Shell, name: &str, copy: &Cib) -> Outcome {
     crm_shadow(shell, COMMIT, name)
 }
 
-/// Makes the copy's changes in the cluster's configuration as it is by now.
+/// Merges the shadow copy's changes into the cluster's current configuration.
 fn merge_live(shell: &Shell, name: &str, base: &Cib, copy: &Cib) -> Outcome {
     let met = |conflicts: Vec<Conflict>| {
         let notes = conflicts.iter().take(LINES_MAXIMUM).map(|one| {
@@ -271,7 +271,7 @@ fn confirmed(shell: &Shell, wanted: &Cib) -> Outcome {
     Err(ExitCode::FAILURE)
 }
 
-/// Makes a copy of a file, or of the input of a transition.
+/// Creates a shadow copy from a file or from a transition's input.
 pub(super) fn import(shell: &mut Shell, words: &[String]) -> Outcome {
     let (words, given) = split(words, &["force"]);
     let (file, name) = match words.as_slice() {

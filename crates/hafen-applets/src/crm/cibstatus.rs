@@ -1,4 +1,4 @@
-//! The level `cibstatus`: a copy of the status section, to see what the cluster would do if things were otherwise.
+//! The level `cibstatus`: edits a copy of the status section, to simulate how the cluster would react.
 
 use std::process::ExitCode;
 
@@ -13,7 +13,7 @@ use crate::{output, source};
 
 const LIVE: &str = "live";
 const SHADOW: &str = "shadow:";
-/// Exit statuses of agents by crmsh's names.
+/// Agent exit codes, by their names in crmsh.
 const RESULTS: [(&str, u8); 10] = [
     ("success", 0),
     ("generic", 1),
@@ -28,7 +28,6 @@ const RESULTS: [(&str, u8); 10] = [
 ];
 const OPERATION: &str = "it is `op OPERATION ID HOST RESULT`: RESULT is 0 to 9 or a name such as not_running";
 
-/// The status section, changed for a try.
 pub(super) static CIBSTATUS: Level = Level {
     word: "cibstatus",
     help: "try out what the cluster would do if hosts or resources failed",
@@ -74,24 +73,24 @@ pub(super) static CIBSTATUS: Level = Level {
     levels: &[],
 };
 
-/// What is pretended.
+/// The simulated status.
 #[derive(Default)]
 pub(super) struct State {
-    /// A whole CIB with the changed status; nothing while the status is the cluster's.
+    /// File with a whole CIB that has the simulated status. `None` while the live status is in use.
     file: Option<NamedTempFile>,
     origin: Option<String>,
     changes: Vec<String>,
 }
 
 impl State {
-    /// The changed status, if there is one.
+    /// Returns the CIB with the simulated status, if there is one.
     pub(super) fn cib(&self) -> Option<Cib> {
         let text = std::fs::read_to_string(self.file.as_ref()?.path()).ok()?;
         Cib::parse(&text).ok()
     }
 }
 
-/// Runs `crm_simulate` with these words.
+/// Runs `crm_simulate` with these arguments.
 fn crm_simulate(words: &[&str]) -> Outcome {
     let words = std::iter::once("crm_simulate").chain(words.iter().copied());
     match crate::crm_simulate::run(words.map(Into::into).collect()) {
@@ -100,7 +99,7 @@ fn crm_simulate(words: &[&str]) -> Outcome {
     }
 }
 
-/// The CIB that is worked on, and the file that holds it.
+/// Returns the path of the file with the simulated status. Creates it from the current CIB on first use.
 fn file(shell: &mut Shell) -> Result<String, ExitCode> {
     if shell.status.file.is_none() {
         let cib = shell.read(true)?;
@@ -120,7 +119,7 @@ fn keep(shell: &mut Shell, cib: &Cib) -> Outcome {
     }
 }
 
-/// Pretends something, and remembers it.
+/// Injects a change into the simulated status, and records its description `told` for `show changed`.
 fn pretend(shell: &mut Shell, words: &[&str], told: String) -> Outcome {
     let file = file(shell)?;
     crm_simulate(&[&["-x", &file, "-I", &file, "--output-to=/dev/null"], words].concat())?;
@@ -156,7 +155,7 @@ pub(super) fn save(shell: &mut Shell, words: &[String]) -> Outcome {
     };
     let path = to.strip_prefix(SHADOW).map_or_else(|| to.clone().into(), source::shadow_file);
     let ours = present(shell)?;
-    // A configuration that is there already stays.
+    // If the file holds a CIB already, keep its configuration.
     let old = source::text(&path).ok().and_then(|text| Document::parse(&text).ok());
     let mut kept = old.filter(|old| old.root().name() == "cib").unwrap_or_else(|| ours.document().clone());
     let root = kept.root().node();
@@ -217,7 +216,7 @@ fn known_host(shell: &Shell, host: &str) -> Outcome {
 pub(super) fn op(shell: &mut Shell, words: &[String]) -> Outcome {
     let [operation, id, rest @ ..] = words else { return shell.fail(OPERATION) };
     let cib = present(shell)?;
-    // crmsh's own texts have host and result in either order.
+    // crmsh's documentation has the host and the result in either order.
     let is_host = |word: &&String| cib.configured_nodes().any(|node| node.uname() == word.as_str());
     let result = |word: &String| {
         let named = RESULTS.iter().find(|(name, _)| name == word).map(|(_, code)| *code);
@@ -280,7 +279,7 @@ pub(super) fn simulate(shell: &mut Shell, words: &[String]) -> Outcome {
     plan(shell, words, "-S")
 }
 
-/// What the cluster would do with a configuration, as `crm_simulate` tells it.
+/// Prints what `crm_simulate` predicts for a CIB.
 pub(super) fn simulate_cib(shell: &Shell, cib: &Cib, words: &[String]) -> Outcome {
     match tempfile(&cib.to_xml(), "xml") {
         Ok(file) => simulated(shell, &file.path().to_string_lossy(), words, "-S"),
@@ -293,12 +292,12 @@ fn plan(shell: &mut Shell, words: &[String], how: &str) -> Outcome {
     simulated(shell, &file, words, how)
 }
 
-/// `crm_simulate` on a file, with the words that `ptest` takes.
+/// Runs `crm_simulate` on a file, translating the arguments of `ptest`.
 fn simulated(shell: &Shell, file: &str, words: &[String], how: &str) -> Outcome {
     let mut switches = vec!["-x", file, how];
     for word in words {
         match word.as_str() {
-            // No graph is drawn, and all actions are told.
+            // No graph is ever drawn, and all actions are always printed.
             "nograph" | "actions" => {}
             "scores" => switches.push("-s"),
             "utilization" => switches.push("-U"),

@@ -1,4 +1,4 @@
-//! The levels `cluster` and `corosync`: what hafen itself does for a cluster as a whole, by its own words.
+//! The levels `cluster` and `corosync`. Most of their commands map to `hafen` commands.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -13,18 +13,18 @@ use super::shell::{Outcome, Shell};
 use crate::crm_attribute::Deed;
 use crate::output;
 
-/// The file of Corosync, and the variable by which Corosync itself is told of another one.
+/// Corosync's configuration file, and the environment variable that overrides its path for Corosync too.
 const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
 const COROSYNC_CONF_VARIABLE: &str = "COROSYNC_MAIN_CONFIG_FILE";
-/// How long a start is waited for, and how often it is looked.
+/// Default timeout, maximum timeout and polling interval of `wait_for_startup`.
 const STARTUP_SECONDS: u64 = 60;
 const STARTUP_SECONDS_MAXIMUM: u64 = 24 * 60 * 60;
 const STARTUP_LOOK: Duration = Duration::from_millis(500);
-/// More of the end of a log is not shown.
+/// Limit of the log tail that is shown.
 const LOG_BYTES_MAXIMUM: usize = 1024 * 1024;
 const CONF_BYTES_MAXIMUM: usize = 16 << 20;
 
-/// Does it by a command of hafen: its words, and those that were given.
+/// Runs `hafen` with the fixed arguments `own`, followed by the user's arguments `given`.
 fn hafen(shell: &Shell, own: &[&str], given: &[String]) -> Outcome {
     let started = output::hafen().and_then(|mut command| command.args(own).args(given).status());
     match started {
@@ -37,7 +37,7 @@ fn hafen(shell: &Shell, own: &[&str], given: &[String]) -> Outcome {
     }
 }
 
-/// Says what to do instead, and why.
+/// Fails with a message that names the alternative to an unsupported command.
 fn instead(shell: &Shell, text: &str) -> Outcome {
     shell.fail(text)
 }
@@ -71,12 +71,12 @@ pub(super) fn add(shell: &mut Shell, words: &[String]) -> Outcome {
 pub(super) fn leave(shell: &mut Shell, words: &[String]) -> Outcome {
     let question = "Remove this host from the cluster? Its resources move to other hosts or stop.";
     shell.agree(question, "this removes this host from the cluster")?;
-    // It has been asked.
+    // The user has confirmed already.
     let words: Vec<String> = words.iter().filter(|word| *word != "--yes").cloned().collect();
     hafen(shell, &["leave", "--yes"], &words)
 }
 
-/// Takes hosts out that are off. Options that crmsh has for it may stand before and behind the names.
+/// Removes hosts that are powered off. crmsh's options may come before or after the names.
 pub(super) fn remove(shell: &mut Shell, words: &[String]) -> Outcome {
     let (options, hosts): (Vec<String>, Vec<String>) =
         words.iter().cloned().partition(|word| word.starts_with('-'));
@@ -99,7 +99,7 @@ pub(super) fn remove(shell: &mut Shell, words: &[String]) -> Outcome {
     hafen(shell, &["remove"], &hosts)
 }
 
-/// Starting and ending services is the system's.
+/// Refers the user to systemd, which starts and stops the services.
 pub(super) fn start(shell: &mut Shell, _words: &[String]) -> Outcome {
     instead(shell, "on each host, run `systemctl start corosync hafen`")
 }
@@ -206,7 +206,7 @@ pub(super) fn corosync_show(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// All values at a path, or what the sections there hold.
+/// Returns all values at a path. If the path names sections, returns their contents.
 fn values(section: &Section, path: &[&str]) -> Vec<String> {
     let Some((first, rest)) = path.split_first() else { return Vec::new() };
     let found = section.items.iter().filter_map(|item| match item {
@@ -218,7 +218,7 @@ fn values(section: &Section, path: &[&str]) -> Vec<String> {
     found.flatten().collect()
 }
 
-/// What a section holds, as paths and values.
+/// Flattens a section into `path: value` lines.
 fn pairs(section: &Section, lead: &str) -> Vec<String> {
     let found = section.items.iter().map(|item| match item {
         Item::Pair { key, value } => vec![format!("{lead}{key}: {value}")],
@@ -248,7 +248,7 @@ pub(super) fn corosync_status(shell: &mut Shell, words: &[String]) -> Outcome {
     }
 }
 
-/// Does it by a tool of Corosync, on this host.
+/// Runs one of Corosync's tools on this host.
 fn of_corosync(shell: &Shell, tool: &str, words: &[&str]) -> Outcome {
     match Command::new(tool).args(words).status() {
         Ok(status) if status.success() => Ok(()),
@@ -276,7 +276,7 @@ pub(super) fn corosync_log(shell: &mut Shell, words: &[String]) -> Outcome {
 }
 
 pub(super) fn corosync_reload(shell: &mut Shell, _words: &[String]) -> Outcome {
-    // A cluster that Hafen did not set up has no certificates to ask its hosts with.
+    // A cluster that Hafen did not set up has no certificates for querying its hosts, so the check is skipped there.
     let host = Host::this(Paths::default()).ok().filter(|host| host.credentials().is_ok());
     if let Some(host) = host
         && let Err(error) = change::must_be_one_corosync(&host, &BTreeSet::new())

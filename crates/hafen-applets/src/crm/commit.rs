@@ -1,4 +1,4 @@
-//! Making changes count: what they lead to is shown before, and what changed meanwhile is not overwritten.
+//! Commits a draft: previews its effects first, and does not overwrite concurrent changes.
 
 use std::process::ExitCode;
 
@@ -52,7 +52,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
     if shell.settings.wait { shell.wait() } else { Ok(()) }
 }
 
-/// Whether the changes are to be committed: what is in their way, and what they lead to.
+/// Validates the changes and shows their effects. Returns `false` if the user declines to commit them.
 fn check_and_confirm(
     shell: &Shell,
     base: &Cib,
@@ -80,7 +80,7 @@ fn check_and_confirm(
         fencings_after_maintenance(shell, &present, &wanted)?.iter().map(|text| format!("error: {text}")),
     );
     found.errors.iter().chain(&found.warnings).for_each(|line| eprintln!("{line}"));
-    // No cluster takes it in, whatever is forced.
+    // A cluster rejects a schema violation even with force.
     if conforms(&present) && !conforms(&wanted) {
         shell
             .fail("this does not follow the schema of the configuration, and `force` does not change that")?;
@@ -94,7 +94,7 @@ fn check_and_confirm(
     confirmed(shell, &wanted)
 }
 
-/// An error for each host that a change would have fenced by ending maintenance mode.
+/// Returns an error text for each host that would be fenced because the change ends maintenance mode.
 fn fencings_after_maintenance(shell: &Shell, present: &Cib, wanted: &Cib) -> Result<Vec<String>, ExitCode> {
     if !present.property_boolean("maintenance-mode") || shell.source()?.daemon().is_none() {
         return Ok(Vec::new());
@@ -105,7 +105,7 @@ fn fencings_after_maintenance(shell: &Shell, present: &Cib, wanted: &Cib) -> Res
     failure.map_or(Ok(fencings.into_iter().map(|text| text + ". Bring it back first").collect()), Err)
 }
 
-/// What an option does not take would count as if it were not set.
+/// Rejects new invalid option values, which the cluster would treat as unset.
 fn refuse_wrong_values(shell: &Shell, present: &Cib, wanted: &Cib) -> Outcome {
     let known = wrong_values(present);
     let mut wrong = wrong_values(wanted);
@@ -115,7 +115,8 @@ fn refuse_wrong_values(shell: &Shell, present: &Cib, wanted: &Cib) -> Outcome {
     shell.fail(&format!("{last}. Nothing was changed."))
 }
 
-/// A running cluster does not take in what it would start a second time, as the status section says that came with it.
+/// Rejects a configuration that would make a live cluster start a resource twice, judging by the status section that came with
+/// it.
 pub(super) fn refuse_second_starts(shell: &Shell, wanted: &Cib, status: Option<Element<'_>>) -> Outcome {
     let Some(status) = status else { return Ok(()) };
     if shell.source()?.daemon().is_none() {
@@ -124,7 +125,7 @@ pub(super) fn refuse_second_starts(shell: &Shell, wanted: &Cib, status: Option<E
     would_start_twice(wanted, status, output::now()).map_or(Ok(()), |reason| shell.fail(&reason))
 }
 
-/// Another changed the same.
+/// Builds the error for objects that both the user and a concurrent change modified.
 fn conflict_error(conflicts: &[Conflict]) -> Failed {
     let objects = conflicts.iter().take(LINES_MAXIMUM);
     let notes = objects.map(|one| {
@@ -142,7 +143,8 @@ fn done(touch: Touch) -> &'static str {
     }
 }
 
-/// Shows what a configuration leads to. Somebody who types is asked where it is dangerous; a script is told.
+/// Previews a configuration, and returns whether to commit it. If the change is dangerous, an interactive user is asked, and a
+/// script gets the preview on standard error.
 pub(super) fn confirmed(shell: &Shell, wanted: &Cib) -> Result<bool, ExitCode> {
     let preview = preview_of(shell, wanted)?;
     let danger = danger(&preview, &[]);
@@ -156,20 +158,20 @@ pub(super) fn confirmed(shell: &Shell, wanted: &Cib) -> Result<bool, ExitCode> {
     Ok(danger.is_none_or(|danger| !shell.can_ask() || shell.ask(&format!("{} Commit it?", danger.as_str()))))
 }
 
-/// What the cluster would do with that configuration, and the status as it is.
+/// Previews a configuration against the current status.
 fn preview_of(shell: &Shell, wanted: &Cib) -> Result<Preview, ExitCode> {
     let before = shell.read(true)?;
     Ok(preview(&before, &reconfigured(&before, wanted), output::now()))
 }
 
-/// In a few lines what a commit would do; with words all of it, as the scheduler plans it.
+/// Prints a short preview of a commit. With arguments, prints the scheduler's full plan.
 pub(super) fn simulate(shell: &mut Shell, words: &[String]) -> Outcome {
     let draft = shell.draft()?;
     let (base, work) = (draft.base.clone(), draft.work.clone());
     let mut wanted = shell.read(false)?;
     merged(&base, &work, &mut wanted)
         .map_err(|conflicts| shell.report_failure(&conflict_error(&conflicts)))?;
-    // What the level `cibstatus` pretends counts here, too.
+    // A status simulated in the level `cibstatus` applies here too.
     let before = match shell.status.cib() {
         Some(status) => status,
         None => shell.read(true)?,

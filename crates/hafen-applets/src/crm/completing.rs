@@ -1,4 +1,4 @@
-//! What the shell adds to a statement that is typed, as crmsh does. What is loaded from a file stays as it is written.
+//! Defaults that the shell adds to typed statements, as crmsh does. Statements loaded from a file stay as written.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use hafen_validation::primitives::agent_of;
 
 use crate::output;
 
-/// Attributes of operations that are times: a number alone is in seconds.
+/// Operation attributes that are durations. A bare number means seconds.
 const TIMES: [&str; 2] = ["interval", "timeout"];
 
 /// The ids of statements whose objects do not exist yet.
@@ -18,7 +18,7 @@ pub(super) fn new_objects(cib: &Cib, statements: &[Statement]) -> BTreeSet<Strin
     ids.filter(|id| cib.document().by_id(id).is_none()).map(str::to_owned).collect()
 }
 
-/// Completes new objects, once they are in the configuration.
+/// Adds the defaults to new objects, which must be in `cib` already.
 pub(super) fn complete(cib: &mut Cib, new: &BTreeSet<String>) {
     for id in new {
         match cib.document().by_id(id).map(Element::name) {
@@ -29,8 +29,10 @@ pub(super) fn complete(cib: &mut Cib, new: &BTreeSet<String>) {
     }
 }
 
-/// Without `interleave`, what depends on a clone restarts everywhere when a host joins; without `promotable`, an agent that has
-/// roles is never promoted. A clone of one primitive gets both, unless its statement speaks of them.
+/// Sets `interleave` on a clone of a primitive, and `promotable` if its agent has roles, unless the statement sets them.
+///
+/// Without `interleave`, the clone's dependents restart everywhere when a host joins. Without `promotable`, no instance is
+/// promoted.
 fn complete_clone(cib: &mut Cib, id: &str) {
     let Some(clone) = cib.document().by_id(id) else { return };
     let Some(member) = clone.child("primitive").and_then(|member| member.id()) else { return };
@@ -61,7 +63,7 @@ fn has_roles(cib: &Cib, id: &str) -> bool {
     metadata.is_some_and(|metadata| ["promote", "demote"].iter().all(|name| metadata.action(name).is_some()))
 }
 
-/// Gives the times of operations a unit, and the id that comes of it.
+/// Appends the unit `s` to bare operation durations, and updates the IDs derived from the interval.
 fn complete_times(cib: &mut Cib, id: &str) {
     let Some(resource) = cib.document().by_id(id) else { return };
     let operations = resource.children_named("operations").flat_map(|all| all.children_named("op"));

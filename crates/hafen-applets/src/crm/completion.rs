@@ -1,4 +1,5 @@
-//! What can stand at the cursor: commands by the table of levels, what follows them by their usage, statements by the language.
+//! Tab completion. Commands come from the table of levels, their arguments from the usage strings, and statements from
+//! `hafen-crm`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,7 +13,7 @@ use super::preferences::OPTIONS;
 use super::{preferences, usage};
 use crate::source;
 
-/// Words that each level has.
+/// Commands that every level has.
 const EVERYWHERE: [(&str, &str); 5] = [
     ("help", "what there is, and how it is written"),
     ("ls", "the words of this level"),
@@ -20,12 +21,12 @@ const EVERYWHERE: [(&str, &str); 5] = [
     ("up", "to the level above"),
     ("quit", "leave the shell"),
 ];
-/// Statements that make resources.
+/// Statements that define resources.
 const RESOURCES: [&str; 5] = ["primitive", "group", "clone", "ms", "bundle"];
 const CLASSES: [&str; 5] = ["ocf", "stonith", "systemd", "service", "lsb"];
-/// Lifetimes that somebody may want.
+/// Suggested lifetimes.
 const LIFETIMES: [(&str, &str); 3] = [("PT30M", "half an hour"), ("PT2H", "two hours"), ("P1D", "a day")];
-/// Words of `show` that choose objects.
+/// Prefixes of the filters of `show`.
 const FILTERS: [(&str, &str); 4] = [
     ("type:", "objects of that kind"),
     ("tag:", "what has that tag"),
@@ -33,28 +34,28 @@ const FILTERS: [(&str, &str); 4] = [
     ("obscure:", "hide values of such names"),
 ];
 
-/// What is known where somebody types.
+/// Data that completion draws on.
 #[derive(Clone, Copy)]
 pub(super) struct Known<'k> {
     pub(super) cib: &'k Cib,
     pub(super) agents: &'k dyn Catalogue,
 }
 
-/// Where a line has come to.
+/// Syntactic position of the cursor in a line.
 pub(super) enum At<'l> {
-    /// At a word of a level.
+    /// At a command or sublevel of this level.
     Word(&'static Level),
-    /// At a word of a statement, which begins there.
+    /// In a statement that begins at this byte offset.
     Statement(usize),
-    /// Behind a command, and these words after it.
+    /// After a command and these arguments.
     Command(&'static Level, &'static Command, Vec<&'l str>),
-    /// At the word of a level that somebody wants help on.
+    /// At the topic of `help`, within this level.
     Help(&'static Level),
-    /// At something that is no command.
+    /// After a word that is not a command.
     Nowhere,
 }
 
-/// The words before the one at the end of a line, with their places; and where that one begins.
+/// Returns the complete words of a line with their byte offsets, and the offset of the unfinished last word.
 fn split(line: &str) -> (Vec<(usize, &str)>, usize) {
     let is_gap = |char: char| char.is_whitespace();
     let mut words = Vec::new();
@@ -73,7 +74,7 @@ fn split(line: &str) -> (Vec<(usize, &str)>, usize) {
     (words, start.unwrap_or(line.len()))
 }
 
-/// Where a line has come to that is typed at a level.
+/// Returns the position at the end of a line typed at `level`, and the byte offset of the last word.
 pub(super) fn at<'l>(level: &'static Level, line: &'l str) -> (At<'l>, usize) {
     let (words, start) = split(line);
     let mut level = level;
@@ -98,7 +99,7 @@ pub(super) fn at<'l>(level: &'static Level, line: &'l str) -> (At<'l>, usize) {
     (At::Word(level), start)
 }
 
-/// The words that can stand at the end of a line that is typed at a level.
+/// Returns the completions for the end of a line typed at `level`.
 pub(super) fn complete(level: &'static Level, line: &str, known: Known<'_>) -> Completion {
     let (place, start) = at(level, line);
     let part = line.get(start..).unwrap_or("");
@@ -135,13 +136,13 @@ fn words_of(level: &Level, everywhere: bool) -> Vec<Candidate> {
     levels.chain(commands).chain(statements).chain(more).collect()
 }
 
-/// Behind a command and some words.
+/// Context for completing a command's next argument.
 #[derive(Clone, Copy)]
 struct Behind<'b> {
     level: &'static Level,
     command: &'static Command,
     words: &'b [&'b str],
-    /// What is written of the next word.
+    /// The part of the next argument that is typed already.
     part: &'b str,
     known: Known<'b>,
 }
@@ -156,7 +157,7 @@ impl Behind<'_> {
         tokens.into_iter().flat_map(candidates).collect()
     }
 
-    /// What a placeholder may stand for.
+    /// Returns the candidates for a placeholder of a usage string.
     fn meant(self, placeholder: &str) -> Vec<Candidate> {
         let Known { cib, agents } = self.known;
         let told = |(word, about): &(&str, &str)| candidate(*word, *about);
@@ -192,7 +193,7 @@ impl Behind<'_> {
         objects(self.known.cib, |_| true).into_iter().chain(filters).chain(types).collect()
     }
 
-    /// Parameters of the agent that the first word names, with or without a value.
+    /// Completes `NAME=VALUE` parameters of the agent that the first argument names.
     fn parameters(self) -> Vec<Candidate> {
         let Known { cib, agents } = self.known;
         let Some(agent) = self.words.first() else { return Vec::new() };
@@ -203,7 +204,7 @@ impl Behind<'_> {
             .collect()
     }
 
-    /// Options of the cluster.
+    /// Completes the names of cluster options.
     fn properties(self) -> Vec<Candidate> {
         let Known { cib, agents } = self.known;
         let found = hafen_crm::complete(&format!("property {}", self.part), cib, agents).candidates;
@@ -211,7 +212,7 @@ impl Behind<'_> {
         found.into_iter().filter_map(name).collect()
     }
 
-    /// Names and values, as they may stand in the statement of what the first word names.
+    /// Completes names and values in the `list` of the object that the first argument names, as in that object's statement.
     fn in_statement(self, list: &str) -> Vec<Candidate> {
         let Known { cib, agents } = self.known;
         let Some(id) = self.words.first() else { return Vec::new() };
@@ -242,7 +243,7 @@ impl Behind<'_> {
     }
 }
 
-/// Agents without their class and provider.
+/// Returns the agents' types, without class and provider.
 fn types(agents: &dyn Catalogue) -> Vec<Candidate> {
     let names = agents.agents();
     let kinds: BTreeSet<&str> = names.iter().filter_map(|(name, _)| name.rsplit(':').next()).collect();
@@ -266,7 +267,7 @@ fn hosts(cib: &Cib) -> Vec<Candidate> {
     nodes.filter_map(|node| Some(candidate(node.attribute("uname")?, "a host"))).collect()
 }
 
-/// Files that begin so; folders with a slash behind them.
+/// Returns the entries of the directory that `part` points into. Directories end with a slash.
 fn files(part: &str) -> Vec<Candidate> {
     let (folder, _) = part.rsplit_once('/').map_or(("", part), |(folder, name)| (folder, name));
     let prefix = if part.contains('/') { format!("{folder}/") } else { String::new() };

@@ -105,7 +105,7 @@ fn what_other_levels_ask_for() {
     is("resource trace vm1 mon", &["monitor"]);
 }
 
-/// What no list can tell.
+/// Placeholders for free-form values, which have no completions.
 const FREE: [&str; 14] = [
     "VALUE", "NEW", "RESULT", "TICKET", "PATH", "PROGRAM", "INTERVAL", "SECONDS", "TOKEN", "FOLDER",
     "OPTION", "TIME", "PATTERN", "NUMBER",

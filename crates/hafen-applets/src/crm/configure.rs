@@ -1,4 +1,4 @@
-//! The level `configure`: showing, loading, editing.
+//! The level `configure`: commands that show, save, load and edit the draft configuration.
 
 use std::io::{IsTerminal, Write};
 use std::process::{Command, ExitCode, ExitStatus, Stdio};
@@ -11,11 +11,11 @@ use super::{saved, script};
 use crate::interrupt::{self, Doing};
 use crate::{guard, output, source};
 
-/// The configuration as it was read, and as it is being changed.
+/// The draft: the configuration as it was read (`base`), and with the uncommitted changes (`work`).
 pub(super) struct WorkingCopy {
     pub(super) base: Cib,
     pub(super) work: Cib,
-    /// The status section of the file that was loaded last, where it had one.
+    /// Status section of the XML file that was loaded last, if it had one.
     pub(super) status: Option<Document>,
 }
 
@@ -33,7 +33,7 @@ fn configuration(cib: &Cib) -> Option<String> {
     cib.configuration().map(hafen_cib::Element::to_xml_compact)
 }
 
-/// Takes `xml` from the front of the words.
+/// Strips a leading `xml` from the arguments, and returns whether there was one.
 fn takes_xml(words: &[String]) -> (bool, &[String]) {
     match words.split_first() {
         Some((word, rest)) if word == "xml" => (true, rest),
@@ -41,7 +41,7 @@ fn takes_xml(words: &[String]) -> (bool, &[String]) {
     }
 }
 
-/// In which form a configuration is shown.
+/// Output format of a configuration.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     Text,
@@ -49,7 +49,7 @@ enum Form {
     Json,
 }
 
-/// Takes `xml` or `json` from the front of the words.
+/// Strips a leading `xml` or `json` from the arguments, and returns the format.
 fn takes_form(words: &[String]) -> (Form, &[String]) {
     match words.split_first() {
         Some((word, rest)) if word == "xml" => (Form::Xml, rest),
@@ -58,11 +58,11 @@ fn takes_form(words: &[String]) -> (Form, &[String]) {
     }
 }
 
-/// What words choose of the configuration.
+/// The format and the objects that a command's arguments select.
 struct Chosen {
     form: Form,
     filter: Filter,
-    /// `changed` is among the words, and these objects are gone: a line each.
+    /// One comment line for each object deleted in the draft. Empty unless `changed` is among the arguments.
     deleted: String,
 }
 
@@ -82,7 +82,7 @@ fn chosen(shell: &mut Shell, words: &[String]) -> Result<Chosen, ExitCode> {
         }
         wanted.extend(changes.changed);
         if wanted.is_empty() {
-            // No object has no id: a filter without terms would let all through.
+            // A filter without terms would match everything. The empty ID matches no object.
             wanted.push(String::new());
         }
     }
@@ -90,7 +90,7 @@ fn chosen(shell: &mut Shell, words: &[String]) -> Result<Chosen, ExitCode> {
     Ok(Chosen { form, filter, deleted })
 }
 
-/// The configuration, or some of it, as text.
+/// Formats the objects that the arguments select.
 fn text(shell: &mut Shell, words: &[String]) -> Result<String, ExitCode> {
     let chosen = chosen(shell, words)?;
     written(shell, &chosen)
@@ -105,13 +105,13 @@ fn written(shell: &mut Shell, chosen: &Chosen) -> Result<String, ExitCode> {
     })
 }
 
-/// Fails where a word names an object that there is not.
+/// Fails if an argument names an object that does not exist.
 fn all_exist(shell: &mut Shell, words: &[String]) -> Outcome {
     let (_, filter) = takes_form(words);
     let plain = |word: &&String| !word.contains(':') && !["changed", "and", "or"].contains(&word.as_str());
     let joined = filter.iter().any(|word| word == "and");
     for id in filter.iter().filter(plain) {
-        // With `and` an object may well be there and not be shown.
+        // With `and`, an object may exist and still be filtered out, so test the whole filter.
         let alone = if joined { filter } else { std::slice::from_ref(id) };
         if text(shell, alone)?.trim().is_empty() {
             return shell.fail(&format!("object {id} does not exist"));
@@ -123,7 +123,7 @@ fn all_exist(shell: &mut Shell, words: &[String]) -> Outcome {
 pub(super) fn show(shell: &mut Shell, words: &[String]) -> Outcome {
     let mut shown = words.to_vec();
     if std::io::stdout().is_terminal() {
-        // Somebody may look over a shoulder; a file or a pipe gets what makes the same again.
+        // Mask passwords on a terminal, where others may see them. A file or pipe gets text that can be loaded again.
         shown.push("obscure:passw*".to_owned());
     }
     let chosen = chosen(shell, &shown)?;
@@ -180,7 +180,7 @@ pub(super) fn load(shell: &mut Shell, words: &[String]) -> Outcome {
     if xml { take_xml(shell, file, &text, mode) } else { take_saved(shell, file, &text, mode) }
 }
 
-/// Takes a text, but not one that was saved before the last changes and would undo them.
+/// Loads a text. Without force, rejects one that was saved before the latest changes and would undo them.
 fn take_saved(shell: &mut Shell, name: &str, text: &str, mode: Mode) -> Outcome {
     let (text, version) = saved::taken(text);
     let draft = shell.draft()?;
@@ -197,7 +197,7 @@ fn take_saved(shell: &mut Shell, name: &str, text: &str, mode: Mode) -> Outcome 
     shell.fail(&format!("{name}: {why}. `hafen crm --force` loads it anyway"))
 }
 
-/// Reads statements. A comment that belongs to none of them has no place in the configuration: that is said.
+/// Parses statements. Prints a note if a comment belongs to no statement, because the configuration cannot store it.
 fn statements(shell: &Shell, name: &str, text: &str) -> Result<Vec<Statement>, ExitCode> {
     if text.trim_start_matches('\u{feff}').trim_start().starts_with('<') {
         let text = format!("{name}: this is XML: `xml` before the rest of the words takes it");
@@ -286,13 +286,13 @@ pub(super) fn edit(shell: &mut Shell, words: &[String]) -> Outcome {
     if outcome.is_err()
         && let Ok((_, path)) = file.keep()
     {
-        // Nobody types it again.
+        // Keep the file, so that the user need not type the changes again.
         eprintln!("crm: what you wrote is kept in {}", path.display());
     }
     outcome
 }
 
-/// Whether an editor waits for somebody who types. Any other program edits by itself.
+/// Whether the editor is a known interactive one. Any other program is assumed to need no terminal.
 fn needs_terminal(editor: &str) -> bool {
     const SCREENS: [&str; 16] = [
         "vi",
@@ -316,7 +316,7 @@ fn needs_terminal(editor: &str) -> bool {
     program.is_some_and(|program| SCREENS.contains(&program))
 }
 
-/// Puts a text in place of what was chosen: what it leaves out goes.
+/// Replaces the selected objects with a text. Objects missing from the text are deleted.
 fn replace(shell: &mut Shell, name: &str, text: &str, chosen: &Chosen, keeps_comments: bool) -> Outcome {
     let whole = chosen.filter.is_everything();
     let text = match chosen.form {
@@ -342,7 +342,7 @@ fn replace(shell: &mut Shell, name: &str, text: &str, chosen: &Chosen, keeps_com
     }
 }
 
-/// The objects of a CIB in XML, as statements.
+/// Converts a CIB in XML to crm statements.
 fn in_words(shell: &Shell, name: &str, text: &str) -> Result<String, ExitCode> {
     match Cib::parse(text) {
         Ok(given) => Ok(hafen_crm::show(&given, &Filter::default())),
@@ -350,7 +350,7 @@ fn in_words(shell: &Shell, name: &str, text: &str) -> Result<String, ExitCode> {
     }
 }
 
-/// Sends the configuration, or some of it, through a program: one line for each object.
+/// Pipes the selected objects through a program, one line per object, and replaces them with its output.
 pub(super) fn filter(shell: &mut Shell, words: &[String]) -> Outcome {
     let Some((program, words)) = words.split_first() else {
         return shell.fail("`filter` needs a program, such as \"sed 's/10s/20s/'\"");
@@ -375,7 +375,7 @@ pub(super) fn filter(shell: &mut Shell, words: &[String]) -> Outcome {
     if after == before { Ok(()) } else { replace(shell, "the filtered text", &after, &chosen, true) }
 }
 
-/// Statements without their comments, each in a line.
+/// Puts each statement on a single line, and drops comments.
 fn one_line_each(text: &str) -> String {
     let mut lines = String::new();
     for (_, line) in script::lines(text).iter().filter(|(_, line)| !line.starts_with('#')) {
@@ -385,13 +385,13 @@ fn one_line_each(text: &str) -> String {
     lines
 }
 
-/// What a program makes of a text. It may write before it has read all.
+/// Pipes a text through a shell command. A thread feeds the input, because the command may write before it has read everything.
 fn filtered(program: &str, text: &str) -> std::io::Result<(ExitStatus, Vec<u8>)> {
     let mut command = Command::new("sh");
     let mut child = command.arg("-c").arg(program).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let input = child.stdin.take();
     std::thread::scope(|scope| {
-        // One that needs no more of it closes it.
+        // Write errors are ignored: the program may close its input early.
         scope.spawn(move || input.map(|mut input| input.write_all(text.as_bytes())));
         let output = child.wait_with_output()?;
         Ok((output.status, output.stdout))

@@ -1,4 +1,4 @@
-//! `configure graph`: the configuration as a picture.
+//! `configure graph`: draws the configuration as a graph.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use super::shell::{Outcome, Shell};
 use crate::output;
 
-/// Endings of files that graphviz is asked for.
+/// File extensions that are rendered with Graphviz.
 const PICTURES: [&str; 4] = ["png", "svg", "pdf", "ps"];
 
 pub(super) fn graph(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -29,7 +29,7 @@ pub(super) fn graph(shell: &mut Shell, words: &[String]) -> Outcome {
     }
 }
 
-/// Has graphviz draw it.
+/// Renders the graph with Graphviz's `dot`.
 fn picture(shell: &Shell, text: &str, file: &str, form: &str) -> Outcome {
     let child =
         Command::new("dot").arg(format!("-T{form}")).arg("-o").arg(file).stdin(Stdio::piped()).spawn();
@@ -39,7 +39,7 @@ fn picture(shell: &Shell, text: &str, file: &str, form: &str) -> Outcome {
             "graphviz (dot) draws pictures, and does not start: {why}. `graph FILE.dot` writes what it reads"
         ))
     })?;
-    // One that ends early says why itself.
+    // Write errors are ignored: if `dot` exits early, it prints the reason itself.
     let _ = child.stdin.take().map(|mut input| input.write_all(text.as_bytes()));
     match child.wait() {
         Ok(status) if status.success() => Ok(()),

@@ -1,4 +1,4 @@
-//! Help: the words of a level, and how each is written.
+//! The `help` command: lists a level's commands, and prints the usage of each.
 
 use super::instead;
 use super::levels::{CONFIGURE, Level, ROOT};
@@ -8,7 +8,7 @@ use super::topics::{self, Topic};
 use crate::options::aligned;
 
 impl Shell {
-    /// Tells what a level has, or how a word is written.
+    /// Prints the overview of a level, or the usage of a command or statement.
     pub(super) fn help(&self, level: &Level, words: &[String]) -> Outcome {
         let Some(word) = words.first() else {
             outln!("{}", overview(level));
@@ -43,7 +43,7 @@ impl Shell {
         }
     }
 
-    /// Tells what a topic is about, or where else there is a command of that name.
+    /// Prints a help topic, or else the help for commands of that name at other levels.
     fn topic(&self, level: &Level, word: &str) -> Outcome {
         if let Some(topic) = topics::find(word) {
             outln!("{}", topic_text(topic));
@@ -65,7 +65,7 @@ impl Shell {
     }
 }
 
-/// With a capital at its beginning.
+/// Capitalises the first letter.
 fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
@@ -87,7 +87,7 @@ fn topic_text(topic: &Topic) -> String {
     }
 }
 
-/// A level's commands, one a line, within 80 columns.
+/// Lists a level's commands, one per line, within 80 columns.
 fn overview(level: &Level) -> String {
     overview_of(level)
         + "\n`help COMMAND` shows how to use one, `help Topics` lists more help.\n\

@@ -1,4 +1,4 @@
-//! The level `history`: what happened, which transitions were planned, and how the cluster was at a time.
+//! The level `history`: shows past events, transitions, and the cluster's state at a given time.
 
 mod difference;
 mod past;
@@ -15,14 +15,14 @@ use super::shell::{Outcome, Shell};
 use crate::output::{self, Failed};
 use crate::source;
 
-/// What happened to the cluster and its hosts, as against its resources.
+/// Event kinds that concern resources. `history node` leaves them out.
 const RESOURCE_KINDS: [&str; 4] = ["execute", "result", "plan", "plan-ended"];
 
-/// What was read, and which time is looked at.
+/// The cached history and the selected time frame.
 #[derive(Default)]
 pub(super) struct State {
     past: Option<Past>,
-    /// In milliseconds since 1970.
+    /// Start of the time frame, in milliseconds since 1970.
     from_ms: Option<u64>,
     to_ms: Option<u64>,
 }
@@ -43,14 +43,14 @@ impl State {
         self.past.as_ref().ok_or_else(|| Failed::usage("nothing is on record"))
     }
 
-    /// The transitions of the time that is looked at.
+    /// Returns the transitions within the time frame.
     fn transitions(&mut self) -> Result<Vec<Transition>, Failed> {
         let all = self.past()?.transitions.clone();
         Ok(all.into_iter().filter(|one| self.shows(one.plan.wall_ms)).collect())
     }
 
-    /// The transition that a word means: a number, with the host that planned it where that matters (`host2/7`), or a
-    /// place counted from the last one (0, -1, ...).
+    /// Resolves an argument to a transition. The argument is a number, optionally with the planning host (`host2/7`), or an
+    /// offset from the last transition (0, -1, ...).
     fn transition(&mut self, word: Option<&str>) -> Result<Transition, Failed> {
         let unknown = |text: String| Failed::usage(text);
         let word = word.unwrap_or("0");
@@ -73,7 +73,7 @@ impl State {
         found.ok_or_else(|| unknown(format!("no transition {word} is on record: `transitions` lists them")))
     }
 
-    /// A transition's input, or the cluster as it is now, with its time.
+    /// Returns a transition's input, or the current CIB for `live`, with its time in seconds since 1970.
     fn cib(&mut self, word: Option<&str>) -> Result<(Cib, u64), Failed> {
         if word == Some("live") {
             let mut cib = source::Source::open()?.cib(true)?;
@@ -93,12 +93,12 @@ fn parsed(xml: &str, transition: &Transition) -> Result<(Cib, u64), Failed> {
     Ok((cib, transition.plan.wall_ms / 1000))
 }
 
-/// Does it, and tells what went wrong.
+/// Prints the failure, if any, and converts it to an exit status.
 fn done<T>(shell: &Shell, outcome: Result<T, Failed>) -> Result<T, std::process::ExitCode> {
     outcome.map_err(|failed| shell.report_failure(&failed))
 }
 
-/// A moment in local time.
+/// Formats a timestamp in local time.
 fn moment(wall_ms: u64) -> String {
     let moment = i64::try_from(wall_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     moment.map_or_else(
@@ -115,7 +115,7 @@ fn line(entry: &Entry) -> String {
     format!("{} {hosts} {}{subject} {}{cause}", moment(event.wall_ms), event.kind, event.text)
 }
 
-/// A moment from words: a day, an hour of today, both, or how long ago (`2h`, `30m`). In milliseconds since 1970.
+/// Parses a date, a time of today, both, or an age (`2h`, `30m`). Returns milliseconds since 1970.
 fn time(word: &str) -> Result<u64, Failed> {
     let now = i64::try_from(output::now()).unwrap_or(i64::MAX);
     let ago = word.parse::<Span>().ok().and_then(|span| {
@@ -161,7 +161,7 @@ pub(super) fn info(shell: &mut Shell, _words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// Prints the events of the time that is looked at that a test finds.
+/// Prints the events within the time frame that `wanted` accepts.
 fn print(shell: &mut Shell, wanted: impl Fn(&Entry, &Past) -> bool) -> Outcome {
     if let Err(failed) = shell.history.past() {
         return Err(shell.report_failure(&failed));
@@ -257,7 +257,7 @@ pub(super) fn transition(shell: &mut Shell, words: &[String]) -> Outcome {
     }
 }
 
-/// `crm_simulate` with a saved input in the place of a file.
+/// I/O for `crm_simulate` that supplies a saved transition input instead of a file.
 struct Input<'x>(&'x str);
 
 impl crm_simulate::Shell for Input<'_> {
@@ -290,7 +290,7 @@ impl crm_simulate::Shell for Input<'_> {
     }
 }
 
-/// What it was planned for, and what the scheduler decides on that.
+/// Prints the state that a transition was planned for, and the scheduler's decision on it.
 fn show_transition(shell: &mut Shell, word: Option<&str>) -> Outcome {
     let found = shell.history.transition(word);
     let found = done(shell, found)?;
@@ -298,14 +298,14 @@ fn show_transition(shell: &mut Shell, word: Option<&str>) -> Outcome {
     let xml = done(shell, xml)?;
     outln!("{}", summary(&found));
     let words = ["crm_simulate", "-S", "-x", "input"].map(str::to_owned);
-    // The date is that of the input; what it led to in the model is printed after what was decided.
+    // The simulation uses the input's date. It prints the simulated outcome after the planned actions.
     match crm_simulate::main(words.into_iter().skip(1), &mut Input(&xml)) {
         crm_simulate::exit::OK => Ok(()),
         status => Err(std::process::ExitCode::from(status)),
     }
 }
 
-/// What happened from its planning to its end.
+/// Prints the events between a transition's planning and its end.
 fn log(shell: &mut Shell, word: Option<&str>) -> Outcome {
     let found = shell.history.transition(word);
     let found = done(shell, found)?;
@@ -368,7 +368,7 @@ fn save(shell: &mut Shell, word: &str, name: Option<&str>) -> Outcome {
     Ok(())
 }
 
-/// The configuration that a transition was planned for.
+/// Prints the configuration, or the status, that a transition was planned for.
 pub(super) fn show(shell: &mut Shell, words: &[String]) -> Outcome {
     let plain: Vec<&str> = words.iter().map(String::as_str).collect();
     let (word, status) = match plain.as_slice() {
@@ -409,7 +409,7 @@ pub(super) fn refresh(shell: &mut Shell, _words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// How the cluster was at a time: as the last transition before it was planned, and what happened from then on.
+/// Prints the cluster's state at a time: the input of the last transition before it, and the events since then.
 pub(super) fn at(shell: &mut Shell, words: &[String]) -> Outcome {
     if words.is_empty() {
         return shell.fail("`at` needs a time: 15:30, \"2026-11-26 15:30\", or 2h for two hours ago");
@@ -421,7 +421,7 @@ pub(super) fn at(shell: &mut Shell, words: &[String]) -> Outcome {
 }
 
 fn picture(past: &Past, moment_ms: u64) -> Result<String, Failed> {
-    // A time is given in seconds, and means all of that second.
+    // Times are given in whole seconds, so include the whole second.
     let end = moment_ms.saturating_add(999);
     let before = past.transitions.iter().rev().filter(|one| one.plan.wall_ms <= end);
     let known = before.into_iter().find_map(|one| past.input(one).ok().map(|xml| (one, xml)));

@@ -1,6 +1,6 @@
-//! Commands of crmsh that are not here: what to use for them.
+//! Alternatives to the crmsh commands that are not supported.
 
-/// The levels that lead to a command, the command itself, and what does the same. A level stands for all of its commands.
+/// Pairs of a command's path (its levels and name) and the advice. An entry for a level covers all of its commands.
 const INSTEAD: [(&str, &str); 34] = [
     ("template", "keep configurations in files and take them in with `configure load update FILE`"),
     ("configure template", "write the statements into a file and take it in with `load update FILE`"),
@@ -47,7 +47,7 @@ const INSTEAD: [(&str, &str); 34] = [
     ("corosync link", "`hafen link add` adds a network"),
 ];
 
-/// What to use for a word of crmsh that the level (by its own word) does not have.
+/// Returns the advice for an unsupported crmsh command `word` at the level named `level`.
 pub(super) fn of(level: &str, word: &str) -> Option<&'static str> {
     let path = if level.is_empty() { word.to_owned() } else { format!("{level} {word}") };
     INSTEAD.iter().find(|(command, _)| *command == path).map(|(_, advice)| *advice)

@@ -11,27 +11,25 @@ use super::{
 
 /// A level of the shell.
 pub(super) struct Level {
-    /// Its word.
+    /// Name of the level.
     pub(super) word: &'static str,
-    /// What one does there.
+    /// One-line description.
     pub(super) help: &'static str,
-    /// Its commands.
     pub(super) commands: &'static [Command],
-    /// The levels below it.
     pub(super) levels: &'static [&'static Level],
 }
 
 /// A command of a level.
 pub(super) struct Command {
-    /// Its word, and others that stand for it.
+    /// Name of the command, followed by its aliases.
     pub(super) words: &'static [&'static str],
-    /// What follows the word.
+    /// Syntax of the arguments.
     pub(super) usage: &'static str,
-    /// What it does.
+    /// One-line description.
     pub(super) help: &'static str,
-    /// What else there is to know.
+    /// Further help text, which may be empty.
     pub(super) more: &'static str,
-    /// Does it, with the words that follow.
+    /// Runs the command with its arguments.
     pub(super) act: fn(&mut Shell, &[String]) -> Outcome,
 }
 
@@ -50,11 +48,11 @@ impl Command {
     }
 }
 
-/// Words that mean the same at every level, and are none that another one begins with.
+/// Commands that exist at every level. They are never taken as an abbreviation of another name.
 pub(super) const EVERYWHERE: [&str; 12] =
     ["help", "?", "h", "ls", "up", "back", "end", "..", "cd", "quit", "bye", "exit"];
 
-/// The shell itself.
+/// The top level.
 pub(super) static ROOT: Level = Level {
     word: "",
     help: "the cluster's shell",
@@ -83,7 +81,6 @@ pub(super) static ROOT: Level = Level {
     ],
 };
 
-/// The configuration.
 pub(super) static CONFIGURE: Level = Level {
     word: "configure",
     help: "the cluster's configuration",
@@ -180,7 +177,6 @@ pub(super) static CONFIGURE: Level = Level {
     levels: &[&RA, &CIB, &CIBSTATUS],
 };
 
-/// What runs.
 pub(super) static RESOURCE: Level = Level {
     word: "resource",
     help: "resources: start, stop, move, clean up",
@@ -270,7 +266,6 @@ pub(super) static RESOURCE: Level = Level {
     levels: &[],
 };
 
-/// Hosts.
 pub(super) static NODE: Level = Level {
     word: "node",
     help: "hosts: standby, maintenance, attributes, fencing",
@@ -311,7 +306,6 @@ pub(super) static NODE: Level = Level {
     levels: &[],
 };
 
-/// The cluster as a whole.
 pub(super) static CLUSTER: Level = Level {
     word: "cluster",
     help: "the cluster: add and remove hosts, check its health, copy files",
@@ -353,7 +347,6 @@ pub(super) static CLUSTER: Level = Level {
     levels: &[],
 };
 
-/// The bus.
 pub(super) static COROSYNC: Level = Level {
     word: "corosync",
     help: "Corosync: configuration, links and votes",
@@ -389,7 +382,6 @@ pub(super) static COROSYNC: Level = Level {
     levels: &[],
 };
 
-/// Shadow copies.
 pub(super) static CIB: Level = Level {
     word: "cib",
     help: "shadow copies of the configuration, to try changes on",
@@ -420,7 +412,6 @@ pub(super) static CIB: Level = Level {
     levels: &[&CIBSTATUS],
 };
 
-/// Agents.
 pub(super) static RA: Level = Level {
     word: "ra",
     help: "resource agents: lists and metadata",
@@ -434,7 +425,6 @@ pub(super) static RA: Level = Level {
     levels: &[],
 };
 
-/// What happened.
 pub(super) static HISTORY: Level = Level {
     word: "history",
     help: "what happened: events, transitions, earlier states",
@@ -466,7 +456,7 @@ pub(super) static HISTORY: Level = Level {
 };
 
 impl Level {
-    /// The command that a word means: its own, or one that only it begins with; other words for it count after its first one.
+    /// Resolves a command by exact name or unique prefix. A prefix of a main name wins over a prefix of an alias.
     pub(super) fn command(&self, word: &str) -> Option<&Command> {
         let exact = self.commands.iter().find(|command| command.words.contains(&word));
         if exact.is_some() || EVERYWHERE.contains(&word) {
@@ -482,7 +472,7 @@ impl Level {
             .or_else(|| by(&|command| command.words.iter().any(|full| full.starts_with(word))))
     }
 
-    /// The level below that a word means.
+    /// Resolves a sublevel by exact name or unique prefix.
     pub(super) fn level(&self, word: &str) -> Option<&'static Level> {
         let exact = self.levels.iter().find(|level| level.word == word);
         let is_one = |level: &&&'static Level| level.word.starts_with(word) && !EVERYWHERE.contains(&word);
@@ -490,7 +480,7 @@ impl Level {
         exact.or_else(|| found.next().filter(|_| found.next().is_none())).copied()
     }
 
-    /// All words of the level.
+    /// Returns the names of the level's commands, their aliases and its sublevels.
     pub(super) fn words(&self) -> impl Iterator<Item = &'static str> {
         let levels = self.levels.iter().map(|level| level.word);
         self.commands.iter().flat_map(|command| command.words.iter().copied()).chain(levels)

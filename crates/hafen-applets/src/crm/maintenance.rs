@@ -1,4 +1,4 @@
-//! The level `maintenance`, and the tools that the shell has at its top.
+//! The level `maintenance`, and the top-level commands `verify` and `report`.
 
 use hafen_cib::values::parse_boolean;
 use hafen_operations::Scope;
@@ -10,7 +10,7 @@ use crate::crm_attribute::{self, Deed, Wanted};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 
-/// Actions past the cluster.
+/// Agent actions that can be run directly, bypassing the cluster.
 const ACTIONS: [(&str, Task); 7] = [
     ("start", Task::Start),
     ("stop", Task::Stop),
@@ -21,7 +21,6 @@ const ACTIONS: [(&str, Task); 7] = [
     ("validate-all", Task::Validate),
 ];
 
-/// Everything is left alone, or not.
 pub(super) static MAINTENANCE: Level = Level {
     word: "maintenance",
     help: "maintenance mode: nothing is started, stopped or monitored",
@@ -47,7 +46,7 @@ fn off(shell: &mut Shell, words: &[String]) -> Outcome {
     set(shell, words, false)
 }
 
-/// Of the whole cluster, of a host, or of a resource.
+/// Switches maintenance on or off for the cluster, a host or a resource.
 fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
     let name = match words {
         [] => return of_cluster(Deed::Set(if is_on { "true" } else { "false" })),
@@ -63,7 +62,7 @@ fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
     }
 }
 
-/// Shows or sets whether the whole cluster is left alone.
+/// Shows or sets the cluster option `maintenance-mode`.
 pub(super) fn of_cluster(deed: Deed<'_>) -> Outcome {
     let wanted = Wanted { default: Some("false"), ..Wanted::new(Scope::Cluster, "maintenance-mode") };
     told(crm_attribute::tell(&wanted, deed))

@@ -1,5 +1,5 @@
-//! Moves: they are waited for, and what their constraints leave behind is said. With `--once` a constraint is removed as soon as it
-//! has done its work.
+//! `resource move` and `resource ban`: create location constraints, and report how long they hold. With `--once`, the shell waits
+//! for the move and then removes the constraints.
 
 mod effect;
 
@@ -26,20 +26,20 @@ use crate::interrupt::{self, Interrupt};
 use crate::output::{self, CrmExit, Failed};
 use crate::source::Source;
 
-/// Who moves, for the record of changes.
+/// Client name in the change history.
 const APPLET: &str = "crm_resource";
-/// How long a move may take where nothing is said.
+/// Default timeout of a move with `--once`.
 const WAIT_MAXIMUM: Duration = Duration::from_secs(3600);
-/// The pause between two looks.
+/// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// How often a cluster that has nothing to do may be found without the resource at its place, before the move has failed.
+/// Limit of polls that find the cluster idle and the resource not on the target. Beyond it, the move has failed.
 const IDLE_LOOKS: u32 = 8;
-/// How often a daemon may be away, one look after the other.
+/// Limit of consecutive polls that cannot reach the daemon.
 const ABSENT_LOOKS: u32 = 120;
-/// So many words on progress are given at most.
+/// Limit of progress messages.
 const WORDS_MAXIMUM: u32 = 40;
 
-/// A resource, a host and a lifetime, in any order of the latter two: a lifetime begins as ISO 8601 has it.
+/// Parsed arguments of `move` or `ban`. Host and lifetime may come in either order: a lifetime is an ISO 8601 duration.
 struct Wish<'w> {
     id: &'w str,
     host: Option<&'w str>,
@@ -56,7 +56,7 @@ fn wish(words: &[String], now: u64) -> Option<Wish<'_>> {
     while let Some(word) = rest.next() {
         match word.as_str() {
             "force" | "--force" => wish.force = true,
-            // Hafen's own words.
+            // Hafen's extensions to crmsh's syntax.
             "--once" => wish.once = true,
             "--until" => wish.lifetime = Some(until(rest.next()?, now)),
             "--timeout" => {
@@ -71,15 +71,15 @@ fn wish(words: &[String], now: u64) -> Option<Wish<'_>> {
     Some(wish)
 }
 
-/// Whether a word is a duration of ISO 8601 (`PT2H`, `P1D`).
+/// Whether a word is an ISO 8601 duration (`PT2H`, `P1D`).
 fn is_lifetime(word: &str) -> bool {
     let rest = word.strip_prefix('P').unwrap_or("");
     rest.chars().any(|char| char.is_ascii_digit())
         && rest.chars().all(|char| char.is_ascii_digit() || "YMWDTHS".contains(char))
 }
 
-/// An end as `crm_resource` takes it, as a duration of ISO 8601: from a duration (`2h`, `1h30m`, `P1D`) or from a date, in UTC
-/// unless it names an offset. Anything else stays, and is refused by that tool.
+/// Converts the value of `--until` to the ISO 8601 duration that `crm_resource` takes. The value is a duration (`2h`, `1h30m`,
+/// `P1D`) or a date, in UTC unless it has an offset. Anything else is returned unchanged, and rejected by that tool.
 fn until(word: &str, now: u64) -> String {
     if let Ok(span) = word.parse::<Span>() {
         return span.to_string();
@@ -94,7 +94,7 @@ fn until(word: &str, now: u64) -> String {
 }
 
 impl Wish<'_> {
-    /// What it comes to where the resource is now.
+    /// Plans the constraints for the request, given the resource's current location.
     fn planned(&self, shell: &Shell, is_ban: bool) -> Result<Move, ExitCode> {
         let is_forced = self.force || shell.settings.force;
         let until = self.lifetime.as_deref().map(end_of).transpose();
@@ -110,7 +110,7 @@ impl Wish<'_> {
         planned.map_err(|failure| shell.report_failure(&failure.into()))
     }
 
-    /// Makes it.
+    /// Creates the planned constraints.
     fn make(&self, shell: &Shell, planned: &Move) -> Outcome {
         let _acting = guard::acting_on([self.id], self.force || shell.settings.force);
         let made = shell.source()?.cluster(APPLET).make_move(planned);
@@ -120,7 +120,7 @@ impl Wish<'_> {
     }
 }
 
-/// The CIB with its status, as the tools of today read it.
+/// Reads the current CIB with its status, upgraded to the newest schema.
 fn present(shell: &Shell) -> Result<Cib, ExitCode> {
     let mut cib = shell.read(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
@@ -145,7 +145,7 @@ pub(super) fn ban(shell: &mut Shell, words: &[String]) -> Outcome {
     constrain(shell, &wish, true)
 }
 
-/// Places the constraints, and says what they are, how long they hold, and what takes them away.
+/// Creates the constraints, and prints them with their lifetime and the command that removes them.
 fn constrain(shell: &Shell, wish: &Wish<'_>, is_ban: bool) -> Outcome {
     let planned = wish.planned(shell, is_ban)?;
     let no_effect = planned.moving().and_then(|moving| {
@@ -171,14 +171,14 @@ fn constrain(shell: &Shell, wish: &Wish<'_>, is_ban: bool) -> Outcome {
     Ok(())
 }
 
-/// Constraints in the crm language, indented.
+/// Formats constraints as indented crm statements.
 fn in_crm(cib: &Cib, ids: &[String]) -> String {
     let filter = hafen_crm::Filter::parse(ids.iter().map(String::as_str));
     let text = filter.map(|filter| hafen_crm::show(cib, &filter)).unwrap_or_default();
     text.lines().map(|line| format!("  {line}\n")).collect()
 }
 
-/// Moves a resource by a constraint that goes when the move is done; not at all where it would not stay.
+/// Moves a resource with a temporary constraint, removed on arrival. Refuses if the resource would not arrive or not stay.
 fn once(shell: &Shell, wish: &Wish<'_>) -> Outcome {
     let Some(host) = wish.host else { return shell.fail("`--once` needs the host to move to") };
     let planned = wish.planned(shell, false)?;
@@ -216,14 +216,14 @@ fn once(shell: &Shell, wish: &Wish<'_>) -> Outcome {
     Once { shell, moving, expected, source, deadline: Instant::now() + limit }.run(wish, &planned)
 }
 
-/// Says why not, with the scores.
+/// Fails with `text`, and prints the scores that explain the refusal.
 fn refused(shell: &Shell, text: &str, why: &str) -> Outcome {
     let outcome = shell.fail(text);
     eprint!("{why}");
     outcome
 }
 
-/// What it would do at its new place, without the constraint that brought it there.
+/// Describes what the resource would do on the target once the move's constraint is removed.
 fn turns_back(why: &Explanation, from: &[String], host: &str) -> String {
     let places: Vec<&String> = why.parts.iter().filter_map(|part| part.planned_on.as_ref()).collect();
     match places.iter().find(|place| place.as_str() != host) {
@@ -233,25 +233,25 @@ fn turns_back(why: &Explanation, from: &[String], host: &str) -> String {
     }
 }
 
-/// How a wait ended.
+/// Outcome of waiting for a move.
 enum End {
-    /// It runs where it was to go.
+    /// The resource runs on the target.
     Arrived,
-    /// The cluster has nothing more to do, and it does not run there.
+    /// The cluster is idle, and the resource does not run on the target.
     Elsewhere,
-    /// It takes too long.
+    /// The timeout expired.
     TooLong,
-    /// Ctrl-C.
+    /// The user pressed Ctrl-C.
     Interrupted,
-    /// Nobody can be asked any more.
+    /// The daemon is unreachable. Holds the error text.
     Alone(String),
 }
 
-/// A move under way.
+/// A move with `--once` in progress.
 struct Once<'s> {
     shell: &'s Shell,
     moving: Moving,
-    /// What is to run there then.
+    /// The resources that must run on the target for the move to be complete.
     expected: BTreeSet<String>,
     source: Source,
     deadline: Instant,
@@ -259,7 +259,7 @@ struct Once<'s> {
 
 impl Once<'_> {
     fn run(&mut self, wish: &Wish<'_>, planned: &Move) -> Outcome {
-        // From here on nothing may be left behind unsaid.
+        // Catch Ctrl-C from here on, so that a constraint is never left behind without a message.
         let interrupt = Interrupt::new();
         wish.make(self.shell, planned)?;
         let placed = Passing::new(self.moving.clone(), &self.present()?);
@@ -270,7 +270,7 @@ impl Once<'_> {
         match end {
             End::Arrived => self.arrived(&placed, &interrupt),
             End::Elsewhere => {
-                // Left alone it would move the resource later, when nobody expects it: after a clean-up, for one.
+                // If the constraint stayed, it would move the resource unexpectedly later, for example after a cleanup.
                 let is_gone = self.take_away(&placed)?;
                 let gone = if is_gone { "is removed" } else { "was changed by somebody else, and stays" };
                 self.shell.fail(&format!(
@@ -279,7 +279,7 @@ impl Once<'_> {
                     self.names()
                 ))
             }
-            // It may be on its way, and would turn round.
+            // Keep the constraint: the resource may be moving, and would turn back without it.
             End::TooLong => {
                 self.shell.fail(&format!("{id} does not run on {host} yet, and this waits no longer; {left}"))
             }
@@ -291,7 +291,7 @@ impl Once<'_> {
         }
     }
 
-    /// As the function of that name; where it fails, what stays is said.
+    /// Reads the current CIB. On failure, reports the constraints that remain.
     fn present(&self) -> Result<Cib, ExitCode> {
         present(self.shell).inspect_err(|_| self.say_what_stays())
     }
@@ -304,7 +304,7 @@ impl Once<'_> {
         self.moving.constraints.join(" and ")
     }
 
-    /// The CIB and the state of the cluster.
+    /// Fetches the CIB and the cluster status.
     fn look(&mut self) -> Result<(Cib, StatusReport), Failed> {
         let mut cib = self.source.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
@@ -313,7 +313,7 @@ impl Once<'_> {
         Ok((cib, status))
     }
 
-    /// Waits until it has arrived and the cluster has settled, or until that is hopeless.
+    /// Waits until the resource has arrived and the cluster has settled, or until the move has failed.
     fn wait(&mut self, interrupt: &Interrupt) -> End {
         let (mut idle, mut absent, mut words) = (0, 0, 0);
         let mut told = String::new();
@@ -343,7 +343,7 @@ impl Once<'_> {
                         return End::TooLong;
                     }
                 }
-                // The daemon may have been started anew.
+                // The daemon may have been restarted, so reconnect.
                 Err(failed) => {
                     absent += 1;
                     if absent > ABSENT_LOOKS || Instant::now() >= self.deadline {
@@ -362,7 +362,7 @@ impl Once<'_> {
         }
     }
 
-    /// Takes the constraints away; not those that somebody has changed meanwhile.
+    /// Removes the constraints. Returns `false` if they stay because they were changed in the meantime.
     fn take_away(&mut self, placed: &Passing) -> Result<bool, ExitCode> {
         let taken = self.source.change_unguarded("crm", |cib| Ok(placed.remove_from(cib)));
         taken.map_err(|failed| {
@@ -371,7 +371,8 @@ impl Once<'_> {
         })
     }
 
-    /// It runs there. What was decided beforehand is looked at once more: much may have changed meanwhile.
+    /// Finishes a move after arrival. Checks again that the resource would stay, because the cluster may have changed since the
+    /// first check.
     fn arrived(&mut self, placed: &Passing, interrupt: &Interrupt) -> Outcome {
         let Moving { resource: id, host, .. } = self.moving.clone();
         let cib = self.present()?;
@@ -402,7 +403,7 @@ impl Once<'_> {
         }
     }
 
-    /// Where it is now, and what failed there, as the rest of a sentence.
+    /// Returns the end of a sentence that gives the resource's location and the commands that show what happened.
     fn whereabouts(&self) -> Result<String, ExitCode> {
         let hosts = hosts_of(&present(self.shell)?, &self.moving.resource);
         let place = if hosts.is_empty() {

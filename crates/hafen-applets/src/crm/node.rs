@@ -1,4 +1,4 @@
-//! The level `node`, and `status`: the tools of Pacemaker, in the shell's words.
+//! The level `node` and the command `status`, built on the code of Pacemaker's tools.
 
 use std::process::ExitCode;
 
@@ -12,7 +12,7 @@ use super::shell::{Outcome, Shell, shown_by, told};
 use crate::crm_attribute::{self, Deed, Wanted};
 use crate::stonith_admin;
 
-/// The words that `crm status` has for options of `crm_mon`.
+/// Keywords of `crm status`, and the `crm_mon` options that they map to.
 const STATUS_WORDS: [(&str, &[&str]); 12] = [
     ("bynode", &["-n"]),
     ("inactive", &["-r"]),
@@ -28,7 +28,7 @@ const STATUS_WORDS: [(&str, &[&str]); 12] = [
     ("html", &["--output-as=html"]),
 ];
 
-/// Without a word, what is stopped is shown, too: scripts wait for it.
+/// Runs `crm_mon` once. Without arguments it also shows stopped resources, because scripts expect them.
 pub(super) fn status(shell: &mut Shell, words: &[String]) -> Outcome {
     let mut options = vec!["-1"];
     if words.is_empty() {
@@ -47,7 +47,7 @@ pub(super) fn status(shell: &mut Shell, words: &[String]) -> Outcome {
     shown_by(crate::crm_mon::run, &options)
 }
 
-/// The hosts as crmsh shows them, which scripts read: `NAME(ID): KIND`, and their attributes below.
+/// Prints hosts in crmsh's format, which scripts parse: `NAME(ID): KIND`, with the attributes below.
 pub(super) fn show(shell: &mut Shell, words: &[String]) -> Outcome {
     let cib = shell.read(true)?;
     if let Some(unknown) = words.iter().find(|host| cib.configured_node(host).is_none()) {
@@ -65,7 +65,7 @@ fn described(cib: &Cib, node: Element<'_>) -> String {
     let (id, uname) = (node.id().unwrap_or_default(), node.attribute("uname").unwrap_or_default());
     let kind = node.attribute("type").unwrap_or("member");
     let state = cib.status().into_iter().flat_map(Element::children).find(|state| state.id() == Some(id));
-    // Newer clusters tell since when.
+    // Newer clusters store a timestamp in `crmd`, where 0 means offline.
     let is_off = |state: Element<'_>| matches!(state.attribute("crmd"), Some("offline" | "0"));
     let mut text = match kind {
         "remote" => format!("{uname}: remote"),
@@ -87,7 +87,7 @@ fn described(cib: &Cib, node: Element<'_>) -> String {
     text
 }
 
-/// The host that this runs on, if it is one of the cluster's.
+/// Returns the local host's name, if it belongs to the cluster.
 fn own_host(shell: &Shell) -> Result<Option<String>, ExitCode> {
     let name = match shell.source()?.daemon() {
         Some(client) => {
@@ -102,7 +102,7 @@ fn own_host(shell: &Shell) -> Result<Option<String>, ExitCode> {
     Ok(is_known.then_some(name))
 }
 
-/// The hosts that are meant: those that are named, all, or this one. None of them where one is unknown.
+/// Returns the named hosts, all hosts for `--all`, or else the local one. Fails if any name is unknown.
 fn hosts(shell: &Shell, words: &[String]) -> Result<Vec<String>, ExitCode> {
     let cib = shell.read(false)?;
     match words {
@@ -119,7 +119,7 @@ fn hosts(shell: &Shell, words: &[String]) -> Result<Vec<String>, ExitCode> {
     }
 }
 
-/// Changes what hosts are for.
+/// Sets the standby or maintenance mode of hosts.
 fn set(shell: &Shell, words: &[String], mode: HostMode) -> Outcome {
     let hosts = hosts(shell, words)?;
     let hosts: Vec<&str> = hosts.iter().map(String::as_str).collect();
@@ -127,7 +127,7 @@ fn set(shell: &Shell, words: &[String], mode: HostMode) -> Outcome {
     made.map_err(|failure| shell.report_failure(&failure.into()))
 }
 
-/// For good, or (`reboot`) until the hosts have left the cluster.
+/// Puts hosts in standby: permanently, or with `reboot` until they leave the cluster.
 pub(super) fn standby(shell: &mut Shell, words: &[String]) -> Outcome {
     match words {
         [named @ .., lifetime] if lifetime == "forever" => set(shell, named, HostMode::Standby),

@@ -1,4 +1,4 @@
-//! Taking away and renaming objects.
+//! Commands that delete and rename configuration objects, and change the members of groups.
 
 use hafen_crm::{ChangeError, Place};
 use hafen_scheduler::whereabouts;
@@ -36,7 +36,7 @@ pub(super) fn delete(shell: &mut Shell, words: &[String]) -> Outcome {
     }
 }
 
-/// The ids, with those that patterns such as `vm*` stand for.
+/// Returns the IDs in `words`, with patterns such as `vm*` expanded.
 fn named(shell: &mut Shell, words: &[String]) -> Result<Vec<String>, std::process::ExitCode> {
     let work = &shell.draft()?.work;
     let all: Vec<String> = hafen_crm::objects(work).into_iter().map(|object| object.id).collect();
@@ -55,8 +55,8 @@ fn named(shell: &mut Shell, words: &[String]) -> Result<Vec<String>, std::proces
     Ok(ids)
 }
 
-/// Those of the ids that are resources and run, with their hosts.
-/// In a file nothing runs, whatever its status section says.
+/// Returns the running, managed primitives in or below `ids`, with their hosts. Empty for a CIB file, whatever its status section
+/// holds.
 fn running(shell: &Shell, ids: &[String]) -> Result<Vec<(String, Vec<String>)>, std::process::ExitCode> {
     if shell.source()?.daemon().is_none() {
         return Ok(Vec::new());
@@ -79,7 +79,7 @@ fn running(shell: &Shell, ids: &[String]) -> Result<Vec<(String, Vec<String>)>, 
 
 pub(super) fn rename(shell: &mut Shell, words: &[String]) -> Outcome {
     let [old, new] = words else { return shell.fail("`rename` needs the old id and the new one") };
-    // To the cluster it is another resource then, which would start beside the old one.
+    // The cluster treats a renamed resource as a new one, and would start it next to the old one.
     if let Some((id, hosts)) = running(shell, std::slice::from_ref(old))?.first() {
         return shell.fail(&format!(
             "resource {id} runs on {}: stop it first (`hafen crm resource stop {id}`)",

@@ -1,4 +1,4 @@
-//! The level `options`: what somebody prefers of the shell, in a file of their own.
+//! The level `options`: the user's settings for the shell, stored in a per-user file.
 
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
@@ -10,7 +10,6 @@ use super::shell::{Mode, Outcome, Settings, Shell};
 use crate::options::aligned;
 use crate::output;
 
-/// What one prefers.
 pub(super) static OPTIONS: Level = Level {
     word: "options",
     help: "your settings for this shell",
@@ -27,7 +26,7 @@ pub(super) static OPTIONS: Level = Level {
     levels: &[],
 };
 
-/// What an option may be.
+/// Allowed values of a setting.
 enum Values {
     /// A program with its arguments.
     Program,
@@ -38,7 +37,6 @@ enum Values {
 struct Known {
     name: &'static str,
     values: Values,
-    /// What holds where it is not set.
     default: &'static str,
     help: &'static str,
 }
@@ -76,7 +74,7 @@ const KNOWN: [Known; 4] = [
     },
 ];
 
-/// What stands for the option in crmsh's own file.
+/// Maps an option name from crmsh's configuration file to ours.
 fn plain(name: &str) -> &str {
     match name {
         "color.style" => OUTPUT,
@@ -94,17 +92,17 @@ fn known(name: &str) -> Result<&'static Known, String> {
     })
 }
 
-/// All options, each with what it is for.
+/// Returns the name and description of each setting.
 pub(super) fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     KNOWN.iter().map(|known| (known.name, known.help))
 }
 
-/// What is set, by name.
+/// The settings that the user has set, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Preferences(BTreeMap<&'static str, String>);
 
 impl Preferences {
-    /// Those of whoever runs this. What is wrong with the file is said, and left out.
+    /// Loads the current user's settings. Invalid lines are reported and skipped.
     pub(super) fn load() -> Self {
         let mut preferences = Self::default();
         let Some(file) = file() else { return preferences };
@@ -122,7 +120,7 @@ impl Preferences {
         preferences
     }
 
-    /// Takes a file's lines, and answers what is wrong with which.
+    /// Parses the file's text. Returns the line number and error of each invalid line.
     fn read(&mut self, text: &str) -> Vec<(usize, String)> {
         let mut wrong = Vec::new();
         for (at, line) in text.lines().enumerate() {
@@ -163,7 +161,7 @@ impl Preferences {
         self.0.get(name).map_or_else(default, String::as_str)
     }
 
-    /// The lines of the file.
+    /// Formats the settings as the file's content.
     fn text(&self) -> String {
         self.0.iter().map(|(name, value)| format!("{name} = {value}\n")).collect()
     }
@@ -177,12 +175,12 @@ impl Preferences {
         crate::source::replace(&file, &self.text()).map_err(failed)
     }
 
-    /// Puts what is preferred to what the command line asks for.
+    /// Adds these preferences to the settings from the command line.
     pub(super) fn apply(&self, settings: &mut Settings) {
         settings.wait |= self.get(WAIT) == "yes";
     }
 
-    /// The program that edits.
+    /// Returns the editor command.
     pub(super) fn editor(&self) -> String {
         let variable = |name| std::env::var(name).ok();
         let preferred = Some(self.get(EDITOR).to_owned());
@@ -219,7 +217,7 @@ fn file() -> Option<PathBuf> {
 }
 
 impl Shell {
-    /// Prints what may be more than a screen holds.
+    /// Prints a text, through the pager if the shell is interactive and the text does not fit the screen.
     pub(super) fn page(&self, text: &str) {
         let typed = self.mode == Mode::Terminal && std::io::stdout().is_terminal();
         let rows =
@@ -231,27 +229,27 @@ impl Shell {
         }
     }
 
-    /// The same with statements of the language.
+    /// Like `page`, for crm statements, with colours if they are enabled.
     pub(super) fn page_statements(&self, text: &str) {
-        // A file must get the values as they are.
+        // Escape control characters only on a terminal. A file must get the values unchanged.
         let shown = std::io::stdout().is_terminal().then(|| hafen_cib::text::printable(text));
         let text = shown.as_deref().unwrap_or(text);
         if self.preferences.has_colours() { self.page(&painted(text)) } else { self.page(text) }
     }
 }
 
-/// Has a program show a text; not done where there is none.
+/// Shows a text with a pager. Returns `false` if the pager cannot be run.
 fn paged(pager: &str, text: &str) -> bool {
-    /// What a shell ends with that does not find a program.
+    /// Exit status of `sh` for a command that is not found.
     const NOT_FOUND: i32 = 127;
     let child = Command::new("sh").arg("-c").arg(pager).stdin(Stdio::piped()).spawn();
     let Ok(mut child) = child else { return false };
-    // Whoever has read enough ends it.
+    // Write errors are ignored: the user may quit the pager early.
     let _ = child.stdin.take().map(|mut input| input.write_all(text.as_bytes()));
     child.wait().is_ok_and(|status| status.code() != Some(NOT_FOUND))
 }
 
-/// The word that begins a statement is bold, one that begins a part of it is green.
+/// Highlights statements: the keyword in bold, the first word of a continuation line in green.
 fn painted(text: &str) -> String {
     const BOLD: &str = "\u{1b}[1m";
     const GREEN: &str = "\u{1b}[32m";
@@ -294,7 +292,7 @@ pub(super) fn show(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// Sets one, for now and for later.
+/// Changes a setting for this session and saves it.
 fn keep(shell: &mut Shell, name: &str, value: &str) -> Outcome {
     if let Err(text) = shell.preferences.set(name, value) {
         return shell.fail(&text);
@@ -334,7 +332,7 @@ pub(super) fn save(shell: &mut Shell, words: &[String]) -> Outcome {
     if words.is_empty() { saved(shell) } else { shell.fail("`save` takes nothing") }
 }
 
-/// An option by a command of its own name.
+/// Shows or changes the setting that has a command of the same name.
 fn named(shell: &mut Shell, name: &str, words: &[String]) -> Result<(), ExitCode> {
     if words.is_empty() {
         outln!("{}", shell.preferences.get(name));

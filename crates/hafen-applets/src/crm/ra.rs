@@ -1,4 +1,4 @@
-//! The level `ra`: agents.
+//! The level `ra`: lists, describes and validates resource agents.
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -14,7 +14,7 @@ use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 use crate::{option_lists, output};
 
-/// How wide a list may be.
+/// Line width of a list.
 const COLUMNS: usize = 80;
 
 fn class_of(shell: &Shell, name: &str) -> Result<AgentClass, std::process::ExitCode> {
@@ -46,7 +46,7 @@ pub(super) fn classes(_shell: &mut Shell, _words: &[String]) -> Outcome {
 
 pub(super) fn list(shell: &mut Shell, words: &[String]) -> Outcome {
     let (class, provider) = match words {
-        // As agents are written elsewhere.
+        // Also accept `CLASS:PROVIDER`, as in agent names.
         [one] => {
             one.split_once(':').map_or((one.as_str(), None), |(class, provider)| (class, Some(provider)))
         }
@@ -68,13 +68,13 @@ pub(super) fn list(shell: &mut Shell, words: &[String]) -> Outcome {
         .map(|agent| agent.kind.as_str())
         .collect();
     let kinds: Vec<&str> = kinds.into_iter().collect();
-    // A line each for programs.
+    // Scripts get one name per line.
     let width = if std::io::stdout().is_terminal() { COLUMNS } else { 0 };
     out!("{}", columns(&kinds, width));
     Ok(())
 }
 
-/// Words in columns of one width, down and not across.
+/// Lays out words in columns of equal width, filled top to bottom.
 fn columns(words: &[&str], width: usize) -> String {
     let widest = words.iter().map(|word| word.chars().count()).max().unwrap_or(0) + 2;
     let count = (width / widest).max(1);
@@ -108,12 +108,13 @@ pub(super) fn providers(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// The agent that is meant. A type alone is of `ocf:heartbeat`, as everywhere in the language, else of whoever has one.
+/// Resolves an agent name. A bare type means `ocf:heartbeat`, as everywhere in the crm language. If that agent is not installed,
+/// any other of that type is used.
 pub(super) fn agent(shell: &Shell, words: &[&str]) -> Result<AgentName, std::process::ExitCode> {
     let wrong = |name: &str| shell.failed(&format!("{name} is not an agent: it is [CLASS:[PROVIDER:]]TYPE"));
     let parts: Vec<&str> = match words {
         [one] => one.splitn(3, ':').collect(),
-        // The old order: TYPE CLASS [PROVIDER].
+        // The legacy order: TYPE CLASS [PROVIDER].
         [kind, class] => vec![class, kind],
         [kind, class, provider] => vec![class, provider, kind],
         _ => return Err(shell.failed("it needs an agent: [CLASS:[PROVIDER:]]TYPE")),
@@ -140,7 +141,7 @@ pub(super) fn agent(shell: &Shell, words: &[&str]) -> Result<AgentName, std::pro
     found.map_err(|_| wrong(&words.join(" ")))
 }
 
-/// What an agent says of itself.
+/// Fetches an agent's metadata.
 pub(super) fn metadata(shell: &Shell, agent: &AgentName) -> Result<AgentMetadata, std::process::ExitCode> {
     editors::describe(agent).map_err(|why| shell.failed(&why))
 }

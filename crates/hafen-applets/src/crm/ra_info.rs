@@ -1,14 +1,14 @@
-//! What an agent says of itself, as people read it.
+//! Formats an agent's metadata for `ra info`.
 
 use hafen_cib::metadata::{Action, AgentMetadata, Parameter};
 use hafen_validation::primitives::time;
 
-/// No line is longer, where words can be parted.
+/// Line width. Only unbreakable text exceeds it.
 const COLUMNS: usize = 80;
-/// How far in the text on a parameter stands.
+/// Indentation of a parameter's description.
 const MARGIN: usize = 4;
 
-/// The description of an agent: what it is, its parameters, the required ones first, and its actions.
+/// Formats an agent's description, its parameters (the required ones first) and its actions.
 pub(super) fn description(name: &str, metadata: &AgentMetadata) -> String {
     let short = one_line(&metadata.short_description);
     let head = if short.is_empty() { name.to_owned() } else { format!("{name} - {short}") };
@@ -57,7 +57,7 @@ fn of_parameter(parameter: &Parameter) -> String {
     text
 }
 
-/// Actions in columns, a line each.
+/// Formats actions as a table, one per line.
 fn actions(actions: &[Action]) -> String {
     let of_user =
         |action: &&Action| !matches!(action.name.as_str(), "meta-data" | "metadata" | "validate-all");
@@ -87,11 +87,11 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Text within the columns: what stands in paragraphs stays in them, and what is set in stays as it is.
+/// Wraps text to the line width. Paragraph breaks are kept, and indented lines are not rewrapped.
 fn wrapped(text: &str, margin: usize) -> String {
     let mut lines: Vec<String> = Vec::new();
     let mut paragraph: Vec<&str> = Vec::new();
-    // How far all of it is set in says nothing.
+    // Ignore the indentation that all lines share.
     let lead = |line: &str| line.len() - line.trim_start().len();
     let rest = text.lines().skip(1).filter(|line| !line.trim().is_empty());
     let common = rest.map(lead).min().unwrap_or(0);
@@ -113,7 +113,7 @@ fn wrapped(text: &str, margin: usize) -> String {
     lines.into_iter().map(|line| line + "\n").collect()
 }
 
-/// A paragraph whose lines after the first one stand further in.
+/// Wraps a paragraph with a hanging indent of `margin`.
 pub(super) fn hanging(text: &str, margin: usize) -> String {
     let mut lines = Vec::new();
     fill(&mut lines, &mut text.split_whitespace().collect(), 0, margin);

@@ -1,4 +1,4 @@
-//! The level `resource`: the tools of Pacemaker, in the shell's words.
+//! The level `resource`, built on the code of Pacemaker's tools.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -16,7 +16,7 @@ use crate::crm_resource::{self, Wanted, moves, parameters, queries, restart};
 use crate::output::{self, Failed, Printed};
 use crate::source::Source;
 
-/// Does something about a resource, or about all, as `crm_resource` does it.
+/// Runs an action on one resource, or on all for `None`, with the behaviour of `crm_resource`.
 fn crm_resource(resource: Option<&str>, act: impl FnOnce(&mut Source) -> Result<Printed, Failed>) -> Outcome {
     told(crm_resource::perform(resource, act))
 }
@@ -27,7 +27,6 @@ fn each(id: &str, mut act: impl FnMut(&str) -> Outcome) -> Outcome {
     tags::resources(&cib, id).into_iter().try_for_each(act)
 }
 
-/// The words as texts.
 fn texts(words: &[String]) -> Vec<&str> {
     words.iter().map(String::as_str).collect()
 }
@@ -64,7 +63,7 @@ pub(super) fn restart(shell: &mut Shell, words: &[String]) -> Outcome {
         ids => {
             let cib = shell.read(false)?;
             let ids = tags::expand(&cib, ids.iter().copied());
-            // Nothing is interrupted for a list with a wrong word in it.
+            // Validate the whole list first, so that a wrong ID restarts nothing.
             if let Some(unknown) = ids.iter().find(|id| cib.resource(id).is_none()) {
                 let text = format!("there is no resource or host {unknown}: nothing was restarted");
                 return shell.fail(&text);
@@ -98,7 +97,7 @@ pub(super) fn constraints(shell: &mut Shell, words: &[String]) -> Outcome {
     })
 }
 
-/// Forgets failures, or all of the history.
+/// Clears the given failures, or the whole operation history if `failures` is `None`.
 fn forget(resource: Option<&str>, host: Option<&str>, failures: Option<FailuresOf>) -> Outcome {
     let what = Forget { host: host.map(str::to_owned), failures, alone: false };
     crm_resource(resource, |source| actions::clean_up(resource, &what, false, source))
@@ -121,7 +120,7 @@ pub(super) fn refresh(shell: &mut Shell, words: &[String]) -> Outcome {
     forget_named(shell, words, None)
 }
 
-/// The name that `refresh` had: it took a host, and no resource.
+/// The legacy name of `refresh`. It takes a host and no resource.
 pub(super) fn reprobe(shell: &mut Shell, words: &[String]) -> Outcome {
     match words {
         [] => forget(None, None, None),
@@ -130,7 +129,7 @@ pub(super) fn reprobe(shell: &mut Shell, words: &[String]) -> Outcome {
     }
 }
 
-/// `ID {set | show | delete} NAME [VALUE]`.
+/// Parses `ID {set | show | delete} NAME [VALUE]`, and calls `act` with the ID and the change.
 pub(super) fn value_of(
     shell: &Shell,
     words: &[String],
@@ -148,7 +147,7 @@ pub(super) fn value_of(
     }
 }
 
-/// What is to become of a value.
+/// Operation on a named value.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Change<'w> {
     Set(&'w str, &'w str),
@@ -158,7 +157,7 @@ pub(super) enum Change<'w> {
 
 fn value(shell: &Shell, words: &[String], of: ValueOf) -> Outcome {
     value_of(shell, words, |id, change| {
-        // Who sets a parameter need not know that this restarts the resource.
+        // The user may not know that changing a parameter restarts the resource, so the guard does not treat it as intended.
         let named = Some(id).filter(|_| of == ValueOf::Meta || matches!(change, Change::Show(_)));
         crm_resource(named, |source| match change {
             Change::Set(name, value) if of == ValueOf::Parameter && is_of_container(id, name, source)? => {
@@ -179,7 +178,7 @@ fn value(shell: &Shell, words: &[String], of: ValueOf) -> Outcome {
     })
 }
 
-/// Refuses a parameter that one of Hafen's own agents would not take. Other agents may read more than their metadata lists.
+/// Rejects a parameter that is invalid for one of Hafen's own agents. Other agents may read more than their metadata lists.
 fn refuse_wrong_parameter(
     wanted: &ResourceValue<'_>,
     value: &str,
@@ -194,7 +193,7 @@ fn refuse_wrong_parameter(
     errors.first().map_or(Ok(()), |error| Err(Failed::usage(error.trim_start_matches("error: ").to_owned())))
 }
 
-/// Whether a name is that of an attribute of a bundle's container.
+/// Whether `id` is a bundle and `name` is an attribute of its container.
 fn is_of_container(id: &str, name: &str, source: &mut Source) -> Result<bool, Failed> {
     let is_bundle = |cib: hafen_cib::Cib| cib.document().by_id(id).is_some_and(|one| one.name() == "bundle");
     Ok(hafen_crm::grammar::CONTAINER_ATTRIBUTES.contains(&name) && is_bundle(source.cib(false)?))
@@ -234,7 +233,7 @@ pub(super) fn failcount(shell: &mut Shell, words: &[String]) -> Outcome {
     value_of(shell, words, |id, change| match change {
         Change::Set(host, "0") | Change::Delete(host) => forget(id, host),
         Change::Set(host, value) => {
-            // Only counts of operations are read, and all of them together.
+            // Only per-operation fail counts are read, and they are summed. Clear them all, then set one.
             forget(id, host)?;
             set(id, host, value, ("monitor", "0"))
         }
@@ -262,7 +261,7 @@ pub(super) fn scores(shell: &mut Shell, words: &[String]) -> Outcome {
     if !words.is_empty() {
         return shell.fail("`scores` takes nothing");
     }
-    // The tool is asked about the cluster, unless a file is named.
+    // Query the live cluster, unless a CIB file is selected.
     let file = crate::source::file();
     let named = file.iter().flat_map(|file| [OsString::from("-x"), file.clone().into_os_string()]);
     let live = file.is_none().then(|| OsString::from("-L"));

@@ -1,17 +1,17 @@
-//! The version of the configuration in a text that was saved of it: a comment at the end, which crmsh passes over.
+//! The configuration version in a saved text. It is a comment at the end, which crmsh ignores.
 
 use hafen_cib::{Cib, Version};
 
 const BEFORE: &str = "# version ";
 const AFTER: &str = " of the configuration";
 
-/// The line with the version.
+/// Formats the version comment.
 pub(super) fn line(cib: &Cib) -> String {
     let Version { admin_epoch, epoch, .. } = cib.version();
     format!("{BEFORE}{admin_epoch}.{epoch}{AFTER}\n")
 }
 
-/// Takes the version out of a text. The other lines keep their numbers.
+/// Returns the text with its version line blanked, so that line numbers stay, and the version.
 pub(super) fn taken(text: &str) -> (String, Option<Version>) {
     let mut version = None;
     let mut rest = String::with_capacity(text.len());

@@ -1,4 +1,4 @@
-//! Lines from a file or a terminal.
+//! Reads command lines from a file or a terminal, and runs scripts.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -9,8 +9,7 @@ use hafen_crm::TEXT_BYTES_MAXIMUM;
 use super::shell::{Flow, Outcome, Shell};
 use crate::output;
 
-/// Reads a file (`-` is standard input) and does what its lines say. One that is wrong is left out, as with crmsh; at the end
-/// all of these are named.
+/// Runs a script file (`-` is standard input). As in crmsh, failing lines are skipped. They are listed at the end.
 pub(super) fn run_file(shell: &mut Shell, file: &str) -> Outcome {
     shell.name = if file == output::STANDARD_INPUT { "standard input".to_owned() } else { file.to_owned() };
     let bytes = input(file).map_err(|error| {
@@ -47,19 +46,19 @@ fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
     hafen_cib::text::plain_within(bytes, TEXT_BYTES_MAXIMUM).map_err(io::Error::other)
 }
 
-/// Answers with the status of what failed; `lost` becomes what else than single lines is not applied.
+/// Runs a script's lines. Sets `lost` to a description of anything that was not applied, apart from single lines.
 fn run_lines(shell: &mut Shell, text: &str, lost: &mut Option<String>) -> Outcome {
     const UNCOMMITTED: &str = "what was changed since the last commit";
     let mut failed: Option<ExitCode> = None;
     let mut fail = |exit: ExitCode| {
-        // Several causes have no status in common.
+        // Failures with different statuses give the generic one.
         failed = Some(if failed.is_none_or(|before| before == exit) { exit } else { ExitCode::FAILURE });
     };
     let mut lines = lines(text).into_iter().peekable();
     while let Some((number, line)) = lines.next() {
         match shell.run_line(number, &line) {
             Ok(Flow::Next) => {}
-            // As with crmsh, whoever says `quit` is content.
+            // As in crmsh, a script that ends with `quit` succeeds even if earlier lines failed.
             Ok(Flow::Leave) => return Ok(()),
             Ok(Flow::Fail(exit)) => {
                 let rest = lines.peek().map_or_else(String::new, |_| format!(", all after line {number}"));
@@ -87,7 +86,7 @@ fn run_lines(shell: &mut Shell, text: &str, lost: &mut Option<String>) -> Outcom
     }
 }
 
-/// The lines of a text with their numbers; one that goes on holds those that follow.
+/// Splits a text into logical lines, each with its first line number. Continuation lines are joined.
 pub(super) fn lines(text: &str) -> Vec<(usize, String)> {
     let mut lines: Vec<(usize, String)> = Vec::new();
     for (at, line) in text.lines().enumerate() {
@@ -102,7 +101,7 @@ pub(super) fn lines(text: &str) -> Vec<(usize, String)> {
     lines
 }
 
-/// The next line that somebody types; nothing at the end.
+/// Prompts for a line and reads it. `None` at the end of input.
 pub(super) fn typed(prompt: &str) -> Option<String> {
     out!("{prompt}");
     let mut line = String::new();
@@ -110,12 +109,12 @@ pub(super) fn typed(prompt: &str) -> Option<String> {
     read.map(|_| line.trim_end_matches(['\n', '\r']).to_owned())
 }
 
-/// Whether the next line belongs to it.
+/// Whether a line is continued on the next one.
 pub(super) fn goes_on(text: &str) -> bool {
     text.trim_end().ends_with('\\') && !text.trim_start().starts_with('#')
 }
 
-/// The text of a file of the language; one of another encoding is refused with its place.
+/// Decodes a file of crm text. Rejects anything but UTF-8, and prints the position of the error.
 pub(super) fn text(name: &str, mut bytes: Vec<u8>) -> Result<String, ExitCode> {
     const MARK: &[u8] = "\u{feff}".as_bytes();
     if bytes.starts_with(MARK) {

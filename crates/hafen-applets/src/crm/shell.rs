@@ -1,4 +1,4 @@
-//! Where the shell is, what was changed and is not committed, and which command a line means.
+//! The shell's state (current level, uncommitted draft) and its dispatch of lines to commands.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -21,32 +21,32 @@ use crate::guard::{self, Manner};
 use crate::output::Failed;
 use crate::source::Source;
 
-/// What became of a command; where it failed, that was told, and this is the exit status.
+/// Result of a command. The error is an exit status, and its message has been printed already.
 pub(super) type Outcome = Result<(), ExitCode>;
 
-/// What comes after a line that succeeded.
+/// How the shell continues after a line.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Flow {
-    /// The next line.
+    /// Continue with the next line.
     Next,
-    /// Nothing: the shell was left.
+    /// The user has quit the shell.
     Leave,
-    /// Nothing: what was not committed is lost. Why was told, and this is the exit status.
+    /// Abort with this exit status, and lose uncommitted changes. The error has been printed.
     Fail(ExitCode),
 }
 
-/// Where commands come from.
+/// Source of the commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// Somebody types, and can be asked.
+    /// An interactive user, who can be asked for confirmation.
     Terminal,
-    /// A file: what is wrong in it is left out, and the rest counts.
+    /// A file. Failing lines are skipped, and the rest is applied.
     Script,
-    /// The words of a command line.
+    /// One command from the command line.
     Once,
 }
 
-/// What the command line asks for.
+/// Options from the command line.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
     pub(super) force: bool,
@@ -54,7 +54,7 @@ pub(super) struct Settings {
     pub(super) wait: bool,
 }
 
-/// The configuration as somebody who types may name its objects; it is read while the first words are typed.
+/// The configuration for completion. A thread reads it while the user types the first words.
 #[derive(Default)]
 enum Seen {
     #[default]
@@ -80,28 +80,28 @@ impl Seen {
 
 pub(super) struct Shell {
     pub(super) settings: Settings,
-    /// What the command line itself asked for.
+    /// The settings from the command line alone, without the user's preferences.
     pub(super) asked: Settings,
     pub(super) preferences: Preferences,
     pub(super) mode: Mode,
-    /// From the top to where the shell is.
+    /// The levels from the top to the current one.
     path: Vec<&'static Level>,
     draft: Option<WorkingCopy>,
-    /// The configuration that completions are made from while a line is typed.
+    /// The configuration for completion while a line is typed.
     seen: Seen,
-    /// Statements that are read and not yet taken in, on the lines on which they stand.
+    /// Statements that are read but not yet applied to the draft, padded to keep their line numbers.
     pub(super) pending: String,
-    /// The lines of a file that were not applied, and whether a part of them was.
+    /// Numbers of the script lines that were skipped, each with whether a part of it was applied.
     pub(super) left_out: BTreeMap<usize, bool>,
-    /// What the text is called in messages.
+    /// Name of the input in messages.
     pub(super) name: String,
-    /// The line that is being read.
+    /// Number of the current line.
     line: usize,
-    /// What the level `history` has read.
+    /// State of the level `history`.
     pub(super) history: history::State,
-    /// What the level `cibstatus` pretends.
+    /// The simulated status of the level `cibstatus`.
     pub(super) status: cibstatus::State,
-    /// How the tools behave that it calls.
+    /// Keeps the guard's settings in effect for the tools that the shell calls.
     _manner: guard::Until,
 }
 
@@ -130,7 +130,7 @@ impl Shell {
         }
     }
 
-    /// Goes to a level of the present one.
+    /// Enters a sublevel of the current level.
     pub(super) fn enter(&mut self, level: &'static Level) {
         self.path.push(level);
     }
@@ -139,7 +139,6 @@ impl Shell {
         self.path.last().copied().unwrap_or(&ROOT)
     }
 
-    /// What is shown before a line is typed.
     pub(super) fn prompt(&self) -> String {
         let words: Vec<&str> = self.path.iter().skip(1).map(|level| level.word).collect();
         let mark = if self.draft.as_ref().is_some_and(WorkingCopy::is_changed) { "*" } else { "" };
@@ -147,7 +146,7 @@ impl Shell {
         format!("crm({}){}{mark}# ", copy.as_deref().unwrap_or("live"), words.join("/"))
     }
 
-    /// The configuration as it is being changed.
+    /// Returns the draft. Reads the configuration on first use.
     pub(super) fn draft(&mut self) -> Result<&mut WorkingCopy, ExitCode> {
         if self.draft.is_none() {
             let cib = self.read(false)?;
@@ -156,7 +155,7 @@ impl Shell {
         self.draft.as_mut().ok_or(ExitCode::FAILURE)
     }
 
-    /// Begins to read the configuration for somebody who is going to type.
+    /// Starts reading the configuration in the background, for completion.
     pub(super) fn look(&mut self) {
         if self.draft.is_none() {
             let read = || Source::open().and_then(|mut source| source.cib(false)).ok();
@@ -164,7 +163,7 @@ impl Shell {
         }
     }
 
-    /// The configuration that somebody who types means, if it can be read.
+    /// Returns the configuration for completion: the draft, or else the current one if it could be read.
     pub(super) fn known(&mut self) -> Option<&Cib> {
         if let Some(draft) = &self.draft {
             return Some(&draft.work);
@@ -172,7 +171,7 @@ impl Shell {
         self.seen.get()
     }
 
-    /// What is changed and not committed, if anything.
+    /// Returns the draft if it has uncommitted changes.
     pub(super) fn changed_draft(&self) -> Option<&WorkingCopy> {
         self.draft.as_ref().filter(|draft| draft.is_changed())
     }
@@ -185,23 +184,23 @@ impl Shell {
         Source::open().map_err(|failed| self.report_failure(&failed))
     }
 
-    /// The CIB as it is.
+    /// Reads the current CIB, with its status section if `status` is set.
     pub(super) fn read(&self, status: bool) -> Result<Cib, ExitCode> {
         self.source()?.cib(status).map_err(|failed| self.report_failure(&failed))
     }
 
-    /// Says why something failed.
+    /// Prints a failure and returns its exit status.
     pub(super) fn report_failure(&self, failed: &Failed) -> ExitCode {
         failed.complaints("crm").iter().for_each(|complaint| eprintln!("{complaint}"));
         ExitCode::from(failed.exit as u8)
     }
 
-    /// Says what is wrong, with its place in a script.
+    /// Prints an error and fails. In a script, the message includes the file and line.
     pub(super) fn fail(&self, text: &str) -> Outcome {
         Err(self.failed(text))
     }
 
-    /// The same, where something else than nothing was wanted.
+    /// Like `fail`, but returns the bare exit status, for callers with another result type.
     pub(super) fn failed(&self, text: &str) -> ExitCode {
         match self.mode {
             Mode::Script => eprintln!("{}:{}: error: {text}", self.name, self.line),
@@ -210,12 +209,12 @@ impl Shell {
         ExitCode::FAILURE
     }
 
-    /// Whether somebody can be asked, also where a command line or a file says what to do.
+    /// Whether a user can be asked for confirmation. That includes scripts and one-shot commands run at a terminal.
     pub(super) fn can_ask(&self) -> bool {
         self.mode == Mode::Terminal || guard::at_terminal()
     }
 
-    /// Asks. Where nobody can answer the answer is no, unless the command line has given it.
+    /// Asks a yes/no question. The answer is yes with `--yes`, and otherwise no if there is no terminal.
     pub(super) fn ask(&self, question: &str) -> bool {
         if self.settings.yes {
             return true;
@@ -227,7 +226,7 @@ impl Shell {
         matches!(answer.as_deref().map(str::trim), Some("y" | "Y" | "yes"))
     }
 
-    /// Asks before `deed` is done; by force, or where the command line agrees, it is done at once.
+    /// Asks for confirmation, unless `--force` or `--yes` is given. `deed` describes the action in the error without a terminal.
     pub(super) fn agree(&self, question: &str, deed: &str) -> Outcome {
         match self.settings.force || self.ask(question) {
             true => Ok(()),
@@ -236,7 +235,7 @@ impl Shell {
         }
     }
 
-    /// Does what the words of a command line say.
+    /// Runs the command given on the command line.
     pub(super) fn run_words(&mut self, words: &[String]) -> Outcome {
         match self.dispatch(&ROOT, words, None)? {
             Flow::Next => self.finish(),
@@ -245,7 +244,7 @@ impl Shell {
         }
     }
 
-    /// Does what a line says, which begins with that number and may go on over several.
+    /// Runs a logical line, which starts at line `number` and may have continuation lines.
     pub(super) fn run_line(&mut self, number: usize, text: &str) -> Result<Flow, ExitCode> {
         self.line = number;
         self.seen = Seen::default();
@@ -272,7 +271,7 @@ impl Shell {
         }
     }
 
-    /// Finds the command that words mean at a level, and does it.
+    /// Resolves the words to a command at `level`, and runs it.
     fn dispatch(
         &mut self,
         level: &'static Level,
@@ -283,7 +282,7 @@ impl Shell {
         let plain = word.as_str();
         let is_help = match rest {
             [only] => only == "--help" || only == "-h",
-            // Behind the name of a level comes a command, which is asked then.
+            // After a level's name comes a command, and the help is for that command.
             [.., last] => {
                 last == "--help" && (level.command(plain).is_some() || level.level(plain).is_none())
             }
@@ -304,7 +303,7 @@ impl Shell {
                     std::ptr::eq(level, &CIB) && matches!(command.words, ["use" | "new" | "import", ..]);
                 return if chooses && self.mode == Mode::Script { Ok(Flow::Fail(exit)) } else { Err(exit) };
             }
-            // Elsewhere nothing is set going: a commit waits itself.
+            // Only these levels trigger cluster actions directly. A commit does its own waiting.
             if self.settings.wait && [&RESOURCE, &NODE].iter().any(|acts| std::ptr::eq(level, *acts)) {
                 self.wait()?;
             }
@@ -316,7 +315,7 @@ impl Shell {
                 return Ok(Flow::Next);
             }
             let flow = self.dispatch(next, rest, line)?;
-            // One command of a level is as entering it, and leaving it again.
+            // A command prefixed with a level acts like entering and leaving that level.
             if flow == Flow::Next && std::ptr::eq(next, &CONFIGURE) {
                 self.commit_or_discard()?;
             }
@@ -326,7 +325,7 @@ impl Shell {
             "quit" | "bye" | "exit" => {
                 return match self.finish() {
                     Ok(()) => Ok(Flow::Leave),
-                    // Who types may mend it.
+                    // An interactive user stays in the shell and can fix the error.
                     Err(exit) if self.mode == Mode::Terminal => Err(exit),
                     Err(exit) => Ok(Flow::Fail(exit)),
                 };
@@ -371,7 +370,7 @@ impl Shell {
             if self.mode != Mode::Script {
                 return is_left;
             }
-            // The next lines of a file are for the level above.
+            // The script's next lines are meant for the level above, so leave this one despite the error.
             self.forget_draft();
         }
         if self.path.len() > 1 {
@@ -380,7 +379,7 @@ impl Shell {
         is_left
     }
 
-    /// Goes where a path such as `../resource` or `/configure` leads.
+    /// Follows a level path such as `../resource` or `/configure`.
     fn go_to(&mut self, path: &str) -> Outcome {
         if path.starts_with('/') {
             while self.path.len() > 1 {
@@ -397,7 +396,7 @@ impl Shell {
         Ok(())
     }
 
-    /// What is not committed counts now, or is forgotten.
+    /// Commits pending changes. An interactive user is asked, and may discard them instead.
     fn commit_or_discard(&mut self) -> Outcome {
         if self.changed_draft().is_some() {
             if self.mode != Mode::Terminal || self.ask("Some changes are not committed. Commit them?") {
@@ -409,7 +408,7 @@ impl Shell {
         Ok(())
     }
 
-    /// No more is said.
+    /// Ends the input: leaves all levels, and commits or discards pending changes.
     pub(super) fn finish(&mut self) -> Outcome {
         while self.path.len() > 1 {
             self.up()?;
@@ -418,19 +417,19 @@ impl Shell {
         self.commit_or_discard()
     }
 
-    /// Waits until the cluster has nothing more to do.
+    /// Waits until the cluster is idle.
     pub(super) fn wait(&self) -> Outcome {
         told(crm_resource::perform(None, |source| actions::wait(actions::WAIT_MAXIMUM, source)))
     }
 }
 
-/// Tells all mistakes of a text.
+/// Prints all diagnostics of a text.
 pub(super) fn report_mistakes(mistakes: &[Diagnostic], name: &str, text: &str) -> ExitCode {
     mistakes.iter().for_each(|mistake| eprint!("{}", mistake.render(name, text)));
     ExitCode::FAILURE
 }
 
-/// What became of something that one of Pacemaker's tools did, and told.
+/// Converts the exit status of a tool, which has printed its own messages, to an `Outcome`.
 pub(super) fn told(exit: ExitCode) -> Outcome {
     match exit {
         ExitCode::SUCCESS => Ok(()),
@@ -438,7 +437,7 @@ pub(super) fn told(exit: ExitCode) -> Outcome {
     }
 }
 
-/// Has one of Pacemaker's tools show something, with that command line.
+/// Runs one of Pacemaker's tools with these arguments.
 pub(super) fn shown_by(tool: fn(&[String]) -> ExitCode, words: &[&str]) -> Outcome {
     told(tool(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>()))
 }

@@ -1,4 +1,4 @@
-//! Statements that are typed or read: taken into the draft. Of a file, those that are wrong are left out.
+//! Applies typed or scripted statements to the draft. In a script, invalid statements are skipped.
 
 use std::process::ExitCode;
 
@@ -10,20 +10,20 @@ use super::configure;
 use super::script;
 use super::shell::{Mode, Outcome, Shell, report_mistakes};
 
-/// Elements of statements that may come again: they add to what is there.
+/// Elements whose statements may be repeated. A repetition adds to the existing object.
 const REPEATED: [&str; 6] =
     ["node", "cluster_property_set", "meta_attributes", "fencing-topology", "fencing-level", "op"];
 
-/// Why statements are not taken in.
+/// Reason why statements were not applied.
 enum Refusal {
-    /// They are wrong, which is not told yet.
+    /// The statements are invalid. The diagnostics are not printed yet.
     Mistakes(Vec<Diagnostic>),
-    /// Something else is, and was told.
+    /// Another error, which is printed already.
     Told(ExitCode),
 }
 
 impl Shell {
-    /// Takes in the statements that were read.
+    /// Applies the pending statements. In a script, invalid ones are reported and the rest is retried.
     pub(super) fn apply_pending(&mut self) -> Outcome {
         let mut text = std::mem::take(&mut self.pending);
         while !text.trim().is_empty() {
@@ -43,7 +43,7 @@ impl Shell {
         Ok(())
     }
 
-    /// Takes statements in, all or none.
+    /// Applies statements, all or none.
     pub(super) fn apply(&mut self, text: &str) -> Outcome {
         self.try_apply(text).map_err(|refusal| match refusal {
             Refusal::Mistakes(mistakes) => report_mistakes(&mistakes, &self.source_name(), text),
@@ -51,7 +51,7 @@ impl Shell {
         })
     }
 
-    /// What the text is called in messages about its statements.
+    /// Returns the name of the input for diagnostics.
     fn source_name(&self) -> String {
         if self.mode == Mode::Script { self.name.clone() } else { "crm".to_owned() }
     }
@@ -79,7 +79,7 @@ impl Shell {
         Ok(())
     }
 
-    /// The text without the statements that have these mistakes; the others stay on their lines. A group that names a missing
+    /// Blanks the statements that have these errors, so that the others keep their positions. A group that names a missing
     /// resource keeps its other members.
     fn without(&mut self, text: &str, mistakes: &[Diagnostic]) -> String {
         let mut left = String::new();
@@ -99,7 +99,7 @@ impl Shell {
         left
     }
 
-    /// The statement of a group without the members that there are not, if that is all that is wrong with it.
+    /// Returns a group statement without its missing members. `None` if it has other errors, or no member is left.
     fn without_missing(&self, line: &str, start: usize, wrong: &[&Diagnostic]) -> Option<String> {
         let mut kept = line.to_owned();
         for one in wrong {
@@ -111,18 +111,18 @@ impl Shell {
             }
             kept.replace_range(span, &blank(word));
         }
-        // `group ID` alone is none.
+        // A group without members is invalid.
         let members = kept.split_whitespace().skip(2).take_while(|word| *word != "meta" && *word != "params");
         members.clone().any(|word| word != "\\").then_some(kept)
     }
 }
 
-/// As many bytes, with nothing on them but the ends of lines.
+/// Replaces every byte except newlines with a space.
 fn blank(text: &str) -> String {
     text.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect()
 }
 
-/// What is wrong with a statement whose object there is already.
+/// Returns an error if the statement's object exists already.
 fn already(draft: &configure::WorkingCopy, statement: &Statement) -> Option<Diagnostic> {
     let (id, span) =
         statement.name.as_ref().filter(|_| !REPEATED.contains(&statement.draft.name.as_str()))?;
@@ -131,7 +131,7 @@ fn already(draft: &configure::WorkingCopy, statement: &Statement) -> Option<Diag
     Some(Diagnostic { span: *span, message, expected: Vec::new(), suggestion: None })
 }
 
-/// The host that a statement adds attributes to; none where it says more than that.
+/// Returns the existing host to which a `node` statement adds plain attributes. `None` if the statement does anything else.
 fn known_host(cib: &Cib, statement: &Statement) -> Option<NodeId> {
     let uname = statement.draft.get("uname").filter(|_| statement.draft.name == "node")?;
     let is_pair =
@@ -147,7 +147,7 @@ fn known_host(cib: &Cib, statement: &Statement) -> Option<NodeId> {
     (draft.attributes.iter().all(is_same) && draft.children.iter().all(is_plain)).then(|| host.node())
 }
 
-/// Sets what is typed of a host that there is. Its other attributes stay, as with crmsh, and so does its id.
+/// Adds a statement's attributes to an existing host. As in crmsh, its other attributes and its ID stay.
 fn add_to_host(cib: &mut Cib, statement: &Statement) {
     let Some(host) = known_host(cib, statement) else { return };
     let uname = statement.draft.get("uname").unwrap_or_default();
@@ -160,7 +160,7 @@ fn add_to_host(cib: &mut Cib, statement: &Statement) {
     }
 }
 
-/// A word of a command line as the language writes it.
+/// Quotes a command-line argument as the crm language requires.
 pub(super) fn quoted(word: &str) -> String {
     let needs = |text: &str| {
         text.is_empty() || text.chars().any(|char| char.is_whitespace() || char == '"' || char == '\'')
@@ -171,7 +171,7 @@ pub(super) fn quoted(word: &str) -> String {
         false => format!("\"{text}\""),
     };
     match word.split_once('=') {
-        // Quotes that a program has written itself, without a shell that takes them away.
+        // Keep quotes that a calling program passed literally, with no shell to remove them.
         Some((name, value)) if is_quoted(value) && !needs(name) => word.to_owned(),
         Some((name, value)) if needs(value) && !needs(name) => format!("{name}={}", within(value)),
         _ if is_quoted(word) => word.to_owned(),
@@ -180,7 +180,7 @@ pub(super) fn quoted(word: &str) -> String {
     }
 }
 
-/// Whether a text stands in quotes of its own, as the language has them.
+/// Whether a text is quoted already, in the syntax of the crm language.
 fn is_quoted(text: &str) -> bool {
     ['"', '\''].iter().any(|quote| {
         let inner = text.strip_prefix(*quote).and_then(|rest| rest.strip_suffix(*quote));

@@ -1,4 +1,4 @@
-//! `start`, `stop`, `manage` and their like: one meta attribute, set where it counts.
+//! `start`, `stop`, `manage` and similar commands. Each sets one meta attribute, at the place where it takes effect.
 
 use hafen_cib::Element;
 use hafen_cib::values::parse_boolean;
@@ -43,7 +43,7 @@ pub(super) fn maintenance(shell: &mut Shell, words: &[String]) -> Outcome {
     switch(shell, ids, switched)
 }
 
-/// Sets the role of each resource that is named. Only promotable clones and bundles have one.
+/// Sets the role of the named resources. Only promotable clones and bundles have one.
 fn switch_role(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
     let cib = shell.read(false)?;
     let is_promotable = |id: &str| {
@@ -69,13 +69,13 @@ fn switch_role(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
     switch(shell, words, switched)
 }
 
-/// Switches each resource that is named; all of them or none.
+/// Applies a switch to the named resources, all or none.
 fn switch(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
     if words.is_empty() {
         return shell.fail("it needs the id of a resource");
     }
     let cib = shell.read(false)?;
-    // An instance of a clone is switched with the others.
+    // An instance number is dropped: all instances of a clone are switched together.
     let ids = tags::expand(&cib, words.iter().map(|id| id.split(':').next().unwrap_or(id)));
     if let Some(unknown) = ids.iter().find(|id| cib.resource(id).is_none()) {
         return shell.fail(&format!("there is no resource {unknown}: nothing was changed"));

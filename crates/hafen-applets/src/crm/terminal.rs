@@ -1,4 +1,4 @@
-//! Somebody who types: lines with history and completion.
+//! The interactive shell: line editing with history and completion.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -22,14 +22,13 @@ use super::script;
 use super::shell::{Flow, Outcome, Shell};
 use crate::interrupt::{self, Doing};
 
-/// Lines that are remembered.
 const HISTORY_LINES_MAXIMUM: usize = 1000;
-/// With no more candidates each is told with what it is.
+/// Limit of completion candidates up to which their descriptions are shown.
 const EXPLAINED_MAXIMUM: usize = 30;
-/// Columns of a candidate with what it is.
+/// Line width of a candidate with its description.
 const COLUMNS: usize = 79;
 
-/// Reads lines that somebody types. A mistake ends nothing.
+/// Reads and runs typed lines. An error does not end the shell.
 pub(super) fn run(shell: &mut Shell) -> Outcome {
     let mut editor = editor(shell).map_err(|error| {
         eprintln!("crm: {error}");
@@ -37,7 +36,7 @@ pub(super) fn run(shell: &mut Shell) -> Outcome {
     })?;
     let file = history_file();
     if let Some(file) = &file {
-        // The first time there is none.
+        // The file does not exist on first use.
         let _ = editor.load_history(file);
     }
     loop {
@@ -45,19 +44,19 @@ pub(super) fn run(shell: &mut Shell) -> Outcome {
             typing.shell.get_mut().look();
         }
         let prompt = editor.helper().map_or_else(String::new, |typing| typing.shell.borrow().prompt());
-        // A terminal that cannot be edited on has its own Ctrl-C: it forgets the line there, too.
+        // A terminal without line editing delivers Ctrl-C as a signal. It must only discard the line there too.
         let read = interrupt::while_doing(Doing::Editing, || editor.readline(&prompt));
-        // Of pasted text it is several.
+        // Pasted text may contain several lines.
         let line = match read {
             Ok(line) => line,
-            // The line is forgotten.
+            // Ctrl-C discards the line.
             Err(ReadlineError::Interrupted) => continue,
             Err(_) => String::from("quit"),
         };
         if !line.trim().is_empty() && !holds_secret(&line) {
             let added = editor.add_history_entry(line.as_str()).unwrap_or(false);
             if let Some(file) = file.as_ref().filter(|_| added) {
-                // A history that cannot be kept keeps nobody from working.
+                // A failure to save the history must not interrupt the user's work.
                 let _ = editor.append_history(file);
             }
         }
@@ -67,7 +66,7 @@ pub(super) fn run(shell: &mut Shell) -> Outcome {
                 Ok(Flow::Next) => {}
                 Ok(Flow::Leave) => return Ok(()),
                 Ok(Flow::Fail(exit)) => return Err(exit),
-                // What follows a mistake may rest on it.
+                // Skip the rest of a paste: it may depend on the failed line.
                 Err(_) => break,
             }
         }
@@ -86,7 +85,7 @@ fn editor(shell: &mut Shell) -> rustyline::Result<Editor<Typing<'_>, FileHistory
     Ok(editor)
 }
 
-/// Where lines are remembered; the folder is made.
+/// Returns the path of the history file, and creates its directory.
 fn history_file() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let state = set("XDG_STATE_HOME").or_else(|| set("HOME").map(|home| home.join(".local/state")))?;
@@ -99,23 +98,23 @@ fn make_private(folder: &Path) -> std::io::Result<()> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)
 }
 
-/// Whether a line gives a password or the like: it is not remembered.
+/// Whether a line sets a password or another secret. Such lines stay out of the history.
 fn holds_secret(line: &str) -> bool {
     let word = |word: &str| word.split_once('=').is_some_and(|(name, _)| hafen_cib::secrets::is_secret(name));
     let words: Vec<&str> = line.split_whitespace().collect();
-    // `param ID set NAME VALUE` has no sign between them.
+    // `param ID set NAME VALUE` has no `=` between name and value.
     let set = words.iter().skip_while(|word| **word != "set").nth(1);
     words.iter().any(|one| word(one)) || set.is_some_and(|name| hafen_cib::secrets::is_secret(name))
 }
 
-/// What the editor asks while somebody types.
+/// The line editor's helper for completion, hints and continuation lines.
 struct Typing<'s> {
     shell: RefCell<&'s mut Shell>,
     agents: Installed,
 }
 
 impl Typing<'_> {
-    /// Acts on what is known.
+    /// Calls `act` with the current level and the data for completion.
     fn with<T>(&self, act: impl FnOnce(&'static super::levels::Level, Known<'_>) -> T) -> T {
         let mut shell = self.shell.borrow_mut();
         let level = shell.level();
@@ -136,7 +135,7 @@ impl Completer for Typing<'_> {
     }
 }
 
-/// How candidates are told, and what is put in for them.
+/// Builds the display text and the replacement of each candidate.
 fn pairs(candidates: &[Candidate]) -> Vec<Pair> {
     let explains =
         candidates.len() <= EXPLAINED_MAXIMUM && candidates.iter().any(|one| !one.about.is_empty());
@@ -151,7 +150,7 @@ fn pairs(candidates: &[Candidate]) -> Vec<Pair> {
     candidates.iter().map(pair).collect()
 }
 
-/// What may follow a command, shown dimly.
+/// A command's usage, shown as a dim hint.
 struct Usage(String);
 
 impl Hint for Usage {
@@ -175,7 +174,7 @@ impl Hinter for Typing<'_> {
         match completion::at(level, line).0 {
             At::Command(_, command, words) if words.is_empty() => Some(Usage(command.usage.to_owned())),
             At::Statement(from) => {
-                // What the agent says is there before somebody asks for it.
+                // Prefetch the agent's metadata, so that it is ready for completion.
                 let words: Vec<&str> = line.get(from..)?.split_whitespace().collect();
                 if let ["primitive" | "rsc_template", _, agent] = words.as_slice() {
                     self.agents.ask(&hafen_crm::full_agent(agent));

@@ -1,6 +1,6 @@
-//! `help TOPIC`: what belongs to no single command. The names are crmsh's.
+//! `help TOPIC`: help texts that belong to no single command. The topic names are crmsh's.
 
-/// A topic: its name, what it is about, and its text.
+/// A help topic: its name, a summary and its text.
 pub(super) struct Topic {
     pub(super) name: &'static str,
     pub(super) about: &'static str,
@@ -11,7 +11,7 @@ const fn topic(name: &'static str, about: &'static str, text: &'static str) -> T
     Topic { name, about, text }
 }
 
-/// Topics whose texts are made of the tables.
+/// Topics whose texts are generated from the tables of levels and topics.
 pub(super) const OVERVIEW: &str = "Overview";
 pub(super) const TOPICS: &str = "Topics";
 pub(super) const REFERENCE: &str = "Reference";
@@ -154,7 +154,7 @@ pub(super) static ALL: [Topic; 20] = [
     ),
 ];
 
-/// The topic of a name, whatever its capitals.
+/// Finds a topic by name, ignoring case.
 pub(super) fn find(name: &str) -> Option<&'static Topic> {
     ALL.iter().find(|topic| topic.name.eq_ignore_ascii_case(name))
 }

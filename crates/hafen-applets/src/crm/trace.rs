@@ -1,4 +1,4 @@
-//! `resource trace`: agents write down each step that they take.
+//! `resource trace` and `resource untrace`: make OCF agents log each step to a file.
 
 use std::process::ExitCode;
 
@@ -9,13 +9,13 @@ use hafen_validation::primitives::{agent_of, primitive};
 use super::shell::{Outcome, Shell};
 use crate::output::{CrmExit, Failed};
 
-/// The parameter of an operation that has an OCF agent trace itself, and the one that says where to.
+/// Operation parameters that enable an OCF agent's tracing and set its directory.
 const TRACE: &str = "trace_ra";
 const FOLDER: &str = "trace_dir";
-/// Where agents write to that are not told.
+/// Trace directory that agents use by default.
 const FOLDER_DEFAULT: &str = "/var/lib/heartbeat/trace_ra";
 
-/// Which operations of a resource are meant.
+/// Parsed arguments that select operations of a resource.
 struct Meant<'w> {
     id: &'w str,
     operation: Option<&'w str>,
@@ -80,7 +80,7 @@ fn refused(text: String) -> Failed {
     Failed::new(CrmExit::NoSuchObject, text)
 }
 
-/// The primitive that is meant: of an OCF agent, as others do not know how.
+/// Finds the primitive or template to trace. It must have an OCF agent, because other classes cannot trace.
 fn resource<'c>(cib: &'c Cib, id: &str) -> Result<Element<'c>, String> {
     let agent = agent_of(cib, id)?;
     if !agent.starts_with("ocf:") {
@@ -88,7 +88,7 @@ fn resource<'c>(cib: &'c Cib, id: &str) -> Result<Element<'c>, String> {
     }
     let found = primitive(cib, id).ok_or_else(|| format!("object {id} does not exist"))?;
     match found.attribute("template") {
-        // An operation here would take the place of the template's, with its timeout.
+        // An operation added here would override the template's, including its timeout.
         Some(template) => Err(format!("{id} has its operations from {template}: trace that")),
         None => Ok(found),
     }
@@ -126,7 +126,7 @@ fn begin(cib: &mut Cib, meant: &Meant<'_>) -> Result<Vec<String>, String> {
     let made: Vec<&str> = match (meant.operation, meant.interval_ms) {
         (None, _) => ["start", "stop"].into_iter().filter(|name| !has(name)).collect(),
         (Some(_), _) if !traced.is_empty() => Vec::new(),
-        // Where they recur, they are configured; a probe and all others need not be.
+        // A recurring operation must be configured already. A probe or any other operation is added if it is missing.
         (Some("monitor"), None) => return Err(format!("{} has no monitor: `probe` is one", meant.id)),
         (Some(name), Some(interval)) if interval > 0 => {
             return Err(format!("{} has no operation {name} with that interval", meant.id));
@@ -186,7 +186,7 @@ fn end(cib: &mut Cib, meant: &Meant<'_>) -> Result<Vec<String>, String> {
             .map(Element::node)
             .collect();
         empty.into_iter().for_each(|set| document.remove(set));
-        // What says nothing more was made for this.
+        // An operation with no other settings was added only for tracing, so remove it.
         let left = document.element(operation);
         let says = left.attributes().any(|(name, _)| !matches!(name, "id" | "name" | "interval"));
         if !says && interval_ms(left) == 0 && left.children().next().is_none() {
@@ -220,7 +220,7 @@ mod tests {
         Meant { id, operation, interval_ms, folder: None }
     }
 
-    /// As crmsh does it with the same configuration.
+    /// The expected results are those of crmsh for the same configuration.
     #[test]
     fn what_is_traced_is_what_is_meant_and_untracing_leaves_nothing() {
         for (id, operation, interval_ms, expected) in [

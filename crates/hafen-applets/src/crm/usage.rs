@@ -1,19 +1,19 @@
-//! What may follow a command, read from its usage: `ID [HOST] {set | show} NAME...`.
+//! Derives a command's possible next arguments from its usage string, such as `ID [HOST] {set | show} NAME...`.
 
-/// No usage has more ways of being written.
+/// Limit of the alternatives that a usage string expands to.
 const WAYS_MAXIMUM: usize = 256;
 
-/// A word of a usage.
+/// A word of a usage string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Token<'u> {
-    /// A placeholder in capitals, or a word as it is written.
+    /// A placeholder in capitals, or a literal keyword.
     pub(super) word: &'u str,
-    /// Others of the kind may follow.
+    /// Whether the token may be repeated.
     repeats: bool,
 }
 
 impl Token<'_> {
-    /// Whether it stands for something else.
+    /// Whether the token is a placeholder: all its letters are capitals.
     pub(super) fn is_placeholder(&self) -> bool {
         let mut letters = self.word.chars().filter(|char| char.is_alphabetic()).peekable();
         letters.peek().is_some() && letters.all(char::is_uppercase)
@@ -24,7 +24,7 @@ impl Token<'_> {
     }
 }
 
-/// The words and placeholders that may follow some words of a command.
+/// Returns the keywords and placeholders that may follow the arguments `words`.
 pub(super) fn next<'u>(usage: &'u str, words: &[&str]) -> Vec<Token<'u>> {
     let mut found: Vec<Token<'u>> = Vec::new();
     for way in ways(&tokens(usage)) {
@@ -47,14 +47,14 @@ pub(super) fn next<'u>(usage: &'u str, words: &[&str]) -> Vec<Token<'u>> {
     found
 }
 
-/// All placeholders of a usage.
+/// Returns all placeholders of a usage string.
 #[cfg(test)]
 pub(super) fn placeholders(usage: &str) -> impl Iterator<Item = &str> {
     let tokens = tokens(usage).into_iter().map(|word| Token { word, repeats: false });
     tokens.filter(Token::is_placeholder).map(|token| token.word)
 }
 
-/// The signs and words of a usage.
+/// Splits a usage string into words and punctuation.
 fn tokens(usage: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     for word in usage.split_whitespace() {
@@ -77,14 +77,14 @@ fn tokens(usage: &str) -> Vec<&str> {
     tokens
 }
 
-/// All ways to write what the tokens mean.
+/// Expands the tokens into all argument sequences that they allow.
 fn ways<'u>(tokens: &[&'u str]) -> Vec<Vec<Token<'u>>> {
     choice(&mut tokens.iter().copied().peekable())
 }
 
 type Rest<'r, 'u> = std::iter::Peekable<std::iter::Copied<std::slice::Iter<'r, &'u str>>>;
 
-/// Ways between which `|` stands, up to a closing sign.
+/// Parses alternatives separated by `|`, up to a closing bracket.
 fn choice<'u>(rest: &mut Rest<'_, 'u>) -> Vec<Vec<Token<'u>>> {
     let mut all = sequence(rest);
     while rest.next_if_eq(&"|").is_some() {
@@ -112,7 +112,7 @@ fn sequence<'u>(rest: &mut Rest<'_, 'u>) -> Vec<Vec<Token<'u>>> {
             word => vec![vec![Token { word, repeats: false }]],
         };
         if rest.next_if_eq(&"...").is_some() {
-            // What repeats is one word, or one of several: each may come again.
+            // The repeated part is one word or a choice of words, so each token may repeat.
             part.iter_mut().flatten().for_each(|token| token.repeats = true);
         }
         ways = ways

@@ -1,4 +1,4 @@
-//! The level `configure`: values by their paths, options, what agents advise, and the schema.
+//! Commands of the level `configure` for single values, cluster options, agents' recommended timeouts and the schema.
 
 use hafen_cib::catalogue::{CLUSTER, Described};
 use hafen_cib::metadata::AgentMetadata;
@@ -21,7 +21,7 @@ pub(super) fn set(shell: &mut Shell, words: &[String]) -> Outcome {
     done.or_else(|error| shell.fail(&error.to_string()))
 }
 
-/// The value that is configured for an option of the cluster: the first one counts.
+/// Returns the configured value of a cluster option. The first one wins.
 fn configured<'c>(cib: &'c Cib, name: &str) -> Option<&'c str> {
     let sets = cib.crm_config().into_iter().flat_map(|config| config.children_named("cluster_property_set"));
     let mut pairs = sets.flat_map(|set| set.children_named("nvpair"));
@@ -83,7 +83,7 @@ pub(super) fn upgrade(shell: &mut Shell, words: &[String]) -> Outcome {
     told(crate::cibadmin::upgrade_now())
 }
 
-/// Asks the agent of a resource as it is being configured: committed it need not be.
+/// Has the agent validate a resource as it is in the draft, without a commit.
 pub(super) fn validate_all(shell: &mut Shell, words: &[String]) -> Outcome {
     let [id] = words else { return shell.fail("`validate-all` needs the id of a resource") };
     let text = shell.draft()?.work.root().to_xml() + "\n";
@@ -115,7 +115,7 @@ pub(super) fn default_timeouts(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// The timeout that an operation has without one of its own: its template's, or what holds for all operations.
+/// Returns the timeout that an operation inherits: from its template, or else from `op_defaults`.
 fn inherited_timeout(cib: &Cib, found: Element<'_>, name: &str, interval: &str) -> Option<String> {
     let template = found.attribute("template").and_then(|id| primitive(cib, id));
     let operations = template
@@ -136,7 +136,7 @@ fn inherited_timeout(cib: &Cib, found: Element<'_>, name: &str, interval: &str) 
     of_template.or_else(of_all).map(str::to_owned)
 }
 
-/// Gives each operation at least the time that the agent advises; one that has more keeps it. Answers what was done.
+/// Raises each operation's timeout to the agent's recommendation, and keeps longer ones. Returns a note for each change.
 fn advise(cib: &mut Cib, id: &str, metadata: &AgentMetadata) -> Vec<String> {
     const USUAL: [&str; 4] = ["start", "stop", "promote", "demote"];
     let Some(found) = primitive(cib, id) else { return Vec::new() };

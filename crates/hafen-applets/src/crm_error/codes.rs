@@ -1,6 +1,5 @@
-//! The numbers that Pacemaker's tools and functions return.
+//! Tables of Pacemaker's exit statuses and return codes.
 
-/// A number with its name and meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Code {
     pub(super) number: i64,
@@ -59,7 +58,7 @@ pub(super) const EXIT_CODES: &[Code] = &[
     Code { number: 193, name: "CRM_EX_NONE", meaning: "No exit status available" },
 ];
 
-/// What functions return, besides errors of the system.
+/// Return codes of functions, apart from `errno` values.
 pub(super) const RETURN_CODES: &[Code] = &[
     Code { number: -1039, name: "pcmk_rc_compression", meaning: "Compression/decompression error" },
     Code { number: -1038, name: "pcmk_rc_ns_resolution", meaning: "Nameserver resolution error" },
@@ -138,7 +137,7 @@ pub(super) const RETURN_CODES: &[Code] = &[
     Code { number: -1001, name: "pcmk_rc_error", meaning: "Error" },
 ];
 
-/// What functions returned once, besides errors of the system.
+/// Legacy return codes of functions, apart from `errno` values.
 pub(super) const LEGACY_CODES: &[Code] = &[
     Code { number: 201, name: "pcmk_err_generic", meaning: "Error" },
     Code { number: 202, name: "pcmk_err_no_quorum", meaning: "Operation requires quorum" },
@@ -170,7 +169,7 @@ pub(super) const LEGACY_CODES: &[Code] = &[
     Code { number: 217, name: "pcmk_err_unknown_format", meaning: "Unknown output format" },
 ];
 
-/// Errors of the system (`errno`).
+/// System errors (`errno`).
 pub(super) const SYSTEM_ERRORS: &[Code] = &[
     Code { number: 1, name: "EPERM", meaning: "Operation not permitted" },
     Code { number: 2, name: "ENOENT", meaning: "No such file or directory" },

@@ -1,11 +1,11 @@
-//! The lists as a page for a browser, with line breaks where Pacemaker's page has them.
+//! Converts the status lists to an HTML page, with the same line breaks as Pacemaker's page.
 
 use hafen_cib::xml::{escaped_content, escaped_value};
 
 use super::{HTML_CGI, HTML_STYLE, HTML_TITLE};
 use crate::options::Given;
 
-/// The page's own look.
+/// Built-in stylesheet.
 const STYLE: &str = ".bold { font-weight: bold }\n.online { color: green }\n.offline { color: red }\n\
     .maint { color: blue }\n.standby { color: blue }\n.health_red { color: red }\n.health_yellow { color: GoldenRod }\n\
     .rsc-failed { color: red }\n.rsc-failure-ignored { color: DarkGreen }\n.rsc-managed { color: blue }\n\
@@ -28,7 +28,7 @@ pub(super) fn page(text: &str, given: &Given) -> String {
     page + &body(text) + "\n</html>\n"
 }
 
-/// An item of a list, and the list below it.
+/// A list item and its sublist.
 struct Item<'t> {
     content: &'t str,
     below: Vec<Item<'t>>,
@@ -43,7 +43,7 @@ fn body(text: &str) -> String {
     if body.is_empty() { "<body></body>".to_owned() } else { format!("<body>\n{body}</body>") }
 }
 
-/// How deep a line is in lists, and its content.
+/// Returns a line's nesting depth and its content.
 fn depth(line: &str) -> (usize, &str) {
     let rest = line.trim_start_matches(' ');
     match rest.strip_prefix("* ") {
@@ -52,7 +52,7 @@ fn depth(line: &str) -> (usize, &str) {
     }
 }
 
-/// Takes the items that are so deep, with all that is below them.
+/// Consumes the items at depth `at`, with their sublists.
 fn items<'t>(lines: &mut &[(usize, &'t str)], at: usize) -> Vec<Item<'t>> {
     let mut items = Vec::new();
     while let Some((&(depth, content), rest)) = lines.split_first()

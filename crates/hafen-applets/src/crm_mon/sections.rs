@@ -1,11 +1,11 @@
-//! Which sections `crm_mon` shows: some by themselves, others where switches ask for them, from left to right.
+//! Selects the sections that `crm_mon` shows. Options change the default set from left to right.
 
 use hafen_reports::Sections;
 
 use crate::options::Given;
 use crate::output::Failed;
 
-/// What may be included and excluded.
+/// Section names for `--include` and `--exclude`.
 const NAMES: &str = "all, attributes, bans[:PREFIX], counts, dc, default, failcounts, failures, fencing, fencing-failed, \
                      fencing-pending, fencing-succeeded, maint-mode, nodes, none, operations, options, resources, stack, \
                      summary, tickets, times";
@@ -23,11 +23,11 @@ const DEFAULT: Sections = SUMMARY
     .with(Sections::FENCING_FAILED)
     .with(Sections::FENCING_PENDING);
 
-/// What was chosen.
+/// The selected sections and their settings.
 pub(super) struct Chosen {
     pub(super) sections: Sections,
     pub(super) ban_prefix: String,
-    /// Each fencing, also where a newer one was alike.
+    /// Whether to list all fencings, instead of only the newest of similar ones.
     pub(super) every_fencing: bool,
 }
 
@@ -113,7 +113,7 @@ fn apply(
         "times" => Sections::TIMES,
         _ => {
             let switch = if include { "include" } else { "exclude" };
-            // Neither a prefix nor the default can be left out.
+            // `--exclude` takes neither a prefix nor `default`.
             let less = || NAMES.replace("[:PREFIX]", "").replace(" default,", "");
             let names = if include { NAMES.to_owned() } else { less() };
             return Err(Failed::usage(format!("--{switch} options: {names}")));

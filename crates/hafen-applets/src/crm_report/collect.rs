@@ -1,4 +1,4 @@
-//! What a report holds of one host.
+//! Collects the report's files for the local host.
 
 use std::fs;
 use std::io::{Read, Seek, SeekFrom};
@@ -12,11 +12,11 @@ use regex_lite::Regex;
 use super::super::{output, source};
 use super::mask::Masks;
 
-/// Of each log at most so much, from its end.
+/// Limit of bytes taken from the end of each log.
 const LOG_BYTES_MAXIMUM: u64 = 8 << 20;
-/// Inputs of transitions, at most: the newest ones.
+/// Limit of transition inputs. The newest are taken.
 const INPUTS_MAXIMUM: usize = 50;
-/// Logs that are looked for.
+/// Log files that are collected if they exist.
 const LOGS: [&str; 4] = [
     "/var/log/hafen.log",
     "/var/log/pacemaker/pacemaker.log",
@@ -24,25 +24,25 @@ const LOGS: [&str; 4] = [
     "/var/log/cluster/corosync.log",
 ];
 
-/// What is asked for.
+/// Time range and options of a collection.
 #[derive(Debug)]
 pub(super) struct Span {
-    /// Seconds since the Unix epoch.
+    /// Start, in seconds since the Unix epoch.
     pub(super) from: i64,
-    /// The same.
+    /// End, in seconds since the Unix epoch.
     pub(super) to: i64,
-    /// Logs beside those that are found.
+    /// Additional log files that the user named.
     pub(super) logs: Vec<PathBuf>,
-    /// Whether logs are looked for.
+    /// Whether to also collect the default log files and the journal.
     pub(super) search: bool,
-    /// What an analysis finds in logs.
+    /// Patterns of the log lines that go into `analysis.txt`.
     pub(super) trouble: Vec<Regex>,
 }
 
 /// A file of the report: its name and its text.
 pub(super) type File = (String, String);
 
-/// Collects what there is on this host. What cannot be had is told in a file of its own.
+/// Collects this host's files. If something cannot be read, its file holds the error instead.
 pub(super) fn collect(span: &Span, masks: &mut Masks) -> Vec<File> {
     let mut files: Vec<File> = Vec::new();
     let (cib, running) = cib();
@@ -88,7 +88,7 @@ pub(super) fn collect(span: &Span, masks: &mut Masks) -> Vec<File> {
     files
 }
 
-/// The kinds of events that tell of a fault.
+/// Event kinds that indicate a fault.
 const TROUBLE: [&str; 9] = [
     "bus-lost",
     "conflict",
@@ -101,7 +101,7 @@ const TROUBLE: [&str; 9] = [
     "refused",
 ];
 
-/// The CIB: the file that stands for it, else the cluster's where it runs.
+/// Returns the CIB's text, from the selected file or else the daemon, and whether the cluster counts as running.
 fn cib() -> (String, bool) {
     if let Some(path) = source::file() {
         let text = source::text(&path);
@@ -131,7 +131,7 @@ fn line(event: &Event) -> String {
     format!("{at} {host} {kind} {subject}: {text} [{cause}]")
 }
 
-/// What the scheduler was given for the transitions that this host planned.
+/// Fetches the scheduler inputs of the transitions that this host planned.
 fn inputs(events: &[Event]) -> Vec<File> {
     let planned =
         events.iter().rev().filter(|event| event.kind == "plan").filter_map(Event::transition_number);
@@ -140,7 +140,7 @@ fn inputs(events: &[Event]) -> Vec<File> {
     planned.take(INPUTS_MAXIMUM).filter_map(file).collect()
 }
 
-/// The secrets that lie in files of this host.
+/// Returns the values in this host's secret files.
 fn stashed() -> Vec<String> {
     let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
     let files = entries(Path::new(SECRETS_FOLDER)).flat_map(|folder| entries(&folder).collect::<Vec<_>>());
@@ -148,7 +148,7 @@ fn stashed() -> Vec<String> {
     values.filter_map(|path| fs::read_to_string(path).ok()).collect()
 }
 
-/// What one of our own tools says.
+/// Runs one of Hafen's own tools and returns its output.
 fn own(words: &[&str]) -> String {
     match output::hafen() {
         Ok(mut program) => said(program.args(words)),
@@ -166,7 +166,7 @@ fn said(command: &mut Command) -> String {
     }
 }
 
-/// What the system's journal has of the cluster's services.
+/// Returns the systemd journal of the cluster services for the time range.
 fn journal(span: &Span) -> String {
     let mut command = Command::new("journalctl");
     command.args(["--no-pager", "-q", "-o", "short-iso"]);
@@ -190,7 +190,7 @@ fn tail(path: &Path) -> String {
     }
 }
 
-/// A log's name in the report: two logs of one name in different folders stay apart.
+/// Returns a log's name in the report. It includes the path, so that logs of the same name do not collide.
 fn name_of(path: &Path) -> String {
     let name = path.to_string_lossy();
     format!("logs/{}", name.trim_start_matches(['/', '.']).replace("/..", "").replace('/', "_"))

@@ -1,4 +1,4 @@
-//! Taking secrets out of what is reported.
+//! Masks secrets in a report, by name and by value.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -7,37 +7,37 @@ use hafen_agents::secrets::Secrets;
 use hafen_cib::secrets::{MASK, is_secret};
 use regex_lite::{Captures, Regex};
 
-/// An element with a name and a value.
+/// Matches an `nvpair` element.
 static PAIR: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r#"<nvpair(?:\s+[\w:.-]+\s*=\s*(?:"[^"]*"|'[^']*'))*\s*/?>"#).ok());
-/// An attribute in such an element.
+/// Matches the `name` or `value` attribute of an `nvpair`.
 static ATTRIBUTE: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r#"\b(name|value)\s*=\s*(?:"([^"]*)"|'([^']*)')"#).ok());
-/// A name and what follows it in logs and configurations: `password=x`, `password: x`, `"password":"x"`.
+/// Matches a setting in a log or configuration file: `password=x`, `password: x`, `"password":"x"`.
 static SETTING: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r#"([A-Za-z_][\w.-]*)("?\s*[=:]\s*)("[^"]*"|'[^']*'|[^\s"',;<>]+)"#).ok());
 
-/// What is to be masked.
+/// The names and values to mask.
 #[derive(Debug, Default)]
 pub(super) struct Masks {
-    /// Patterns for names of variables, beside those that are known.
+    /// Patterns of secret names, in addition to the built-in ones.
     patterns: Vec<Regex>,
     values: Secrets,
 }
 
 impl Masks {
-    /// Those of Pacemaker's patterns (`-p`). The error is a pattern that is none.
+    /// Creates masks from the patterns of `-p`. The error names an invalid pattern.
     pub(super) fn new<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let parse = |pattern: &str| Regex::new(pattern).map_err(|error| format!("-p {pattern}: {error}"));
         Ok(Self { patterns: patterns.into_iter().map(parse).collect::<Result<_, _>>()?, ..Self::default() })
     }
 
     fn is_secret(&self, name: &str) -> bool {
-        // A VM's definition may hold the password of its screen.
+        // A VM's definition may hold the password of its graphical console.
         is_secret(name) || name == "definition" || self.patterns.iter().any(|pattern| pattern.is_match(name))
     }
 
-    /// Learns the values of secrets, so that they are masked wherever they stand, from texts that hold configurations.
+    /// Collects secret values from texts with CIB XML, and from `more`, so that they are masked wherever they occur.
     pub(super) fn learn<'a>(&mut self, texts: impl IntoIterator<Item = &'a str>, more: Vec<String>) {
         let mut values: BTreeSet<String> = more.into_iter().collect();
         for pair in texts.into_iter().flat_map(|text| PAIR.iter().flat_map(|pair| pair.find_iter(text))) {
@@ -50,7 +50,7 @@ impl Masks {
         self.values = Secrets::from_values(values);
     }
 
-    /// A text without secrets.
+    /// Returns the text with its secrets masked.
     pub(super) fn mask(&self, text: &str) -> String {
         let text = self.values.mask(text);
         let pairs = PAIR.as_ref().map_or_else(
@@ -80,7 +80,7 @@ impl Masks {
     }
 }
 
-/// The name and the value of such an element, as they are written.
+/// Returns the name and value of an `nvpair`, still XML-escaped.
 fn parts(element: &str) -> (&str, &str) {
     let (mut name, mut value) = ("", "");
     for found in ATTRIBUTE.iter().flat_map(|attribute| attribute.captures_iter(element)) {
@@ -93,7 +93,7 @@ fn parts(element: &str) -> (&str, &str) {
     (name, value)
 }
 
-/// Such an element without its value.
+/// Masks the value of an `nvpair`.
 fn without(element: &str) -> String {
     let Some(attribute) = ATTRIBUTE.as_ref() else { return String::new() };
     let masked = attribute.replace_all(element, |found: &Captures<'_>| {
@@ -103,7 +103,7 @@ fn without(element: &str) -> String {
     masked.into_owned()
 }
 
-/// A value as it was before it was written in XML.
+/// Undoes XML escaping.
 fn plain(value: &str) -> String {
     let pairs = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
     pairs.iter().fold(value.to_owned(), |text, (from, to)| text.replace(from, to))

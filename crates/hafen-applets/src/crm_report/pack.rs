@@ -1,4 +1,4 @@
-//! A report as a folder and as an archive.
+//! Writes a report as a directory or an archive, and transfers its files between hosts.
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -11,10 +11,10 @@ use flate2::write::GzEncoder;
 use super::collect::File;
 use super::mask::Masks;
 
-/// What another host may send, at most.
+/// Limit of bytes accepted from another host.
 const SENT_BYTES_MAXIMUM: u64 = 1 << 30;
 
-/// Writes files below a folder, which only their owner may read.
+/// Writes files below a directory. Only their owner may read them.
 pub(super) fn write(folder: &Path, files: &[File]) -> io::Result<()> {
     for (name, text) in files {
         let path = folder.join(name);
@@ -28,7 +28,7 @@ pub(super) fn write(folder: &Path, files: &[File]) -> io::Result<()> {
     Ok(())
 }
 
-/// Files as an archive that is not compressed, for the host that asks.
+/// Writes files as an uncompressed tar archive, for the requesting host.
 pub(super) fn send(files: &[File], to: impl Write) -> io::Result<()> {
     let mut archive = tar::Builder::new(to);
     for (name, text) in files {
@@ -40,7 +40,7 @@ pub(super) fn send(files: &[File], to: impl Write) -> io::Result<()> {
     archive.into_inner()?.flush()
 }
 
-/// The files that another host sent, masked once more; names that lead elsewhere are left out.
+/// Reads the files that another host sent, and masks them again. Paths that would leave the directory are skipped.
 pub(super) fn receive(from: impl Read, masks: &Masks) -> io::Result<Vec<File>> {
     let mut archive = tar::Archive::new(from.take(SENT_BYTES_MAXIMUM));
     let mut files = Vec::new();
@@ -58,7 +58,7 @@ pub(super) fn receive(from: impl Read, masks: &Masks) -> io::Result<Vec<File>> {
     Ok(files)
 }
 
-/// Packs a folder, below its own name, and removes it.
+/// Packs a directory into a compressed archive, under its own name, and removes the directory.
 pub(super) fn pack(folder: &Path, archive: &Path) -> io::Result<()> {
     let file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(archive)?;
     let mut builder = tar::Builder::new(GzEncoder::new(file, Compression::default()));

@@ -1,4 +1,4 @@
-//! What a running cluster does: forgetting, failing, waiting.
+//! Commands that act on a running cluster: `--cleanup`, `--refresh`, `--fail` and `--wait`.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -14,16 +14,16 @@ use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::{SPEC, Wanted};
 
-/// How long is waited where nothing is said.
+/// Default timeout for waiting.
 pub(crate) const WAIT_MAXIMUM: Duration = Duration::from_secs(3600);
-/// The pause between two looks.
+/// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) fn failed_request(error: &ClientError) -> Failed {
     output::failed_request("controller", error)
 }
 
-/// What Pacemaker says when something cannot be done, after what there is to note.
+/// Returns Pacemaker's generic error for `exit`, preceded by `notes`.
 pub(super) fn impossible(notes: Vec<String>, exit: CrmExit) -> Failed {
     Failed { notes, ..Failed::new(exit, format!("Error performing operation: {}", exit.message())) }
 }
@@ -32,7 +32,7 @@ pub(super) fn connected(source: &mut Source) -> Result<&mut Client, Failed> {
     source.daemon().ok_or_else(|| Failure::NeedsCluster.into())
 }
 
-/// Forgets failures or all history, and has afresh looked at what is forgotten.
+/// Clears failures or the whole operation history. The cluster then probes the affected resources again.
 pub(crate) fn clean_up(
     resource: Option<&str>,
     what: &Forget,
@@ -67,13 +67,13 @@ pub(crate) fn clean_up(
     Ok(printed)
 }
 
-/// What the options have forgotten.
+/// Returns what the options ask to clear.
 pub(super) fn forgetting(command: char, given: &Given) -> Result<Forget, Failed> {
     let host = given.value(&['N', 'H']).map(str::to_owned);
     Ok(Forget { host, failures: failures(command, given)?, alone: given.has('f') })
 }
 
-/// Which failures are meant; nothing: all of the history.
+/// Returns the failures that the options select. `None` means the whole history.
 fn failures(command: char, given: &Given) -> Result<Option<FailuresOf>, Failed> {
     let interval_ms = match given.value(&['I']) {
         Some(text) => {
@@ -94,7 +94,7 @@ fn failures(command: char, given: &Given) -> Result<Option<FailuresOf>, Failed> 
     }
 }
 
-/// Adds why the resource may not run all the same.
+/// Appends the reasons why the resource may still not run.
 fn add_check(printed: &mut Printed, wanted: &Wanted, cib: &Cib) {
     let Ok(resource) = wanted.resource() else { return };
     let told = wanted.inquiry(cib).check(&resource.id);
@@ -102,7 +102,7 @@ fn add_check(printed: &mut Printed, wanted: &Wanted, cib: &Cib) {
     printed.xml += &format!("  {}", told.xml);
 }
 
-/// Takes a resource as failed.
+/// Marks a resource as failed on a host.
 pub(super) fn fail(given: &Given, wanted: &Wanted, source: &mut Source) -> Result<Printed, Failed> {
     connected(source)?;
     let name = given.value(&['r']).unwrap_or_default();
@@ -120,7 +120,7 @@ pub(super) fn fail(given: &Given, wanted: &Wanted, source: &mut Source) -> Resul
     })
 }
 
-/// How long the options have the tool wait.
+/// Returns the value of `--timeout`, or the default.
 pub(super) fn limit(given: &Given) -> Result<Duration, Failed> {
     match given.value(&['T']) {
         Some(text) => {
@@ -136,13 +136,13 @@ pub(super) fn timed_out() -> Failed {
     impossible(Vec::new(), CrmExit::Timeout)
 }
 
-/// Waits until nothing is left to do.
+/// Waits until the cluster is idle.
 pub(crate) fn wait(limit: Duration, source: &mut Source) -> Result<Printed, Failed> {
     if let Some(client) = source.daemon() {
         until_settled(client, Instant::now() + limit)?;
         return Ok(Printed::default());
     }
-    // A file stays as it is.
+    // A file never changes, so pending actions time out at once.
     let mut cib = source.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
     if !hafen_scheduler::schedule(&cib, output::now()).actions.is_empty() {

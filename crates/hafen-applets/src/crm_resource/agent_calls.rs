@@ -1,5 +1,4 @@
-//! Agents that are called on this host past the cluster (`--force-start` and the like), or asked what they think of
-//! parameters (`--validate`).
+//! Calls agents directly on this host, bypassing the cluster: `--force-start` and similar options, and `--validate`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,10 +16,10 @@ use super::super::{crm_node, source};
 use super::actions::impossible;
 use super::{AGENT, CLASS, FORCE_CHECK, PARAMETER, PROVIDER, VALIDATE, Wanted};
 
-/// How long an agent may take that belongs to no resource.
+/// Timeout of an agent that is called without a resource.
 const TIMEOUT_MS: u64 = 20_000;
 
-/// What an agent is to do.
+/// Agent action to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Task {
     Start,
@@ -32,7 +31,7 @@ pub(crate) enum Task {
 }
 
 impl Task {
-    /// What the agent is called with, and how the action is called here.
+    /// Returns the agent's action name and the name used in this tool's output.
     fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Start => ("start", "force-start"),
@@ -45,20 +44,20 @@ impl Task {
     }
 }
 
-/// How an agent is called past the cluster.
+/// Options of a direct agent call.
 #[derive(Clone, Debug)]
 pub(crate) struct Call<'a> {
     task: Task,
-    /// Although the cluster may have it active.
+    /// Whether to proceed even if the cluster reports the clone as active.
     is_forced: bool,
     is_quiet: bool,
-    /// `text` or `xml`: agents are told, too.
+    /// Output format, `text` or `xml`. The agent gets it in `OCF_OUTPUT_FORMAT`.
     format: &'a str,
-    /// How closely it looks.
+    /// Value of `OCF_CHECK_LEVEL`.
     level: Option<&'a str>,
-    /// How long it may take; nothing: what is configured.
+    /// Timeout. `None` means the configured one.
     limit: Option<&'a str>,
-    /// Parameters that count instead of those that are configured: `NAME=VALUE`.
+    /// `NAME=VALUE` pairs that override the configured parameters.
     overrides: &'a [String],
 }
 
@@ -123,7 +122,7 @@ fn is_active_elsewhere(wanted: &Wanted) -> bool {
     wanted.active().iter().any(|(host, _)| here.as_ref().is_none_or(|here| *host != here.name))
 }
 
-/// Asks an agent about parameters that belong to no resource.
+/// Validates the parameters from `--option` with the agent named on the command line.
 pub(super) fn of_agent(given: &Given) -> Result<Printed, Failed> {
     let value = |letter| given.value(&[letter]).unwrap_or_default();
     let pairs = given.options.iter().filter(|(letter, _)| *letter == PARAMETER);
@@ -132,7 +131,7 @@ pub(super) fn of_agent(given: &Given) -> Result<Printed, Failed> {
     validate(name, &pairs, &Call::given(Task::Validate, given))
 }
 
-/// Asks the agent of that class, provider and name about parameters `NAME=VALUE`.
+/// Validates `NAME=VALUE` parameters with the agent of that class, provider and type.
 pub(crate) fn validate(
     (class, provider, kind): (&str, Option<&str>, &str),
     pairs: &[String],
@@ -162,12 +161,12 @@ pub(crate) fn validate(
     run(how, call, None, &[], Printed::default())
 }
 
-/// What stands before the name of a parameter in the environment.
+/// Prefix of the environment variables that hold parameters.
 const PARAMETERS: &str = "OCF_RESKEY_";
-/// What the caller's environment does not decide.
+/// Prefixes of the variables that are never inherited from the caller.
 const DECIDED: [&str; 4] = ["OCF_ROOT", "OCF_RA_VERSION_", "OCF_RESOURCE_", "OCF_EXIT_REASON_PREFIX"];
 
-/// The variables of OCF that the caller has set.
+/// Returns the OCF variables that are inherited from the caller.
 fn inherited() -> BTreeMap<String, String> {
     let all = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value)));
     let all = all.filter(|(name, _)| {
@@ -187,7 +186,7 @@ fn environment(how: &Call<'_>) -> BTreeMap<String, String> {
     if let Some(level) = how.level {
         environment.insert("OCF_CHECK_LEVEL".to_owned(), level.to_owned());
     }
-    // What the agent reads and changes of the CIB is what this call is about.
+    // The agent must read and change the same CIB as this call.
     if let Some(file) = source::file() {
         environment.insert("CIB_file".to_owned(), file.to_string_lossy().into_owned());
     }
@@ -251,7 +250,7 @@ fn called(how: &Call<'_>, call: &AgentCall, agent: AgentName, task: &str) -> Res
     };
     let timeout_ms = asked.filter(|limit| *limit > 0).unwrap_or(call.timeout_ms);
     let (mut parameters, mut meta) = (call.parameters.clone(), call.meta.clone());
-    // What is configured or given as an option counts more than the environment.
+    // Values from the configuration or the options take precedence over the environment.
     for (name, value) in inherited() {
         let Some(name) = name.strip_prefix(PARAMETERS) else { continue };
         match name.strip_prefix("CRM_meta_") {

@@ -1,4 +1,4 @@
-//! Agents that are installed on this host.
+//! Lists the agents installed on this host, and prints their metadata.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,7 +10,7 @@ use hafen_validation::{fence_metadata, own_agents};
 
 use super::super::output::{self, CrmExit, Failed, Printed};
 
-/// It is there where systemd runs.
+/// Directory that exists if systemd is running.
 const RUNNING_SYSTEMD: &str = "/run/systemd/system";
 
 fn list(name: &str, found: &[String]) -> Printed {
@@ -27,7 +27,7 @@ fn error(text: String, exit: CrmExit) -> Failed {
     Failed { notes: vec![text], ..Failed::new(exit, format!("Error performing operation: {what}")) }
 }
 
-/// Those of which this host can have agents, in Pacemaker's list: Heartbeat's are no part of it any more.
+/// Lists the agent standards available on this host. The class `heartbeat` is left out, as in Pacemaker.
 pub(super) fn standards() -> Printed {
     let is_here = |class| match class {
         AgentClass::Systemd => Path::new(RUNNING_SYSTEMD).exists(),
@@ -61,7 +61,7 @@ pub(super) fn agents(of: &str) -> Result<Printed, Failed> {
     let class = CLASSES.iter().find(|(name, _)| *name == standard).map(|(_, class)| *class);
     let found = class.map(all).unwrap_or_default();
     let found = found.into_iter().filter(|agent| provider.is_none() || agent.provider.as_deref() == provider);
-    // Agents of the same name are told once for each provider.
+    // An agent name is listed once for each provider that has it.
     let kinds: BTreeSet<(Option<String>, String)> = found.map(|agent| (agent.provider, agent.kind)).collect();
     if kinds.is_empty() {
         let provider = provider.map_or_else(String::new, |provider| format!(" and provider '{provider}'"));

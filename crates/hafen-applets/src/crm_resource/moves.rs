@@ -1,4 +1,4 @@
-//! Moving resources and keeping them off hosts, and taking that back, in the tool's words.
+//! `--move`, `--ban` and `--clear`, with the messages of Pacemaker's tool.
 
 use hafen_operations::{Move, Wish, clear_moves};
 use jiff::{Span, Timestamp, tz::TimeZone};
@@ -8,7 +8,7 @@ use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::{PROMOTED, SPEC, Wanted};
 
-/// What every ban is told with: it holds until somebody removes it.
+/// Returns the warning for a ban: it holds until it is removed.
 fn warning(resource: &str, role: &str, host: &str) -> String {
     let what = if role == "Promoted" { "being promoted" } else { "running" };
     format!(
@@ -19,7 +19,7 @@ fn warning(resource: &str, role: &str, host: &str) -> String {
     )
 }
 
-/// When a duration from now ends, in seconds since the Unix epoch.
+/// Returns the end of a duration that starts now, in seconds since the Unix epoch.
 pub(crate) fn end_of(text: &str) -> Result<i64, Failed> {
     let seconds = i64::try_from(output::now()).unwrap_or(i64::MAX);
     let moment = Timestamp::from_second(seconds).unwrap_or_default().to_zoned(TimeZone::UTC);
@@ -34,7 +34,7 @@ pub(crate) fn end_of(text: &str) -> Result<i64, Failed> {
     Ok(end.ok_or_else(wrong)?.timestamp().as_second())
 }
 
-/// What a move or a ban comes to where the resource is now.
+/// Plans the constraints of a move or ban, given the resource's current location.
 fn planned(command: char, given: &Given, wanted: &Wanted) -> Result<Move, Failed> {
     let is_forced = given.has('f');
     let wish = Wish {
@@ -49,7 +49,7 @@ fn planned(command: char, given: &Given, wanted: &Wanted) -> Result<Move, Failed
     })
 }
 
-/// What there is to say of a move or a ban.
+/// Returns the messages for a move or ban: its expiry and the ban warning.
 pub(crate) fn move_text(planned: &Move) -> String {
     let end = planned.end.iter().map(|end| format!("Migration will take effect until: {end}\n"));
     let ban = planned.banned.iter().map(|host| warning(&planned.resource, planned.role, host));
@@ -68,7 +68,7 @@ pub(super) fn make(
     Ok(Printed { text: move_text(if given.has('Q') { &quiet } else { &planned }), xml: String::new() })
 }
 
-/// Removes what moves and bans have made, on one host or on all; with `expired` only what has ended.
+/// Removes the constraints of moves and bans, for one host or all. With `expired`, removes only expired ones.
 pub(crate) fn clear(
     resource: &str,
     host: Option<&str>,

@@ -1,4 +1,4 @@
-//! Parameters, meta attributes, utilization and the element's own attributes of resources, in the tool's words.
+//! Gets, sets and deletes a resource's parameters, meta attributes, utilization and XML attributes, with Pacemaker's messages.
 
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, PairIds};
@@ -12,7 +12,7 @@ use super::super::output::{CrmExit, Failed, Printed, now};
 use super::super::source::{NOT_VALID, Source};
 use super::{ELEMENT, RECURSIVE, SPEC, Wanted};
 
-/// The value that the options mean.
+/// Returns the value that the options select. `name` is the option that holds its name.
 pub(super) fn value<'a>(given: &'a Given, name: char) -> ResourceValue<'a> {
     let of = match (given.has(ELEMENT), given.has('m'), given.has('z')) {
         (true, ..) => ValueOf::Element,
@@ -54,16 +54,16 @@ pub(super) fn get(value: &ResourceValue<'_>, named: &Named, cib: &Cib) -> Result
             let item = format!("  <item name=\"{}\">{}</item>", escaped_value(name), escaped_value(value));
             answer.printed.add(value, &format!("<list name=\"attributes\" count=\"1\">\n{item}\n</list>"));
         }
-        // Agents take an answer without a word for "not set"; the exit status is 0 in either case.
+        // Agents treat empty output as "not set". The exit status is 0 in either case.
         None => answer.notes.push(format!("Attribute '{name}' not found for '{}'", resource.id)),
     }
     if answer.notes.is_empty() { Ok(answer.printed) } else { Err(answer) }
 }
 
-/// Several pairs have the name, and none was chosen.
+/// Converts a failure. If several pairs have the name and none was selected, lists them.
 fn failed(value: &ResourceValue<'_>, failure: Failure) -> Failed {
     let Failure::SeveralValues { name, found } = failure else { return failure.into() };
-    // Debian's tells it each time that it looks.
+    // Debian's `crm_resource` prints the list once for each of its lookups.
     let times = match (value.exactly, value.of) {
         (true, _) => 1,
         (false, ValueOf::Meta | ValueOf::Utilization) => 3,
@@ -80,7 +80,7 @@ fn listed(name: &str, found: &[(String, String)]) -> String {
     if found.is_empty() { String::new() } else { ambiguous(name, found) + "\n" }
 }
 
-/// What is told before a change (`update` or `delete`).
+/// Returns the notes printed before a change. `what` is `update` or `delete`.
 fn introduction(value: &ResourceValue<'_>, change: &ValueChange, what: &str) -> String {
     let (name, resource) = (value.name, value.resource);
     let instead = match &change.instead {
@@ -95,7 +95,7 @@ fn introduction(value: &ResourceValue<'_>, change: &ValueChange, what: &str) -> 
     listed(name, &change.several) + &instead
 }
 
-/// What is told of a value that was set.
+/// Formats the output for a value that was set.
 pub(super) fn told_of_set(value: &ResourceValue<'_>, change: &ValueChange, to: &str) -> Printed {
     let mut printed = Printed { text: introduction(value, change, "update"), ..Printed::default() };
     let (name, sets) = (value.name, value.of.sets());
@@ -119,7 +119,7 @@ pub(super) fn told_of_set(value: &ResourceValue<'_>, change: &ValueChange, to: &
     printed
 }
 
-/// What is told of a value that was deleted.
+/// Formats the output for a value that was deleted.
 pub(super) fn told_of_deletion(value: &ResourceValue<'_>, change: &ValueChange) -> Printed {
     let name = value.name;
     let line = |made: &ChangedValue| match &made.pair {
@@ -139,7 +139,7 @@ pub(crate) fn delete(value: &ResourceValue<'_>, source: &mut Source) -> Result<P
     let change = source.cluster(SPEC.name).delete_value(value).map_err(|failure| failed(value, failure))?;
     let printed = told_of_deletion(value, &change);
     match change.is_missing {
-        // What members had is gone all the same.
+        // The members' values are deleted despite the error.
         true => Err(Failed {
             printed,
             ..Failed::new(CrmExit::NoSuchObject, "Error performing operation: No such object")
@@ -164,7 +164,7 @@ pub(super) fn delete_resource(
         Ok(Printed::default())
     });
     deleted.map_err(|failed| match failed.exit {
-        // Constraints would be left that name it.
+        // Constraints still refer to the resource.
         CrmExit::Configuration => {
             let mut notes = failed.notes;
             let id = &wanted.name;

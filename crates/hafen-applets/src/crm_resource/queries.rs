@@ -1,4 +1,4 @@
-//! Where resources are, and how they are configured.
+//! Queries of `crm_resource`: the location, state and configuration of resources.
 
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
@@ -24,7 +24,7 @@ pub(super) fn list(wanted: &Wanted, cib: &Cib) -> Printed {
     printed
 }
 
-/// The agents of DRBD read these lines, and what stands after the host's name.
+/// Prints where a resource runs. DRBD's agents parse these lines, including the text after the host's name.
 pub(crate) fn locate(
     wanted: &Wanted,
     quiet: bool,
@@ -32,7 +32,7 @@ pub(crate) fn locate(
     source: &mut Source,
 ) -> Result<Printed, Failed> {
     let (name, found) = (&wanted.name, wanted.resource()?);
-    // Of a bundle each node is told once: those of its containers and connections, and those inside.
+    // For a bundle, each node is listed once: the hosts of its containers and connections, and the nodes inside.
     let active = match found.is_bundle {
         true => found.hosts.iter().rev().map(|host| (host.as_str(), false)).collect(),
         false => wanted.active(),
@@ -60,14 +60,14 @@ pub(crate) fn locate(
     Ok(Printed { text, xml: format!("  <nodes resource=\"{resource}\">\n{xml}  </nodes>\n") })
 }
 
-/// Where else it may run, where this host has no quorum and does not see all hosts.
+/// Explains where else the resource may run, if this host has no quorum and does not see all hosts.
 fn unseen(wanted: &Wanted, source: &mut Source) -> Option<String> {
     let reports = source.daemon()?.status().ok()?.resources;
     let report = reports.into_iter().find(|report| report.id == wanted.name)?;
     (report.state == UNKNOWN).then_some(report.reason)
 }
 
-/// A state and the configuration below it: as it is written, or with what comes from a template.
+/// Prints a resource's state and its XML. With `expanded`, its template is merged in.
 pub(super) fn xml(wanted: &Wanted, cib: &Cib, expanded: bool) -> Result<Printed, Failed> {
     let resource = wanted.resource()?;
     let state = wanted.inquiry(cib).state(&resource.id);
@@ -77,7 +77,7 @@ pub(super) fn xml(wanted: &Wanted, cib: &Cib, expanded: bool) -> Result<Printed,
     Ok(Printed { text, xml: format!("  <resource_config>\n{}  </resource_config>\n", indented(&xml, 4)) })
 }
 
-/// The lines of XML so far to the right; those of a text inside stay where they are.
+/// Indents XML by `width`. The text inside `<xml>` keeps its indentation.
 fn indented(xml: &str, width: usize) -> String {
     let (elements, text) = xml.find("<xml>").map_or((xml, ""), |at| xml.split_at(at));
     let blank = " ".repeat(width);
@@ -95,7 +95,7 @@ fn configured(cib: &Cib, resource: &Whereabouts, expanded: bool) -> String {
     if let Some(template) = template {
         add_template(&mut document, node, template);
     }
-    // An instance has its number.
+    // A clone instance gets its number in the attribute `clone`.
     if let Some((_, number)) = resource.id.rsplit_once(':').filter(|_| resource.id != resource.name) {
         let is_part = |part: &Element<'_>| matches!(part.name(), "primitive" | "group");
         let parts: Vec<NodeId> =
@@ -107,7 +107,7 @@ fn configured(cib: &Cib, resource: &Whereabouts, expanded: bool) -> String {
     document.element(node).to_xml() + "\n"
 }
 
-/// Adds to a resource what its template says: the agent, sets of parameters, and operations that it has none of its own for.
+/// Merges a template into a resource: the agent, the attribute sets, and the operations that the resource does not override.
 fn add_template(document: &mut Document, node: NodeId, template: Element<'_>) {
     document.remove_attribute(node, "template");
     let old: Vec<(String, String)> = document.element(node).attributes().map(pair).collect();
@@ -149,17 +149,17 @@ fn add_operations(document: &mut Document, own: NodeId, inherited: Element<'_>) 
     }
 }
 
-/// What the scheduler tells, printed.
+/// Converts a report to the tool's output.
 fn printed(told: Told) -> Printed {
     Printed { text: told.text, xml: indented(&told.xml, 2) }
 }
 
-/// All resources with their state.
+/// Lists all resources with their state.
 pub(crate) fn resources(wanted: &Wanted, cib: &Cib) -> Printed {
     printed(wanted.inquiry(cib).resources())
 }
 
-/// What agents did, as histories have it: they know instances that are alike by their common name alone.
+/// Lists the operation history. It records the instances of an anonymous clone only under their common name.
 pub(crate) fn operations(resource: Option<&str>, wanted: &Wanted, cib: &Cib, all: bool) -> Printed {
     printed(wanted.inquiry(cib).operations(resource, wanted.host.as_deref(), all))
 }
@@ -174,7 +174,7 @@ pub(super) fn why(wanted: &Wanted, cib: &Cib) -> Printed {
     printed(wanted.inquiry(cib).why(id, wanted.host.as_deref()))
 }
 
-/// Words of the form `NAME=VALUE`.
+/// Parses `NAME=VALUE` arguments.
 pub(super) fn pairs(words: &[String]) -> Result<Vec<(String, String)>, Failed> {
     let pair = |word: &String| match word.split_once('=').filter(|(name, _)| !name.is_empty()) {
         Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
@@ -183,7 +183,7 @@ pub(super) fn pairs(words: &[String]) -> Result<Vec<(String, String)>, Failed> {
     words.iter().map(pair).collect()
 }
 
-/// The digests of a resource's parameters, as they are or as they would be with those that are given.
+/// Prints the digests of a resource's parameters, with any overrides from the command line applied.
 pub(super) fn digests(given: &Given, wanted: &Wanted, cib: &Cib) -> Result<Printed, Failed> {
     let node = wanted.host.as_deref().unwrap_or_default();
     let overrides = pairs(&given.words)?;

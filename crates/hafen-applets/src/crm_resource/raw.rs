@@ -1,4 +1,4 @@
-//! `crm_resource -c`: a line for each resource, as scripts read it.
+//! `crm_resource -c`: one machine-readable line for each resource.
 
 use hafen_cib::values::parse_boolean;
 use hafen_cib::views::{NO_RULES, Pairs};
@@ -9,7 +9,7 @@ use hafen_scheduler::Whereabouts;
 use super::super::output::Printed;
 use super::Wanted;
 
-/// What all resources have in their number of marks.
+/// Flag bits that are set for every resource. The bits below depend on the resource.
 const ALWAYS: u32 = 0x8100;
 const MANAGED: u32 = 0x2;
 const NOTIFIED: u32 = 0x10;
@@ -74,7 +74,7 @@ fn marks(
         (PROMOTABLE, is_set("promotable")),
         (MIGRATES, is_set("allow-migrate")),
         (IN_MAINTENANCE, is_set("maintenance")),
-        // No device waits for quorum.
+        // A fence device does not need quorum.
         (WITH_QUORUM, quorum && !is_device),
         (WITHOUT_QUORUM, !quorum || is_device),
     ];

@@ -1,4 +1,4 @@
-//! Restarting a resource, and what goes with it, in the tool's words.
+//! `crm_resource --restart`: restarts a resource and its dependents, with the messages of Pacemaker's tool.
 
 use std::io::Write;
 use std::time::Duration;
@@ -13,21 +13,21 @@ use super::super::source::Source;
 use super::actions::{impossible, timed_out};
 use super::{SPEC, parameters};
 
-/// Whoever called the tool: reads what happens, and may end it with Ctrl-C.
+/// Observer of a restart: prints its progress, and lets the user cancel it with Ctrl-C.
 struct Caller<'a> {
     resource: &'a str,
-    /// Nothing is printed until the end.
+    /// Whether to suppress the progress messages.
     quiet: bool,
     printed: Printed,
-    /// From the first change on a signal ends a wait, and what was changed is put right.
+    /// From the first change on, a signal ends the wait, and the change is rolled back.
     interrupt: Interrupt,
     waiting: Waiting,
-    /// What is put right needs no answer.
+    /// Disables the guard's confirmations during the rollback.
     silence: Option<guard::Until>,
 }
 
 impl Caller<'_> {
-    /// Prints what was done at once: the rest takes its time. Where nobody reads any more, the rest is done all the same.
+    /// Prints progress at once, because the restart takes time. If the output is closed, the restart continues.
     fn tell(&mut self, printed: Printed) {
         if !self.quiet {
             let mut stdout = std::io::stdout().lock();
@@ -64,13 +64,13 @@ impl Attendant for Caller<'_> {
     }
 
     fn puts_right(&mut self) {
-        // A second signal ends this, too.
+        // A second signal also ends the rollback.
         self.interrupt.forget();
         self.silence = Some(guard::behave(Manner { yes: true, ..Manner::default() }));
     }
 }
 
-/// Restarts a resource. Unless `quiet`, what happens is printed as it happens.
+/// Restarts a resource. Unless `quiet` is set, prints each step as it happens.
 pub(crate) fn restart(restart: &Restart<'_>, quiet: bool, source: &mut Source) -> Result<Printed, Failed> {
     interrupt::listen();
     let mut caller = Caller {
@@ -107,7 +107,7 @@ fn failed(restart: &Restart<'_>, unfinished: Unfinished) -> Failed {
     Failed { text: Some(text), ..why }
 }
 
-/// What stays where it cannot be taken back, and the command that does it.
+/// Describes a stop that could not be rolled back, and returns the command that undoes it.
 fn left(stop: &Stop, resource: &str) -> (String, String) {
     let command = format!("hafen crm_resource --resource {resource}");
     match stop {

@@ -1,11 +1,11 @@
-//! Fencings on record, as Pacemaker prints them.
+//! Formats the fencing history as Pacemaker does.
 
 use hafen_cib::xml::escaped_value;
 use hafen_protocol::client::{FenceOutcome, FenceRecord};
 use jiff::Timestamp;
 
-/// Those that are shown, the newest first: all, or the last one that succeeded; in XML also those that are under way, which
-/// `ocf:pacemaker:controld` looks for.
+/// Returns the records to show, newest first: all of them, or only the last successful one. XML also includes pending ones, which
+/// `ocf:pacemaker:controld` checks for.
 pub(crate) fn shown(records: &[FenceRecord], all: bool, in_xml: bool) -> Vec<&FenceRecord> {
     let mut newest: Vec<&FenceRecord> = records.iter().collect();
     newest.sort_by_key(|record| std::cmp::Reverse(record.ended_ms.unwrap_or(record.began_ms)));
@@ -18,7 +18,7 @@ pub(crate) fn shown(records: &[FenceRecord], all: bool, in_xml: bool) -> Vec<&Fe
     newest
 }
 
-/// Without those to which a newer one is alike; what is under way stays.
+/// Keeps only the newest record for each target, action, executing host, origin and outcome. Pending records all stay.
 pub(crate) fn newest_of_each(mut newest_first: Vec<&FenceRecord>) -> Vec<&FenceRecord> {
     let mut known = Vec::new();
     newest_first.retain(|record| {
@@ -30,7 +30,7 @@ pub(crate) fn newest_of_each(mut newest_first: Vec<&FenceRecord>) -> Vec<&FenceR
     newest_first
 }
 
-/// What was done, in the words of a sentence.
+/// Returns a fencing action's name for use in a sentence.
 fn deed(action: &str) -> &str {
     match action {
         "on" => "unfencing",
@@ -49,7 +49,7 @@ fn client(record: &FenceRecord) -> String {
     record.origin.clone().unwrap_or_else(|| "hafen".to_owned())
 }
 
-/// Who carried it out: a host, or a human by his word.
+/// Returns the host that executed the fencing, or "a human" for a manual confirmation.
 fn delegate(record: &FenceRecord) -> Option<String> {
     match (&record.by, record.outcome) {
         (Some(host), _) => Some(host.clone()),
@@ -58,7 +58,7 @@ fn delegate(record: &FenceRecord) -> Option<String> {
     }
 }
 
-/// A line for a fencing. `all`: among others, so that it is told when each ended.
+/// Formats a fencing as one line. With `all`, its end time is labelled `completed` instead of `last-successful` or `last-failed`.
 pub(crate) fn text(record: &FenceRecord, all: bool) -> String {
     let (word, mark) = match record.outcome {
         FenceOutcome::Pending => ("pending", None),
@@ -79,7 +79,7 @@ pub(crate) fn text(record: &FenceRecord, all: bool) -> String {
     format!("{} of {} {word}{reason}: {}", deed(&record.action), record.target, parts.join(", "))
 }
 
-/// The same in XML. What is under way has `extended-status`, by which `ocf:pacemaker:controld` knows it.
+/// Formats a fencing as XML. A pending one has `extended-status`, by which `ocf:pacemaker:controld` recognises it.
 pub(crate) fn xml(record: &FenceRecord) -> String {
     let status = match record.outcome {
         FenceOutcome::Pending => "pending",

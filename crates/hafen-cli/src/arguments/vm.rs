@@ -271,7 +271,7 @@ fn growth(text: &str) -> Result<(Option<String>, u64), String> {
 
 /// `POOL:SIZE`; a size if it begins with a digit; otherwise a path.
 fn disk(text: &str) -> Result<DiskWish, String> {
-    // A file of that name stays a file.
+    // If a file of that name exists, the text is a path and not `POOL:SIZE`.
     if let Some((pool, size)) =
         text.split_once(':').filter(|_| !text.contains('/') && !std::path::Path::new(text).exists())
     {

@@ -1,4 +1,4 @@
-//! `hafen alarm`: what ran on several hosts at once.
+//! `hafen alarm`: lists and acknowledges alarms about resources that ran on several hosts at once.
 
 use std::process::ExitCode;
 
@@ -10,7 +10,7 @@ use super::text::wrapped;
 use crate::arguments::{AlarmArguments, AlarmCommand, Connection};
 use crate::target;
 
-/// Stands for all resources, or for all hosts.
+/// Wildcard for all resources, or for all hosts.
 pub(super) const ALL: &str = "*";
 
 pub(super) fn run(arguments: AlarmArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
@@ -33,12 +33,12 @@ pub(super) fn run(arguments: AlarmArguments, connection: &Connection) -> anyhow:
     Ok(if status.alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The alarms of a status, each in lines that fit a terminal.
+/// Formats each alarm of a status, wrapped for a terminal.
 pub(super) fn lines(status: &StatusReport) -> Vec<String> {
     status.alarms.iter().map(|alarm| wrapped("ALARM: ", &alarm.text(&utc))).collect()
 }
 
-/// A time in milliseconds since the Unix epoch.
+/// Formats milliseconds since the Unix epoch as a UTC date and time.
 pub(super) fn utc(milliseconds: u64) -> String {
     let time = Timestamp::from_millisecond(i64::try_from(milliseconds).unwrap_or(i64::MAX));
     time.map_or_else(|_| "?".to_owned(), |time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())

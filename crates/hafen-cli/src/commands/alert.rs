@@ -1,4 +1,4 @@
-//! `hafen alert`: who is notified of failures.
+//! `hafen alert`: manages the targets that are notified of failures.
 
 use std::io;
 use std::process::ExitCode;
@@ -119,7 +119,7 @@ fn add(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Sends a test message and prints the result. Returns whether it was delivered.
+/// Has every other host send a test message, and prints the results. Returns whether all were delivered.
 fn test_from_others(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     let (name, now_ms) = (&target.name, u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0));
     let others = status.hosts.iter().filter(|one| one.name != status.host);

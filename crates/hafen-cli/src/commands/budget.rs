@@ -1,4 +1,4 @@
-//! `hafen budget`: how long it takes until everything of a lost host runs again.
+//! `hafen budget`: estimates how long the recovery of a lost host's resources takes.
 
 use std::process::ExitCode;
 
@@ -27,7 +27,7 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &Connection) -> anyho
     if arguments.json {
         outln!("{}", serde_json::to_string_pretty(&to_json(&budgets, &status.protection))?);
     } else {
-        // Nothing of what follows holds without protection.
+        // Print gaps in the protection first: the estimates hold only for a protected cluster.
         out!("{}", super::status::unprotected(&status));
         out!("{}", budgets.iter().map(render).collect::<Vec<_>>().join("\n"));
     }

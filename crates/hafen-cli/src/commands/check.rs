@@ -9,7 +9,7 @@ use super::text::wrapped;
 use crate::arguments::CheckArguments;
 
 pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
-    // Without root's rights all that is asked would seem to be broken.
+    // Require root. For any other user, everything that is checked would seem broken.
     let host = this_host()?;
     let mut tell = |text: &str| {
         if !arguments.json {

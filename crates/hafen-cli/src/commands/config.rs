@@ -19,7 +19,7 @@ use crate::arguments::{ConfigCommand, Connection};
 use crate::exit::WrongInput;
 use crate::{target, trial};
 
-/// A configuration of more than this is none (64 MiB, the bound of the daemon's socket).
+/// Size limit of a configuration file. It stays below the daemon's limit of 64 MiB for a request.
 const FILE_BYTES_MAXIMUM: usize = 60 << 20;
 
 pub(super) fn run(command: ConfigCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
@@ -74,7 +74,8 @@ fn load(
     Ok(())
 }
 
-/// What the cluster drops of a configuration that it is given. One that names no schema follows the cluster's.
+/// Returns the parts of `given` that the schema upgrade drops on loading. If `given` names no schema, that of the cluster's CIB
+/// (`present`) applies.
 fn lost_by_loading(given: &Document, present: &str) -> Vec<Loss> {
     let (Ok(mut cib), root) = (Cib::parse(present), given.root()) else { return Vec::new() };
     let configuration = if root.name() == "cib" { root.child("configuration") } else { Some(root) };
@@ -90,7 +91,7 @@ fn lost_by_loading(given: &Document, present: &str) -> Vec<Loss> {
     losses(&cib)
 }
 
-/// What is left that an upgrade drops, but for what a note tells already.
+/// Returns the parts that a schema upgrade would still drop after the translation, except those that an open note covers.
 fn left(after: &Cib, notes: &[Note]) -> Vec<Loss> {
     let is_told = |loss: &Loss| notes.iter().any(|note| !note.done && note.id == loss.id);
     losses(after).into_iter().filter(|loss| !is_told(loss)).collect()
@@ -160,7 +161,8 @@ fn translate_cluster(dry_run: bool, without_quorum: bool, connection: &Connectio
     Ok(())
 }
 
-/// A resource that gets another agent is restarted, with all that depends on it.
+/// Prints the effects of the translation if it interrupts resources. A resource that gets another agent is restarted, with all
+/// that depends on it.
 fn tell_interruptions(with_status: &Cib) {
     let [mut before, mut after] = [with_status.clone(), translate(with_status).0];
     upgrade(&mut before);
@@ -178,14 +180,14 @@ fn parsed(xml: &str, name: &str) -> anyhow::Result<Cib> {
 fn tell_notes(notes: &[Note], left: &[Loss], dry_run: bool) {
     notes.iter().for_each(|note| outln!("{note}"));
     left.iter().for_each(|loss| outln!("{loss}"));
-    // What goes with something else is kept with it.
+    // A loss without a hint only follows from another loss, so it needs no fix of its own.
     let by_hand = left.iter().filter(|loss| !loss.mend.is_empty()).count();
     let done = notes.iter().filter(|note| note.done).count();
     let changed = if dry_run { "would be translated" } else { "translated" };
     outln!("{done} {changed}, {} left to do by hand", notes.len() - done + by_hand);
 }
 
-/// The text of a file, unpacked and in UTF-8.
+/// Reads a file, or standard input for `-`. The content is decompressed if necessary, and must be UTF-8.
 pub(super) fn read(file: &Path) -> anyhow::Result<String> {
     let bytes = if file == Path::new("-") {
         read_within(std::io::stdin(), FILE_BYTES_MAXIMUM)
@@ -218,7 +220,7 @@ mod tests {
             lost_by_loading(&Document::parse(given).expect("XML"), &present).len()
         };
         assert_eq!(lost(&cib("pacemaker-2.10", configuration), "pacemaker-4.0"), 1);
-        // One without a schema of its own follows the cluster's, which refuses it where that is the present one.
+        // A configuration without a schema gets the cluster's. Under the current schema it is rejected, so nothing is dropped.
         assert_eq!(lost(configuration, "pacemaker-3.0"), 1);
         assert_eq!(lost(configuration, "pacemaker-4.0"), 0);
     }

@@ -25,12 +25,12 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
     let connect = connect(connection)?;
     let is_served_here = options.behind_guard || options.accounts.is_some();
     let given = options.certificate.zip(options.key);
-    // The guard hands it over: the server itself could not read the key.
+    // Behind the guard, the server gets the certificate from the guard, because it cannot read the key file itself.
     let certificate = match is_served_here {
         true => given.filter(|_| !options.behind_guard),
         false => given.or_else(own_certificate),
     };
-    // The hosts of a lab are not those of this machine's corosync.conf.
+    // The local corosync.conf does not list the hosts of a lab.
     let others =
         if options.others.is_empty() && connection.host.is_none() { others() } else { options.others };
     let settings = Settings {
@@ -44,7 +44,7 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
     if is_served_here {
         match Server::bind(settings)?.run()? {}
     }
-    // The server gets the same words.
+    // The guard starts the server with the same arguments.
     let words: Vec<OsString> = std::env::args_os().skip(1).collect();
     let words: Vec<String> = words.into_iter().filter_map(|word| word.into_string().ok()).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).chain(["--behind-guard"]).collect();
@@ -52,7 +52,7 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
     Ok(exit::status(ended.code().unwrap_or(1)))
 }
 
-/// A lab's host, or this host's own daemon.
+/// Returns the connector for the lab host that `--host` names, or else for the local daemon.
 fn connect(connection: &Connection) -> anyhow::Result<Connect> {
     if let Some(host) = connection.host.clone() {
         let lab = Lab::open(&Layout::chosen(connection.lab.as_deref()))?;
@@ -62,7 +62,7 @@ fn connect(connection: &Connection) -> anyhow::Result<Connect> {
     Ok(Arc::new(move |timeout| Client::connect(&socket, timeout)))
 }
 
-/// The daemon of a lab's host, whichever boot it is in.
+/// Returns a connector for the daemon of a lab host. It remains valid when that host reboots.
 pub(super) fn of_lab(lab: Lab, host: String) -> Connect {
     Arc::new(move |timeout| {
         lab.client(&host, timeout).map_err(|error| match error {
@@ -72,7 +72,7 @@ pub(super) fn of_lab(lab: Lab, host: String) -> Connect {
     })
 }
 
-/// That of this host's console, which the cluster's authority signs.
+/// Returns the certificate and key files of this host's console. The cluster's CA signs the certificate.
 fn own_certificate() -> Option<(PathBuf, PathBuf)> {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let own = corosync_conf().and_then(|conf| conf.node(&name));
@@ -87,7 +87,7 @@ fn corosync_conf() -> Option<CorosyncConf> {
     std::fs::read_to_string(Paths::default().corosync_conf()).ok()?.parse().ok()
 }
 
-/// Where the other hosts' consoles are, as far as corosync.conf tells.
+/// Returns the name and the console URL of each host in corosync.conf.
 fn others() -> Vec<(String, String)> {
     let nodes = corosync_conf().map(|conf| conf.nodes()).unwrap_or_default();
     let address = |node: NodeEntry| {
@@ -98,14 +98,14 @@ fn others() -> Vec<(String, String)> {
     nodes.into_iter().filter_map(address).collect()
 }
 
-/// The port of a demo's consoles on a host of a real cluster.
+/// Port of the demo's consoles if this host belongs to a real cluster.
 const DEMO_SPARE_PORT: u16 = 17_630;
-/// The user of a demo's consoles.
 const DEMO_USER: &str = "demo";
-/// A host's console has an address of its own on loopback: browsers keep the cookies of one address together, whatever the port is.
+/// Limit of consoles in a demo. Each gets its own loopback address, because browsers share cookies between all ports of an
+/// address.
 const DEMO_HOSTS_MAXIMUM: usize = 32;
 
-/// Serves a console for each host of a demo, until this process ends. What to tell whoever looks at the demo.
+/// Serves a console for each host of a demo until this process ends. Returns a line with the URL, the user and the password.
 pub(super) fn of_demo(layout: &Layout) -> anyhow::Result<String> {
     let lab = Lab::open(layout)?;
     let letters = disk::random::<12>()?.map(|byte| char::from(b'a' + byte % 26));

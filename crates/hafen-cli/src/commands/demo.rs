@@ -1,4 +1,4 @@
-//! `hafen demo` and `hafen lab demo`: a whole lab, shown or put through a scenario.
+//! `hafen demo` and `hafen lab demo`: starts a lab, then shows its status or runs a scenario.
 
 mod requirements;
 
@@ -19,16 +19,15 @@ use super::{events, lab, status};
 use crate::arguments::{Connection, LabDemo};
 use crate::target;
 
-/// How often the status is shown anew.
+/// Interval between refreshes of the status.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// Recent events below the status.
+/// Number of recent events shown below the status.
 const EVENTS_SHOWN: usize = 10;
-/// How long a daemon may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Set by Ctrl-C.
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// What to try while the demo runs; `hafen` stands for the path of this executable.
+/// Commands to try while the demo runs. `hafen` means this executable.
 const HINTS: &str = "\
 Try, in another terminal (as root):
   hafen lab kill host2             cut the power of a host: its machines start elsewhere
@@ -39,13 +38,13 @@ Try, in another terminal (as root):
 Ctrl-C ends the lab and removes everything of it.
 ";
 
-/// `hafen demo`, which needs no checkout.
+/// Runs `hafen demo`, which needs no source checkout.
 pub(super) fn standalone(mut demo: LabDemo, connection: &Connection) -> anyhow::Result<ExitCode> {
     let has_guest = demo.options.guest.is_some() || std::env::var_os(lab::GUEST_VARIABLE).is_some();
     let builds_guest = demo.vms > 0 && !has_guest;
     requirements::check(demo.vms > 0, builds_guest)?;
     if builds_guest {
-        // A wrong name is refused before the download.
+        // Reject an unknown scenario before the download.
         demo.scenario.as_deref().map(Scenario::load).transpose()?;
         demo.options.guest = Some(requirements::guest()?);
     }
@@ -70,17 +69,17 @@ pub(super) fn run(layout: &Layout, options: &LabDemo) -> anyhow::Result<ExitCode
     }
 }
 
-/// How to open the web console. A demo without one is worth showing, too: its port may be taken.
+/// Starts the web consoles and returns the log-in details. A failure, such as a port in use, does not end the demo.
 fn console(layout: &Layout) -> String {
     super::console::of_demo(layout).unwrap_or_else(|error| format!("No web console: {error}\n"))
 }
 
-/// Plays a scenario against a lab that is up.
+/// Runs the named scenario in a running lab.
 pub(super) fn scenario(lab: &Lab, name: &str) -> anyhow::Result<ExitCode> {
     play_and_report(lab, &Scenario::load(name)?)
 }
 
-/// Plays a scenario, and says how it went.
+/// Runs a scenario and prints its report.
 pub(super) fn play_and_report(lab: &Lab, scenario: &Scenario) -> anyhow::Result<ExitCode> {
     let began = Instant::now();
     let report = play(lab, scenario, &mut |step| {
@@ -115,7 +114,7 @@ fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
     loop {
         let shown = picture(lab) + "\n" + &hints;
         if shown != last && !INTERRUPTED.load(Ordering::Relaxed) {
-            // The output is not held in between: the thread that ends the lab wants to say so.
+            // Lock stdout only while writing: the thread that ends the lab prints a message too.
             status::show(&mut std::io::stdout().lock(), &shown, true)?;
             last = shown;
         }
@@ -123,7 +122,8 @@ fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// The hints, with an alias where this executable is not on the path. They name the lab if they could reach another cluster.
+/// Returns the hints, with a shell alias if this executable is not in `PATH`. The commands get `--lab` if they could otherwise
+/// reach another cluster.
 fn hints(layout: &Layout) -> String {
     let mut hints = HINTS.to_owned();
     if target::has_own_cluster() || layout.root() != Path::new(FOLDER_DEFAULT) {
@@ -138,7 +138,8 @@ fn hints(layout: &Layout) -> String {
     if is_known { hints } else { format!("alias hafen={}\n{hints}", own.display()) }
 }
 
-/// Ctrl-C, `SIGTERM` and a lost terminal end the lab and the process. A scenario that is cut off has not passed.
+/// Makes Ctrl-C, `SIGTERM` and `SIGHUP` end the lab and the process. If `unattended`, the exit status is 130, because an
+/// interrupted scenario has not passed.
 pub(super) fn end_on_signal(layout: Layout, unattended: bool) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
@@ -157,7 +158,7 @@ pub(super) fn end_on_signal(layout: Layout, unattended: bool) -> anyhow::Result<
             }
         });
         INTERRUPTED.store(true, Ordering::Relaxed);
-        // Whoever read the output may be gone by the same signal; the lab must end all the same.
+        // The same signal may have killed the reader of the output. Ignore write errors, so that the lab still ends.
         let _ = writeln!(std::io::stdout(), "\nthe lab ends");
         if let Err(error) = hafen_lab::down(&layout) {
             let _ = writeln!(std::io::stderr(), "hafen: {error}");

@@ -1,4 +1,4 @@
-//! Changes of the cluster, after what they lead to was shown.
+//! Helpers for commands that change the cluster after a preview.
 
 use hafen_applets::guard::{Asks, Manner, asked, at_terminal};
 use hafen_client::{Client, ClientError};
@@ -7,30 +7,30 @@ use hafen_protocol::client::Edit;
 
 use crate::target;
 
-/// How a command of `hafen` deals with what its changes lead to. `named` are the resources that it is told to act on.
+/// Returns how a `hafen` command previews and confirms changes. `named` lists the resources that the user named in the command.
 pub(super) fn manner(yes: bool, named: &[&str]) -> Manner {
     let named = named.iter().map(|name| (*name).to_owned()).collect();
     Manner { yes, is_forced: false, tells_scripts: true, named }
 }
 
-/// The cluster, to be changed by the command `hafen WHAT`.
+/// Opens the cluster for changes, which are recorded as made by `hafen WHAT`.
 pub(super) fn cluster(client: Client, manner: Manner, what: &str) -> Cluster {
     Cluster::of_daemon(client).by(target::origin(what)).asking(Asks::with(manner))
 }
 
-/// Asks whoever sits at the terminal, unless the answer is given already.
+/// Asks for confirmation, unless `yes` is set or there is no terminal.
 pub(super) fn agree(yes: bool, question: &str) -> Result<(), Failure> {
     if yes || !at_terminal() || asked(question) { Ok(()) } else { Err(Failure::Declined) }
 }
 
-/// Prints what the daemon has to say beside that a change is made.
+/// Prints the daemon's note on the last change, if there is one.
 pub(super) fn tell(cluster: &mut Cluster) {
     if let Some(note) = cluster.take_note() {
         outln!("{note}");
     }
 }
 
-/// Changes the configuration.
+/// Applies edits to the configuration and prints the daemon's note.
 pub(super) fn change(client: Client, edits: Vec<Edit>, manner: Manner, what: &str) -> anyhow::Result<()> {
     let mut cluster = cluster(client, manner, what);
     cluster.edit(edits, false)?;
@@ -38,7 +38,7 @@ pub(super) fn change(client: Client, edits: Vec<Edit>, manner: Manner, what: &st
     Ok(())
 }
 
-/// The same for commands that have `--without-quorum`; gives what the daemon has to say.
+/// Applies edits for a command that has `--without-quorum`, and returns the daemon's note.
 pub(super) fn guarded(
     client: Client,
     edits: Vec<Edit>,

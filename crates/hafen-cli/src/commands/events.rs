@@ -9,18 +9,18 @@ use jiff::Timestamp;
 use crate::arguments::Connection;
 use crate::target;
 
-/// How events are written.
+/// Output format of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
-    /// Time, host, and what happened.
+    /// Time, host and text.
     Short,
-    /// All that is known.
+    /// Also the number, the kind and the full cause.
     Whole,
-    /// For programs.
+    /// One JSON object per line.
     Json,
 }
 
-/// The width that a short line keeps to where its text allows.
+/// Target width of a short line. A long text may exceed it.
 const COLUMNS: usize = 80;
 
 pub(super) fn run(
@@ -54,7 +54,7 @@ pub(super) fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-/// The number of the event before the last ones, if there is one.
+/// Returns the number of the event that precedes the `last` newest ones, if there is one.
 fn before_last(numbers: &[u64], last: usize) -> Option<u64> {
     numbers.len().checked_sub(last.saturating_add(1)).and_then(|at| numbers.get(at)).copied()
 }
@@ -65,21 +65,21 @@ fn time(event: &Event, format: &str) -> String {
         .map_or_else(|_| "?".to_owned(), |time| time.strftime(format).to_string())
 }
 
-/// An event as a short line: time (UTC), host, what happened; and why, where that is for people and the line has room.
+/// Formats an event as time (UTC), host and text. The cause is added if it is meant for people and fits the line.
 pub(super) fn short(event: &Event) -> String {
     let Event { host, subject, text, cause, .. } = event;
     let is_named = subject.is_empty() || text.split([' ', ',', ':']).any(|word| word == subject);
     let about = if is_named { String::new() } else { format!("{subject}: ") };
     let line = format!("{} {host:<8} {about}{text}", time(event, "%H:%M:%S"));
     let with_cause = format!("{line} [{cause}]");
-    // The key of a transition is for programs.
+    // A transition key is of no use to a human reader.
     let is_key = cause.split(':').count() == 4;
-    // Who changed the configuration is what a reader looks for.
+    // Always show the cause of a configuration change: it names the user.
     let has_room = event.kind == "change" || with_cause.chars().count() <= COLUMNS;
     if cause.is_empty() || is_key || !has_room { line } else { with_cause }
 }
 
-/// An event as a line: number, time (UTC), what it is about, what happened and why.
+/// Formats an event as number, time (UTC), host, kind, subject, text and cause.
 fn whole(event: &Event) -> String {
     let time = time(event, "%H:%M:%S%.3f");
     let subject = if event.subject.is_empty() { String::new() } else { format!(" {}:", event.subject) };

@@ -15,7 +15,7 @@ use crate::{target, trial};
 use super::config::read;
 
 pub(super) fn run(arguments: &ExplainArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
-    // `--host` is the host that is asked about, not the one that is spoken to.
+    // Here `--host` names the host to explain, not the lab host to connect to.
     let connection =
         Connection { host: None, lab: connection.lab.clone(), timeout_seconds: connection.timeout_seconds };
     let clock = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
@@ -43,8 +43,8 @@ pub(super) fn run(arguments: &ExplainArguments, connection: &Connection) -> anyh
     Ok(ExitCode::SUCCESS)
 }
 
-/// The saved input of a transition, of the host that planned it: in a lab of any host, else of this one. Each host counts
-/// for itself: the newest input with this number is meant.
+/// Fetches the saved input of a transition from the local daemon, or in a lab from all hosts. Only the host that planned it has
+/// the input. Each host numbers its own transitions, so the newest input with this number wins.
 fn past(number: u64, connection: &Connection) -> anyhow::Result<String> {
     let timeout = Duration::from_secs(connection.timeout_seconds.into());
     let lab = target::of_lab(connection)?;

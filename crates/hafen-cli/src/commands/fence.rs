@@ -20,7 +20,7 @@ use crate::arguments::{Connection, FenceCommand, Vouch};
 use crate::exit::WrongInput;
 use crate::target;
 
-/// A fencing may take this long before its outcome is not waited for any more.
+/// Limit of the wait for the result of a fencing.
 const FENCING_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) fn run(command: FenceCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
@@ -41,7 +41,7 @@ pub(super) fn run(command: FenceCommand, connection: &Connection) -> anyhow::Res
     Ok(ExitCode::SUCCESS)
 }
 
-/// A client that waits as long as a fencing may take.
+/// Connects with a timeout that is long enough for a fencing.
 pub(super) fn patient(connection: &Connection) -> anyhow::Result<Client> {
     let seconds = u32::try_from(FENCING_TIMEOUT.as_secs()).unwrap_or(u32::MAX);
     let patient = Connection {
@@ -52,7 +52,7 @@ pub(super) fn patient(connection: &Connection) -> anyhow::Result<Client> {
     target::connect(&patient)
 }
 
-/// That there is such a host or remote node.
+/// Fails unless the cluster has a host or remote node of this name.
 pub(super) fn known(status: &StatusReport, host: &str) -> anyhow::Result<()> {
     if status.node_names().any(|known| known == host) {
         return Ok(());
@@ -61,7 +61,7 @@ pub(super) fn known(status: &StatusReport, host: &str) -> anyhow::Result<()> {
     Err(WrongInput(format!("there is no host '{host}': there are {}", names.join(", "))).into())
 }
 
-/// What runs on a host, in a sentence.
+/// Returns a sentence that lists the resources running on a host.
 pub(super) fn what_runs(status: &StatusReport, host: &str) -> String {
     let here = |hosts: &Vec<String>| hosts.iter().any(|name| name == host);
     let is_away =
@@ -79,11 +79,13 @@ pub(super) fn what_runs(status: &StatusReport, host: &str) -> String {
     }
 }
 
-/// What the fence devices read of a host's power, in a sentence. A device that tries to fence it may answer only when it has given
-/// up: no longer is waited than for any other answer.
+/// Queries the fence devices for a host's power state, and returns the result as a sentence.
+///
+/// The normal request timeout applies, because a device that is busy fencing the host may reply only after it has given up.
 ///
 /// # Errors
-/// One reads that it is on: then nobody's word that it is off counts.
+///
+/// Fails if a device reports that the host is on. A manual confirmation that it is off must then not be accepted.
 pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<String> {
     eprintln!("Asking the fence devices whether {host} has power ...");
     let checks = match target::connect(connection)?.fence_drill(Some(host)) {
@@ -93,7 +95,7 @@ pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<
                 after.as_secs()
             ));
         }
-        // Where no device can be asked, a human is.
+        // If the query fails, the user's confirmation has to do.
         answered => answered.unwrap_or_default(),
     };
     if let Some(check) = FenceCheck::contradicting(host, &checks) {
@@ -107,7 +109,8 @@ pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<
     Ok(readings_of_off(host, &checks))
 }
 
-/// What the devices report of a host that none reads as on. One outlet that is off proves nothing if the host has a second.
+/// Summarizes the power readings for a host that no device reports as on. One outlet that is off proves nothing if the host has a
+/// second.
 fn readings_of_off(host: &str, checks: &[FenceCheck]) -> String {
     let off: BTreeSet<&str> = checks
         .iter()
@@ -125,7 +128,7 @@ fn readings_of_off(host: &str, checks: &[FenceCheck]) -> String {
     }
 }
 
-/// The hosts that still have to be fenced.
+/// Returns the hosts and remote nodes that still have to be fenced.
 fn unclean(client: &mut Client) -> anyhow::Result<BTreeSet<String>> {
     let status = client.status()?;
     let hosts = status.hosts.into_iter().map(|host| (host.name, host.state));
@@ -133,7 +136,7 @@ fn unclean(client: &mut Client) -> anyhow::Result<BTreeSet<String>> {
     Ok(nodes.filter(|(_, state)| state == "unclean").map(|(name, _)| name).collect())
 }
 
-/// The cluster, to do something about a host's power.
+/// Opens the cluster for a fencing command, without a further confirmation prompt.
 fn cluster_of(client: Client, what: &str) -> Cluster {
     cluster(client, manner(true, &[]), what)
 }
@@ -187,7 +190,7 @@ fn confirm_off(host: &str, vouch: &Vouch, connection: &Connection) -> anyhow::Re
     tell_word(&mut cluster, host, record)
 }
 
-/// Forgets the fencings on record of a host, or of all.
+/// Clears the fencing history of a host, or of all hosts for `None`.
 fn forget(host: Option<String>, connection: &Connection) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     if let Some(host) = &host {
@@ -199,7 +202,7 @@ fn forget(host: Option<String>, connection: &Connection) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints a person's word as it stands on record.
+/// Prints the history record of a manual confirmation that a host is off.
 pub(super) fn tell_word(
     cluster: &mut Cluster,
     host: &str,

@@ -44,7 +44,7 @@ pub(super) fn run(command: Option<FilesCommand>) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// What all hosts have; exit status 1 when something differs, or a host did not answer.
+/// Lists the synchronized files and their state on all hosts. The exit status is 1 if a file differs or a host did not reply.
 fn list(host: &Host) -> anyhow::Result<ExitCode> {
     let survey = files::survey(host)?;
     let mut out = std::io::stdout().lock();
@@ -69,7 +69,7 @@ fn list(host: &Host) -> anyhow::Result<ExitCode> {
     Ok(end(&survey, differing > 0))
 }
 
-/// 1 when something is not as it should be.
+/// Reports the hosts that did not reply. The exit status is 1 if there are any, or if `wrong` is set.
 fn end(survey: &Survey, wrong: bool) -> ExitCode {
     for (name, why) in &survey.silent {
         eprintln!("{name} was not asked: {why}");
@@ -105,7 +105,7 @@ fn push(host: &Host, how: &Push) -> anyhow::Result<ExitCode> {
     tell(&pushed)
 }
 
-/// What came of pushing, file by file; exit status 1 when something is left to do.
+/// Prints the result of a push for each file and host. The exit status is 1 unless all were written.
 fn tell(pushed: &[Pushed]) -> anyhow::Result<ExitCode> {
     let mut wrong = false;
     let mut out = std::io::stdout().lock();

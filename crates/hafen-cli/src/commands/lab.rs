@@ -12,14 +12,14 @@ use super::demo;
 use crate::arguments::{Connection, LabCommand, LabMeasure, LabOptions, LabUp};
 use crate::{exit, logging};
 
-/// Names the folder with the guests' kernel.
+/// Environment variable that names the folder with the guest kernel.
 pub(super) const GUEST_VARIABLE: &str = "HAFEN_GUEST";
-/// That folder where nothing else is said.
+/// Default folder of the guest kernel.
 const GUEST_DEFAULT: &str = "target/guest";
 
-/// Modes of the executable that are found by no agent's name.
+/// Entries of the agent table that are helper programs, and get no link as an agent.
 const NO_AGENTS: [&str; 2] = ["qemu-receiver", "kvm-works"];
-/// Programs of old names that an installation has, if they are part of this executable.
+/// Legacy tool names that get a link in an installation, if this executable implements them.
 const APPLETS: [&str; 8] = [
     "attrd_updater",
     "cibadmin",
@@ -63,7 +63,7 @@ pub(super) fn run(command: LabCommand, connection: &Connection) -> anyhow::Resul
     Ok(ExitCode::SUCCESS)
 }
 
-/// The lab that was asked for.
+/// Builds the spec of a lab from the options.
 pub(super) fn spec(options: &LabOptions, vms: u32) -> anyhow::Result<LabSpec> {
     let mut spec = LabSpec::with_hosts(options.hosts)?;
     spec.vms = vms;
@@ -77,7 +77,7 @@ pub(super) fn spec(options: &LabOptions, vms: u32) -> anyhow::Result<LabSpec> {
     Ok(spec)
 }
 
-/// The folder with the guests' kernel, where there are guests.
+/// Returns the folder with the guest kernel. `None` if there are no VMs and no folder was given.
 pub(super) fn guest_folder(given: Option<&PathBuf>, vms: u32) -> Option<PathBuf> {
     let folder = given.cloned().or_else(|| std::env::var_os(GUEST_VARIABLE).map(PathBuf::from));
     (vms > 0 || given.is_some()).then(|| folder.unwrap_or_else(|| PathBuf::from(GUEST_DEFAULT)))
@@ -134,7 +134,7 @@ fn measure(layout: &Layout, options: &LabMeasure) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs a command in a host, with its exit status.
+/// Runs a command on a lab host and returns its exit status.
 pub(super) fn exec(layout: &Layout, host: &str, words: &[std::ffi::OsString]) -> anyhow::Result<ExitCode> {
     let Some((program, arguments)) = words.split_first() else {
         anyhow::bail!("no command to run in {host}");
@@ -154,7 +154,7 @@ fn init(layout: &Layout, connection: &Connection) -> anyhow::Result<()> {
     Ok(hafen_lab::init::serve(&spec, &name, hafen_lab::init::services(layout, &spec, &name))?)
 }
 
-/// The paths at which an installation has links to this executable.
+/// Returns the paths at which an installation has links to this executable.
 fn links() -> Vec<String> {
     let agents = hafen_ocf::AGENTS.iter().filter(|agent| !NO_AGENTS.contains(agent));
     let agents = agents.map(|agent| match agent.starts_with("fence_") {
@@ -165,7 +165,8 @@ fn links() -> Vec<String> {
     agents.chain(applets.map(|name| format!("/usr/sbin/{name}"))).collect()
 }
 
-/// Starts, stops or looks at a service of the host that this process is in; `status` of one that does not run: 3.
+/// Starts, stops, restarts or queries a service of the lab host that this process runs on. `status` exits with 3 if the service
+/// is not running.
 fn service(action: &str, name: &str) -> anyhow::Result<ExitCode> {
     let action = match action {
         "start" => ServiceAction::Start,

@@ -1,4 +1,4 @@
-//! What the subcommands do.
+//! The implementations of the subcommands.
 
 mod alarm;
 mod alert;

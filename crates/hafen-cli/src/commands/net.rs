@@ -57,7 +57,7 @@ fn up(layout: &Layout, options: &NetUp) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What makes a cluster of bare hosts, and has it fence.
+/// Returns the commands that create a cluster with fencing on bare hosts.
 fn next_steps(layout: &Layout) -> String {
     let switch = layout.power_socket();
     format!(

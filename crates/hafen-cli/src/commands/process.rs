@@ -1,4 +1,4 @@
-//! The modes in which `hafen` is a part of a host: `hafen daemon`, `hafen remote` and `hafen executor`.
+//! The service modes `hafen daemon`, `hafen remote` and `hafen executor`, and the commands for the crm shell and the tool links.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -16,15 +16,15 @@ use hafen_executor::watchdog::WatchdogConfig;
 use crate::arguments::ExecutorOptions;
 use crate::logging;
 
-/// Agents of resources that run at the same time on a host, at most.
+/// Limit of resource agents that run concurrently on a host.
 const CONCURRENT_RUNS_LIMIT: usize = 32;
 
-/// A daemon that hangs for so long is ended. Other hosts fence one that hangs earlier, where they can.
+/// The executor ends a daemon that hangs for this long. Other hosts fence its host earlier if they can.
 const HUNG_DAEMON_LIMIT: Duration = Duration::from_secs(60);
 
-/// The daemon's socket, beside the executor's.
+/// File name of the daemon's socket, in the same folder as the executor's.
 const DAEMON_SOCKET: &str = "daemon.sock";
-/// The folder with the links for agents, beside the sockets.
+/// Name of the folder with the tool links for agents, next to the sockets.
 const TOOLS: &str = "tools";
 
 pub(super) fn daemon(config: &Path) -> anyhow::Result<ExitCode> {
@@ -36,7 +36,7 @@ pub(super) fn daemon(config: &Path) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The agents as the daemon's executor finds and runs them, for the daemon's own probes.
+/// Returns the executor's search paths and environment for agents, for the daemon's own probes.
 fn agents_of_executor(config: &DaemonConfig) -> Agents {
     let option = |name: &'static str| {
         config
@@ -90,7 +90,7 @@ pub(super) fn executor(options: ExecutorOptions) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The shell, which goes by crmsh's name, too.
+/// Runs the crm shell, as if it were called as `crm`.
 pub(super) fn shell(words: Vec<OsString>) -> ExitCode {
     let name = OsString::from("crm");
     match hafen_applets::named(&name) {
@@ -99,7 +99,8 @@ pub(super) fn shell(words: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Links to this program by the names of all applets. Another shell of the name `crm` is not hidden unless that is asked for.
+/// Creates a link to this executable for each applet. If another `crm` exists, that link is made only with `with_crm`, because it
+/// would hide the other one.
 pub(super) fn install_applets(folder: &Path, with_crm: bool) -> anyhow::Result<ExitCode> {
     let program = std::env::current_exe().context("the path of this program")?;
     let other = if with_crm { None } else { other_shell(folder, &program) };
@@ -114,7 +115,8 @@ pub(super) fn install_applets(folder: &Path, with_crm: bool) -> anyhow::Result<E
     Ok(ExitCode::SUCCESS)
 }
 
-/// A program `crm` that is not this one, on the path or in the folder itself. A link there that is ours was asked for.
+/// Finds another program named `crm` in `PATH` or in `folder`. Returns `None` if `folder` has our link already: the user asked
+/// for it earlier.
 fn other_shell(folder: &Path, program: &Path) -> Option<PathBuf> {
     let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let own = folder.join(hafen_applets::SHELL);
@@ -127,7 +129,8 @@ fn other_shell(folder: &Path, program: &Path) -> Option<PathBuf> {
     found.find(|crm| crm.is_file() && real(crm) != real(program))
 }
 
-/// What agents need to find the applets, by both ways that they look, and the applets to find the daemon.
+/// Returns the environment for agents. They find the applets through `PATH` or `HA_SBIN_DIR`, and the applets need the daemon's
+/// socket.
 fn environment(tools: &Path, daemon: &Path) -> BTreeMap<String, String> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let tools = text(tools);

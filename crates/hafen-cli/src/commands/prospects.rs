@@ -1,18 +1,19 @@
-//! `hafen vm hosts`: where a virtual machine can go, and what follows from that.
+//! `hafen vm hosts`: previews the move of a VM to each host.
 
 use hafen_operations::{Cluster, Failure, Outcome, Prospect, Stranded, Way, Wish};
 use serde_json::{Value, json};
 
 use super::text::wrapped;
 
-/// What the next failure would mean after each move is told of clusters that are not larger: it takes a forecast for each pair of hosts.
+/// Largest cluster for which the hosts are checked and a host failure after each move is simulated. That takes a forecast for
+/// each pair of hosts.
 const HOSTS_MAXIMUM: usize = 8;
 
-/// A host, and the answer for it.
+/// A candidate host with the preview of a move to it.
 struct Place {
     host: String,
     prospect: Prospect,
-    /// What the loss of a host would leave without a place after the move, and does not now.
+    /// Resources that a host failure would leave without a host after the move, but not before it.
     stranded: Vec<Stranded>,
 }
 
@@ -61,7 +62,7 @@ fn places(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Place>> {
     Ok(places)
 }
 
-/// A prospect with what `hafen vm migrate` would find on the hosts now.
+/// Adds the result of the host checks that `hafen vm migrate` would run to a preview.
 fn with_host_checks(
     cluster: &mut Cluster,
     vm: &str,
@@ -76,7 +77,7 @@ fn with_host_checks(
     Ok(Prospect::No([known, vec![why]].concat()))
 }
 
-/// What happens to others.
+/// Returns the effects of the move on resources other than `vm`.
 fn others<'a>(vm: &'a str, outcome: &'a Outcome) -> impl Iterator<Item = String> + 'a {
     let consequences = outcome.preview.consequences.iter().filter(move |one| one.subject != vm);
     let idle = outcome.preview.idle.iter().map(ToString::to_string);

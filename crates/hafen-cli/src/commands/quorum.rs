@@ -1,4 +1,4 @@
-//! `hafen quorum`: who votes, who is missing, and going on without a host.
+//! `hafen quorum`: shows the votes and the missing hosts, and lets the cluster proceed without a host.
 
 use std::fmt::Write;
 use std::process::ExitCode;
@@ -17,9 +17,9 @@ use super::text::{confirm, wrapped};
 use crate::arguments::{Connection, QuorumArguments, QuorumCommand, Vouch};
 use crate::target;
 
-/// How long Corosync may take to count its votes anew.
+/// Timeout for Corosync to recount its votes.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
-/// Between two looks.
+/// Interval between polls of the status.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) fn run(arguments: QuorumArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
@@ -33,7 +33,7 @@ pub(super) fn run(arguments: QuorumArguments, connection: &Connection) -> anyhow
     }
 }
 
-/// What `corosync-quorumtool -s` says.
+/// Parsed output of `corosync-quorumtool -s`.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Votes {
     expected: Option<u32>,
@@ -62,7 +62,7 @@ impl Votes {
     }
 }
 
-/// What this host's corosync.conf and Corosync say; nothing where the cluster is a lab without them.
+/// This host's corosync.conf and Corosync's votes. Both are empty in a lab without Corosync.
 struct Corosync {
     conf: Option<CorosyncConf>,
     votes: Votes,
@@ -154,7 +154,7 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
     }
     if !status.quorate {
         let mut hint = "Without quorum nothing is started and nothing is changed.".to_owned();
-        // The same words as in the status; what it waits for may have them already.
+        // Print the same advice as the status, unless the "Waiting for" text contains it already.
         let told = status.waiting_for.as_deref().unwrap_or_default();
         for advice in status.advice.iter().map(Advice::text).filter(|advice| !told.contains(advice.as_str()))
         {
@@ -186,7 +186,7 @@ fn proceed_without(host: &str, vouch: &Vouch, connection: &Connection) -> anyhow
     Ok(())
 }
 
-/// Looks whether a word gave the cluster its quorum back.
+/// Waits until the cluster has quorum again after the user confirmed that `host` is off.
 fn goes_on(client: &mut Client, host: &str) -> anyhow::Result<()> {
     let end = Instant::now() + QUORUM_TIMEOUT;
     let _waiting = Waiting::new(format!("Corosync to count the votes without {host}"));
@@ -202,13 +202,13 @@ fn goes_on(client: &mut Client, host: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Why there is still no quorum, and the way out.
+/// Builds the error that explains why there is still no quorum, and what to do next.
 fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> SetupError {
     let mut is_vouched_for = |name: &str| {
         let records = client.fence_history(Some(name)).unwrap_or_default();
         records.last().is_some_and(|record| record.proof == Some(ProofLevel::Human))
     };
-    // After `fence confirm` a host is vouched for, and its vote is still expected.
+    // After `fence confirm`, a host is confirmed to be off, but its vote is still expected.
     let is_advised = |name: &str| {
         name != host && status.advice.contains(&Advice::ProceedWithout { host: name.to_owned() })
     };

@@ -1,4 +1,4 @@
-//! Passwords that do not stand on the command line, where every user of the host can read them.
+//! Reads passwords from a prompt, a file or standard input. On the command line, every user of the host could read them.
 
 use std::io::{BufRead, IsTerminal, Read, Write};
 use std::path::Path;
@@ -9,13 +9,13 @@ use ratatui::crossterm::terminal;
 
 use crate::exit::WrongInput;
 
-/// A file of more than this holds no password.
+/// Size limit of a password file.
 const FILE_BYTES_MAXIMUM: u64 = 64 << 10;
-/// The name of the standard input as a file.
+/// File name that means standard input.
 const STANDARD_INPUT: &str = "-";
 
-/// Parameters as `name=value`: those that were given so, those whose value is in a file (`name=FILE`), and passwords of which
-/// only the name was given: they are asked for, or are the next line of the standard input.
+/// Returns all parameters as `name=value`. A password given by name only is read from a prompt or from the next line of standard
+/// input. `files` holds `name=FILE` pairs, whose values are read from those files.
 pub(super) fn completed(parameters: &[String], files: &[String]) -> anyhow::Result<Vec<String>> {
     let mut pairs = Vec::new();
     for parameter in parameters {
@@ -45,12 +45,12 @@ pub(super) fn completed(parameters: &[String], files: &[String]) -> anyhow::Resu
     Ok(pairs)
 }
 
-/// Whether a parameter of that name is a password itself; that of a script which prints one is none.
+/// Whether the parameter is a password. The path of a script that prints a password is not.
 fn names_password(name: &str) -> bool {
     is_secret(name) && !name.ends_with("_script")
 }
 
-/// What a file holds, without its last line end.
+/// Reads a password file, without its final line ending.
 fn read(path: &str) -> anyhow::Result<String> {
     let wrong = |why: String| WrongInput(format!("{path}: {why}"));
     let mut bytes = Vec::new();
@@ -76,7 +76,7 @@ fn without_line_end(line: &str) -> &str {
     line.strip_suffix('\r').unwrap_or(line)
 }
 
-/// A password from the terminal, without showing it, or the next line of the standard input.
+/// Reads a password from the terminal without echo, or else from the next line of standard input.
 pub(super) fn entered(name: &str) -> anyhow::Result<String> {
     let input = std::io::stdin();
     Ok(if input.is_terminal() {
@@ -90,7 +90,7 @@ pub(super) fn entered(name: &str) -> anyhow::Result<String> {
     })
 }
 
-/// The same for a parameter, which must not be empty.
+/// Reads a password like [`entered`], and rejects an empty one.
 fn asked(name: &str) -> anyhow::Result<String> {
     let value = entered(name)?;
     if value.is_empty() {
@@ -103,18 +103,18 @@ fn asked(name: &str) -> anyhow::Result<String> {
     Ok(value)
 }
 
-/// A terminal that shows nothing of what is typed, until this is dropped.
+/// Guard that ends the terminal's raw mode (no echo) on drop.
 struct Silent;
 
 impl Drop for Silent {
     fn drop(&mut self) {
-        // A terminal that is gone needs no care.
+        // Ignore errors: the terminal may be gone.
         let _ = terminal::disable_raw_mode();
     }
 }
 
 fn typed(name: &str) -> anyhow::Result<String> {
-    // Who sees the question may begin to type.
+    // Turn echo off first, because the user may type as soon as the prompt appears.
     terminal::enable_raw_mode()?;
     let _silent = Silent;
     eprint!("{name}: ");
@@ -130,12 +130,12 @@ fn typed(name: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Puts a key to a line. Whether the line is complete; the error says that nobody wants to go on.
+/// Applies a key to the line. Returns whether the line is complete, or an error if the user cancels.
 fn take(line: &mut String, key: KeyEvent) -> Result<bool, String> {
     let control = key.modifiers.contains(KeyModifiers::CONTROL);
     match key.code {
         KeyCode::Enter => return Ok(true),
-        // A line end that was pasted.
+        // A pasted line feed.
         KeyCode::Char('j') if control => return Ok(true),
         KeyCode::Char('c' | 'd') if control => return Err("nothing was done".to_owned()),
         KeyCode::Char('u') if control => line.clear(),
@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn what_stands_there_stays_as_it_is() {
-        // A password may begin with any sign.
+        // A password may begin with any character.
         let given =
             texts(&["ip=10.0.0.1", "password=@home", "passwd=-", "passwd_script=/x", "ip", "passwd_script"]);
         assert_eq!(completed(&given, &[]).expect("complete"), given);

@@ -1,4 +1,4 @@
-//! `hafen init`, `join`, `token`, `leave`, `remove`, `link add`, `pki renew`.
+//! `hafen init`, `join`, `token`, `leave`, `remove`, `link add`, `quorum tune` and `ring-check`.
 
 use std::cmp::Ordering;
 use std::io::Write;
@@ -18,12 +18,12 @@ use crate::arguments::{Connection, InitArguments, JoinArguments};
 use crate::exit::WrongInput;
 use crate::target;
 
-/// Links are measured this often after a host has come or gone.
+/// Number of echoes that measure each link after a host has joined or was removed.
 const ECHOES_AFTER_CHANGE: u32 = 20;
-/// How long this host's daemon may take to tell what runs.
+/// Timeout of the local daemon for the preview of `hafen leave`.
 const FORECAST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// This host; only root may change its set-up.
+/// Returns the local host. Fails unless the user is root, since only root may change the setup.
 pub(super) fn this_host() -> anyhow::Result<Host> {
     anyhow::ensure!(
         rustix::process::geteuid().is_root(),
@@ -42,7 +42,7 @@ pub(super) fn tell(notes: &[String]) {
     }
 }
 
-/// A device as `--fence` gives it; a password of which only the name stands there is asked for.
+/// Parses a device given with `--fence`. Prompts for a password that is given by name only.
 fn fence_device(text: &str) -> anyhow::Result<Device> {
     let (agent, pairs) = fencing::split(text);
     Ok(Device::of(agent, &secret::completed(&pairs, &[])?)?)
@@ -83,7 +83,7 @@ pub(super) fn token(lifetime: &str, for_remote: bool) -> anyhow::Result<ExitCode
     Ok(ExitCode::SUCCESS)
 }
 
-/// `30m`, `2h`, `1d`, or seconds.
+/// Parses a token lifetime: `30m`, `2h`, `1d`, or a number of seconds.
 fn seconds(text: &str) -> anyhow::Result<u64> {
     let wrong = || WrongInput(format!("'{text}' is no time: write 90s, 30m, 2h or 1d, a week at most"));
     let digits = text.trim_end_matches(|char: char| char.is_ascii_alphabetic());
@@ -131,7 +131,7 @@ fn join_remote(host: &Host, options: &join::Options) -> anyhow::Result<ExitCode>
     Ok(ExitCode::SUCCESS)
 }
 
-/// Measures all links after a host has come or gone, and says what would fit better. Whether that works is no matter of the
+/// Measures all links after a host has joined or was removed, and suggests better timings. A failure here does not fail the
 /// command.
 fn propose(host: &Host) {
     let Ok(proposal) = tune::propose(host, None, ECHOES_AFTER_CHANGE) else { return };
@@ -156,7 +156,7 @@ fn propose(host: &Host) {
     }
 }
 
-/// `2.5 s`, `3 s`
+/// Formats milliseconds as `2.5 s` or `3 s`, rounded up.
 fn in_seconds(ms: u64) -> String {
     let tenths = ms.div_ceil(100);
     if tenths.is_multiple_of(10) {
@@ -166,18 +166,18 @@ fn in_seconds(ms: u64) -> String {
     }
 }
 
-/// Shows whoever sits at the terminal what becomes of what runs here, and asks. Scripts are not asked.
+/// At a terminal, previews the effect of leaving on this host's resources, and asks for confirmation. Scripts are not asked.
 fn assent_to_leaving(host: &Host) -> anyhow::Result<()> {
     let conf = host.corosync_conf();
     let (true, Ok(conf)) = (guard::at_terminal() && host.paths.daemon_json().exists(), conf) else {
         return Ok(());
     };
-    // Without its daemon this host runs nothing of the cluster.
+    // Without its daemon, this host runs no cluster resources.
     if let Ok(client) = Client::connect(&host.paths.daemon_socket(), FORECAST_TIMEOUT) {
         let mut cluster = Cluster::of_daemon(client);
         let standby = |draft: &mut Cluster| draft.set_host_mode(&[&host.name], HostMode::Standby);
         if let (Ok(before), Ok(((), preview))) = (cluster.cib(true), cluster.forecast(standby)) {
-            // It is asked below, whatever comes of it.
+            // Only print the preview. The prompt follows below in any case.
             Asks::with(manner(true, &[])).agrees(&before, &preview);
         }
     }
@@ -188,7 +188,7 @@ fn assent_to_leaving(host: &Host) -> anyhow::Result<()> {
     Err(WrongInput("nothing was changed".to_owned()).into())
 }
 
-/// Closes the migration channel of a host that is no longer in a cluster of Hafen.
+/// Closes libvirt's migration channel on a host that has left its Hafen cluster.
 pub(super) fn close_channel(host: &Host) {
     if let Err(error) = migration::close(host) {
         eprintln!("note: libvirt may still accept the cluster's hosts: {error}. Then restart libvirtd");
@@ -229,7 +229,7 @@ pub(super) fn leave(last: bool, removed: bool, yes: bool) -> anyhow::Result<Exit
 
 pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
-    // Whether a host may go is known to the daemon.
+    // Require a running daemon: only it knows whether a host may be removed.
     drop(target::connect(connection)?.status()?);
     let mut hosts = Vec::new();
     for name in names {
@@ -264,7 +264,6 @@ pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection)
     Ok(ExitCode::SUCCESS)
 }
 
-/// `hafen link add`.
 pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     let added = link::add(&host, network, &addresses.into_iter().collect())?;
@@ -275,7 +274,7 @@ pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-/// `hafen quorum tune`.
+/// Runs `hafen quorum tune`.
 pub(super) fn tune(arguments: &crate::arguments::TuneArguments) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     let mut out = std::io::stdout().lock();
@@ -299,7 +298,6 @@ pub(super) fn tune(arguments: &crate::arguments::TuneArguments) -> anyhow::Resul
     Ok(ExitCode::SUCCESS)
 }
 
-/// `hafen ring-check`.
 pub(super) fn ring_check() -> anyhow::Result<ExitCode> {
     ring_check::check(&this_host()?)?;
     Ok(ExitCode::SUCCESS)

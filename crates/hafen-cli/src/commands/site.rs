@@ -22,7 +22,7 @@ use crate::exit::{NoCluster, WrongInput, error_text};
 use crate::target;
 
 const DEFAULT_FILE: &str = "site.toml";
-/// The name of a site that is in no file.
+/// Name in messages for a site file that has no path.
 const TEXT: &str = "the site file";
 
 pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
@@ -169,7 +169,8 @@ fn of_command_line(
     plan_and_apply(host, given.zip(name.as_deref()), &order, assent)
 }
 
-/// `given` is a site with its name, or none for the stored one. `assent` is none for a plan.
+/// Prints the plan for a site, and applies it. `given` is the site with its name for messages, or `None` for the stored one.
+/// `assent` is the value of `--yes`, or `None` to plan only.
 fn plan_and_apply(
     host: &Host,
     given: Option<(Site, &str)>,
@@ -185,7 +186,7 @@ fn plan_and_apply(
     let cib = cluster.cib(false)?;
     let mut site = given.map_or_else(|| stored(&cib), Ok)?;
     let before = Site::stored(&cib).ok().flatten().unwrap_or_default();
-    // Windows takes at most 16 characters.
+    // Windows accepts a CHAP password of at most 16 characters.
     let password = hafen_setup::disk::sha256_hex(&hafen_setup::disk::random::<32>()?)[..16].to_owned();
     if site.protect_san(&before, password) && site.text != before.text {
         outln!(

@@ -1,4 +1,4 @@
-//! `hafen status`, and the text of a status.
+//! `hafen status`, and the text form of a status.
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -15,13 +15,13 @@ use super::text::wrapped;
 use crate::arguments::Connection;
 use crate::{exit, target};
 
-/// The width that the text keeps to.
+/// Width at which lines are wrapped.
 const COLUMNS: usize = 80;
-/// How often `--watch` looks.
+/// Polling interval of `--watch` without the full screen.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the screen looks where no event tells that it should.
+/// Refresh interval of the full screen when no event arrives.
 const SCREEN_INTERVAL: Duration = Duration::from_secs(2);
-/// Fencings that are shown: the last ones.
+/// Number of recent fencings that are shown.
 const FENCINGS_SHOWN: usize = 5;
 
 pub(super) fn run(connection: &Connection, watch: bool, json: bool) -> anyhow::Result<ExitCode> {
@@ -35,7 +35,7 @@ pub(super) fn run(connection: &Connection, watch: bool, json: bool) -> anyhow::R
         let shown = match seen {
             Ok(picture) if json => serde_json::to_string(&Overview::of(&picture, &utc))? + "\n",
             Ok(picture) => render(&picture),
-            // While watching, a daemon may well be away for a moment.
+            // While watching, the daemon may be unreachable for a moment.
             Err(error) if watch && !json => exit::error_text(&error) + "\n",
             Err(error) => return Err(error),
         };
@@ -50,7 +50,7 @@ pub(super) fn run(connection: &Connection, watch: bool, json: bool) -> anyhow::R
     }
 }
 
-/// The full screen. Where no daemon answers at all, that is said as ever.
+/// Runs the full-screen view. If no daemon is reachable at the start, it fails with the usual error.
 fn on_screen(connection: &Connection) -> anyhow::Result<ExitCode> {
     drop(target::connect(connection)?);
     let connection = connection.clone();
@@ -59,7 +59,7 @@ fn on_screen(connection: &Connection) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes a text; on a terminal in place of the one before.
+/// Writes a text. With `replace`, a terminal is cleared first.
 pub(super) fn show(out: &mut impl Write, text: &str, replace: bool) -> std::io::Result<()> {
     if replace && std::io::stdout().is_terminal() {
         write!(out, "\x1b[H\x1b[2J")?;
@@ -68,7 +68,7 @@ pub(super) fn show(out: &mut impl Write, text: &str, replace: bool) -> std::io::
     out.flush()
 }
 
-/// The gaps in a cluster's protection that come before everything else, each with what to do.
+/// Formats the serious gaps in the cluster's protection, each with its hint. They are printed before anything else.
 pub(super) fn unprotected(report: &StatusReport) -> String {
     let line = |gap: &ProtectionGap| {
         let head = if gap.extent == GapExtent::Off { "NOT PROTECTED: " } else { "WARNING: " };
@@ -77,7 +77,7 @@ pub(super) fn unprotected(report: &StatusReport) -> String {
     report.protection.iter().filter(|gap| gap.extent > GapExtent::Part).map(line).collect()
 }
 
-/// A problem in lines, with the next step below.
+/// Formats a problem, with its hint below.
 fn problem_lines(problem: &Problem) -> String {
     let head = match problem.kind {
         "not-protected" => return wrapped("NOT PROTECTED: ", &problem.why) + &step(problem),
@@ -90,7 +90,7 @@ fn step(problem: &Problem) -> String {
     if problem.fix.is_empty() { String::new() } else { wrapped("  -> ", &problem.fix) }
 }
 
-/// The status as text of 80 columns: what is down, and what to do about it; then how all is.
+/// Formats the status in 80 columns: first the urgent problems with their hints, then the state of hosts and resources.
 pub(super) fn render(picture: &Picture) -> String {
     let report = &picture.status;
     let mut text = match picture.machines() {
@@ -182,7 +182,7 @@ fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> 
     line.trim_end().to_owned()
 }
 
-/// A line within the columns; what is too long is broken between words and goes on below, indented.
+/// Wraps a line at word boundaries, and indents the continuation lines.
 fn fitted(line: &str) -> String {
     let indent = line.len() - line.trim_start().len();
     let mut fitted = String::new();
@@ -310,7 +310,7 @@ mod tests {
         assert!(text.contains("WITHOUT QUORUM") && text.contains("Waiting for host3"), "{text}");
     }
 
-    /// A host that is cut off does not know how the others are, and says first what becomes of what it runs.
+    /// An isolated host does not know the state of the others. Its status begins with the fate of its own resources.
     #[test]
     fn a_host_without_quorum_speaks_for_itself_alone() {
         let mut report = StatusReport { quorate: false, stops_in_seconds: Some(11), ..report() };

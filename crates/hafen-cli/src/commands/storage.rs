@@ -85,7 +85,7 @@ fn list(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
     let (site, may_measure) =
         (Site::stored(&cib).map_err(WrongInput)?.unwrap_or_default(), this_host().is_ok());
     let rows = site.pools.iter().map(|(name, pool)| {
-        // A host in standby has no pools.
+        // Fall back to the reported space: a host in standby has no active pools to measure.
         let space = may_measure.then(|| space(pool).ok()).flatten().or(told.get(name).copied());
         let warning = space.and_then(|space| space.warning(name, pool)).map(|(what, _)| what);
         Row {

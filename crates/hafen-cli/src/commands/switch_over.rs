@@ -19,7 +19,7 @@ use super::token::given;
 use crate::arguments::{Connection, SwitchOverCommand};
 use crate::target;
 
-/// Between two looks whether all hosts have probed their resources.
+/// Interval between checks whether all hosts have probed their resources.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
@@ -105,7 +105,8 @@ fn cancel(host: &Host, connection: &Connection) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Agents that Pacemaker can run and Hafen cannot. One that is merely not installed here fails with both.
+/// Returns a message for each resource whose agent Pacemaker can run and Hafen cannot. An agent that is merely not installed here
+/// is not listed, since it fails with both.
 fn unusable_agents(cib: &Cib) -> Vec<String> {
     let paths = AgentPaths::default();
     let unusable = cib.primitives().filter_map(|resource| {
@@ -125,7 +126,7 @@ fn unusable_agents(cib: &Cib) -> Vec<String> {
     unusable.collect()
 }
 
-/// Ends maintenance mode, if that leaves everything as it is.
+/// Ends maintenance mode. Without `force`, it refuses if that would start, stop or move a resource.
 fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<Cluster> {
     switch_over::must_have_begun(host)?;
     let mut client = target::connect(connection)?;
@@ -137,7 +138,7 @@ fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<C
     };
     let cib = cluster.cib(false)?;
     let ((), preview) = cluster.forecast(manage)?;
-    // A fence device runs inside the cluster manager, so it ended with Pacemaker.
+    // Ignore fence devices. They run inside the cluster manager, so they stopped with Pacemaker.
     let is_device = |one: &Consequence| {
         cib.fencing_devices().any(|device| one.subject.split(':').next() == Some(device.id()))
     };
@@ -153,7 +154,8 @@ fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<C
     Ok(cluster)
 }
 
-/// Takes over the guests of `ocf:heartbeat:VirtualDomain`. The switch-over is complete even if one must keep that agent.
+/// Changes the VMs of `ocf:heartbeat:VirtualDomain` to Hafen's agent. The switch-over is complete even if a VM must keep the old
+/// agent.
 fn adopt_guests(cluster: &mut Cluster) -> anyhow::Result<()> {
     let all = virtual_machines(&cluster.cib(false)?);
     for vm in all.iter().filter(|vm| vm.agent == VmAgent::VirtualDomain) {

@@ -1,14 +1,14 @@
-//! Text within the columns of a terminal, and what people type.
+//! Text formatting for the terminal, and typed confirmations.
 
 use std::io::{BufRead, Write};
 
 use crate::arguments::Vouch;
 use crate::exit::WrongInput;
 
-/// The width of a terminal that every text fits into.
+/// Width at which text is wrapped.
 const COLUMNS: usize = 80;
 
-/// A text after a head, broken between words; further lines are indented by the length of the head.
+/// Wraps `text` at word boundaries after `head`. Continuation lines are indented by the length of `head`.
 pub(super) fn wrapped(head: &str, text: &str) -> String {
     let margin = head.chars().count();
     let mut lines = vec![head.to_owned()];
@@ -31,7 +31,7 @@ pub(super) fn wrapped(head: &str, text: &str) -> String {
     lines.iter().map(|line| format!("{}\n", line.trim_end())).collect()
 }
 
-/// Milliseconds for people.
+/// Formats milliseconds as a readable duration.
 pub(super) fn span(ms: u64) -> String {
     match ms {
         0..=999 => format!("{ms} ms"),
@@ -40,12 +40,13 @@ pub(super) fn span(ms: u64) -> String {
     }
 }
 
-/// As [`confirm_to`], for whatever goes on.
+/// Calls [`confirm_to`] with the action "go on".
 pub(super) fn confirm(vouch: &Vouch, host: &str, question: &str, wanted: &str) -> anyhow::Result<()> {
     confirm_to("go on", vouch, host, question, wanted)
 }
 
-/// Asks that exactly this is typed, and says what happens then. Where `--yes-host` names the host, nobody is asked; where it names another, it is refused.
+/// Prints `question` and requires the user to type `wanted`. `deed` names the action in the prompt. With `--yes-host` there is no
+/// prompt: it must name `host`, or the command is refused.
 pub(super) fn confirm_to(
     deed: &str,
     vouch: &Vouch,
@@ -77,7 +78,7 @@ pub(super) fn confirm_to(
     Err(WrongInput(hint).into())
 }
 
-/// As a unified diff.
+/// Returns a unified diff.
 pub(super) fn difference(before: &str, after: &str) -> String {
     similar::TextDiff::from_lines(before, after).unified_diff().context_radius(2).to_string()
 }

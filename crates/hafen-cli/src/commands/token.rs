@@ -1,5 +1,5 @@
-//! The token of `hafen join`: from a file, the standard input or the terminal, since all users of a host can read its command
-//! lines.
+//! Reads the token of `hafen join` from a file, standard input or the terminal. On the command line, every user of the host could
+//! read it.
 
 use std::io::{BufRead, IsTerminal, Read, Write};
 use std::path::Path;
@@ -8,10 +8,10 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 
 use crate::exit::WrongInput;
 
-/// A file of more than this holds no token.
+/// Limit of bytes that are read for a token.
 const BYTES_MAXIMUM: u64 = 4096;
 
-/// The token as it was given: on the command line, or in a file (`-`: the standard input), else it is asked for.
+/// Returns the token from the command line, or from a file (`-` is standard input). Without either, prompts for it.
 pub(super) fn given(token: Option<String>, file: Option<&Path>) -> anyhow::Result<String> {
     let text = match (token, file) {
         (Some(token), _) => return Ok(token),
@@ -38,7 +38,7 @@ fn read(from: impl Read, name: &str) -> anyhow::Result<String> {
     Ok(text)
 }
 
-/// A line of the terminal, without showing it, or of the standard input.
+/// Reads a line from the terminal without echo, or else from standard input.
 fn asked() -> anyhow::Result<String> {
     let input = std::io::stdin();
     let mut line = String::new();
@@ -56,7 +56,7 @@ fn asked() -> anyhow::Result<String> {
     Ok(line)
 }
 
-/// A terminal that does not show what is typed, until this is dropped.
+/// Guard that turns the terminal's echo off until it is dropped.
 struct Silent(Option<Termios>);
 
 impl Silent {

@@ -1,4 +1,4 @@
-//! `hafen user`: ready roles for the users of the hosts.
+//! `hafen user`: grants predefined roles to the users and groups of the hosts.
 
 use std::process::ExitCode;
 
@@ -73,7 +73,7 @@ fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<Role
     }
 }
 
-/// Refuses a change that the caller could not take back.
+/// Refuses a change that would cost the caller the administrator's rights, and so the right to undo it.
 fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
     let caller = hafen_applets::guard::caller()?;
     if !administers(before, &caller) || administers(after, &caller) {
@@ -98,7 +98,7 @@ fn print_roles(cib: &Cib, grantee: &Grantee) {
     }
 }
 
-/// Names the groups through which a user has further roles.
+/// Prints the further roles that a user has through groups.
 fn print_inherited(cib: &Cib, user: &Grantee, accounts: &HostAccounts) {
     let groups: Vec<String> =
         accounts.known.values().filter_map(|host| host.get(&user.name)).flatten().cloned().collect();

@@ -85,7 +85,7 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
     Ok(ExitCode::SUCCESS)
 }
 
-/// A change that is about no resource in particular.
+/// Applies edits for a command that names no particular resource.
 pub(super) fn change(client: Client, edits: Vec<Edit>, what: &str) -> anyhow::Result<()> {
     editing::change(client, edits, manner(false, &[]), what)
 }
@@ -113,7 +113,7 @@ fn is_qcow2(path: &str) -> bool {
 
 fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
     let definition = definition(options, connection)?;
-    // What is wrong by itself is said before anybody is asked.
+    // Validate the definition before the daemon is contacted.
     definition.check().map_err(|error| WrongInput(error.to_string()))?;
     if let Some(disk) = definition.disks.iter().find(|disk| is_qcow2(disk)) {
         return Err(WrongInput(format!(
@@ -195,7 +195,7 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The cluster, to do something to a virtual machine that is there.
+/// Opens the cluster for a command on a VM. Fails if the VM does not exist.
 fn cluster_of(vm: &str, connection: &Connection, what: &str) -> anyhow::Result<Cluster> {
     let mut client = target::connect(connection)?;
     known(&configuration(&mut client)?, vm)?;

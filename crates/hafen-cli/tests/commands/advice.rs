@@ -1,4 +1,4 @@
-//! Every command and option that a message, a help text or the documentation names is one that can be typed as it stands.
+//! Checks that every command and option in a message, a help text or the documentation can be typed as written.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,14 +10,14 @@ use regex_lite::{Captures, Regex};
 
 use crate::daemon;
 
-/// What stands for a value in a command that is named.
+/// Value that replaces placeholders in a quoted command.
 const VALUE: &str = "host1";
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// All files of these endings below a folder.
+/// Collects all files with these extensions below a folder.
 fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("a folder").flatten() {
         let path = entry.path();
@@ -29,7 +29,7 @@ fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
     }
 }
 
-/// The commands that texts name, each with the file that does so first.
+/// Returns the `hafen` commands quoted in sources and documentation, each with the first file that quotes it.
 fn named() -> BTreeMap<String, PathBuf> {
     let mut sources = vec![root().join("README.md")];
     files(&root().join("docs"), &["md"], &mut sources);
@@ -49,7 +49,7 @@ fn named() -> BTreeMap<String, PathBuf> {
     all
 }
 
-/// The words of a command, values in the place of their names.
+/// Splits a command into its arguments and replaces placeholders with `VALUE`.
 fn words(command: &str) -> Vec<String> {
     let place = Regex::new(r"^.*\{.*$|^[A-Z][A-Z_0-9]*").expect("sound");
     let plain = command.split(['|', '>', '<']).next().unwrap_or_default();
@@ -62,13 +62,13 @@ fn words(command: &str) -> Vec<String> {
         .collect()
 }
 
-/// What a command prints.
+/// Returns the standard output of `hafen` with these arguments.
 fn help(words: &[&str]) -> String {
     let said = Command::new(env!("CARGO_BIN_EXE_hafen")).args(words).stdin(Stdio::null()).output();
     String::from_utf8_lossy(&said.expect("the program").stdout).into_owned()
 }
 
-/// The options that a text names outside of the commands that it quotes.
+/// Returns the options that a text mentions outside of quoted commands.
 fn bare_options(text: &str) -> BTreeSet<String> {
     let quoted = Regex::new("[`'](\\./dev|hafen|crm|[a-z_-]+) [^`'\n]*[`']").expect("sound");
     let option = Regex::new("(^|[ `'(])(--[a-z][a-z-]+)").expect("sound");
@@ -76,7 +76,7 @@ fn bare_options(text: &str) -> BTreeSet<String> {
     option.captures_iter(&text).map(|found| found[2].to_owned()).collect()
 }
 
-/// All options of a command of `hafen` and of those below it.
+/// Collects the options of a `hafen` command and of all its subcommands.
 fn options_below(path: &[&str], all: &mut BTreeSet<String>) {
     let text = help(&[path, &["--help"]].concat());
     all.extend(bare_options(&text));
@@ -89,7 +89,7 @@ fn options_below(path: &[&str], all: &mut BTreeSet<String>) {
     }
 }
 
-/// Whether the program knows the command; it prints a help text and does nothing.
+/// Checks that `hafen` knows the command. It only asks for the help text, so nothing is executed.
 fn is_known(words: &[String]) -> Result<(), String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
     match words {
@@ -117,7 +117,7 @@ fn is_known(words: &[String]) -> Result<(), String> {
     }
     let said = command.stdin(Stdio::null()).output().expect("the program");
     let text = String::from_utf8_lossy(&said.stderr).into_owned();
-    // An option is named without what belongs to it.
+    // A text may mention an option without its value.
     if said.status.success() || text.contains("a value is required") { Ok(()) } else { Err(text) }
 }
 
@@ -149,7 +149,7 @@ fn no_message_names_a_program_that_may_not_be_on_the_path() {
     }
 }
 
-/// Messages of the crates behind the commands of `hafen` name options, too.
+/// Covers the messages of the CLI and of the crates behind its commands.
 #[test]
 fn every_option_that_a_message_names_exists() {
     let mut known = BTreeSet::new();
@@ -174,7 +174,7 @@ fn every_option_that_a_message_names_exists() {
     assert!(wrong.is_empty(), "{wrong}");
 }
 
-/// A daemon does not know which command it answers: what it advises must be possible with each.
+/// The daemon does not know which command sent a request, so its advice must work with every command.
 #[test]
 fn an_option_that_a_refusal_advises_works_with_the_command() {
     let daemon = FakeDaemon::with_cib(&daemon::CIB.replace("<cib ", r#"<cib have-quorum="0" "#));

@@ -1,5 +1,5 @@
-//! The tools that agents call, against a daemon of the test: outputs and exit statuses as Pacemaker 3.0's tools were seen to
-//! have them. And the agents that use them.
+//! The tools that agents call, run against a fake daemon. Output and exit statuses must match those observed with Pacemaker 3.0's
+//! tools. Also tests agents that use these tools.
 
 mod crm_mon;
 
@@ -125,7 +125,7 @@ fn controllers_and_fencings_are_told_as_by_a_live_pacemaker() {
     }
     let (_, version, _) = outcome(&run(None, "pacemakerd -$"));
     assert!(version.starts_with("Pacemaker 3."), "what agents parse: {version}");
-    // By this ocf:pacemaker:controld waits for a fencing that is under way.
+    // ocf:pacemaker:controld uses this output to wait for a pending fencing.
     let (_, xml, _) = outcome(&run(Some(&daemon), "stonith_admin -H '*' --output-as xml"));
     assert!(xml.contains("status=\"pending\" extended-status=\"pending\""), "{xml}");
     daemon.changes();
@@ -236,7 +236,7 @@ fn changes_ask_the_daemon_for_what_was_meant() {
     use AttributeMode::{Both, Dampening, Value};
     let daemon = FakeDaemon::start();
     let cases = [
-        // By DRBD's crm-fence-peer.
+        // As called by DRBD's crm-fence-peer.
         (
             "crm_attribute -t status -N host2 -n terminate -v 1",
             set(Some("host2"), "terminate", Some("1"), None, Value),
@@ -316,7 +316,7 @@ fn every_tool_tells_its_options_within_80_columns() {
     }
 }
 
-/// Runs an agent's action as the executor does, with links to the tools before its path.
+/// Runs an agent's action as the executor does, with links to the tools first in `PATH`. Returns the exit status and stderr.
 fn agent(daemon: &FakeDaemon, program: &str, words: &[&str], pairs: &[(&str, &str)]) -> (i32, String) {
     let tools = daemon.folder().join("tools");
     std::fs::create_dir_all(&tools).expect("a folder");
@@ -341,7 +341,7 @@ fn agent(daemon: &FakeDaemon, program: &str, words: &[&str], pairs: &[(&str, &st
     (output.status.code().expect("an exit status"), String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
-/// An address that takes nothing from anybody: the kernel refuses to send there.
+/// An address that never replies: the kernel refuses to send to it.
 const SILENT: &str = "240.0.0.1";
 
 #[test]

@@ -1,4 +1,4 @@
-//! The command line: exit statuses and texts of what a user gets wrong, without any daemon.
+//! The command line without a daemon: exit statuses and messages for user errors.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Output, Stdio};
@@ -70,7 +70,7 @@ fn a_check_without_root_says_so_and_nothing_else() {
     if !hafen_testing::require_root() {
         return;
     }
-    // A copy that everybody may run.
+    // Make a copy of the executable that any user can run.
     let folder = tempfile::tempdir_in("/var/tmp").expect("a folder");
     std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))
         .expect("set");
@@ -246,7 +246,7 @@ fn a_file_that_is_no_cib_is_named_with_the_line() {
     }
 }
 
-/// systemd's journal sorts what services write by the number before it.
+/// systemd's journal takes the priority of a line from its `<N>` prefix.
 #[test]
 fn what_a_host_s_processes_say_has_its_priority() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -1,4 +1,4 @@
-//! The shell on a CIB in a file.
+//! Test fixture: the crm shell on a CIB file.
 
 use std::fs;
 use std::io::Write;
@@ -24,7 +24,7 @@ pub(crate) struct Cluster {
     pub(crate) folder: tempfile::TempDir,
 }
 
-/// What a call printed, and how it ended.
+/// Output and exit status of a command.
 #[derive(Debug)]
 pub(crate) struct Said {
     pub(crate) out: String,
@@ -64,7 +64,7 @@ impl Cluster {
             .stderr(Stdio::piped())
             .spawn()
             .expect("it starts");
-        // One that fails early reads nothing.
+        // A command that fails early does not read its input.
         let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
         let output = child.wait_with_output().expect("it ends");
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
@@ -84,7 +84,7 @@ impl Cluster {
         self.call(&[], text, "false")
     }
 
-    /// What succeeds.
+    /// Runs a command that must succeed and returns its standard output.
     pub(crate) fn done(&self, words: &str) -> String {
         let said = self.crm(words);
         assert_eq!(said.status, 0, "crm {words}: {said:?}");

@@ -1,4 +1,4 @@
-//! A daemon that answers what a test gives it, and remembers what it was asked.
+//! A fake daemon that sends canned replies and records the requests.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -11,13 +11,13 @@ use hafen_protocol::client::{
     Request, ResourceReport, StatusReport, UNKNOWN,
 };
 
-/// The daemon; it ends with the test's process.
+/// The fake daemon. Its threads run until the test process exits.
 pub(crate) struct FakeDaemon {
     folder: tempfile::TempDir,
     asked: Arc<Mutex<Vec<Request>>>,
 }
 
-/// The configuration that it shows.
+/// Default CIB of the fake daemon.
 pub(crate) const CIB: &str = r#"<cib admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="cib-bootstrap-options"><nvpair id="o-s" name="no-quorum-policy" value="stop"/>
 </cluster_property_set></crm_config><nodes><node id="1" uname="host1"><instance_attributes id="nodes-1">
@@ -25,12 +25,12 @@ pub(crate) const CIB: &str = r#"<cib admin_epoch="0" epoch="1" num_updates="0"><
 <resources/><constraints/></configuration></cib>"#;
 
 impl FakeDaemon {
-    /// Listens. It has one attribute, `x`: 5 on host1, deleted on host2.
+    /// Starts the daemon with one transient attribute, `x`: 5 on host1, deleted on host2.
     pub(crate) fn start() -> Self {
         Self::with_cib(CIB)
     }
 
-    /// The same with another configuration. Where it has the agent `fence_hangs`, fence devices never answer.
+    /// Like `start`, with another CIB. If it contains the agent `fence_hangs`, fence device checks get no reply.
     pub(crate) fn with_cib(cib: &str) -> Self {
         let cib = cib.to_owned();
         let folder = tempfile::tempdir().expect("a folder");
@@ -60,7 +60,7 @@ impl FakeDaemon {
         self.folder.path()
     }
 
-    /// What it was asked since the last look, questions left out.
+    /// Returns the requests since the last call, without the read-only ones.
     pub(crate) fn changes(&self) -> Vec<Request> {
         let mut asked = std::mem::take(&mut *self.asked.lock().expect("no panic"));
         asked.retain(|request| {
@@ -134,7 +134,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
             attributes.insert((name.clone(), host), value.clone());
             Reply::Done { note: None }
         }
-        // As the node says it.
+        // The same reply as a real node's.
         Request::Change { without_quorum: false, .. } if cib.contains(r#"have-quorum="0""#) => {
             Reply::Failed(Failure {
                 kind: "no-quorum".to_owned(),
@@ -152,7 +152,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
         | Request::Acknowledge { .. }
         | Request::Shutdown => Reply::Done { note: None },
         Request::Events { .. } => Reply::Done { note: None },
-        // The newer transition 1 has none; that of the older one was overwritten by another's.
+        // Both return the input of transition 2: the newer transition 1 has no saved input, and the older one's was overwritten.
         Request::TransitionInput { number: number @ (1 | 2) } => Reply::Xml { xml: input(*number) },
         Request::FenceHistory { host } => {
             let wanted = |record: &FenceRecord| host.as_ref().is_none_or(|host| *host == record.target);
@@ -202,7 +202,7 @@ fn fencings() -> Vec<FenceRecord> {
     ]
 }
 
-/// Without quorum it does not know whether `r` runs.
+/// Returns the status. Without quorum, the state of `r` is unknown.
 fn status(cib: &str) -> StatusReport {
     let unknown =
         ResourceReport { id: "r".to_owned(), state: UNKNOWN.to_owned(), ..ResourceReport::default() };
@@ -222,10 +222,10 @@ fn status(cib: &str) -> StatusReport {
     }
 }
 
-/// When the log begins: 2023-11-14 22:13:20 UTC.
+/// Start of the event log: 2023-11-14 22:13:20 UTC.
 const BEGIN_MS: u64 = 1_700_000_000_000;
 
-/// A log with three transitions; before the last the daemon was started anew.
+/// An event log with three transitions. The daemon restarted before the last one.
 fn events() -> Vec<Event> {
     let table: [(u64, &str, &str, &str, &str); 11] = [
         (0, "plan", "", "transition 1 has 3 steps", "the cluster starts"),
@@ -253,7 +253,7 @@ fn events() -> Vec<Event> {
     (1..).zip(table).map(event).collect()
 }
 
-/// A saved input; it is of transition 2, by its time.
+/// Returns a saved transition input whose timestamp is that of transition 2.
 fn input(_number: u64) -> String {
     let resources =
         "<resources><primitive id=\"r\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/></resources>";

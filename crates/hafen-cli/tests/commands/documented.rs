@@ -1,10 +1,10 @@
-//! Every example of Pacemaker's manual pages and of its books on configuration and administration, by Debian's tools and by
-//! ours: the same exit status, the same files afterwards, and the same facts printed, in whatever words.
+//! Runs every example of Pacemaker's man pages and of its books on configuration and administration with Debian's tools and with
+//! ours. Exit status, resulting files and printed facts must match. The wording may differ.
 //!
-//! The examples are read out of the documentation that the oracle has installed. What cannot be typed as it is printed, what is
-//! played besides, and what differs and why, is in `documented/table`.
+//! The examples are extracted from the documentation installed in the oracle. `documented/table` lists those that cannot be run
+//! as printed, additional ones, and the known differences with their reasons.
 //!
-//! `HAFEN_EXAMPLES=REGEX` plays those alone whose names match, and shows all that is not the same letter by letter.
+//! `HAFEN_EXAMPLES=REGEX` runs only the examples whose names match, and shows every difference in the text.
 
 mod compare;
 mod documents;
@@ -19,15 +19,15 @@ use documents::{Body, Example};
 use stage::{Files, Stage, Tools};
 use table::Entry;
 
-/// How many examples are played at a time; some wait for a cluster that is not there.
+/// Number of examples that run in parallel. Some wait for a cluster that does not exist.
 const AT_A_TIME: usize = 4;
-/// Of a hundred examples, so many agree.
+/// Minimum percentage of examples that must match.
 const WANTED_PERCENT: usize = 95;
 
-/// An example as it is played: the files to begin with, and the commands.
+/// An example ready to run: its initial files and its commands.
 struct Scene {
     name: String,
-    /// Whether it is one of the documentation's, not of the table's own.
+    /// Whether it comes from the documentation, and not only from the table.
     is_printed: bool,
     files: Files,
     commands: Vec<String>,
@@ -65,7 +65,7 @@ fn scenes(root: &std::path::Path, running: &Files, table: &[Entry]) -> Vec<Scene
     scenes
 }
 
-/// What differs, command by command. Ours begins each time with the files that Debian's has left.
+/// Returns the differences, command by command. Our tool always starts from the files that Debian's previous command left.
 fn differences(stage: &Stage, scene: &Scene, folder: &str, exactly: bool) -> String {
     let mut text = String::new();
     let mut files = scene.files.clone();
@@ -80,7 +80,7 @@ fn differences(stage: &Stage, scene: &Scene, folder: &str, exactly: bool) -> Str
     text
 }
 
-/// A cluster in which what the examples name runs.
+/// Returns the files of a cluster in which the resources named in the examples are running.
 fn running(stage: &Stage) -> Files {
     let configured = include_bytes!("documented/cluster.xml").to_vec();
     let start =

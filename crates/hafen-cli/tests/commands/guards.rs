@@ -1,5 +1,5 @@
-//! Every way to change a cluster: each shows what a change leads to, and at a terminal asks where something that runs is
-//! interrupted or protection is lost. Scripts are never asked.
+//! Confirmations for every way to change a cluster. At a terminal, each command shows the effect and asks before it interrupts a
+//! running resource or removes protection. Scripts are never asked.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use crate::daemon::FakeDaemon;
 use hafen_protocol::client::Request;
 
-/// Of two hosts the first is in standby; the second runs `d1` and `d2`.
+/// Returns a CIB in which host1 is in standby and host2 runs `d1` and `d2`.
 fn cib() -> String {
     let record = |id: &str, (operation, rc): (&str, u32)| {
         format!(
@@ -34,7 +34,7 @@ fn cib() -> String {
     )
 }
 
-/// What a command printed, how it ended, and whether it changed anything.
+/// Output and exit status of a command, and whether it changed anything.
 #[derive(Debug)]
 struct Said {
     text: String,
@@ -42,7 +42,7 @@ struct Said {
     has_changed: bool,
 }
 
-/// Runs a command line; at a terminal, which is `script`'s, with an answer to what it asks.
+/// Runs a command line. With an `answer`, it runs in a terminal provided by `script`, and the answer is typed in.
 fn run(line: &str, answer: Option<&str>) -> Said {
     let daemon = FakeDaemon::with_cib(&cib());
     let newer = daemon.folder().join("newer.xml");
@@ -74,7 +74,7 @@ fn run(line: &str, answer: Option<&str>) -> Said {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("util-linux has `script`");
     let mut keys = child.stdin.take().expect("piped");
-    // The terminal keeps it until it is read.
+    // The terminal buffers the answer until the command reads it.
     let _ = keys.write_all(answer.map_or_else(String::new, |answer| format!("{answer}\n")).as_bytes());
     let output = child.wait_with_output().expect("it ends");
     drop(keys);
@@ -87,7 +87,8 @@ fn run(line: &str, answer: Option<&str>) -> Said {
     Said { text, status: output.status.code().unwrap_or(-1), has_changed }
 }
 
-/// The word counts only if no device contradicts it; one that tries to fence that host may answer very late.
+/// A manual confirmation counts only if no device contradicts it, but a device that is busy fencing that host may reply very
+/// late.
 #[test]
 fn a_human_s_word_does_not_wait_for_fence_devices_without_end() {
     let daemon = FakeDaemon::with_cib(&cib().replace("fence_x", "fence_hangs"));
@@ -122,7 +123,7 @@ fn at_a_terminal_every_way_in_asks_before_it_interrupts() {
     }
 }
 
-/// It takes force in any case: that answers no question.
+/// Erasing always needs `--force`, so that option does not count as a confirmation.
 #[test]
 fn at_a_terminal_erasing_everything_is_asked_about() {
     let said = run("cibadmin --erase --force", Some("n"));
@@ -130,7 +131,7 @@ fn at_a_terminal_erasing_everything_is_asked_about() {
     assert!(run("cibadmin --erase --force", None).has_changed);
 }
 
-/// Commands that take protection away from all, whether they are Hafen's own, and what is told.
+/// Commands that remove protection from all resources, whether they are Hafen's own, and the expected warning.
 const UNPROTECTING: [(&str, bool, &str); 11] = [
     ("crm configure property stonith-enabled=false", true, "fencing is off"),
     ("crm configure property no-quorum-policy=ignore", true, "no-quorum-policy is ignore"),
@@ -181,7 +182,7 @@ fn scripts_are_told_and_never_asked() {
         let said = run(line, None);
         assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
         assert!(!said.text.contains("(y/n)"), "{line}: {said:?}");
-        // Programs read what Pacemaker's tools print.
+        // Programs parse the output of Pacemaker's tools, so only Hafen's own commands print the preview.
         assert_eq!(said.text.contains("Stop d1 on host2"), is_hafens, "{line}: {said:?}");
     }
 }
@@ -228,7 +229,7 @@ fn a_value_that_an_option_does_not_take_is_refused() {
     assert!(!said.has_changed && said.status == 1, "{said:?}");
 }
 
-/// As with crmsh: such a resource can never start.
+/// As with crmsh, because such a resource can never start.
 #[test]
 fn an_agent_that_is_not_there_needs_force() {
     for agent in ["ocf:nosuch:Thing", "ocf:pacemaker:Thing", "stonith:fence_nosuch"] {
@@ -238,12 +239,12 @@ fn an_agent_that_is_not_there_needs_force() {
         let said = run(&format!("crm -F {line}"), None);
         assert!(said.has_changed && said.status == 0, "{said:?}");
     }
-    // What was there before is in nobody's way: the cluster has a device of an agent that no host has.
+    // An existing problem does not block a change: the cluster already has a fence device whose agent no host has.
     let said = run("crm configure primitive d3 ocf:pacemaker:Dummy", None);
     assert!(said.has_changed && said.status == 0 && !said.text.contains("installed"), "{said:?}");
 }
 
-/// To the cluster that is a new machine, which starts while the old one is stopped.
+/// The cluster would treat the renamed resource as a new one, and start it while it stops the old one.
 #[test]
 fn what_runs_is_not_renamed() {
     let said = run("crm configure rename d1 d9", None);

@@ -1,4 +1,4 @@
-//! Commands and agents of the executable, on files and against stand-ins for a daemon.
+//! Tests of the executable's commands and agents, on files and against fake daemons.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod advice;

@@ -1,5 +1,5 @@
-//! Each operation on a daemon, on a file and on a draft: what it makes of the configuration is the same, and what only a running
-//! cluster can do is refused elsewhere.
+//! Runs each operation on a daemon, a file and a draft. The resulting configuration must be the same, and operations that need a
+//! running cluster must be refused on the other two.
 
 use std::time::Duration;
 
@@ -93,13 +93,13 @@ const OF_A_RUNNING_CLUSTER: [(&str, Act); 9] = [
         let restart = Restart { resource: "vm1", host: None, limit: Duration::ZERO };
         match cluster.restart(&restart, &mut Nobody).map_err(|unfinished| unfinished.cause) {
             Err(Some(Cause::Failed(failure))) if matches!(failure, Failure::NeedsCluster) => Err(failure),
-            // The stand-in for a daemon starts and stops nothing.
+            // The fake daemon starts and stops nothing.
             _ => Ok(()),
         }
     }),
 ];
 
-/// Restarts something, and wants to end it at once.
+/// Restart observer that interrupts the restart at once.
 struct Nobody;
 
 impl Attendant for Nobody {
@@ -134,7 +134,7 @@ fn configuration(cib: &Cib) -> String {
     cib.configuration().expect("one").to_xml()
 }
 
-/// The configuration as the daemon was told to make it.
+/// Returns the configuration that results from the edits sent to the daemon.
 fn made(daemon: &FakeDaemon) -> String {
     let mut cib = Cib::parse(CIB).expect("a CIB");
     for request in daemon.changes() {
@@ -175,7 +175,7 @@ fn what_needs_a_running_cluster_says_so() {
             assert!(matches!(act(&mut cluster), Err(Failure::NeedsCluster)), "{name}");
         }
     }
-    // A draft can tell what comes of it.
+    // A cleanup also works on a draft, which can predict its result.
     let all = Forget { failures: Some(FailuresOf::All), ..Forget::default() };
     let wanted = [("vm1".to_owned(), "host1".to_owned())];
     assert_eq!(of_daemon(&daemon).forget(Some("vm1"), &all).expect("done"), wanted);

@@ -1,4 +1,4 @@
-//! Hafen's own agents with parameters that are wrong: a typo must not have a host fenced.
+//! Hafen's own agents with invalid parameters: a typo must not get a host fenced.
 
 use std::process::Command;
 
@@ -15,7 +15,7 @@ fn exit_status(agent: &str, action: &str, parameters: &[(&str, &str)]) -> i32 {
     command.output().expect("it runs").status.code().unwrap_or(-1)
 }
 
-/// `OCF_SUCCESS`, `OCF_NOT_RUNNING`, `OCF_ERR_CONFIGURED`.
+/// The statuses are `OCF_SUCCESS` (0), `OCF_NOT_RUNNING` (7) and `OCF_ERR_CONFIGURED` (6).
 #[test]
 fn what_never_ran_is_stopped_whatever_its_parameters_say() {
     let wrong: [(&str, &[(&str, &str)]); 4] = [

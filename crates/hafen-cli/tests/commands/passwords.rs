@@ -1,5 +1,4 @@
-//! Passwords stay between those who may know them: files that hold a CIB are for their owner alone, and no command line has to
-//! hold a password.
+//! Passwords must not leak: only the owner can read files that hold a CIB, and no password has to be on a command line.
 
 use std::fs::{self, Permissions};
 use std::io::{Read, Write};
@@ -17,7 +16,7 @@ fn mode(path: &Path) -> u32 {
         & 0o777
 }
 
-/// A CIB that says which schema it follows, as files must.
+/// Returns a CIB that names its schema, as a CIB file must.
 fn cib() -> String {
     CIB.replacen("<cib ", "<cib validate-with=\"pacemaker-3.9\" ", 1)
 }
@@ -33,7 +32,7 @@ fn run(folder: &Path, line: &str) {
         .env("HOME", folder)
         .output()
         .expect("hafen runs");
-    // This one finds something, and writes nevertheless.
+    // `crm_verify` finds problems in this CIB, but still writes its file.
     let done = output.status.success() || line.starts_with("crm_verify");
     assert!(done, "{line}: {}", String::from_utf8_lossy(&output.stderr));
 }
@@ -54,7 +53,7 @@ fn what_holds_a_cib_is_for_its_owner_alone() {
     ] {
         run(folder.path(), line);
         assert_eq!(mode(&at(file)), 0o600, "{line}");
-        // Whoever wants others to read it says so once.
+        // If the user has made the file readable for others, rewriting it keeps that mode.
         fs::set_permissions(at(file), Permissions::from_mode(0o640)).expect("set");
         run(folder.path(), &line.replace("-b -e", "-b -f -e"));
         assert_eq!(mode(&at(file)), 0o640, "{line}");
@@ -74,7 +73,7 @@ fn a_changed_cib_file_stays_as_it_was() {
     assert_eq!(mode(&at("real.xml")), 0o640);
 }
 
-/// The values of the parameter `password` in what the daemon was told to change.
+/// Returns the values of the parameter `password` in the edits sent to the daemon.
 fn passwords(daemon: &FakeDaemon) -> Vec<String> {
     let edits = daemon.changes().into_iter().flat_map(|request| match request {
         Request::Change { edits, .. } => edits,
@@ -100,7 +99,7 @@ fn a_fence_devices_password_is_on_no_command_line() {
         ("password", "@ge,heim\\\nrest", "@ge,heim\\"),
         (from_file.as_str(), "", "aus, der=Datei\\"),
         ("--from-file=password=-", "-x\n", "-x"),
-        // As ever.
+        // A value on the command line is taken literally.
         ("password=@/etc/hostname", "", "@/etc/hostname"),
     ] {
         let mut command = Command::new(HAFEN);
@@ -111,7 +110,7 @@ fn a_fence_devices_password_is_on_no_command_line() {
             .stderr(Stdio::piped())
             .spawn()
             .expect("hafen runs");
-        // One that does not read has what it needs.
+        // The command may exit without reading its input.
         let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
         let output = child.wait_with_output().expect("it ends");
         let said = String::from_utf8_lossy(&output.stderr);

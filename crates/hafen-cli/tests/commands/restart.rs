@@ -1,4 +1,5 @@
-//! Restarting a resource against a stand-in for a daemon: however it is interrupted, what stopped the resource is taken back or told.
+//! Restarts a resource against a fake daemon. However the restart is interrupted, the target role that stopped the resource is
+//! rolled back or reported.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -14,7 +15,7 @@ const CIB: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0"
  value="false"/></cluster_property_set></crm_config><nodes><node id="1" uname="host1"/></nodes><resources><primitive id="r"
  class="ocf" provider="pacemaker" type="Dummy"/></resources><constraints/></configuration></cib>"#;
 
-/// How the resource does what it is told.
+/// Behaviour of the simulated resource.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Agent {
     Obeys,
@@ -59,7 +60,7 @@ impl Cluster {
         let listener = UnixListener::bind(folder.path().join("sock")).expect("bound");
         let cib = Arc::new(Mutex::new(Cib::parse(CIB).expect("a CIB")));
         let (known, was_stopped) = (Arc::clone(&cib), Arc::new(Mutex::new(false)));
-        // It ends with the test's process.
+        // The thread ends with the test process.
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let (known, was_stopped) = (Arc::clone(&known), Arc::clone(&was_stopped));
@@ -121,12 +122,12 @@ fn serve(stream: UnixStream, agent: Agent, cib: &Mutex<Cib>, was_stopped: &Mutex
             other => panic!("nobody asks this here: {other:?}"),
         };
         let answer = serde_json::to_string(&Numbered { number: asked.number, body }).expect("JSON");
-        // A client that left is none of ours.
+        // Ignore a client that has disconnected.
         let _ = out.write_all(format!("{answer}\n").as_bytes());
     }
 }
 
-/// Reads until it has said some words; what it says later is the caller's.
+/// Reads the child's output until it contains `words`, and returns the pipe for the rest.
 fn until(child: &mut Child, words: &str) -> ChildStdout {
     let mut out = child.stdout.take().expect("piped");
     let (mut said, mut byte) = (Vec::new(), [0]);
@@ -155,7 +156,7 @@ fn a_restart_that_is_ended_in_the_middle_leaves_the_resource_as_it_was() {
         let mut child = cluster.restart();
         let out = until(&mut child, " * r\n");
         assert!(cluster.is_stopped());
-        // Where the terminal is gone nobody reads any more.
+        // After a hangup, nothing reads the output.
         let out = if signal == Signal::HUP {
             drop(out);
             None
@@ -176,7 +177,7 @@ fn what_cannot_be_taken_back_is_told_with_the_command_that_does_it() {
     let cluster = Cluster::start(Agent::NeverStops);
     let mut child = cluster.restart();
     let _out = until(&mut child, " * r\n");
-    // The daemon is gone for good, and whoever waits does so no longer.
+    // The daemon is gone for good, and the user interrupts the wait for it.
     std::fs::remove_file(cluster.folder.path().join("sock")).expect("there");
     let errors = child.stderr.take().expect("piped");
     let told = std::thread::spawn(move || std::io::read_to_string(errors).expect("text"));

@@ -1,4 +1,4 @@
-//! The shell, `crm`: the book's lines, changes of others, and bad input, offline on a file.
+//! The `crm` shell on a CIB file: commands from the Xen book (`docs/book.md`), concurrent changes and bad input.
 
 mod history;
 mod moving;
@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 use crate::common::Cluster;
 
-/// The book's own lines, as they stand there.
+/// Commands from the book, verbatim.
 const BOOK: &str = "configure\nprimitive stonith-node1 stonith:null \\\nparams hostlist=\"node1\"\n\
     location l-stonith-node1 stonith-node1 -inf: node1\ncommit\n";
 
@@ -74,7 +74,7 @@ fn a_configuration_with_errors_needs_force() {
     assert!(cluster.shown().contains("primitive d"));
 }
 
-/// A watchdog that the cluster counts on needs no device beside it; nor does a mistake that was there before stand in the way.
+/// A cluster that relies on a watchdog needs no fence device. An existing error does not block a change either.
 #[test]
 fn with_a_watchdog_alone_the_configuration_can_be_changed() {
     let cluster = Cluster::new();
@@ -94,7 +94,7 @@ fn what_another_changed_meanwhile_is_merged_or_refused() {
         cluster.path("cib.xml").display(),
         env!("CARGO_BIN_EXE_hafen")
     );
-    // The editor's time is when another works.
+    // Another user changes the CIB while the editor is open.
     fs::write(
         cluster.path("edit"),
         format!("#!/bin/sh\nsed -i s/node1/node2/g \"$1\"\n{other} property batch-limit=7\n"),
@@ -179,7 +179,7 @@ fn a_saved_configuration_loads_again() {
     for load in ["load replace all.crm", "load xml replace all.xml"] {
         let said = cluster.crm("-y configure erase");
         assert!(said.status == 0 && !cluster.shown().contains("primitive"), "{said:?}");
-        // What was saved is older than the configuration that is empty now.
+        // The saved CIB is older than the erased one.
         if load.contains("xml") {
             assert!(cluster.crm(&format!("configure {load}")).err.contains("is older than"));
         }
@@ -190,7 +190,7 @@ fn a_saved_configuration_loads_again() {
     assert!(said.status == 1 && said.err.contains("--yes"), "{said:?}");
 }
 
-/// Scripts wait until nothing is stopped any more, and read the forms for programs.
+/// Scripts poll the status until no resource is stopped, and parse its machine-readable formats.
 #[test]
 fn the_status_shows_what_is_stopped_and_takes_words() {
     let cluster = Cluster::new();
@@ -210,7 +210,7 @@ fn a_preview_says_what_a_change_leads_to() {
     cluster.script(BOOK);
     let said = cluster.script("configure\nprimitive a ocf:pacemaker:Dummy\nsimulate\nquit\n");
     assert_eq!(said.status, 0, "{said:?}");
-    // Nobody is online in this file.
+    // No host is online in this CIB.
     assert!(said.out.contains("a would not run on any host: node1: the state of the host"), "{said:?}");
     let said = cluster.script("configure\nprimitive c ocf:pacemaker:Dummy\nptest nograph scores\nquit\n");
     assert!(said.out.contains("c allocation score on node1"), "{said:?}");
@@ -253,7 +253,7 @@ fn a_saved_file_goes_through_links_and_keeps_its_rights() {
     assert!(fs::symlink_metadata(cluster.path("link")).expect("there").is_symlink(), "the link stays one");
     assert!(fs::read_to_string(cluster.path("target")).expect("read").contains("primitive stonith-node1"));
     assert_eq!(mode("target"), 0o640);
-    // What is no regular file is written to, and never replaced.
+    // A special file is written to, never replaced.
     let fifo = cluster.path("fifo");
     assert!(Command::new("mkfifo").arg(&fifo).status().expect("it runs").success());
     let mut reader = Command::new("cat").arg(&fifo).stdout(Stdio::piped()).spawn().expect("it starts");
@@ -286,7 +286,7 @@ fn what_would_take_everything_away_is_no_mistake_of_a_file() {
         assert!(said.err.lines().count() <= 2, "{words}: {said:?}");
     }
     assert_eq!(cluster.shown(), before);
-    // Hosts that a file does not name stay.
+    // Hosts that the file does not name are kept.
     fs::write(cluster.path("new.crm"), "primitive d ocf:pacemaker:Dummy\nproperty stonith-enabled=false\n")
         .expect("written");
     cluster.done("configure load replace new.crm");
@@ -295,7 +295,7 @@ fn what_would_take_everything_away_is_no_mistake_of_a_file() {
         shown.contains("node 1: node1") && shown.contains("primitive d") && !shown.contains("stonith:null"),
         "{shown}"
     );
-    // A mark at the beginning of a file is no word.
+    // A byte order mark at the start of a file is ignored.
     fs::write(cluster.path("mark.crm"), "\u{feff}configure\nproperty batch-limit=4\n").expect("written");
     assert_eq!(cluster.crm("-f mark.crm").status, 0);
     assert!(cluster.shown().contains("batch-limit=4"));

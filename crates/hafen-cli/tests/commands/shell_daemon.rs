@@ -1,4 +1,4 @@
-//! The shell and a daemon that is slow, or goes away: a commit is made whole or not at all, and what is known of it is said.
+//! The crm shell with a daemon that is slow or exits. A commit is atomic, and the shell reports what it knows of the outcome.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -11,24 +11,24 @@ use hafen_protocol::client::{Numbered, Reply, Request};
 
 const CIB: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0">
 <configuration><crm_config><cluster_property_set id="o"><nvpair id="o-s" name="stonith-enabled" value="false"/></cluster_property_set></crm_config><nodes><node id="1" uname="node1"/></nodes><resources/><constraints/></configuration><status/></cib>"#;
-/// Longer nobody waits here for anything.
+/// Timeout of every wait.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// What a stand-in for a daemon does with a change.
+/// Reaction of the fake daemon to a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
-    /// Answers when it is told to.
+    /// Replies only when the test allows it.
     Hold,
-    /// Ends without a word.
+    /// Exits without a reply.
     Break,
 }
 
-/// A stand-in for a daemon.
+/// A fake daemon.
 struct Daemon {
     folder: tempfile::TempDir,
-    /// A change came.
+    /// Signals that a change has arrived.
     came: Receiver<()>,
-    /// Lets it be answered.
+    /// Releases the reply to a held change.
     answer: Sender<()>,
 }
 
@@ -38,7 +38,7 @@ impl Daemon {
         let listener = UnixListener::bind(folder.path().join("sock")).expect("bound");
         let ((come, came), (answer, go_on)) = (channel(), channel());
         std::thread::spawn(move || {
-            // It ends with the test's process, or with the first broken change.
+            // The thread ends with the test process, or at the first change with `Change::Break`.
             for stream in listener.incoming().filter_map(Result::ok) {
                 if serve(stream, change, &come, &go_on).is_none() {
                     return;
@@ -53,7 +53,7 @@ impl Daemon {
     }
 }
 
-/// Answers one client; nothing once the daemon is to be gone.
+/// Serves one client. Returns `None` if the daemon is to exit.
 fn serve(stream: UnixStream, change: Change, come: &Sender<()>, go_on: &Receiver<()>) -> Option<()> {
     let mut out = stream.try_clone().expect("cloned");
     for line in BufReader::new(stream).lines().map_while(Result::ok) {
@@ -71,7 +71,7 @@ fn serve(stream: UnixStream, change: Change, come: &Sender<()>, go_on: &Receiver
             other => panic!("nobody asks this here: {other:?}"),
         };
         let answer = serde_json::to_string(&Numbered { number: asked.number, body }).expect("JSON");
-        // A client that left is none of ours.
+        // Ignore a client that has disconnected.
         let _ = out.write_all(format!("{answer}\n").as_bytes());
     }
     Some(())
@@ -98,7 +98,7 @@ fn interrupt(child: &Child) {
     rustix::process::kill_process(id, rustix::process::Signal::INT).expect("it is there");
 }
 
-/// What it said on stderr up to some words.
+/// Reads and returns the child's stderr up to and including `words`.
 fn said_until(child: &mut Child, words: &str) -> String {
     let err = child.stderr.as_mut().expect("piped");
     let (mut said, mut byte) = (Vec::new(), [0]);

@@ -1,4 +1,4 @@
-//! What runbooks and scripts for crmsh and Pacemaker's tools say, and what they read.
+//! Commands that runbooks and scripts for crmsh and Pacemaker's tools use, and the output that they parse.
 
 use std::process::{Command, Output};
 
@@ -7,7 +7,7 @@ use crate::common::{Cluster, Said};
 
 const DUMMY: &str = "ocf:pacemaker:Dummy";
 
-/// A cluster with these statements, `D` for an agent.
+/// Returns a cluster configured with these statements, in which `D` is short for the Dummy agent.
 fn cluster(statements: &str) -> Cluster {
     let cluster = Cluster::new();
     let said = cluster.call(&["configure"], &agents(statements), "false");
@@ -19,7 +19,7 @@ fn agents(statements: &str) -> String {
     format!("property stonith-enabled=false\n{}\n", statements.replace(" D", &format!(" {DUMMY}")))
 }
 
-/// What one of Pacemaker's tools says.
+/// Runs one of Pacemaker's tools on the cluster's CIB file.
 fn tool(cluster: &Cluster, words: &str) -> Output {
     let words: Vec<&str> = words.split(' ').collect();
     let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
@@ -43,7 +43,7 @@ fn members_that_were_stopped_on_purpose_outlast_the_start_of_their_group() {
     let shown = cluster.shown();
     assert!(shown.contains("b ocf:pacemaker:Dummy meta target-role=Stopped is-managed=false"), "{shown}");
     assert!(shown.contains("group g a b c meta target-role=Started is-managed=true"), "{shown}");
-    // To stop a group is to stop all of it, and its next start finds all as it was.
+    // Stopping a group stops all its members, and its next start restores the previous state.
     assert_eq!(cluster.done("resource stop g"), "");
     let shown = cluster.shown();
     assert!(
@@ -124,11 +124,11 @@ fn a_batch_goes_on_after_a_commit_that_is_refused() {
         agents("primitive a D\nproperty stonith-enabled=perhaps\ncommit\nproperty stonith-enabled=false");
     assert_eq!(cluster.call(&["configure"], &batch, "false").status, 1);
     assert!(cluster.shown().contains("primitive a"));
-    // Of a level that is left with something wrong nothing stays, and the next lines are for the level above.
+    // Leaving a level with an invalid change discards its changes. The following lines apply to the parent level.
     let said = cluster.script("configure\nproperty stonith-enabled=perhaps\nup\nresource\nstop a\ncd ../configure\nprimitive b Dummy\n");
     assert!(said.status == 1 && said.err.contains("not applied: line 3"), "{said:?}");
     assert!(cluster.shown().contains("target-role=Stopped") && cluster.shown().contains("primitive b"));
-    // With crmsh `quit` says that all is well, unless something is left that cannot be committed.
+    // As in crmsh, `quit` exits with success unless there are changes that cannot be committed.
     let said = cluster.script("configure\nfrobnicate\nprimitive c Dummy\nquit\n");
     assert!(said.status == 0 && said.err.contains("not applied: line 2"), "{said:?}");
     let said = cluster.script("configure\nproperty stonith-enabled=perhaps\nquit\n");
@@ -225,7 +225,7 @@ fn roles_get_their_names_of_today_where_the_schema_has_them() {
 fn a_saved_text_does_not_undo_later_changes_unasked() {
     let cluster = cluster("primitive a D");
     cluster.done("configure save old.crm");
-    // Without a change in between it is what is there.
+    // With no change in between, the saved text equals the current configuration.
     cluster.done("configure load replace old.crm");
     cluster.done("configure primitive b ocf:pacemaker:Dummy");
     for mode in ["replace", "push"] {
@@ -237,7 +237,7 @@ fn a_saved_text_does_not_undo_later_changes_unasked() {
     assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
     cluster.done("-F configure load replace old.crm");
     assert!(!cluster.shown().contains("primitive b"));
-    // What is there already is no loss.
+    // Loading a text that equals the current configuration loses nothing.
     cluster.done("configure load replace old.crm");
 }
 

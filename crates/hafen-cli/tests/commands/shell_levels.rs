@@ -1,4 +1,5 @@
-//! The shell's levels beside `configure` and `resource`: copies, agents, values, traces, preferences, the cluster; offline on a file.
+//! The crm shell beyond `configure` and `resource`, on a CIB file: shadow copies, agents, values, traces, preferences, the
+//! cluster.
 
 use std::fs;
 use std::process::Command;
@@ -69,7 +70,7 @@ fn a_copy_is_not_lost_and_not_left_with_changes() {
         let said = cluster.crm(words);
         assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
     }
-    // A change belongs to what it was made on.
+    // Uncommitted changes belong to the CIB that they were made on.
     let before = cluster.cib();
     let said = cluster.script("configure\nproperty batch-limit=7\ncib use one\n");
     assert!(said.status == 1 && said.err.contains("standard input:3: error: there are changes"), "{said:?}");
@@ -78,7 +79,7 @@ fn a_copy_is_not_lost_and_not_left_with_changes() {
         assert_ne!(cluster.script(&format!("cib {choice}\nconfigure property batch-limit=7\n")).status, 0);
         assert_eq!(cluster.cib(), before, "what follows `cib {choice}` is meant for the copy");
     }
-    // A copy with errors is committed by force alone.
+    // A copy with errors can be committed only with `force`.
     cluster.done("-F -c one configure primitive p ocf:pacemaker:Dummy");
     let said = cluster.crm("cib commit one");
     assert!(said.status == 1 && said.err.contains("commit one force"), "{said:?}");
@@ -93,7 +94,7 @@ fn what_another_changed_in_the_cluster_meanwhile_is_merged_or_refused() {
     cluster.done("cib commit try");
     let shown = cluster.shown();
     assert!(shown.contains("batch-limit=7") && shown.contains("primitive other"), "{shown}");
-    // The copy begins anew at what was committed.
+    // Reset the copy to the committed configuration.
     cluster.done("cib reset try");
     cluster.done("-c try configure set d.fake 2");
     cluster.done("configure set d.fake 3");
@@ -149,7 +150,7 @@ fn the_prompt_names_the_copy_in_use() {
 #[test]
 fn agents_are_listed_and_described() {
     let cluster = cluster();
-    // Those that are there everywhere: they are part of hafen.
+    // These agents are built into Hafen, so every machine has them.
     assert!(cluster.done("ra classes").lines().any(|line| line == "stonith"));
     let list = cluster.done("ra list stonith");
     assert!(list.lines().any(|line| line == "meatware") && list.lines().any(|line| line == "null"), "{list}");
@@ -210,7 +211,7 @@ fn the_json_of_a_configuration_loads_again_by_its_texts() {
     assert_eq!(changed["objects"].as_array().map(Vec::len), Some(1), "{changed}");
 }
 
-/// Paths and refusals as crmsh 5.0 has them.
+/// Paths and errors match those of crmsh 5.0.
 #[test]
 fn values_are_set_by_their_paths() {
     let cluster = cluster();
@@ -314,7 +315,7 @@ fn preferences_are_kept_in_a_file() {
     assert!(cluster.done("configure show d").starts_with("\u{1b}[1mprimitive\u{1b}[0m d "));
     cluster.done("options output plain");
     assert!(cluster.crm("configure erase").err.contains("say --yes"));
-    // What cuts power or takes everything away is not said yes to once and for all.
+    // Commands that cut power or erase everything cannot be confirmed permanently by an option.
     assert!(cluster.crm("options set yes on").err.contains("there is no option yes"));
     cluster.done("options set wait on");
     assert_eq!(cluster.done("options show wait"), "yes\n");
@@ -352,7 +353,7 @@ fn the_cluster_as_a_whole_is_for_hafen_itself() {
         let said = cluster.crm(words);
         assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
     }
-    // What hafen says of its own words comes through.
+    // The help of the underlying `hafen` command is passed through.
     assert!(cluster.done("cluster init --help").contains("hafen init"));
     assert!(cluster.done("cluster health --help").contains("hafen check"));
     assert_eq!(cluster.done("cluster maintenance"), "scope=crm_config name=maintenance-mode value=false\n");

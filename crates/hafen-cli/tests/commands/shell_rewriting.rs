@@ -1,4 +1,4 @@
-//! Comments, editing, filtering, and what crmsh has that this shell answers otherwise; offline on a file.
+//! The crm shell on a CIB file: comments, editing, filtering, and crmsh features that it handles differently.
 
 use std::fs;
 
@@ -56,7 +56,7 @@ fn a_program_filters_the_configuration() {
     assert_eq!(filter(&["sed 's/fake=1/fake=2/'"]).status, 0);
     let shown = cluster.shown();
     assert!(shown.contains("# the first machine\nprimitive a ocf:pacemaker:Dummy params fake=2"), "{shown}");
-    // Each object is in a line of its own.
+    // The filter gets each object on one line.
     assert_eq!(filter(&["grep -v '^location'"]).status, 0);
     assert!(!cluster.shown().contains("location"));
     assert_eq!(filter(&["sed s/batch-limit=3/batch-limit=4/", "type:property"]).status, 0);
@@ -147,7 +147,7 @@ fn exit_statuses_are_those_of_crmsh() {
     }
 }
 
-/// Old configurations name options twice, and options that the schema does not have any more.
+/// Old configurations set options twice, and use option names that the schema has dropped.
 #[test]
 fn an_old_configuration_is_stored_as_crmsh_stores_it_or_refused() {
     let cluster = cluster();

@@ -1,4 +1,4 @@
-//! The shell at a terminal: completion, history, questions, Ctrl-C. The terminal is `script`'s.
+//! The crm shell in a terminal provided by `script`: completion, history, confirmations, Ctrl-C.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -33,7 +33,7 @@ fn words_ids_and_values_are_completed() {
     terminal.see("meta database set target-role Stopped ");
     terminal.line("", "crm(live)# ");
     assert!(cib(&home).contains(r#"name="target-role" value="Stopped""#), "{}", cib(&home));
-    // Of several each is told with what it is.
+    // With several candidates, each is listed with its description.
     terminal.keys(&format!("node sta{TAB}"));
     terminal.see("standby");
     terminal.see("Put hosts in standby");
@@ -48,7 +48,7 @@ fn words_ids_and_values_are_completed() {
 fn pasted_lines_are_done_one_after_the_other() {
     let home = home();
     let mut terminal = Terminal::start(home.path());
-    // As a terminal with bracketed paste sends them, and as one without.
+    // Paste first with bracketed paste, then without.
     terminal.keys("\x1b[200~configure\nprimitive a ocf:pacemaker:Dummy \\\n  meta priority=3\n\x1b[201~\r");
     terminal.see("\n");
     terminal.see("crm(live)configure*# ");
@@ -97,7 +97,7 @@ fn an_interrupt_forgets_the_line_and_nothing_else() {
     terminal.see("crm(live)configure*# ");
     let shown = terminal.line("show", "crm(live)configure*# ");
     assert!(shown.contains("new") && shown.contains("database"), "{shown}");
-    // A mistake ends nothing, either.
+    // A mistyped command does not end the session either.
     let shown = terminal.line("primitve x Dummy", "crm(live)configure*# ");
     assert!(shown.contains("did you mean `primitive`?"), "{shown}");
     terminal.line("commit", "crm(live)configure# ");

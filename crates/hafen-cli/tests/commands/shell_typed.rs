@@ -1,9 +1,9 @@
-//! What people and their scripts type into the shell: it is completed as crmsh does, and held against what agents and the
-//! cluster know, before it counts.
+//! Input that users and scripts give the crm shell. It is filled in as crmsh does it, and validated against the agents' metadata
+//! and the cluster before it is committed.
 
 use crate::common::{Cluster, Said};
 
-/// A cluster without fencing, as one has it for a trial.
+/// Returns a cluster with fencing disabled, as is usual for a trial.
 fn cluster() -> Cluster {
     let cluster = Cluster::new();
     cluster.done("configure property stonith-enabled=false");
@@ -97,9 +97,9 @@ fn what_cannot_work_needs_force_and_what_may_be_meant_is_told() {
         let said = cluster.crm(&format!("configure {words}"));
         assert!(said.status == 0 && said.err.contains(expected), "{words}: {said:?}");
     }
-    // The old fault is in nobody's way, and what is right passes in silence.
+    // The existing error blocks nothing, and a correct change prints no warning.
     is_fine(&cluster.crm("configure primitive w ocf:pacemaker:Dummy"));
-    // That holds for another change of the same resource, and of a copy, too.
+    // The same holds for another change of that resource, and for a shadow copy.
     is_fine(&cluster.crm("configure set x.fake 2"));
     let changed = "primitive x ocf:pacemaker:Dummy fakee=1 fakes=2\n";
     let said = cluster.call(&["configure", "load", "update", "-"], changed, "false");
@@ -108,7 +108,7 @@ fn what_cannot_work_needs_force_and_what_may_be_meant_is_told() {
 
 #[test]
 fn a_copy_is_committed_whatever_was_wrong_in_the_cluster_before() {
-    // It has no fence device.
+    // This cluster has no fence device.
     let cluster = Cluster::new();
     assert_eq!(cluster.crm("configure primitive x ocf:pacemaker:Dummy").status, 1);
     cluster.done("-F configure primitive x ocf:pacemaker:Dummy");

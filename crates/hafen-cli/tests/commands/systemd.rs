@@ -1,4 +1,4 @@
-//! Class `systemd`: agents' processes speak to a systemd of the test's own, on a bus of its own.
+//! Class `systemd`: the agent processes talk to a fake systemd on a private D-Bus.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use zbus::fdo;
 use zbus::object_server::SignalEmitter;
 use zbus::zvariant::{ObjectPath, OwnedObjectPath};
 
-/// How long a job of the systemd here takes.
+/// Duration of a job of the fake systemd.
 const JOB: Duration = Duration::from_millis(300);
 
-/// The state of the units by name, and what was asked.
+/// Unit states by name, and the calls received.
 #[derive(Default)]
 struct State {
     units: BTreeMap<String, String>,
@@ -37,7 +37,7 @@ enum Refusal {
 struct Manager(Shared, PathBuf);
 
 impl Manager {
-    /// Begins a job that ends after a while: with which result, and with the unit in which state.
+    /// Starts a job that ends after `JOB` with this result, and leaves the unit in this state.
     async fn job(
         &self,
         connection: &zbus::Connection,
@@ -56,7 +56,7 @@ impl Manager {
         let (connection, shared, unit, ended) =
             (connection.clone(), self.0.clone(), unit.to_owned(), job.clone());
         tokio::spawn(async move {
-            // Another job's end comes first: it is not the one that is waited for.
+            // Signal the end of an unrelated job first, which the agent must ignore.
             let emitter = SignalEmitter::new(&connection, "/org/freedesktop/systemd1").expect("a path");
             let other = ObjectPath::try_from("/org/freedesktop/systemd1/job/9999").expect("a path");
             Self::job_removed(&emitter, 9999, other, "other.service".into(), "failed".into())
@@ -159,7 +159,7 @@ impl Unit {
         let mut shared = self.shared.lock().expect("the state");
         let state = shared.units.get(&self.name).cloned().unwrap_or_else(|| "inactive".into());
         if state == "activating" {
-            // It gets there between two looks.
+            // The unit becomes active between two polls.
             shared.units.insert(self.name.clone(), "active".into());
         }
         state
@@ -181,7 +181,7 @@ struct Service(PathBuf);
 
 #[zbus::interface(name = "org.freedesktop.systemd1.Service")]
 impl Service {
-    /// As the last drop-in says, in the order of their names.
+    /// Returns `Restart=` of the last drop-in that sets it, in the order of file names.
     #[zbus(property)]
     fn restart(&self) -> String {
         let files = std::fs::read_dir(&self.0).into_iter().flatten().flatten();
@@ -193,7 +193,7 @@ impl Service {
     }
 }
 
-/// A bus of its own, ended when dropped.
+/// A private D-Bus daemon, killed on drop.
 struct Bus {
     daemon: Child,
     folder: tempfile::TempDir,
@@ -366,13 +366,13 @@ async fn what_cannot_start_says_why() {
     assert_eq!(run(&agents, "systemd:none", "stop").await.rc.0, 0, "what is not there does not run");
     let told = agents.metadata(&"systemd:web".parse().expect("a name")).await.expect("metadata");
     assert!(told.contains("What web.service is &lt;for>"), "{told}");
-    // Nobody is systemd any more.
+    // systemd disappears from the bus.
     drop(connection);
     for task in ["monitor", "stop"] {
         let outcome = run(&agents, "systemd:web", task).await;
         assert_eq!(outcome.rc.0, 1, "it may run: {outcome:?}");
     }
-    // On a host without systemd no unit runs; a stop that fails would have that host fenced.
+    // On a host without systemd no unit runs. The stop must succeed, or the host would be fenced.
     std::fs::remove_dir_all(bus.units()).expect("removed");
     for (task, rc) in [("monitor", 5), ("start", 5), ("stop", 0)] {
         assert_eq!(run(&agents, "systemd:web", task).await.rc.0, rc, "{task}");
@@ -390,12 +390,12 @@ async fn units_are_listed_as_agents() {
         .await
         .expect("it runs");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "srv-vm.mount\nweb\n");
-    // Without a bus there are none, and nobody waits.
+    // Without a bus the list is empty, and the call does not block.
     let paths = AgentPaths { hafen: env!("CARGO_BIN_EXE_hafen").into(), ..AgentPaths::default() };
     assert!(paths.list(AgentClass::Systemd).is_ok());
 }
 
-/// Whether `crm` commits a resource of that unit, and what it says about it.
+/// Returns whether `crm` commits a resource for this unit, and its stderr.
 async fn configure(bus: &Bus, unit: &str) -> (bool, String) {
     let file = bus.folder.path().join("cib.xml");
     let hafen = || tokio::process::Command::new(env!("CARGO_BIN_EXE_hafen"));

@@ -1,4 +1,4 @@
-//! The shell at a terminal, which is `script`'s.
+//! Drives the crm shell in a terminal provided by `script`.
 
 use std::io::{Read, Write};
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-/// Longer nobody waits for what is to be seen.
+/// Timeout for expected output.
 const WAIT: Duration = Duration::from_secs(60);
 
 /// A shell at a terminal of 80 columns.
@@ -14,7 +14,7 @@ pub(crate) struct Terminal {
     child: Child,
     keys: Option<ChildStdin>,
     shown: Receiver<Vec<u8>>,
-    /// What was shown and not yet looked at.
+    /// Output that `see` has not consumed yet.
     rest: String,
 }
 
@@ -56,7 +56,7 @@ impl Terminal {
         keys.write_all(text.as_bytes()).and_then(|()| keys.flush()).expect("written");
     }
 
-    /// Waits until something is shown, and gives what was shown before it.
+    /// Waits until `words` appears, and returns the output before it.
     #[track_caller]
     pub(crate) fn see(&mut self, words: &str) -> String {
         let deadline = Instant::now() + WAIT;
@@ -74,12 +74,12 @@ impl Terminal {
         }
     }
 
-    /// Types a line, and waits for the next prompt. The editor may show the line, and the prompt before it, more than once.
+    /// Types a line and waits for the next prompt. The line editor may redraw the line and its prompt several times.
     #[track_caller]
     pub(crate) fn line(&mut self, text: &str, prompt: &str) -> String {
         self.keys(text);
         let last = text.split(' ').next_back().unwrap_or("");
-        // What may follow is shown after each blank, in the middle of the line.
+        // The editor prints a hint after each space, which breaks up the echo. So wait only for the end of the last word.
         self.see(&last.chars().skip(1).collect::<String>());
         self.keys("\r");
         self.see("\n");
@@ -90,7 +90,7 @@ impl Terminal {
     #[track_caller]
     pub(crate) fn end(mut self) -> i32 {
         let deadline = Instant::now() + WAIT;
-        // `script` ends with its input.
+        // `script` exits when its input closes.
         drop(self.keys.take());
         while Instant::now() < deadline {
             if let Some(status) = self.child.try_wait().expect("a child") {

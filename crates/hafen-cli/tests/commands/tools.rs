@@ -1,11 +1,11 @@
-//! Pacemaker's tools, each against what Debian's printed and exited with.
+//! Compares our versions of Pacemaker's tools with the recorded output and exit statuses of Debian's.
 //!
-//! A case is a folder `tools/TOOL/NAME` with files to start from (`cib.xml` is the CIB) and a `transcript`: a line `$ COMMAND`,
-//! its standard output, its standard error (each line after `2> `), and `[STATUS]` where that is not 0. All commands of a
-//! transcript run in one copy of the folder, one after the other, by `sh`. A command after `$!` is expected to differ from
-//! Debian's on purpose; the line above says why.
+//! A case is a folder `tools/TOOL/NAME` with initial files (`cib.xml` is the CIB) and a `transcript`: a line `$ COMMAND`, its
+//! standard output, its standard error (each line after `2> `), and `[STATUS]` if that is not 0. `sh` runs all commands of a
+//! transcript in order, in one copy of the folder. A command after `$!` differs from Debian's on purpose, and the line above
+//! gives the reason.
 //!
-//! `HAFEN_RECORD=REGEX` writes the outputs of matching cases (`tool/name`) anew, by Debian's tools in the root that
+//! `HAFEN_RECORD=REGEX` records the output of matching cases (`tool/name`) again, with Debian's tools in the chroot that
 //! `HAFEN_ORACLE` names.
 
 use std::fmt::Write as _;
@@ -16,10 +16,10 @@ use std::process::Command;
 
 const HAFEN: &str = env!("CARGO_BIN_EXE_hafen");
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools");
-/// No command of a transcript may take longer.
+/// Timeout of each command, in seconds.
 const LIMIT: &str = "60";
 
-/// Where commands run: with our tools, or with Debian's.
+/// Folder in which a case runs: with Debian's tools if `oracle` is set, else with ours.
 struct Stage {
     folder: tempfile::TempDir,
     oracle: Option<PathBuf>,
@@ -89,7 +89,8 @@ impl Stage {
     }
 }
 
-/// The transcript with the outputs of this stage; commands after `$!` keep what is written where `keep` is set.
+/// Runs a transcript's commands and returns it with their actual output. With `keep`, commands after `$!` keep their written
+/// output.
 fn played(transcript: &str, stage: &Stage, keep: bool) -> String {
     let mut text = String::new();
     let mut skipping = false;
@@ -171,7 +172,7 @@ fn links_to_all_tools_are_made_again_and_again() {
     }
     let output = Command::new(folder.path().join("crm_node")).arg("--version").output().expect("a link");
     assert!(String::from_utf8_lossy(&output.stdout).starts_with("Pacemaker "), "{output:?}");
-    // Something else of that name is not overwritten.
+    // Another file with a tool's name is not overwritten.
     fs::remove_file(folder.path().join("crm_node")).expect("it was there");
     fs::write(folder.path().join("crm_node"), "another's").expect("written");
     symlink("/nonexistent", folder.path().join("crm_mon.old")).expect("a link");
@@ -200,9 +201,9 @@ fn another_shell_is_not_hidden_unless_that_is_asked_for() {
     assert!(links.join("crm_mon").exists() && !links.join("crm").exists());
     assert_eq!(install(true), "");
     assert!(links.join("crm").exists());
-    // It was asked for once.
+    // An existing link stays without repeating the option.
     assert_eq!(install(false), "");
-    // A link to this program is no other shell.
+    // A link to this executable does not count as another shell.
     fs::remove_file(links.join("crm")).expect("it was made");
     fs::remove_file(&other).expect("it was there");
     symlink(HAFEN, &other).expect("a link");

@@ -1,9 +1,9 @@
-//! Lines for `crm` as guides and tutorials have people type them, by Debian's crmsh and by ours: the same exit status, and the
-//! same CIB afterwards.
+//! Compares Debian's crmsh and our `crm` on commands from guides and tutorials. The exit status and the resulting CIB must match.
 //!
-//! The lines are in `tutorials/lines`, one after the other as of one long session; an indented line below one says why ours
-//! differs. What Debian's did is in `tutorials/recorded`, so that it need not run each time: `HAFEN_RECORD=tutorials` writes that
-//! anew. Ours begins each line with what Debian's left after the one before, in the same root, with the same agents.
+//! `tutorials/lines` holds the commands as one long session. An indented line below a command gives the reason why ours differs.
+//! Debian's results are stored in `tutorials/recorded`, so that crmsh need not run each time. `HAFEN_RECORD=tutorials` records
+//! them again. Our shell starts each command from the CIB that Debian's left after the previous one, in the same chroot with the
+//! same agents.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -15,9 +15,9 @@ use std::process::{Command, Stdio};
 use hafen_cib::{Cib, Element, Patchset};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/commands/tutorials");
-/// No line may take longer, in seconds.
+/// Timeout of each command, in seconds.
 const LIMIT: &str = "60";
-/// Who changed the CIB and how often is nobody's matter, nor when a time from now on is over.
+/// Attributes that the comparison ignores: the CIB's version and last writer, and end times computed from the current time.
 const NOT_COMPARED: [&str; 9] = [
     "end",
     "epoch",
@@ -30,7 +30,7 @@ const NOT_COMPARED: [&str; 9] = [
     "update-user",
 ];
 
-/// What a line is, and why ours differs, if it does.
+/// A command, and the reason why our result differs, if it does.
 struct Line {
     command: String,
     differs: Option<String>,
@@ -66,7 +66,7 @@ impl Stage {
         Some(stage)
     }
 
-    /// Runs a line on a CIB, by our shell or by Debian's; its exit status, the CIB afterwards, and what was said.
+    /// Runs a command on a CIB with our shell or Debian's. Returns the exit status, the resulting CIB and the output.
     fn run(&self, command: &str, cib: &str, is_ours: bool) -> (i32, String, String) {
         let folder = self.folder.path().join("session");
         fs::create_dir_all(&folder).expect("a folder");
@@ -92,8 +92,8 @@ fn parsed(xml: &str) -> Cib {
     Cib::parse(xml).unwrap_or_else(|error| panic!("{error}: {xml}"))
 }
 
-/// What a CIB says, a line an element: in whatever order its attributes stand, and without the ids by which the attributes of
-/// hosts are kept, which are made of what Debian's takes for the host's number without a cluster.
+/// Appends a normalised form of the element: one line per element, with sorted attributes. IDs inside a host's elements are
+/// omitted, because Debian's shell builds them from the node ID that it assumes without a cluster.
 fn said(element: Element<'_>, depth: usize, text: &mut String) {
     let of_host =
         |element: Element<'_>| matches!(element.name(), "node" | "node_state" | "transient_attributes");
@@ -112,8 +112,8 @@ fn what(cib: &str) -> String {
     text
 }
 
-/// Debian's answers: a line `STATUS PATCHSET` for each, which leads from the CIB before to the one after; without a patchset
-/// where nothing changed.
+/// Records Debian's results, one line `STATUS PATCHSET` per command. The patchset leads from the previous CIB to the new one, and
+/// is omitted if nothing changed.
 fn record(stage: &Stage, lines: &[Line], mut cib: String) {
     let mut recorded = String::new();
     for Line { command, .. } in lines {

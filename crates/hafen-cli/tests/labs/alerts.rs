@@ -199,7 +199,7 @@ fn add_webhook(cluster: &Cluster) {
     }
 }
 
-/// This lab's hosts share the machine's /etc, so the names go into a mount of the host's own.
+/// The lab's hosts share the machine's /etc, so bind-mount the hosts file inside host1's mount namespace.
 fn give_host1_a_domain(cluster: &Cluster) {
     let names = cluster.lab.layout().shared().join("hosts");
     std::fs::write(&names, "127.0.0.1 localhost\n127.0.1.1 host1.example.org host1\n").expect("written");

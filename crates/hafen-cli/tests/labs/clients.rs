@@ -1,5 +1,5 @@
-//! Debian 13's crmsh, pcs and exporter against a cluster of Hafen: none of them knows that it is not Pacemaker's. What they do
-//! and must see is in `clients/`.
+//! Runs Debian 13's crmsh, pcs and exporter against a Hafen cluster, which they must take for Pacemaker. Their commands and the
+//! expected output are in `clients/`.
 
 use std::fs;
 use std::path::Path;
@@ -9,12 +9,12 @@ use hafen_lab::{Lab, LabSpec, NetSpec};
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};
 
-/// How long all commands of a client may take, in seconds.
+/// Timeout for all commands of a client, in seconds.
 const PATIENCE_S: u32 = 400;
-/// Stands before each command's output, and before its exit status.
+/// Marker printed before each command's output and before its exit status.
 const MARK: &str = "@@@@";
 
-/// A command, and what must be true of it.
+/// A command with its expected exit status and output.
 #[derive(Debug)]
 struct Step {
     command: String,
@@ -44,11 +44,11 @@ fn steps(text: &str) -> Vec<Step> {
     steps
 }
 
-/// Waits until all runs that a lab begins with.
+/// Script that waits until the lab's initial resources are running.
 const READY: &str = "for try in $(seq 200); do crm_mon -1 | grep -q 'r2.*Started' && break; sleep 0.2; done >/dev/null 2>&1\n\
                      crm_resource --wait\n";
 
-/// All commands in one shell; before each output and each exit status stands a mark.
+/// Returns one shell script with all commands, which prints `MARK` before each output and each exit status.
 fn script(steps: &[Step]) -> String {
     let each = |step: &Step| format!("echo '{MARK}'\n{{ {}\n}} 2>&1\necho \"{MARK}$?\"\n", step.command);
     READY.to_owned() + &steps.iter().map(each).collect::<String>()
@@ -73,7 +73,7 @@ fn run(lab: &Lab, files: &Path, root: &Path, script: &str) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Runs a client's commands against two hosts with two resources, and says all that went otherwise.
+/// Runs a client's commands against two hosts with two resources, and reports every unexpected result.
 fn client(name: &str) {
     let Some(root) = hafen_testing::require_oracle("usr/sbin/pcs").filter(|_| can_hold_a_lab()) else {
         return;

@@ -1,4 +1,4 @@
-//! The web console: who gets in, what it makes of bad input, that the cluster does not depend on it, and its pages in a browser.
+//! The web console: authentication, bad input, the cluster's independence of it, and its pages in a browser.
 
 mod accounts;
 mod api;
@@ -26,7 +26,7 @@ use http::{Answer, ask};
 const PASSWORD: &str = "open sesame";
 const JSON: (&str, &str) = ("content-type", "application/json");
 
-/// A console, which ends with the test.
+/// A web console process, killed on drop.
 struct Console {
     process: Child,
     address: SocketAddr,
@@ -39,7 +39,7 @@ impl Console {
         Self::of(&root.join("accounts"), |command| command.args(["--host", host, "--lab"]).arg(root))
     }
 
-    /// One that asks the daemon that `finds` says.
+    /// Starts a console with test accounts. `finds` adds the options that select its daemon.
     fn of(accounts: &Path, finds: impl FnOnce(&mut Command) -> &mut Command) -> Self {
         std::fs::write(
             accounts,
@@ -65,7 +65,7 @@ impl Console {
         Self { process, address: address.expect("it says where it listens"), log }
     }
 
-    /// What it has logged since it began to listen.
+    /// Returns the console's log since it began to listen.
     fn log(&self) -> String {
         self.log.lock().expect("a log").clone()
     }
@@ -90,7 +90,7 @@ impl Console {
         ask(self.address, "POST /api/v1/log-in", &[JSON], &body)
     }
 
-    /// The cookie of a session.
+    /// Logs in and returns the session cookie.
     fn session(&self) -> String {
         let answer = self.log_in(PASSWORD);
         assert_eq!(answer.status, 200, "{answer:?}");
@@ -180,7 +180,7 @@ fn strangers_get_nothing() {
         ask(console.address, request, &headers, body).status
     };
     assert_eq!(with(&[], "GET /api/v1/session", ""), 200);
-    // A page of another site has the browser send the cookie along.
+    // The browser also sends the cookie with requests from another site's page.
     let consider = ("POST /api/v1/proposals/consider", r#"{"proposals":[]}"#);
     assert_eq!(with(&[("origin", "https://example.org")], consider.0, consider.1), 403);
     assert_eq!(with(&[("sec-fetch-site", "cross-site")], consider.0, consider.1), 403);
@@ -223,7 +223,7 @@ fn certificate(folder: &Path) -> [PathBuf; 2] {
     [certificate, key]
 }
 
-/// Browsers speak HTTP/2 where there is a certificate; there the host stands elsewhere in a request.
+/// With TLS, browsers use HTTP/2, which carries the host name in `:authority` instead of `Host`.
 #[test]
 fn a_browser_logs_in_over_tls() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -285,7 +285,7 @@ fn with_own_users(folder: &Path) -> Command {
     command
 }
 
-/// The users are those of the host: PAM is asked, and the group decides.
+/// The console uses the host's accounts: PAM checks the password, and group membership grants access.
 #[test]
 fn passwords_are_those_of_the_host() {
     if !can_hold_a_lab() {
@@ -347,7 +347,7 @@ fn the_demo_prints_a_log_in_that_works() {
         return;
     }
     let place = Place::new();
-    // In a network of its own the console's port is free.
+    // Use a private network namespace, so that the console's port is free.
     let mut demo = Command::new("unshare");
     demo.args(["--net", "sh", "-euc", "ip link set lo up; exec \"$@\"", "sh", EXECUTABLE]);
     demo.args(["lab", "demo", "--hosts", "1", "--vms", "0"]).env("HAFEN_LAB", place.layout().root());

@@ -1,4 +1,4 @@
-//! Class `systemd` with a real systemd: a Debian in a guest runs `debian-guest/hafen-test`.
+//! Class `systemd` with a real systemd: a Debian VM runs `debian-guest/hafen-test`.
 
 use std::fs;
 use std::io::Read;
@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 use crate::support::{EXECUTABLE, guest};
 
-/// How long the guest may take, emulated on a machine that does other things too.
+/// Timeout for the VM, which may be emulated on a busy machine.
 const LIMIT: Duration = Duration::from_secs(900);
-/// The most that is read of what the guest says.
+/// Limit of the output read from the guest.
 const OUTPUT_BYTES_LIMIT: u64 = 4 << 20;
-/// The guest makes at least so many checks.
+/// Minimum number of checks that the guest must run.
 const CHECKS_MINIMUM: usize = 30;
 
-/// A process that does not outlive its test.
+/// A child process that is killed on drop.
 struct Owned(Child);
 
 impl Drop for Owned {
@@ -31,14 +31,14 @@ fn run(command: &mut Command) {
     assert!(status.success(), "{command:?}: {status}");
 }
 
-/// Puts a file that the guest can execute there.
+/// Copies a file and makes it executable.
 fn put(from: &Path, to: &Path) {
     fs::create_dir_all(to.parent().expect("a folder")).expect("made");
     fs::copy(from, to).unwrap_or_else(|error| panic!("{}: {error}", from.display()));
     fs::set_permissions(to, fs::Permissions::from_mode(0o755)).expect("executable");
 }
 
-/// The guest's RAM disk: a Debian, and behind it an archive with hafen, the units and the test.
+/// Builds the guest's initrd: Debian, followed by an archive with hafen, the units and the test.
 fn ram_disk(debian: &Path, folder: &Path) -> PathBuf {
     let root = folder.join("root");
     let given = Path::new(env!("CARGO_MANIFEST_DIR")).join("debian-guest");
@@ -61,7 +61,7 @@ fn ram_disk(debian: &Path, folder: &Path) -> PathBuf {
     disk
 }
 
-/// What a guest says until it powers itself off.
+/// Boots the VM and returns its serial output until it powers off or `LIMIT` expires.
 fn boot(kernel: &Path, disk: &Path, accel: &str) -> String {
     let child = Command::new("qemu-system-x86_64")
         .args(["-accel", accel, "-m", "1024", "-nodefaults", "-no-user-config", "-display", "none"])

@@ -22,7 +22,7 @@ fn copied_demo() -> (TempDir, Command) {
 #[test]
 fn all_that_is_missing_is_listed_with_one_command() {
     let (folder, mut command) = copied_demo();
-    // Any dynamically linked program stands for the wrong busybox.
+    // Any dynamically linked program can stand in for a busybox that is not static.
     for name in ["busybox", "ip", "mount", "gzip", "apt-get"] {
         std::os::unix::fs::symlink("/bin/true", folder.path().join(name)).expect("linked");
     }

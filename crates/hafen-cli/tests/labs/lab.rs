@@ -40,7 +40,7 @@ fn a_host_has_its_own_names_files_and_processes() {
     assert!(!Path::new("/run/hafen-lab-x").exists());
 }
 
-/// What is asked from outside reaches the lab: an explanation of a past decision, by whichever host planned it, and an applet.
+/// Commands run outside the lab reach it: the explanation of a past decision, whichever host planned it, and an applet.
 #[test]
 fn a_past_decision_is_explained_from_outside() {
     if !can_hold_a_lab() {
@@ -122,7 +122,7 @@ fn pacemakers_tools_change_a_running_cluster() {
     {
         assert!(shown.contains(part), "{part} in {shown}");
     }
-    // Root and the group haclient may ask, nobody else.
+    // Only root and the group haclient may connect.
     if shell(&lab, "host1", "grep -c ^haclient: /etc/group") == "1" {
         assert_eq!(shell(&lab, "host1", "stat -c '%U %G %a' /run/hafen/daemon.sock"), "root haclient 660");
         let asked = "setpriv --reuid nobody --regid nogroup --clear-groups";
@@ -131,12 +131,12 @@ fn pacemakers_tools_change_a_running_cluster() {
         let asked = "setpriv --reuid nobody --regid nogroup --groups haclient";
         assert_eq!(shell(&lab, "host1", &format!("{asked} {EXECUTABLE} crm_node -n")), "host1");
     }
-    // All hosts have it, and the scheduler as well.
+    // The changes reach the other host, and the scheduler too.
     let told = shell(&lab, "host2", &format!("{EXECUTABLE} crm_ticket -w; {EXECUTABLE} crm_simulate -L"));
     assert!(told.starts_with("site\n") && told.contains("Node host2: standby"), "{told}");
 }
 
-/// An alert's program is told what happens, as user `hacluster` or `nobody`, once for each recipient.
+/// An alert agent is called once per event and recipient, as user `hacluster` or `nobody`.
 #[test]
 fn alerts_are_told_once() {
     if !can_hold_a_lab() {
@@ -163,7 +163,7 @@ fn alerts_are_told_once() {
         assert!(done, "the configuration takes {request:?}");
     };
     change(&request);
-    // Debian's sample agent, unchanged, where it is at hand.
+    // Also run Debian's unchanged sample agent, if it is installed.
     let sample = hafen_testing::oracle_folder().join("usr/share/pacemaker/alerts/alert_file.sh.sample");
     let has_sample = hafen_testing::require_file(&sample);
     if has_sample {
@@ -213,8 +213,8 @@ fn alerts_are_told_once() {
     assert!(told.is_some_and(|told| told.contains("CRM_alert_node=host2") && told.contains("CRM_alert_kind=node")));
 }
 
-/// A promotable clone that wants notifications is called as by a live Pacemaker 3.0, whose calls with all meta variables the
-/// same agent recorded (`support/promotable`).
+/// A promotable clone with notifications gets the same calls and meta variables as under a live Pacemaker 3.0. The same agent
+/// recorded those in `support/promotable`.
 #[test]
 fn a_promotable_clone_is_called_as_by_pacemaker() {
     if !can_hold_a_lab() {
@@ -231,7 +231,7 @@ fn a_promotable_clone_is_called_as_by_pacemaker() {
     let installed = Command::new("sh").args(["-c", &install]).status().expect("sh runs");
     assert!(installed.success());
     let recorded = || shell(&lab, "host1", "cat /run/rec.log 2>/dev/null").replace("host1", "node1");
-    // Monitors may follow.
+    // Monitors may follow the expected calls.
     let wait_for = |file: &str| {
         let wanted = std::fs::read_to_string(data.join(file)).expect("recorded by Pacemaker");
         let found = (0..120).any(|_| {
@@ -252,7 +252,7 @@ fn a_promotable_clone_is_called_as_by_pacemaker() {
     hafen("crm_standby -N host1 -D");
     let cases = [
         ("crm_resource --wait -T 60s", "[0]"),
-        // What the agent of DRBD parses.
+        // DRBD's agent parses this output.
         ("crm_resource --resource r --locate", "resource r is running on: host1 Promoted\n[0]"),
         (
             "crm_resource --restart -r r -T 60s",
@@ -281,7 +281,7 @@ fn a_promotable_clone_is_called_as_by_pacemaker() {
     failures_are_made_and_forgotten(&hafen);
 }
 
-/// A failure that is reported counts, and of what failed only that is forgotten which is meant.
+/// A failure injected with `crm_resource -F` is counted, and a cleanup clears only the failures that it selects.
 fn failures_are_made_and_forgotten(hafen: &dyn Fn(&str) -> String) {
     let cases = [
         ("crm_resource -F -r r -N host1", "[0]"),
@@ -337,7 +337,7 @@ fn a_power_cut_takes_all_but_the_disk() {
     assert_ne!(boot_id, next, "each boot has an id of its own");
     let free = lab.fill_disk("host1").expect("filled");
     assert!(free < 64 << 20, "the disk is limited, and {free} bytes were free");
-    // The daemon may give a block back in between, when it replaces a file of its own.
+    // Retry, because the daemon may free a block when it replaces one of its files.
     let is_full = (0..5).any(|_| {
         shell(&lab, "host1", "rm -f /var/lib/hafen/y");
         lab.fill_disk("host1").expect("filled");
@@ -360,7 +360,7 @@ fn the_switch_says_off_when_nothing_is_left() {
     assert!(namespace.processes().expect("/proc").len() > 1);
     lab.power().off("host1").expect("off");
     assert_eq!(namespace.processes().expect("/proc"), Vec::<u32>::new());
-    // A new namespace, as another lab makes them, is not taken for this one.
+    // A new namespace, such as another lab would create, is not mistaken for the old one.
     lab.power().on("host1").expect("on");
     assert_eq!(namespace.processes().expect("/proc"), Vec::<u32>::new());
     lab.power().off("host1").expect("off");
@@ -435,7 +435,7 @@ fn a_lab_that_cannot_come_up_or_broke_is_removed() {
     let (_, _lease) = up(&place, hosts(1));
 }
 
-/// Plays a scenario in a lab of its own, whose hosts share the hub.
+/// Runs a scenario in its own lab, whose hosts share the hub.
 fn scenario(name: &str, vms: u32, network: Network) {
     if !can_hold_a_lab() {
         return;

@@ -1,4 +1,4 @@
-//! `ocf:hafen:libvirt` with Debian's libvirt and QEMU. A scenario returns nothing where it is skipped.
+//! Tests `ocf:hafen:libvirt` with Debian's libvirt and QEMU. A scenario returns `None` if it is skipped.
 
 mod adopt;
 mod broken;

@@ -1,4 +1,4 @@
-//! Clusters in namespaces. They need root. `.config/nextest.toml` says how many run side by side.
+//! Tests with clusters in namespaces. They need root. `.config/nextest.toml` limits how many run in parallel.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod alerts;

@@ -1,4 +1,4 @@
-//! Hosts with networks of their own: the stand itself, and the scenarios on it with real Corosyncs.
+//! Tests the lab whose hosts have their own networks, and runs the scenarios with real Corosync on it.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -12,7 +12,7 @@ use hafen_lab::{Lab, LabSpec, Layout, NetSpec};
 use crate::support;
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, shell, up};
 
-/// The bound of every wait.
+/// Timeout of every wait.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Hosts without Corosync and Hafen.
@@ -20,7 +20,6 @@ fn bare(count: u32) -> LabSpec {
     LabSpec { net: Some(NetSpec { bare: true, ..NetSpec::default() }), ..hosts(count) }
 }
 
-/// Waits until something holds.
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !holds() {
@@ -29,12 +28,13 @@ fn until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// Whether an address answers on the spot.
+/// Whether an address answers a single ping.
 fn answers(lab: &Lab, host: &str, address: &str) -> bool {
     shell(lab, host, &format!("ping -c 1 -W 1 -q {address} >/dev/null 2>&1 && echo yes")) == "yes"
 }
 
-/// Whether it answers again: a kernel that has just given up on an address asks for it anew only after a while.
+/// Whether an address answers within several attempts. After a failed lookup, the kernel takes a while to resolve the address
+/// again.
 fn answers_again(lab: &Lab, host: &str, address: &str) -> bool {
     (0..15).any(|_| answers(lab, host, address))
 }
@@ -168,7 +168,7 @@ fn nothing_is_left_when_the_starter_is_killed() {
     }
     let place = Place::new();
     let layout = place.layout();
-    // The scenario waits for longer than this test lives.
+    // The scenario pauses for longer than this test runs.
     let folder = layout.root().with_extension("scenario");
     std::fs::create_dir_all(&folder).expect("a folder");
     std::fs::write(folder.join("stand"), "hosts 2\n").expect("written");
@@ -225,7 +225,7 @@ fn eight_hosts_form_a_ring() {
     });
 }
 
-/// Plays a scenario on its own stand.
+/// Runs a scenario on the fixture that it defines.
 fn scenario(name: &str) {
     if !can_hold_a_lab() {
         return;

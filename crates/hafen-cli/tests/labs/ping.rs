@@ -1,4 +1,4 @@
-//! A host that loses its network: the LAN is cut, the links of the cluster are not, and what needs the LAN moves.
+//! Tests that resources which need the LAN move away from a host that loses its LAN but keeps its cluster links.
 
 use std::time::{Duration, Instant};
 
@@ -9,13 +9,13 @@ use hafen_protocol::client::{Edit, Reply, Request, StatusReport};
 
 use crate::support::{Place, can_hold_a_lab, hosts, shell, up};
 
-/// The bound of every wait.
+/// Timeout of every wait.
 const PATIENCE: Duration = Duration::from_secs(90);
-/// Longer than the dampening and several monitors: what does not happen within this does not happen.
+/// Wait that shows that nothing happens. It is longer than the dampening and several monitor intervals.
 const QUIET: Duration = Duration::from_secs(8);
 const GATEWAY: &str = "10.77.9.1";
 
-/// A resource that needs the LAN, and a clone that looks at it.
+/// Returns edits that create a resource that needs the LAN, and a ping clone that monitors the LAN.
 fn edits(provider: &str) -> Vec<Edit> {
     let pair =
         |name: &str, value: &str| format!(r#"<nvpair id="ping-{name}" name="{name}" value="{value}"/>"#);
@@ -48,7 +48,7 @@ fn place_of(status: &StatusReport, resource: &str) -> Vec<String> {
     found.map(|one| one.hosts.clone()).unwrap_or_default()
 }
 
-/// Waits until the status is as wanted and the cluster is settled.
+/// Waits until the cluster is settled and `holds` accepts the status.
 fn until(lab: &Lab, what: &str, holds: impl Fn(&StatusReport) -> bool) -> StatusReport {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -74,7 +74,7 @@ fn no_host_was_fenced(lab: &Lab) {
     assert_eq!(reply, Reply::FenceHistory { records: Vec::new(), fenced_ms_ago: None });
 }
 
-/// Cuts the LAN of the host that has the service, and mends it. The host that had it.
+/// Cuts the LAN of the host that runs the service, then restores it. Returns the host that the service moved to.
 fn moves_away_and_stays_away(lab: &Lab, provider: &str) -> String {
     client(lab).change(edits(provider), false, "test").expect("changed");
     let status = until(lab, "the service runs", |status| place_of(status, "service").len() == 1);

@@ -1,5 +1,5 @@
-//! Setting clusters up on hosts with networks of their own: `init`, `join`, `leave`, `remove`, `files`, `quorum tune`, with real
-//! Corosyncs.
+//! Tests cluster setup with real Corosync, on hosts with their own networks: `init`, `join`, `leave`, `remove`, `files`,
+//! `quorum tune`.
 
 mod agent_change;
 mod bundles;
@@ -19,9 +19,9 @@ use hafen_lab::{Lab, LabSpec, NetSpec};
 
 use crate::support::{Place, can_hold_a_lab, hosts, shell, up};
 
-/// The bound of every wait.
+/// Timeout of every wait.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The two cluster links of these hosts.
+/// Options that select the two cluster links of the lab's hosts.
 const LINKS: &str = "--bind 10.77.0.0/24 --link 10.77.1.0/24";
 
 /// Hosts without Corosync and Hafen.
@@ -29,7 +29,6 @@ fn bare(count: u32) -> LabSpec {
     LabSpec { net: Some(NetSpec { bare: true, ..NetSpec::default() }), ..hosts(count) }
 }
 
-/// Waits until something holds.
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !holds() {
@@ -38,19 +37,19 @@ fn until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// What a command says on both outputs, and behind it its exit status.
+/// Runs a command, and returns its stdout and stderr followed by its exit status.
 fn said(lab: &Lab, host: &str, command: &str) -> String {
     shell(lab, host, &format!("{command} 2>&1; echo \"exit $?\""))
 }
 
-/// A command that must succeed.
+/// Runs a command that must succeed, and returns its output.
 fn does(lab: &Lab, host: &str, command: &str) -> String {
     let text = said(lab, host, command);
     assert!(text.ends_with("exit 0"), "{host}: {command}: {text}");
     text
 }
 
-/// A command that must be refused, with these words in its error.
+/// Runs a command that must fail and print all `words`.
 fn refuses(lab: &Lab, host: &str, command: &str, words: &[&str]) {
     let text = said(lab, host, command);
     assert!(!text.ends_with("exit 0"), "{host}: {command}: {text}");
@@ -59,23 +58,23 @@ fn refuses(lab: &Lab, host: &str, command: &str, words: &[&str]) {
     }
 }
 
-/// The line for the next host.
+/// Extracts the join command for the next host from the output of a command.
 fn join_line(text: &str) -> String {
     let line = text.lines().find(|line| line.contains("| hafen join ")).expect("a line for the next host");
     line.to_owned()
 }
 
-/// The token in such a line.
+/// Extracts the token from a join command.
 fn token(line: &str) -> &str {
     line.split(' ').nth(1).expect("a token")
 }
 
-/// A new line for the next host.
+/// Creates a token on `host`, and returns the join command.
 fn invited(lab: &Lab, host: &str) -> String {
     join_line(&does(lab, host, "hafen token"))
 }
 
-/// Begins a cluster on host1, and has the others join.
+/// Creates a cluster on host1, and lets the other hosts join.
 fn set_up(lab: &Lab, count: u32) {
     let mut line = join_line(&does(lab, "host1", &format!("hafen init --name web {LINKS}")));
     for id in 2..=count {
@@ -85,13 +84,13 @@ fn set_up(lab: &Lab, count: u32) {
     settled(lab, count);
 }
 
-/// All hosts see all hosts, and nothing is left to do.
+/// Waits until each of the first `count` hosts sees all of them online and has nothing left to do.
 fn settled(lab: &Lab, count: u32) {
     let hosts: Vec<String> = (1..=count).map(|id| format!("host{id}")).collect();
     settled_on(lab, &hosts.iter().map(String::as_str).collect::<Vec<_>>());
 }
 
-/// The same, where the cluster has these hosts.
+/// Like [`settled`], for a cluster of the given hosts.
 fn settled_on(lab: &Lab, hosts: &[&str]) {
     for host in hosts {
         until(&format!("{host} sees {hosts:?} and has settled"), || {
@@ -120,7 +119,7 @@ fn a_cluster_sets_itself_up_in_two_commands() {
     settled(&lab, 2);
     assert!(two_node(&lab, "host1") && two_node(&lab, "host2"));
     refuses(&lab, "host3", &line, &["the token was used already, by host2"]);
-    // By the command line, too, where that is no matter.
+    // The token can also be passed as an argument, where its exposure does not matter.
     let line = invited(&lab, "host2");
     does(&lab, "host3", &format!("hafen join host2 --token {}", token(&line)));
     settled(&lab, 3);
@@ -131,11 +130,11 @@ fn a_cluster_sets_itself_up_in_two_commands() {
     }
     let files = does(&lab, "host2", "hafen files");
     assert!(!files.contains("conflict") && files.contains("same      /etc/corosync/authkey"), "{files}");
-    // Again, everything is left as it is.
+    // Repeating `init` and `join` changes nothing.
     does(&lab, "host1", "hafen init");
     does(&lab, "host2", &invited(&lab, "host1"));
     assert_eq!(shell(&lab, "host1", "cat /etc/corosync/corosync.conf"), conf);
-    // The second link alone carries the cluster, too.
+    // The second link is connected too.
     let ring = "corosync-cfgtool -n | grep -c 'enabled connected'";
     until("both links are connected", || shell(&lab, "host1", ring) == "4");
     lab.power().off("host3").expect("off");
@@ -200,7 +199,7 @@ fn what_is_wrong_is_refused_and_leaves_nothing() {
     refuses(&lab, "host2", &short, &["the token ended", "hafen token"]);
     let left = shell(&lab, "host2", "ls -A /etc/corosync /etc/hafen");
     assert!(!left.contains("pending") && !left.contains("pki") && !left.contains("corosync.conf"), "{left}");
-    // Another cluster's host, and another cluster's token.
+    // A host of another cluster cannot use this cluster's token.
     does(&lab, "host2", "hafen init --name two --bind eth0");
     refuses(&lab, "host2", &line, &["in the cluster 'two' already", "hafen leave"]);
     refuses(&lab, "host1", "hafen init --name two", &["in the cluster 'one' already"]);
@@ -236,7 +235,7 @@ fn commands_killed_anywhere_are_completed_by_the_next_run() {
     assert!(!files.contains("conflict"), "{files}");
 }
 
-/// Runs a command again and again, killed after so many milliseconds each time, and at last to its end.
+/// Runs a command once per delay and kills it after that delay, then runs it to completion.
 fn kill_and_complete(lab: &Lab, host: &str, command: &str, delays_ms: &[u64]) {
     for delay in delays_ms {
         let seconds = *delay as f64 / 1000.0;
@@ -262,7 +261,7 @@ fn the_daemon_has_precedence_over_what_it_starts() {
         let lines = threads.lines().filter(|line| line.trim().starts_with("-10 "));
         lines.filter(|line| words.iter().all(|word| line.contains(word))).count()
     };
-    // The event loop and Corosync's thread, and none of those that they have started.
+    // The event loop and the Corosync thread have the higher priority, but the threads that they started do not.
     assert_eq!((preferred(&[" daemon"]), preferred(&["-10 corosync ", " daemon"])), (2, 1), "{threads}");
     assert!(preferred(&[" executor"]) > 0, "{threads}");
 }
@@ -285,7 +284,7 @@ fn hosts_leave_and_are_removed() {
     refuses(&lab, "host1", "hafen remove host2", &["runs", "hafen leave"]);
     refuses(&lab, "host1", "hafen remove host1", &["hafen leave"]);
     refuses(&lab, "host1", "hafen remove host9", &["no host of this cluster", "host1, host2, host3"]);
-    // Off for good, in good order.
+    // Shut host2 down cleanly and permanently.
     does(&lab, "host2", "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync");
     until("host2 is off", || shell(&lab, "host1", "hafen status").contains("host2     offline"));
     let leave = &["1 of 3 hosts would stay", "hafen remove host2"];
@@ -301,7 +300,7 @@ fn hosts_leave_and_are_removed() {
     refuses(&lab, "host2", "hafen files", &["of another authority"]);
     assert!(does(&lab, "host1", "hafen files").contains("same      /etc/hafen/pki/ca-key.pem"));
     settled_on(&lab, &["host1", "host3"]);
-    // It can come back as a new host.
+    // The removed host can join again as a new host.
     assert!(does(&lab, "host2", "hafen leave").contains("renewed their certificates without it"));
     does(&lab, "host2", &invited(&lab, "host3"));
     settled(&lab, 3);
@@ -316,13 +315,13 @@ fn certificates_are_renewed_while_the_cluster_runs() {
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let old = shell(&lab, "host1", "cat /etc/hafen/pki/ca-key.pem");
-    // Killed anywhere, the next run completes it.
+    // Wherever the renewal is killed, the next run completes it.
     kill_and_complete(&lab, "host1", "hafen pki renew", &[5, 10, 15, 20, 30, 40, 60, 80]);
     for host in ["host1", "host2", "host3"] {
         assert_ne!(shell(&lab, host, "cat /etc/hafen/pki/ca-key.pem"), old);
         does(&lab, host, "hafen files");
     }
-    // host3 is off meanwhile, and comes back with a token.
+    // host3 is off during the renewal, and rejoins with a token.
     does(&lab, "host3", "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync");
     until("host3 is off", || shell(&lab, "host1", "hafen status").contains("host3     offline"));
     refuses(&lab, "host1", "hafen pki renew", &["host3", "hafen remove host3", "--without host3"]);
@@ -350,7 +349,7 @@ fn timings_are_measured_and_changed_on_all_hosts() {
     for part in ["host1 -> host3 on link 1", "host3 -> host2 on link 0", "within 2500 ms", "margin"] {
         assert!(measured.contains(part), "{part} is not in {measured}");
     }
-    // The echoes depend on this machine's load. Only long timings fit whatever that is.
+    // The measured latencies depend on the load of the test machine. Only long timeouts fit any load.
     let tuned = does(&lab, "host2", "hafen quorum tune --detection 44300 --apply");
     assert!(tuned.contains("In place on all hosts"), "{tuned}");
     let again = does(&lab, "host1", "hafen quorum tune --detection 44300");
@@ -361,7 +360,7 @@ fn timings_are_measured_and_changed_on_all_hosts() {
     }
     settled(&lab, 3);
     refuses(&lab, "host1", "hafen quorum tune --detection 200", &["cannot be noticed within 200 ms"]);
-    // Edited by hand: named, and brought to all.
+    // A manual edit is reported, and can be pushed to all hosts.
     shell(
         &lab,
         "host1",

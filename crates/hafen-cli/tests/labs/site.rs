@@ -1,5 +1,5 @@
-//! `hafen site` on hosts in namespaces, with Corosync and ifupdown. Bonds, VLANs, resets and storage need a kernel of their own: see
-//! `machines/scenarios/site-*`.
+//! Tests `hafen site` on hosts in namespaces, with Corosync and ifupdown. Bonds, VLANs, resets and storage need a separate
+//! kernel: see `machines/scenarios/site-*`.
 
 use hafen_lab::power::power_events;
 use hafen_lab::{Lab, LabSpec, Lease, NetSpec};
@@ -15,7 +15,7 @@ struct Stand {
 }
 
 impl Stand {
-    /// Two hosts with fencing and a resource. Their site file is stored, and /root/new.toml puts a bridge on the first link.
+    /// Creates two hosts with fencing, and stores their site file. /root/new.toml adds a bridge on the first link.
     fn new() -> Option<Self> {
         if !can_hold_a_lab() {
             return None;
@@ -57,7 +57,7 @@ impl Stand {
         Some(stand)
     }
 
-    /// What a command prints in /root. It must end with this status.
+    /// Runs a command in /root, asserts its exit status, and returns its output.
     #[track_caller]
     fn run(&self, host: &str, command: &str, status: i32) -> String {
         let text = shell(&self.lab, host, &format!("cd /root; ({command}) 2>&1; echo \"exit $?\""));
@@ -107,7 +107,7 @@ fn a_bridge_is_planned_rolled_back_and_applied() {
         &["host1, host2: there is no card eth9", "Nothing was changed"],
     );
 
-    // The new network fails to come up, and so does the first host's change.
+    // The new network fails to come up, so the change is rolled back on the first host that applies it.
     let failing = r#"sed 's/^ports = .*/&\nifupdown = "up false"/' new.toml | hafen site apply - --yes"#;
     stand.says("host1", failing, 75, &["host2 has its old network again: ifup --force br0"]);
     stand.run(
@@ -116,7 +116,7 @@ fn a_bridge_is_planned_rolled_back_and_applied() {
         0,
     );
 
-    // The apply is killed while host2 is away.
+    // The apply is killed while host2 is out of the cluster.
     stand.run("host1", "hafen site apply new.toml --yes >/dev/null 2>&1 & echo $! >apply.pid", 0);
     stand.until(
         "host1",
@@ -156,7 +156,7 @@ fn a_bridge_is_planned_rolled_back_and_applied() {
 #[test]
 fn full_a_network_that_carries_nothing_is_taken_back_by_the_timer() {
     let Some(stand) = Stand::new() else { return };
-    // The addresses of two networks change places. host1 still answers, since Linux does so on any card; the gateway does not.
+    // Swap the addresses of two networks. host1 still responds, because Linux answers on any interface. The gateway does not.
     let swapped = "sed 's/card.eth0/card.other/; s/card.lan0/card.eth0/; s/card.other/card.lan0/' site.toml | hafen site apply - --yes";
     stand.says("host1", swapped, 75, &["host2 has its old network again: after 60 s with the new network, the gateway 10.77.9.1 does not answer"]);
     stand.run("host1", "hafen site check", 0);
@@ -166,7 +166,7 @@ fn full_a_network_that_carries_nothing_is_taken_back_by_the_timer() {
 #[test]
 fn full_a_host_does_not_leave_before_another_can_take_its_resources() {
     let Some(stand) = Stand::new() else { return };
-    // As `pingd`, this attribute is gone when a host has left.
+    // Like `pingd`, this attribute is lost when a host leaves.
     let ready = |host: &str| format!("hafen attrd_updater -N {host} -n ready -U 1");
     let resource = "hafen crm configure primitive web ocf:pacemaker:Dummy && hafen crm configure location needs web rule -inf: not_defined ready";
     stand.run(

@@ -1,4 +1,4 @@
-//! Hosts in namespaces with Corosync, libvirtd and emulated guests, made a cluster by `hafen init` and `join`.
+//! Test fixture: hosts in namespaces with Corosync, libvirtd and emulated VMs, formed into a cluster by `hafen init` and `join`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -11,10 +11,9 @@ use hafen_sys::{PidFd, Signal};
 
 use crate::support::{Place, can_hold_a_lab, guest, hosts, shell, up};
 
-/// The bound of every wait.
+/// Timeout of every wait.
 const PATIENCE: Duration = Duration::from_secs(150);
 
-/// Waits until something holds.
 #[track_caller]
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
@@ -31,7 +30,8 @@ pub(crate) struct Stand {
 }
 
 impl Stand {
-    /// Hosts with libvirt, in no cluster. `HAFEN_LIBVIRT` names another folder beside the guest than `libvirt`.
+    /// Starts hosts with libvirt that are in no cluster. libvirt comes from the subfolder `libvirt` of the guest folder, or the
+    /// one that `HAFEN_LIBVIRT` names.
     pub(crate) fn bare(count: u32) -> Option<Self> {
         let guest_dir = guest().filter(|_| can_hold_a_lab())?;
         let libvirt = guest_dir.join(std::env::var("HAFEN_LIBVIRT").as_deref().unwrap_or("libvirt"));
@@ -52,7 +52,7 @@ impl Stand {
         Some(stand)
     }
 
-    /// A cluster with fencing.
+    /// Starts a cluster with fencing.
     pub(crate) fn cluster(count: u32) -> Option<Self> {
         Self::bare(count).inspect(Self::form_cluster)
     }
@@ -80,7 +80,7 @@ impl Stand {
         }
     }
 
-    /// Two hosts, and vm1 running on host1 with these further parameters.
+    /// Starts two hosts, with vm1 running on host1. `parameters` are additional resource parameters.
     pub(crate) fn with_guest(parameters: &str) -> Option<Self> {
         let stand = Self::cluster(2)?;
         stand.add(1, &stand.define(1, |xml| xml), parameters);
@@ -92,11 +92,11 @@ impl Stand {
         self.lab.spec().hosts.iter().map(|host| host.name.as_str())
     }
 
-    /// Writes the XML and the disk of a guest. Returns the path of the XML.
+    /// Writes the XML and the disk of a VM. Returns the path of the XML.
     pub(crate) fn define(&self, number: u32, change: impl Fn(String) -> String) -> String {
         let (layout, name) = (self.lab.layout(), format!("vm{number}"));
         guests::create_disk(layout, &name).expect("a disk");
-        // All hosts have one kernel: a host that gives the disk back to root must not lock the others out.
+        // All hosts share one kernel. A host that changes the disk's owner back to root must not lock the others out.
         fs::set_permissions(layout.guest_disk(&name), fs::Permissions::from_mode(0o666)).expect("opened");
         let mut xml = change(include_str!("guest.xml").to_owned());
         xml = xml.replace("NAME", &name).replace("NUMBER", &format!("{number:02}"));
@@ -112,7 +112,7 @@ impl Stand {
         path.display().to_string()
     }
 
-    /// Makes a guest a resource that starts on host1.
+    /// Adds a VM as a resource that prefers host1.
     pub(crate) fn add(&self, number: u32, config: &str, parameters: &str) {
         let text = format!(
             "primitive vm{number} ocf:hafen:libvirt params config={config} assume_shared_storage=true {parameters} \
@@ -126,12 +126,12 @@ impl Stand {
         );
     }
 
-    /// What a command prints, and behind it its exit status.
+    /// Runs a command, and returns its output followed by its exit status.
     pub(crate) fn said(&self, host: &str, command: &str) -> String {
         shell(&self.lab, host, &format!("({command}) 2>&1; echo \"exit $?\""))
     }
 
-    /// What a command prints, which must succeed.
+    /// Runs a command that must succeed, and returns its output.
     #[track_caller]
     pub(crate) fn run(&self, host: &str, command: &str) -> String {
         let text = self.said(host, command);
@@ -139,7 +139,7 @@ impl Stand {
         text.trim_end_matches("exit 0").trim().to_owned()
     }
 
-    /// The state of vm1 in libvirt's words; empty if there is none.
+    /// Returns libvirt's state of vm1 on `host`, or an empty string if the host has no such domain.
     pub(crate) fn state(&self, host: &str) -> String {
         shell(&self.lab, host, "LC_ALL=C timeout 20 virsh -q domstate --reason vm1")
     }
@@ -164,7 +164,8 @@ impl Stand {
         History::read(self.lab.layout(), "vm1").expect("read")
     }
 
-    /// Waits until the cluster has settled and the only copy of vm1 runs on that host. It has booted so often, and never ran twice.
+    /// Waits until the cluster has settled and the only copy of vm1 runs on `host`. Asserts that vm1 has booted `boots` times and
+    /// never ran twice.
     #[track_caller]
     pub(crate) fn runs_on(&self, host: &str, boots: usize) {
         until(&format!("vm1 runs on {host} alone"), || {

@@ -1,4 +1,4 @@
-//! Whether the cluster would survive the next failure: findings, capacity, recovery times and fence drills.
+//! Routes that check whether the cluster would survive the next failure: findings, capacity, recovery times and fence drills.
 
 use std::sync::Arc;
 
@@ -249,7 +249,7 @@ pub(crate) async fn apply_fix(
 ) -> Result<Json<Job>, Refused> {
     let (own, who) = (Arc::clone(&console), user.clone());
     let begun = console.work(&user, move |cluster| {
-        // Who may not do it is refused at once.
+        // This preview serves as a permission check, so that an unauthorized user is refused before a job starts.
         here::<Printed>(cluster, Inquiry::MendPlan(Mend::SetUpMigration))?;
         let mut cluster = Cluster::of_daemon(own.connect(&who.name, ANSWER_TIMEOUT).map_err(Failure::from)?);
         own.jobs().begin(&who.name.clone(), move || {

@@ -1,4 +1,4 @@
-//! The picture of the cluster: at once, or as it changes.
+//! Routes for the cluster's state, as a single snapshot or as a stream of changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,15 +17,15 @@ use crate::answers::Refused;
 use crate::server::Console;
 use crate::view::View;
 
-/// How long the first picture may take.
+/// Timeout for the first snapshot of the cluster.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_LOOK_INTERVAL: Duration = Duration::from_millis(50);
-/// So often it is looked whether who listens is still logged in.
+/// Longest time between two checks that the user of an event stream is still logged in.
 const SESSION_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Since {
-    /// The last change that is known.
+    /// Number of the last change that the client has received.
     after: Option<u64>,
 }
 
@@ -69,7 +69,7 @@ pub(crate) async fn live(
     ([(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store")], body).into_response()
 }
 
-/// A page that listens.
+/// A browser page that is subscribed to the event stream.
 struct Page {
     console: Arc<Console>,
     token: String,
@@ -78,7 +78,7 @@ struct Page {
 }
 
 impl Page {
-    /// What it is told next; nothing once it is too far behind, or nobody is logged in any more.
+    /// Returns the next server-sent event. `None` ends the stream: the page has fallen too far behind, or its session has ended.
     async fn next(&mut self) -> Option<Bytes> {
         if let Some(told) = self.first.next() {
             return Some(told);
@@ -87,7 +87,7 @@ impl Page {
         self.console.sessions().user(&self.token, std::time::Instant::now())?;
         match told {
             Ok(told) => told.ok(),
-            // A comment: the connection is there.
+            // An empty comment of the event stream, as a keep-alive.
             Err(_) => Some(Bytes::from_static(b":\n\n")),
         }
     }

@@ -1,4 +1,4 @@
-//! The configuration for editors: its objects as text, what agents and options mean, and completion.
+//! Routes for the configuration editors: objects as crm text, metadata of agents and options, and completion.
 
 use std::sync::{Arc, LazyLock};
 
@@ -22,7 +22,7 @@ use crate::access::User;
 use crate::answers::Refused;
 use crate::server::Console;
 
-/// So many words are offered.
+/// Limit of completion candidates in a reply.
 const CANDIDATES_MAXIMUM: usize = 50;
 
 /// The configuration, with secrets as `******`. In an edited text that means: as it is.
@@ -98,7 +98,7 @@ pub(crate) struct Candidate {
     about: String,
 }
 
-/// These objects, or all, without their secrets.
+/// Formats the objects with these ids in the crm language, with secrets masked. Without ids, formats all objects.
 pub(crate) fn shown(cib: &Cib, ids: impl IntoIterator<Item = String>) -> String {
     hafen_crm::show(cib, &hiding(Filter::of_ids(ids), cib, is_secret))
 }

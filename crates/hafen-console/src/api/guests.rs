@@ -1,4 +1,5 @@
-//! Creating, importing, changing and deleting virtual machines. That writes disks and asks hypervisors, so it is not part of the proposals.
+//! Routes that create, import, change and delete VMs. These write disks and call hypervisors, so they run as jobs and not as
+//! proposals.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -161,7 +162,7 @@ pub(crate) struct DiskView {
     path: String,
 }
 
-/// What is ready to be carried out.
+/// A prepared request: a change of VMs, or the deletion of a VM (its name, and the files to delete with it).
 enum Ready {
     Change(Box<Prepared>),
     Deletion(String, Vec<String>),

@@ -1,4 +1,4 @@
-//! The changes of the configuration on record.
+//! Routes for the history of configuration changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use crate::access::User;
 use crate::answers::Refused;
 use crate::server::Console;
 
-/// So many changes are told.
+/// Limit of changes in a reply.
 const CHANGES_MAXIMUM: usize = 50;
-/// After this time a diff is finished roughly.
+/// Time after which the diff algorithm settles for an approximate result.
 const DIFF_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// A change that was made.
@@ -84,7 +84,7 @@ pub(crate) async fn difference(
     found.await.map(Json)
 }
 
-/// `hosts`: their names by their ids.
+/// Converts a recorded change for the API. `hosts` maps node ids to host names.
 fn view(past: PastChange, hosts: &BTreeMap<String, String>) -> ChangeView {
     ChangeView {
         version: past.record.version,

@@ -1,4 +1,4 @@
-//! Hosts: what is known of one that is lost, a person's word that it is off, and fencing.
+//! Routes for hosts: details of a lost host, manual confirmation that it is off, and fencing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::answers::Refused;
 use crate::live::now_ms;
 use crate::server::Console;
 
-/// How long the record of a fencing may take to appear; it goes on in any case.
+/// Time that a request waits for the fencing record. The fencing continues after this timeout.
 const FENCING_SHOWN_WITHIN: Duration = Duration::from_secs(2);
 
 /// What the cluster knows of a host.
@@ -148,7 +148,7 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
     })
 }
 
-/// Who does not start again comes first.
+/// Converts a forecast for the API, without fence devices. Resources that cannot start anywhere come first.
 pub(crate) fn fates(mut fates: Vec<ResourceForecast>) -> Vec<FateView> {
     fates.retain(|one| one.class != "stonith");
     fates.sort_by_key(|one| !matches!(one.fate, Fate::Nowhere { .. }));
@@ -169,7 +169,7 @@ pub(crate) fn fates(mut fates: Vec<ResourceForecast>) -> Vec<FateView> {
 
 const PROCEED: &str = "proceed-without";
 
-/// The word that the cluster waits for.
+/// Returns the kind of manual confirmation that the cluster is waiting for about this host, if any.
 fn asks_for(advice: &[Advice], name: &str) -> Option<&'static str> {
     advice.iter().find_map(|advice| match advice {
         Advice::ConfirmOff { host } if host == name => Some("confirm-off"),
@@ -206,7 +206,7 @@ pub(crate) fn answer(check: FenceCheck) -> DeviceAnswer {
     DeviceAnswer { device, by, target, was_tried, succeeded, answer, took_ms }
 }
 
-/// Nobody fences a host or deletes a machine whose name they did not type.
+/// Refuses the request unless the user typed the name of the target. Guards fencing, manual fence confirmation and VM deletion.
 pub(crate) fn typed(host: &str, typed: &str) -> Result<(), Refused> {
     match typed == host {
         true => Ok(()),

@@ -1,4 +1,4 @@
-//! Where a resource runs and why, and where it could go.
+//! Routes that explain the placement of a resource, and preview its moves to other hosts.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Changes that somebody has in mind: what they lead to, and making them.
+//! Routes that preview and apply proposed changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use crate::guard::said;
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::Console;
 
-/// Later nobody waits for the answer any more, and nothing is begun.
+/// Deadline for starting to apply changes. After it, the client is no longer waiting for the reply.
 const APPLIED_WITHIN: Duration = Duration::from_secs(45);
-/// So often other changes may come first.
+/// Limit of attempts to apply changes when concurrent changes are committed first.
 const ATTEMPTS: u32 = 20;
 
 /// Changes to look at or to make.
@@ -110,7 +110,7 @@ pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<C
     })
 }
 
-/// An error for each VM that the changes make larger than any host.
+/// Returns an error for each VM that the changes give more memory than the largest host has.
 fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considered) -> Vec<String> {
     let sizes = |cib| -> BTreeSet<(String, u64)> {
         virtual_machines(cib).into_iter().filter_map(|vm| Some((vm.id, vm.definition?.memory_mib))).collect()
@@ -125,7 +125,7 @@ fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considere
         .collect()
 }
 
-/// The outcome, with what the hosts' sizes and the user's rights mean for it.
+/// Builds the preview for the user `name`, including checks of VM memory, fencing after maintenance mode, and ACLs.
 fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
     let mut outcome = Outcome::of(considered, &proposed.proposals);
     let mut errors = too_large(cluster, considered);
@@ -197,14 +197,14 @@ pub(crate) async fn apply(
                 return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, "too-slow", text));
             }
             let made = match cluster.carry_out(&proposed.proposals, &considered) {
-                // Another change came first: what was agreed to may lead to something else now.
+                // Another change came first. Retry, and check that the outcome is still the confirmed one.
                 Err(Failure::Outdated) => continue,
                 made => made.map_err(|failure| match (Refused::from(failure), outcome.denied.clone()) {
                     (refused, Some(message)) if refused.kind == "permission" => Refused { message, ..refused },
                     (refused, _) => refused,
                 })?,
             };
-            // From here on it counts, whether the browser still waits or not.
+            // The change is applied. Log it and follow it up, even if the browser has stopped waiting.
             let words: Vec<String> = proposed.proposals.iter().map(Proposal::words).collect();
             who.note(format_args!("applied: {}", words.join("; ")));
             own.see_through(&who, considered.passing);
@@ -219,13 +219,14 @@ pub(crate) async fn apply(
     applied.await.map(Json)
 }
 
-/// What went wrong, in a line; nothing where nothing did.
+/// Joins the failures into one line. `None` if there are none.
 fn told(failures: &[Failure]) -> Option<String> {
     let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
     (!texts.is_empty()).then(|| texts.join("; "))
 }
 
-/// Whether who applies changes knows what they lead to.
+/// Returns the outcome if the request confirms it: `seen` must match, errors need `force`, and stopping more than one resource
+/// needs their number in `stops`.
 fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
     let refused = |kind, text: &str, outcome| {
         Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::new(StatusCode::CONFLICT, kind, text) })

@@ -1,4 +1,4 @@
-//! Serial port and screen of a machine, over a WebSocket.
+//! Proxies a VM's serial port or screen over a WebSocket.
 
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
@@ -18,15 +18,15 @@ use crate::access::{User, is_own, token};
 use crate::answers::Refused;
 use crate::server::{ANSWER_TIMEOUT, Console};
 
-/// No message of a page is larger, in bytes.
+/// Size limit of a WebSocket message from the browser.
 const MESSAGE_BYTES_MAXIMUM: usize = 1 << 20;
-/// How long a page may take to take something.
+/// Timeout of a write to the browser or to the VM.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often it is looked whether the session lasts.
+/// Interval between checks that the session is still valid.
 const SESSION_INTERVAL: Duration = Duration::from_secs(10);
-/// The code of a WebSocket's end whose reason is a sentence for the user.
+/// WebSocket close code whose reason is a message for the user.
 const REFUSED: u16 = 4000;
-/// No reason is longer, in bytes (RFC 6455).
+/// Size limit of a close reason (RFC 6455).
 const REASON_BYTES_MAXIMUM: usize = 123;
 
 /// A machine's serial port (`serial`: bytes as they come) or screen (`screen`: RFB, the protocol of VNC). When the WebSocket ends with code 4000,
@@ -49,7 +49,7 @@ pub(crate) async fn console(
                 .into_response();
         }
     };
-    // Browsers let any page open a WebSocket to anywhere, and send the cookie along.
+    // Check the origin: browsers let any page open a WebSocket to any site, and send the cookie along.
     if !is_own(&headers, uri.authority().map(|host| host.as_str()), console.is_encrypted()) {
         return Refused::other_site().into_response();
     }
@@ -72,7 +72,7 @@ pub(crate) async fn console(
         let end = reason.char_indices().map(|(at, one)| at + one.len_utf8());
         let end = end.take_while(|end| *end <= REASON_BYTES_MAXIMUM).last().unwrap_or(0);
         let frame = CloseFrame { code: REFUSED, reason: reason[..end].into() };
-        // Who is gone hears nothing any more.
+        // Ignore errors: the client may have disconnected.
         let _ = socket.send(Message::Close(Some(frame))).await;
     })
 }
@@ -84,7 +84,7 @@ fn open(console: &Console, user: &str, resource: &str, kind: ConsoleKind) -> Res
     console.connect(user, ANSWER_TIMEOUT)?.console(resource, host, kind)
 }
 
-/// Carries bytes both ways; why it ended.
+/// Relays bytes between the WebSocket and the VM's console. Returns the close reason, which is empty if the browser disconnected.
 async fn carry(console: &Console, token: &str, socket: &mut WebSocket, stream: UnixStream) -> String {
     let made = stream.set_nonblocking(true).and_then(|()| tokio::net::UnixStream::from_std(stream));
     let Ok(mut stream) = made else { return "The console has failed".to_owned() };

@@ -17,7 +17,7 @@ use crate::answers::Refused;
 use crate::guard::{GROUP, Verdict};
 use crate::server::Console;
 
-/// No name and no password is longer, in bytes.
+/// Size limit of a user name or a password.
 const WORD_BYTES_MAXIMUM: usize = 512;
 
 /// What everybody may know who can reach the console.
@@ -81,7 +81,7 @@ pub(crate) async fn log_in(
     })?;
     let is_sane = |word: &str| !word.is_empty() && word.len() <= WORD_BYTES_MAXIMUM && !word.contains('\0');
     let is_askable = is_sane(&user) && is_sane(&password) && !user.starts_with('-');
-    // The answer counts also where nobody waits for it any more.
+    // Check in a separate task, so that the attempt is counted even if the client disconnects.
     let (asking, name) = (Arc::clone(&console), user.clone());
     let asked = tokio::spawn(async move {
         let verdict = match is_askable {

@@ -1,4 +1,4 @@
-//! The hosts' networks and storage, and the site file. This host's daemon has root do the work.
+//! Routes for the hosts' networks and storage, and for the site file. The local daemon has the work done as root.
 
 use std::sync::Arc;
 
@@ -100,14 +100,14 @@ impl SiteWish {
     }
 }
 
-/// Asks the host of this console.
+/// Sends a request to the host that this console runs on.
 pub(crate) fn here<T: DeserializeOwned>(cluster: &mut Cluster, inquiry: Inquiry) -> Result<T, Failure> {
     let host = cluster.running()?.status()?.host;
     cluster.inquire(&host, inquiry)
 }
 
 fn host(facts: Facts) -> SiteHost {
-    // The interfaces of guests come and go.
+    // Omit the interfaces of VMs, which come and go.
     let is_of_guest =
         |name: &str| ["vnet", "vif", "tap", "macvtap"].iter().any(|start| name.starts_with(start));
     let links = facts

@@ -1,4 +1,4 @@
-//! The event log with its causes, and the plans of the past.
+//! Routes for the event log and for past transitions. Events are grouped by their root cause into "stories".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,9 +20,10 @@ use crate::answers::Refused;
 use crate::past::{PastView, is_told};
 use crate::server::Console;
 
-/// So many steps of a plan are drawn.
+/// Limit of the steps of a plan that are returned for drawing.
 const STEPS_MAXIMUM: usize = 200;
-/// A saved input has the second in which it was planned, and its event may come in the next.
+/// Tolerance for matching a saved scheduler input to its event. The input records the second in which it was planned, and the
+/// event may be logged in the next.
 const SAME_PLAN_SECONDS: u64 = 2;
 
 #[derive(Debug, Deserialize)]
@@ -93,7 +94,8 @@ pub(crate) struct PlanStep {
     after: BTreeSet<u32>,
 }
 
-/// Each host keeps its own log and inputs. Another host's need write permission for all resources.
+/// Whether `host` is the local host. Each host keeps its own event log and scheduler inputs. Reading those of another host
+/// requires write permission for all resources.
 fn is_own(cluster: &mut Cluster, host: &str) -> Result<bool, Failure> {
     Ok(cluster.running()?.status()?.host == host)
 }
@@ -111,12 +113,13 @@ fn happenings(events: &[Event]) -> Vec<Happening> {
                 losses.insert(story);
                 unplanned = Some(story);
             }
-            // The first plan of a new coordinator names only its oldest causes.
+            // The first plan of a new coordinator names only its oldest causes, so attribute it to the host loss that has no plan
+            // yet.
             "plan" => story = unplanned.take().unwrap_or(story),
             "settled" => unplanned = None,
             _ => {}
         }
-        // A change of the view says nothing by itself.
+        // A membership change explains nothing by itself, so it is never a root cause.
         if event.kind != "view" {
             stories.insert(event.number, story);
         }
@@ -218,7 +221,7 @@ pub(crate) async fn plan(
             false => cluster.inquire(&host, Inquiry::Input(number))?,
         };
         let cib = Cib::parse(&xml).map_err(|error| Failure::Unreadable(error.to_string()))?;
-        // A daemon counts from its start, so a later plan may have the same number.
+        // Transition numbers restart with the daemon, so a later plan may have the same number. Compare the time too.
         let date = cib.root().attribute("execution-date").and_then(|date| date.parse::<u64>().ok());
         let gone = || {
             Refused::new(

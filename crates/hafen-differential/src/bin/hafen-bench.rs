@@ -1,4 +1,4 @@
-//! shell: measures the scheduler, and Debian's `crm_simulate` beside it. See `./dev bench scheduler`.
+//! Shell: benchmarks the scheduler against Debian's `crm_simulate`. See `./dev bench scheduler`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 use std::fs;
@@ -95,9 +95,9 @@ fn main() -> ExitCode {
 }
 
 struct Bench {
-    /// Ours, up to its own words.
+    /// Command that runs Hafen's `crm_simulate`, without its arguments.
     program: Vec<String>,
-    /// Where the files are, seen from outside of the oracle's root.
+    /// Temporary directory for the CIB and the graph, outside the oracle's chroot.
     folder: PathBuf,
     oracle: Option<Oracle>,
 }
@@ -108,18 +108,18 @@ impl Drop for Bench {
     }
 }
 
-/// What one CIB costs.
+/// Measurements for one CIB.
 struct Row {
     size: (usize, usize),
     state: State,
-    /// From the file to the written graph.
+    /// Cost of Hafen's run, from reading the CIB file to writing the transition graph.
     ours: Cost,
     theirs: Option<Cost>,
-    /// From a CIB in memory to its plan.
+    /// CPU seconds to compute the plan for a CIB in memory.
     plan_s: f64,
-    /// To the plan, and nothing else.
+    /// Cost of a run that only computes the plan (`-R`).
     planned: Cost,
-    /// The plan played out, too.
+    /// Cost of a run that also simulates the plan (`-S`).
     played: Cost,
 }
 
@@ -250,7 +250,7 @@ impl Row {
     }
 }
 
-/// How the costs of the largest CIBs stand to those of a tenth of the machines.
+/// Prints how much more CPU time 10,000 VMs take than 1,000.
 fn growth(rows: &[Row]) {
     let of = |machines: usize| rows.iter().filter(move |row| row.size == (32, machines));
     for (small, large) in of(1000).zip(of(10_000)) {

@@ -1,10 +1,10 @@
-//! The pattern of a cluster with remote nodes: each has a connection, and one service that prefers it.
+//! Benchmark CIBs with remote nodes. Each remote node has a connection resource, and one service that prefers it.
 
 use std::fmt::Write as _;
 
 use super::{Agent, Book, State, device, locks};
 
-/// The CIB of so many hosts and remote nodes. Every service was probed on every node.
+/// Returns the CIB for the given numbers of hosts and remote nodes. Every service was probed on every node.
 #[must_use]
 pub fn remote_cib(hosts: usize, remotes: usize, state: State) -> String {
     let mut book = Book::begin(hosts, state);
@@ -21,7 +21,7 @@ pub fn remote_cib(hosts: usize, remotes: usize, state: State) -> String {
         );
     }
     book.begin_status();
-    // What a node knows, by its number among the hosts or else among the remote nodes.
+    // Writes the history of a host or, if `host` is `None`, of the remote node with the number `remote`.
     let histories = |book: &mut Book, host: Option<usize>, remote: usize| {
         if let Some(host) = host.filter(|_| state != State::Stopped) {
             book.history(&device("fence", 1), host, host == 2);

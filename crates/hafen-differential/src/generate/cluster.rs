@@ -1,4 +1,4 @@
-//! Options of the cluster, its hosts, defaults and fencing levels.
+//! Generates the cluster options, hosts, defaults and fencing levels.
 
 use super::rules::Place;
 use super::{Fate, Node, World};

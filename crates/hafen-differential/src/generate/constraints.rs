@@ -1,4 +1,4 @@
-//! Locations, orderings, colocations, tickets.
+//! Generates location, ordering, colocation and ticket constraints.
 
 use super::rules::Place;
 use super::{Top, World};
@@ -90,7 +90,7 @@ impl World {
         tree
     }
 
-    /// Something that constraints can name.
+    /// Picks an ID that a constraint can refer to: a resource, a tag or the template.
     fn anything(&mut self) -> String {
         if self.wished(Theme::Tags) && !self.tags.is_empty() && self.dice.chance(400) {
             return self.tags[self.dice.below(self.tags.len())].0.clone();
@@ -100,7 +100,7 @@ impl World {
         }
         let top = self.tops[self.dice.below(self.tops.len())].clone();
         if top.device && self.dice.chance(700) {
-            // Devices are rarely bound.
+            // Fence devices rarely have constraints, so draw again.
             return self.tops[self.dice.below(self.tops.len())].id.clone();
         }
         if top.group.is_some() && !top.clone && self.dice.chance(150) {
@@ -110,7 +110,7 @@ impl World {
         top.id
     }
 
-    /// Two different things. Mostly in the order in which they stand in the configuration, so that loops are rare.
+    /// Picks two IDs with no resource in common. They are mostly in configuration order, so that cycles are rare.
     fn pair(&mut self) -> Option<(String, String)> {
         let first = self.anything();
         let others: Vec<String> = (0..4).map(|_| self.anything()).collect();
@@ -119,7 +119,7 @@ impl World {
         if backwards && !self.dice.chance(15) { Some((then, first)) } else { Some((first, then)) }
     }
 
-    /// The places of the resources at the top that a name stands for; a template stands for none.
+    /// Returns the indexes of the top-level resources that an ID refers to. A template refers to none.
     fn homes(&self, id: &str) -> Vec<usize> {
         if let Some((_, members)) = self.tags.iter().find(|(tag, _)| tag == id) {
             return members.iter().flat_map(|member| self.homes(member)).collect();
@@ -128,13 +128,13 @@ impl World {
         self.tops.iter().position(is_home).into_iter().collect()
     }
 
-    /// Whether two names have no resource in common.
+    /// Whether two IDs refer to different top-level resources only.
     fn apart(&self, first: &str, second: &str) -> bool {
         let (first, second) = (self.homes(first), self.homes(second));
         !first.is_empty() && !second.is_empty() && first.iter().all(|home| !second.contains(home))
     }
 
-    /// Some different resources.
+    /// Picks up to `most` distinct resources.
     fn several(&mut self, most: usize) -> Vec<String> {
         let mut found: Vec<String> = Vec::new();
         for _ in 0..most {
@@ -252,7 +252,7 @@ impl World {
         Some(tree)
     }
 
-    /// Sets of resources; at least two resources in all.
+    /// Generates resource sets with at least two resources in total.
     fn sets(&mut self, ordering: bool) -> Option<Vec<Tree>> {
         let several = self.several(5);
         if several.len() < 2 {

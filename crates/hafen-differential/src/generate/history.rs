@@ -1,4 +1,4 @@
-//! The status: hosts, their records of operations, their transient attributes, tickets.
+//! Generates the status section: node states, operation history, transient attributes and tickets.
 
 use super::past::{Entry, State};
 use super::pen::{Pen, Result, Stale, UNKNOWN, one_off, write_with};
@@ -33,7 +33,7 @@ impl World {
         status
     }
 
-    /// The `node_state` of a member, still empty.
+    /// Returns the `node_state` of a cluster node, without children.
     fn member_state(&mut self, known: &Node) -> Tree {
         let stamps = self.dice.chance(if self.wished(Theme::PendingTimeout) { 700 } else { 200 });
         let since = NOW - self.dice.pick(&[30, 300, 5000]);
@@ -108,7 +108,7 @@ impl World {
         self.nodes[host].transient.extend(pairs);
     }
 
-    /// A failure's attributes.
+    /// Adds the `fail-count` and `last-failure` attributes of a failure, except in a few random cases.
     fn count_failure(&mut self, entry: &Entry, task: &str, interval_ms: i64, time: i64) {
         if self.dice.chance(60) {
             return;
@@ -176,7 +176,7 @@ impl World {
         }
     }
 
-    /// What ran before.
+    /// Writes the history up to the point where the resource is active.
     fn write_begin(&mut self, pen: &mut Pen<'_>, entry: &Entry) {
         if self.dice.chance(900) {
             pen.last("start", 0);
@@ -184,7 +184,7 @@ impl World {
             pen.probe(0);
         }
         if self.dice.chance(40) && !entry.device {
-            // An earlier failure that was overcome.
+            // An earlier failure from which the resource has recovered.
             pen.write("last_failure_0", &one_off("start", 1), &[]);
             let time = pen.time;
             self.count_failure(entry, "start", 0, time);

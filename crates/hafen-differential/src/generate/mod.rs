@@ -1,5 +1,5 @@
-//! Makes a CIB from a seed: a small cluster with something of every theme, valid, and most of the time with a past that
-//! a real cluster could have had.
+//! Generates a valid CIB of a small cluster from a seed. Any theme can occur in it, and its history is usually one that a real
+//! cluster could have.
 
 mod cluster;
 mod constraints;
@@ -17,26 +17,25 @@ use crate::dice::Dice;
 use crate::themes::{THEMES, Theme};
 use crate::tree::Tree;
 
-/// The time of all CIBs, seconds since 1970.
+/// The current time of all CIBs, in seconds since 1970.
 pub const NOW: i64 = 1_700_000_000;
 
-/// In how many of 1,000 CIBs there are remote nodes; likewise guest nodes, and bundles.
+/// Share of the CIBs that have remote nodes. The same share applies to guest nodes and to bundles.
 const REMOTE_PER_MILLE: usize = 65;
 
-/// What becomes of a host.
+/// The membership state of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
-    /// A member like any other.
     Online,
-    /// Left in order.
+    /// Shut down cleanly.
     Off,
     /// Lost from the membership.
     Lost,
-    /// In the membership, but its daemon is not.
+    /// In the membership, but its daemon is gone.
     Dead,
-    /// In the membership, its daemon is not yet.
+    /// In the membership, but its daemon has not joined yet.
     Pending,
-    /// Known from the configuration alone.
+    /// Configured, but absent from the status.
     Unseen,
 }
 
@@ -46,7 +45,7 @@ impl Fate {
     }
 }
 
-/// How a node without a cluster stack is reached.
+/// The kind of a node without a cluster stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Link {
     Remote,
@@ -54,14 +53,14 @@ enum Link {
     Bundle,
 }
 
-/// A host.
+/// A host, or a remote, guest or bundle node.
 #[derive(Clone, Debug)]
 struct Node {
     id: String,
     name: String,
     fate: Fate,
     link: Option<Link>,
-    /// It has been asked to leave.
+    /// Whether the node has the `shutdown` attribute.
     leaving: bool,
     /// Transient attributes.
     transient: Vec<(String, String)>,
@@ -76,7 +75,7 @@ struct Recurring {
     parameters: Vec<(String, String)>,
 }
 
-/// A primitive, with what its history must know.
+/// A primitive, with the data that is needed to generate its history.
 #[derive(Clone, Debug)]
 struct Primitive {
     id: String,
@@ -89,7 +88,7 @@ struct Primitive {
     reloadable: bool,
 }
 
-/// What a resource at the top is made of.
+/// A top-level resource.
 #[derive(Clone, Debug, Default)]
 struct Top {
     id: String,
@@ -101,11 +100,11 @@ struct Top {
     max: Option<usize>,
     promoted_max: usize,
     device: bool,
-    /// Its past is that of its stacks.
+    /// Whether the resource's history is generated from its stacks (`remote::Stack`).
     has_stacks: bool,
 }
 
-/// What is being made.
+/// The generator's state for one CIB. `wishes` are the themes that this CIB favours.
 struct World {
     dice: Dice,
     wishes: BTreeSet<Theme>,
@@ -114,21 +113,21 @@ struct World {
     primitives: Vec<Primitive>,
     tops: Vec<Top>,
     stacks: Vec<remote::Stack>,
-    /// Tags with what they are on.
+    /// Each tag's ID and its members.
     tags: Vec<(String, Vec<String>)>,
-    /// Whether there is a template that constraints can name.
+    /// Whether there is a template that constraints can refer to.
     has_template: bool,
     tickets: Vec<&'static str>,
     fencing: bool,
 }
 
-/// The CIB of a seed.
+/// Generates the CIB of a seed.
 #[must_use]
 pub fn generate(seed: u64) -> Tree {
     let mut dice = Dice::new(seed);
     let (remote, plain): (Vec<Theme>, Vec<Theme>) = THEMES.iter().partition(|theme| theme.area() == "remote");
     let mut wishes: BTreeSet<Theme> = (0..dice.within(2, 7)).map(|_| dice.pick(&plain)).collect();
-    // These come only when they are wished for, so they have a share of their own.
+    // The remote themes occur only when they are selected, so they get their own share.
     let mut other = Dice::new(!seed);
     wishes.extend(remote.into_iter().filter(|_| other.chance(REMOTE_PER_MILLE)));
     let mut world = World {
@@ -150,7 +149,7 @@ pub fn generate(seed: u64) -> Tree {
 }
 
 impl World {
-    /// Whether to have something of a theme: mostly where it was wished for, else by a chance in a thousand.
+    /// Decides whether to use a theme: 85% of the time if it is selected for this CIB, else with a chance of `per_mille`.
     fn on(&mut self, theme: Theme, per_mille: usize) -> bool {
         let chance = if self.wishes.contains(&theme) { 850 } else { per_mille };
         self.dice.chance(chance)
@@ -160,13 +159,13 @@ impl World {
         self.wishes.contains(&theme)
     }
 
-    /// An id that nothing else has.
+    /// Returns a new unique ID.
     fn id(&mut self, prefix: &str) -> String {
         self.next_id += 1;
         format!("{prefix}-{}", self.next_id)
     }
 
-    /// A set of pairs.
+    /// Returns a set of `nvpair` elements.
     fn nvset(&mut self, tag: &str, pairs: &[(&str, String)]) -> Tree {
         let mut set = Tree::new(tag).with("id", self.id("set"));
         for (name, value) in pairs {

@@ -1,49 +1,48 @@
-//! What each host has done with each resource.
+//! Chooses the state of each resource on each host, from which the operation history is written.
 
 use super::{Fate, Link, Top, World};
 use crate::themes::Theme;
 
-/// Where a resource stands at a host.
+/// The state of a resource on a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// Nobody has looked.
+    /// Not probed.
     Absent,
-    /// A probe found this.
+    /// A probe returned this exit code.
     Probed(i32),
     Stopped,
     Active,
     /// Running, found by a probe.
     Found,
     Promoted,
-    /// It was promoted, and is not any more.
     Demoted,
     FailedMonitor(i32),
     FailedStart(i32),
-    /// The start failed, and it was stopped then.
+    /// The start failed with this exit code, and the resource was then stopped.
     GivenUp(i32),
     FailedStop,
     FailedPromote,
     FailedDemote,
-    /// An operation is under way.
+    /// This operation is pending.
     Busy(&'static str),
-    /// A migration to that host is under way.
+    /// `migrate_to` to that host is pending.
     Leaving(usize),
-    /// It has left for that host.
+    /// `migrate_to` to that host has succeeded.
     Left(usize),
-    /// And its rest was stopped.
+    /// The resource has migrated to that host, and the stop on the source has completed.
     LeftAndStopped(usize),
     FailedToLeave(usize),
-    /// From that host, under way.
+    /// `migrate_from` from that host is pending.
     Arriving(usize),
     Arrived(usize),
     FailedToArrive(usize),
 }
 
-/// A resource's record at a host.
+/// A resource's history entry on a host.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) host: usize,
-    /// The id that history uses.
+    /// The ID in the history. For a clone it may have an instance number.
     pub(super) id: String,
     pub(super) primitive: usize,
     pub(super) state: State,
@@ -51,7 +50,7 @@ pub(super) struct Entry {
     pub(super) device: bool,
 }
 
-/// How far the cluster has come.
+/// How many resources have been started: none, some, or nearly all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Fresh,
@@ -64,7 +63,7 @@ impl World {
         let phase = self.dice.weighted(&[(Phase::Settled, 60), (Phase::Mixed, 30), (Phase::Fresh, 10)]);
         let mut hosts: Vec<usize> =
             (0..self.nodes.len()).filter(|host| self.nodes[*host].fate.has_history()).collect();
-        // A host that has just come knows nothing.
+        // A host that has just joined has no history.
         let fresh = if self.wished(Theme::Probes) { 300 } else { 30 };
         hosts.retain(|_| !self.dice.chance(fresh));
         hosts.retain(|host| self.nodes[*host].link != Some(Link::Bundle));
@@ -150,7 +149,7 @@ impl World {
         }
     }
 
-    /// What history knows and the configuration does not.
+    /// Adds the history of an orphan, a resource that is not in the configuration.
     fn orphans(&mut self, hosts: &[usize], entries: &mut Vec<Entry>) {
         if hosts.is_empty() || self.primitives.is_empty() || !self.on(Theme::Orphans, 20) {
             return;
@@ -169,7 +168,7 @@ impl World {
         }
     }
 
-    /// A host that left may have left its records.
+    /// Adds history for some hosts that have shut down.
     fn off_hosts(&mut self, entries: &mut Vec<Entry>) {
         for host in 0..self.nodes.len() {
             let keeps = if self.wished(Theme::ShutdownLocks) { 900 } else { 400 };

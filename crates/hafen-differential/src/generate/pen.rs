@@ -1,4 +1,4 @@
-//! Writes one resource's record at one host.
+//! Writes the operation history of one resource on one host.
 
 use hafen_scheduler::parameters_digest;
 
@@ -6,22 +6,22 @@ use super::{Primitive, Recurring};
 use crate::tree::Tree;
 
 const UUID: &str = "0a0a0a0a-0000-4000-8000-000000000000";
-/// What stands for a result that is not known yet.
+/// The exit code of a pending operation.
 pub(super) const UNKNOWN: i32 = 193;
 
-/// How the parameters of the past differ from those of today.
+/// How the parameters in the history's digests differ from the configured ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stale {
     No,
-    /// The one that can be reloaded.
+    /// A reloadable parameter differs.
     Parameter,
-    /// The one that needs a restart.
+    /// A parameter that needs a restart differs.
     Other,
-    /// The timeout of recurring operations.
+    /// The timeout of recurring operations differs.
     Timeout,
 }
 
-/// Writes one resource's record at one host.
+/// Builds the `lrm_rsc_op` entries of one resource on one host.
 pub(super) struct Pen<'a> {
     pub(super) primitive: &'a Primitive,
     pub(super) id: String,
@@ -33,7 +33,7 @@ pub(super) struct Pen<'a> {
     pub(super) made: Vec<Tree>,
 }
 
-/// What is to be written of an operation.
+/// An operation and its result, to be written to the history.
 pub(super) struct Result<'a> {
     pub(super) task: &'a str,
     pub(super) interval_ms: i64,
@@ -131,7 +131,7 @@ impl Pen<'_> {
         }
     }
 
-    /// The operations that watch it in its role.
+    /// Writes the recurring monitors of the resource's role.
     pub(super) fn monitors(&mut self, promoted: bool) {
         for recurring in self.primitive.recurring.clone() {
             let suits = match recurring.role {

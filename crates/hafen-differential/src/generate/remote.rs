@@ -1,4 +1,4 @@
-//! Remote nodes, guest nodes and bundles, with the pasts of their connections and containers.
+//! Generates remote nodes, guest nodes and bundles, with the history of their connections and containers.
 
 use super::past::{Entry, State};
 use super::{Fate, Link, NOW, Node, Primitive, Recurring, Top, World};
@@ -8,14 +8,14 @@ use crate::tree::Tree;
 const FATES: [(Fate, usize); 4] = [(Fate::Online, 70), (Fate::Lost, 12), (Fate::Off, 10), (Fate::Unseen, 8)];
 const CONTROL_PORT: &str = "3121";
 
-/// Primitives that run together on a member, and the node that the last of them connects to.
+/// Primitives that run together on a cluster node, and the node that the last of them connects to.
 #[derive(Clone, Debug)]
 pub(super) struct Stack {
     primitives: Vec<usize>,
     node: Option<usize>,
-    /// What runs on that node in a bundle, and whether it is promotable and promoted.
+    /// In a bundle, the primitive that runs on that node: its index, whether it is promotable, and whether it is promoted.
     inside: Option<(usize, bool, bool)>,
-    /// Where it runs, counted among the members with a past.
+    /// The stack's host, as an index into the cluster nodes that have a history, modulo their number.
     place: usize,
 }
 
@@ -24,7 +24,7 @@ fn owned(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 impl World {
-    /// Adds remote and guest nodes. Some of them are listed, with attributes.
+    /// Adds remote and guest nodes. Some of them also get a `node` element with attributes.
     pub(super) fn make_remote_nodes(&mut self, list: &mut Tree, capacity: bool) {
         for (theme, link, prefix) in
             [(Theme::RemoteNodes, Link::Remote, "remote"), (Theme::GuestNodes, Link::Guest, "guest")]
@@ -57,7 +57,7 @@ impl World {
         self.nodes.len() - 1
     }
 
-    /// The connections and machines of those nodes, and bundles.
+    /// Generates the remote nodes' connections, the guest nodes' VMs, and bundles.
     pub(super) fn make_remote_resources(&mut self) -> Vec<Tree> {
         let mut made = Vec::new();
         for node in 0..self.nodes.len() {
@@ -108,7 +108,7 @@ impl World {
         tree
     }
 
-    /// A primitive that only the history names.
+    /// Adds an implicit primitive, which appears only in the history. Returns its index.
     fn implied(&mut self, id: String, agent: &'static str, parameters: Vec<(String, String)>) -> usize {
         let (provider, interval_ms, timeout_ms) =
             if agent == "remote" { ("pacemaker", 30_000, 30_000) } else { ("heartbeat", 60_000, 20_000) };
@@ -189,7 +189,7 @@ impl World {
         }
     }
 
-    /// The pasts of connections and of what they lead to, as the fates of their nodes want them.
+    /// Adds the history of the connections and of the resources behind them, consistent with the state of their nodes.
     pub(super) fn place_stacks(&mut self, members: &[usize], entries: &mut Vec<Entry>) {
         for stack in self.stacks.clone() {
             let fate = stack.node.map_or(Fate::Online, |node| self.nodes[node].fate);
@@ -230,7 +230,7 @@ impl World {
         }
     }
 
-    /// The `node_state` of a node without a cluster stack, still empty.
+    /// Returns the `node_state` of a node without a cluster stack, without children.
     pub(super) fn linked_state(&mut self, node: &Node) -> Tree {
         let tree =
             Tree::new("node_state").with("id", &node.id).with("uname", &node.name).with("remote_node", true);
@@ -239,7 +239,7 @@ impl World {
     }
 }
 
-/// What Pacemaker gives to the agent of such a container: the history needs their digest.
+/// Returns the parameters that Pacemaker passes to a bundle's container agent. The history needs their digest.
 fn container_parameters(
     bundle: &str,
     number: usize,

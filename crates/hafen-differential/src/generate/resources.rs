@@ -1,11 +1,11 @@
-//! Primitives, groups, clones, templates, tags.
+//! Generates primitives, groups, clones, templates and tags.
 
 use super::rules::Place;
 use super::{Primitive, Recurring, Top, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
-/// What to make.
+/// The kind of a top-level resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Primitive,
@@ -16,7 +16,7 @@ enum Kind {
     Device,
 }
 
-/// Class, provider, type, and whether it can be promoted.
+/// Class, provider and type.
 type Agent = (&'static str, Option<&'static str>, &'static str);
 
 const AGENTS: [(Agent, usize); 5] = [
@@ -431,7 +431,7 @@ impl World {
             return;
         }
         if value == "ban" {
-            // The schema knows these only as meta-attributes, and the scheduler only the first.
+            // The schema allows these values only as meta-attributes, and the scheduler recognises only the first.
             let said = self.dice.weighted(&[("migrate", 9), ("ban", 1)]);
             let set = self.nvset("meta_attributes", &[("on-fail", said.into())]);
             op.children.push(set);

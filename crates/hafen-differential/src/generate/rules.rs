@@ -1,4 +1,4 @@
-//! Rules: of dates, of attributes, of resources and operations.
+//! Generates rules with date, attribute, resource and operation expressions.
 
 use super::World;
 use crate::themes::Theme;
@@ -41,18 +41,18 @@ const LATER: &[&str] = &[
     "20231114 221321",
 ];
 
-/// Where a rule stands: what may be in it.
+/// The context of a rule, which decides the expressions that it may contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
     /// In a location constraint.
     Location,
-    /// Where only the time counts.
+    /// A context that allows only date expressions.
     Dates,
     /// In a resource's parameters.
     Parameters,
-    /// In the defaults of resources.
+    /// In `rsc_defaults`.
     Resources,
-    /// In the defaults of operations.
+    /// In `op_defaults`.
     Operations,
 }
 

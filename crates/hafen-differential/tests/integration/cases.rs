@@ -1,5 +1,5 @@
-//! Cases with remote nodes, guest nodes and bundles, decided as `crm_simulate` does on a file: a folder a case, with a CIB and the
-//! oracle's graph. `--cib FILE --shrink 0 --cases FOLDER` writes one.
+//! Tests that cases with remote nodes, guest nodes and bundles give the same graph as `crm_simulate` on a file. Each case is a
+//! folder with a CIB and the oracle's graph. `--cib FILE --shrink 0 --cases FOLDER` writes one.
 
 use std::fs;
 use std::path::Path;

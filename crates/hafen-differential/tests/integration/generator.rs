@@ -1,11 +1,11 @@
-//! What the generator promises.
+//! Tests the guarantees of the CIB generator.
 
 use hafen_differential::generate::generate;
 use hafen_differential::play::survey;
 use hafen_differential::themes::THEMES;
 use hafen_differential::tree::Tree;
 
-/// How many CIBs are looked at.
+/// Number of CIBs in the survey.
 const COUNT: u64 = 2000;
 
 #[test]

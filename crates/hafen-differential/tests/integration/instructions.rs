@@ -1,4 +1,4 @@
-//! test: how many instructions planning takes, counted by Valgrind: unlike time, that is the same on a busy machine.
+//! test: the cost of planning in instructions, counted by Valgrind. Unlike time, the count does not depend on system load.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,18 +8,19 @@ use std::process::Command;
 
 use hafen_differential::book::{State, cib};
 
-/// Millions of instructions of each state, in the build that tests use: what gets slower there has become slower.
+/// File with the recorded count of each state, in millions of instructions. The counts are for the test build, whose regressions
+/// are real ones too.
 const COUNTS: &str = "tests/integration/instructions.txt";
-/// How far a count may go beyond the one that was written down.
+/// Factor by which a count may exceed the recorded one.
 const MORE: f64 = 1.05;
-/// The same under another compiler than the recorded one, which optimises differently.
+/// Replaces [`MORE`] if the compiler differs from the recorded one, because it optimises differently.
 const MORE_WITH_OTHER_COMPILER: f64 = 1.2;
-/// What twice the machines may take: what grows with their square takes four times.
+/// Largest allowed cost factor for twice the VMs. Quadratic growth would give 4.
 const TWICE: f64 = 2.6;
-/// Set to anything, it has the counts written down anew.
+/// Environment variable that, if set, makes the test record the counts again.
 const RENEW: &str = "HAFEN_RENEW";
 
-/// Files of one test, removed when it is over.
+/// A temporary folder that is removed on drop.
 struct Folder(PathBuf);
 
 impl Drop for Folder {
@@ -28,13 +29,13 @@ impl Drop for Folder {
     }
 }
 
-/// The compiler, on which the counts depend.
+/// Returns the compiler version, on which the counts depend.
 fn compiler() -> String {
     let output = Command::new("rustc").arg("--version").output().expect("rustc runs");
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-/// Millions of instructions from a CIB in a file to its written graph.
+/// Returns the cost of reading a CIB file, planning and writing the graph, in millions of instructions.
 fn count(hosts: usize, machines: usize, state: State) -> f64 {
     let name = format!("hafen-instructions-{}-{machines}-{}", std::process::id(), state.name());
     let folder = Folder(std::env::temp_dir().join(name));
@@ -56,7 +57,7 @@ fn count(hosts: usize, machines: usize, state: State) -> f64 {
     digits.parse::<f64>().expect("a number") / 1e6
 }
 
-/// A line for each count that exceeds its recorded one by more than is allowed.
+/// Returns one line for each count that exceeds its recorded value by more than the allowed factor.
 fn over_budget(recorded: &str, compiler: &str, counts: &[(State, f64)]) -> String {
     let mut lines = recorded.lines();
     let allowed = if lines.next() == Some(compiler) { MORE } else { MORE_WITH_OTHER_COMPILER };
@@ -116,7 +117,7 @@ fn planning_does_not_grow_with_the_square_of_the_machines() {
     if !hafen_testing::require_program("valgrind") {
         return;
     }
-    // The two in which most is done; the others take the same ways.
+    // These two states cause the most work. The others use the same code paths.
     for state in [State::Stopped, State::Changed] {
         let [once, twice] = [100, 200].map(|machines| count(16, machines, state));
         let times = twice / once;

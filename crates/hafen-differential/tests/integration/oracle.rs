@@ -1,15 +1,15 @@
-//! A short, bounded part of the differential test, where there is an oracle.
+//! A short run of the differential test, if an oracle is installed.
 
 use hafen_differential::graph::Level;
 use hafen_differential::oracle::Oracle;
 use hafen_differential::play::play;
 
-/// How many CIBs are played.
+/// Number of CIBs to compare.
 const COUNT: u64 = 300;
-/// How many of them may differ at `graph`: what is not understood yet. It may only become less.
+/// Number of CIBs whose graph may differ, for reasons that are not understood yet. This limit must never be raised.
 const DIFFERENCES: usize = 1;
 
-/// At how many of them the oracle itself may break down.
+/// Number of CIBs on which the oracle itself may abort.
 const ABORTS: u64 = 3;
 
 #[test]
@@ -22,7 +22,7 @@ fn the_oracle_agrees() {
     let summary =
         play(&oracle, (1, COUNT), Level::Graph, usize::MAX, &|_, _| {}).expect("the oracle answers");
     assert_eq!(summary.refused, 0, "{}", summary.refusal);
-    // Now and then an assertion of the oracle's own fails.
+    // The oracle occasionally fails one of its own assertions.
     assert!(summary.aborted <= ABORTS, "{} aborts of the oracle: {}", summary.aborted, summary.refusal);
     let seeds: Vec<&u64> = summary.differences.keys().collect();
     assert!(seeds.len() <= DIFFERENCES, "{} of {COUNT} differ: seeds {seeds:?}", seeds.len());

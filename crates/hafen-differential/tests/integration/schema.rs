@@ -1,5 +1,5 @@
-//! CIBs with one element or attribute deleted, renamed, moved or doubled: the tables of the schemas accept and refuse what
-//! libxml2 does by Debian's own, in every version.
+//! Mutates CIBs by deleting, renaming, moving or duplicating one element or attribute. For every schema version, Hafen's schema
+//! tables must accept the same CIBs as libxml2 does with Debian's schemas.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,16 +11,16 @@ use hafen_differential::tree::Tree;
 use rand::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64Mcg;
 
-/// How many CIBs the oracle is given at a time.
+/// Number of CIBs per call of the oracle.
 const BATCH: usize = 500;
-/// Where whole CIBs are; those of `schema` have what occurs seldom, by versions.
+/// Folders with complete CIBs. Those in `schema` contain rare constructs, by schema version.
 const FOLDERS: [&str; 4] =
     ["tests/integration/schema", "../hafen-scheduler/cases", "../hafen-reports/texts", "../hafen-cli/tools"];
-/// How many of those there are.
+/// Number of CIBs in the `schema` folder.
 const RARE: usize = 6;
-/// The last minor versions of the schema.
+/// Each major schema version with its last minor version.
 const VERSIONS: [(usize, usize); 4] = [(1, 3), (2, 10), (3, 10), (4, 0)];
-/// What an attribute may be renamed to.
+/// New names for a renamed attribute.
 const NAMES: [&str; 16] = [
     "id",
     "id-ref",
@@ -39,10 +39,10 @@ const NAMES: [&str; 16] = [
     "uname",
     "description",
 ];
-/// What an attribute's value may become.
+/// New values for a changed attribute.
 const VALUES: [&str; 10] = ["", "0", "-1", "INFINITY", "true", "Master", "Promoted", "stop", "a b", "ocf"];
 
-/// How an element is reached from the top: by positions.
+/// Path from the root to an element, as child indices.
 type Place = Vec<usize>;
 
 struct Mutator {
@@ -58,7 +58,7 @@ impl Mutator {
         items[self.below(items.len())].clone()
     }
 
-    /// Changes one thing; says what. `None` where there was nothing to change.
+    /// Applies one random mutation, and returns its description. Returns `None` if there was nothing to change.
     fn change(&mut self, cib: &mut Tree) -> Option<String> {
         let configuration = cib.children.iter().position(|child| child.name == "configuration")?;
         let mut places = Vec::new();
@@ -90,8 +90,8 @@ impl Mutator {
                 if target.starts_with(&place) {
                     return None;
                 }
-                // Goes in before it is taken out, so that the places still hold: at the beginning only where that shifts
-                // nothing on the way.
+                // Insert before removing, so that the paths stay valid. Insert at the front only if that does not shift the
+                // source's path.
                 let moved = at(cib, &place).clone();
                 let first = self.below(2) == 1 && !place.starts_with(&target);
                 let inside = at(cib, &target).name.clone();
@@ -170,7 +170,7 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// CIBs that follow their schemas, without their states, which no schema looks at.
+/// Returns the CIBs that are valid under their schema. Their status sections are emptied, because no schema checks them.
 fn cibs() -> Vec<(PathBuf, Tree)> {
     let mut found = Vec::new();
     for folder in FOLDERS {
@@ -195,11 +195,11 @@ fn accepts(source: &str) -> bool {
     Cib::parse(source).is_ok_and(follows)
 }
 
-/// One CIB with one change, and what it was.
+/// Returns the XML of a CIB with one mutation, and a description of the mutation.
 fn made(seed: u64, all: &[(PathBuf, Tree)], rare: usize) -> (String, String) {
     let mut mutator = Mutator { source: Pcg64Mcg::seed_from_u64(seed) };
     loop {
-        // Every other one is one of those with what occurs seldom.
+        // Half of the time, choose among the CIBs with rare constructs.
         let end = if mutator.below(2) == 0 { rare } else { all.len() };
         let (path, tree) = &all[mutator.below(end)];
         let mut tree = tree.clone();

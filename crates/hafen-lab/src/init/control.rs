@@ -1,4 +1,4 @@
-//! Starting and stopping a host's services: a Unix socket of its first process, one JSON object a line.
+//! The control socket of a host's init, through which services are started and stopped. One JSON object per line.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -15,44 +15,39 @@ use serde::{Deserialize, Serialize};
 
 use crate::LabError;
 
-/// Where a host's first process listens.
+/// Path of the control socket inside a host.
 pub(crate) const SOCKET: &str = "/run/services.sock";
-/// Requests that wait to be looked at, at most.
+/// Limit of queued requests.
 const REQUESTS_MAXIMUM: usize = 64;
-/// Connections that are served at once; more are refused.
+/// Limit of concurrent connections. Further ones are refused.
 const CONNECTIONS_MAXIMUM: usize = 64;
-/// The longest line, in bytes.
 const LINE_BYTES_LIMIT: u64 = 64 * 1024;
-/// How long an answer may take: a restart is a stop and a start.
+/// Timeout for a reply. It must cover a restart, which is a stop and a start.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(150);
 
-/// What is done with a service.
+/// An action on a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ServiceAction {
-    /// It runs, and is started at each boot; done when it is ready.
+    /// Starts the service and enables it at boot. Completes when the service is ready.
     Start,
-    /// It does not run, and is not started at a boot; done when it has ended.
+    /// Stops the service and disables it at boot. Completes when the service has exited.
     Stop,
-    /// Stopped, then started.
     Restart,
-    /// What it does.
     Status,
 }
 
-/// An action and the service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ServiceRequest {
     pub(super) action: ServiceAction,
     pub(super) name: String,
 }
 
-/// How it went.
+/// The reply to a service request.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceAnswer {
-    /// `ok`, `error`, or the state that was asked for: `running`, `starting`, `stopping`, `restarting`, `stopped`.
+    /// `ok`, `error`, or for a status request the state: `running`, `starting`, `stopping`, `restarting`, `stopped`.
     pub result: String,
-    /// More about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
 }
@@ -67,17 +62,17 @@ impl ServiceAnswer {
     }
 }
 
-/// A request and who waits for its answer.
+/// A request and the channel for its reply.
 pub(super) type Order = (ServiceRequest, SyncSender<ServiceAnswer>);
 
-/// The requests to a host's services.
+/// The queue of incoming service requests.
 pub(super) struct Requests {
     orders: Receiver<Order>,
     wake: Arc<OwnedFd>,
 }
 
 impl Requests {
-    /// Listens.
+    /// Listens on the control socket.
     pub(super) fn open() -> Result<Self, LabError> {
         let wake = rustix::event::eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC);
         let wake = Arc::new(wake.map_err(LabError::errno("make", "an event"))?);
@@ -100,12 +95,12 @@ impl Requests {
         Ok(Self { orders, wake })
     }
 
-    /// What can be waited for.
+    /// Returns a descriptor that becomes readable when a request arrives.
     pub(super) fn descriptor(&self) -> BorrowedFd<'_> {
         self.wake.as_fd()
     }
 
-    /// The next request.
+    /// Returns the next queued request, without blocking.
     pub(super) fn next(&self) -> Option<Order> {
         let _ = rustix::io::read(&*self.wake, &mut [0; 8]);
         self.orders.try_recv().ok()
@@ -130,7 +125,7 @@ fn converse(stream: &UnixStream, orders: &SyncSender<Order>, wake: &OwnedFd) -> 
     (&mut &*stream).write_all(&line)
 }
 
-/// Asks the first process of the host that this process is in.
+/// Sends a request to the init of the host that this process runs in.
 pub fn ask(action: ServiceAction, name: &str) -> Result<ServiceAnswer, LabError> {
     if !fs::exists(SOCKET).unwrap_or(false) {
         return Err(LabError::State(

@@ -1,4 +1,4 @@
-//! Which services a host starts when it boots: kept on its disk.
+//! The set of services that a host starts at boot, stored on its disk.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,14 +8,14 @@ use super::Service;
 use super::mounts::DISK;
 use crate::LabSpec;
 
-/// The names of the services that start at a boot.
+/// The names of the services that start at boot.
 pub(super) struct Enabled {
     path: Option<PathBuf>,
     names: BTreeSet<String>,
 }
 
 impl Enabled {
-    /// What the host's disk says. Hosts without networks of their own start the same services at each boot.
+    /// Loads the set from the host's disk. Hosts without their own networks start the same services at every boot.
     pub(super) fn load(spec: &LabSpec, services: &[Service]) -> Self {
         let first = services.iter().filter(|service| service.enabled).map(|service| service.name.to_owned());
         let first = first.collect();
@@ -31,7 +31,7 @@ impl Enabled {
         self.names.contains(name)
     }
 
-    /// Keeps a set. What cannot be written is lost at the next boot, and said so.
+    /// Stores a new set. If writing fails, the error is logged and the change is lost at the next boot.
     pub(super) fn set(&mut self, names: impl Iterator<Item = String>) {
         let names: BTreeSet<String> = names.collect();
         if names == self.names {

@@ -1,11 +1,11 @@
-//! What a host finds on its disk at its first boot: a tree of files and links, made when the lab was set up.
+//! Installs a host's image at its first boot. The image is a tree of files and links that is built when the lab is set up.
 
 use std::fs;
 use std::path::Path;
 
 use crate::LabError;
 
-/// Copies a tree into another, files and links, with their permissions. A missing tree is empty.
+/// Copies a tree of files and links into another, with their permissions. A missing tree counts as empty.
 pub(super) fn install(from: &Path, to: &Path) -> Result<(), LabError> {
     let entries = match fs::read_dir(from) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),

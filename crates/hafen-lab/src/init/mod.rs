@@ -1,6 +1,6 @@
-//! A host's first process: makes the host out of its fresh namespaces, keeps its services running, reaps.
+//! A host's init (PID 1): sets up the host, supervises its services and reaps orphans.
 //!
-//! The switch starts it in new PID, mount, network, UTS and IPC namespaces. Its end is the host's power cut.
+//! The power switch starts it in new PID, mount, network, UTS and IPC namespaces. Killing it is the host's power cut.
 
 mod control;
 mod enabled;
@@ -29,13 +29,13 @@ use services::Supervised;
 
 pub use surroundings::{services, write_daemon_config};
 
-/// Where programs are looked for.
+/// Search path for programs.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/// The longest pause between two looks for orphans that have ended.
+/// Maximum interval between two checks for exited orphans.
 const REAP_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Makes the host's surroundings: its name, its own file systems, its interfaces. Only for the first process of a
-/// PID namespace: elsewhere it would change the machine itself.
+/// Sets up the host's name, file systems and interfaces. Fails unless this is PID 1 of a PID namespace: elsewhere it would change
+/// the machine itself.
 pub fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabError> {
     if std::process::id() != 1 {
         return Err(LabError::State(
@@ -56,8 +56,8 @@ pub fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabErr
     Ok(())
 }
 
-/// Keeps the host in the hub's ring for as long as this process lives, whether or not its daemon runs. Where hosts have
-/// networks of their own, Corosync does.
+/// Keeps the host in the hub's ring while this process lives, whether or not the daemon runs. On hosts with their own networks,
+/// Corosync does this instead.
 pub fn hold_ring(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabError> {
     if spec.net.is_some() {
         return Ok(());
@@ -68,7 +68,7 @@ pub fn hold_ring(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabE
     started.map(drop).map_err(LabError::system("start", "the thread of the ring"))
 }
 
-/// Starts the services that are enabled, does what is asked for, reaps all other children. Never returns in good order.
+/// Starts the enabled services, serves requests and reaps all children. Returns only on an error.
 pub fn serve(spec: &LabSpec, name: &str, services: Vec<Service>) -> Result<(), LabError> {
     let mut enabled = Enabled::load(spec, &services);
     let mut services: Vec<Supervised> = services
@@ -103,7 +103,7 @@ pub fn serve(spec: &LabSpec, name: &str, services: Vec<Service>) -> Result<(), L
     }
 }
 
-/// Waits until something has happened, or is due, or for a moment.
+/// Waits for an event or the next deadline, at most `REAP_INTERVAL`.
 fn wait(services: &[Supervised], requests: &Requests) {
     let now = Instant::now();
     let due = services.iter().filter_map(Supervised::due).min();
@@ -111,11 +111,11 @@ fn wait(services: &[Supervised], requests: &Requests) {
     let watched = services.iter().flat_map(Supervised::watched).chain([requests.descriptor()]);
     let mut events: Vec<PollFd<'_>> = watched.map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN)).collect();
     let pause = Timespec { tv_sec: 0, tv_nsec: i64::from(pause.subsec_nanos()) };
-    // An error means only that the look comes early.
+    // An error only makes the next iteration come early.
     let _ = rustix::event::poll(&mut events, Some(&pause));
 }
 
-/// The next child that has ended.
+/// Reaps the next child that has exited, without blocking.
 fn next_end() -> Option<(u32, WaitStatus)> {
     let (pid, status) = rustix::process::wait(WaitOptions::NOHANG).ok()??;
     Some((pid.as_raw_nonzero().get().unsigned_abs(), status))

@@ -1,4 +1,4 @@
-//! The file systems of a host: those of the machine, with its own ones over what a host must have for itself.
+//! The mounts of a host: the machine's file systems, with private mounts over everything that hosts must not share.
 
 use std::fs;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -12,30 +12,30 @@ use rustix::mount::{
 use crate::layout::{RUN, STORE};
 use crate::{LabError, LabSpec, Layout};
 
-/// Folders that are each host's own, empty at every boot, with the size of their file system.
+/// Private tmpfs mounts of each host, empty at every boot, with their mount options.
 const OWN_FOLDERS: [(&str, &std::ffi::CStr); 3] =
     [("/run", c"mode=755,size=128m"), ("/tmp", c"mode=1777,size=256m"), ("/dev/shm", c"mode=1777,size=256m")];
-/// Also empty at every boot where hosts have no networks of their own.
+/// A further tmpfs, for hosts without their own networks.
 const COROSYNC_FOLDER: (&str, &std::ffi::CStr) = ("/etc/corosync", c"mode=755,size=4m");
-/// Folders of which a host with a network of its own sees the machine's, and keeps what it changes on its own disk.
+/// Directories that a host with its own network overlays. It sees the machine's files, and its changes go to its own disk.
 const INSTALLED_FOLDERS: [&str; 4] = ["/etc", "/root", "/usr", "/var/lib"];
-/// Folders that services expect, empty at every boot.
+/// Directories that services expect, empty at every boot.
 const RUN_FOLDERS: [&str; 4] = ["/run/corosync", "/run/corosync-qdevice", "/run/corosync-qnetd", "/run/lock"];
-/// Folders in those that begin empty, whatever the machine has in there.
+/// Directories in the overlays that are emptied at the first boot, whatever the machine has in them.
 const EMPTY_FOLDERS: [&str; 5] =
     ["/etc/corosync", "/etc/hafen", "/etc/xen", "/var/lib/corosync", "/var/lib/hafen"];
-/// Where a host with a network of its own sees its whole disk.
+/// Mount point of the whole disk in a host with its own network.
 pub(super) const DISK: &str = "/run/disk";
-/// Where OCF agents keep their state; a real host's boot makes it (tmpfiles.d of resource-agents).
+/// State directory of OCF agents. On a real host it is created at boot (tmpfiles.d of resource-agents).
 const AGENTS_RUN: &str = "/run/resource-agents";
-/// What a host must not reach, because there is only one of it for all.
+/// Files that are hidden from hosts, because they act on the whole machine.
 const MASKED: [&str; 3] = ["/proc/sysrq-trigger", "/dev/watchdog", "/dev/watchdog0"];
 
-/// Makes the mounts of this (new) mount namespace those of a host.
+/// Sets up a host's mounts in the current mount namespace, which must be new.
 pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabError> {
     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
     mount_change("/", private).map_err(LabError::errno("make private", "/"))?;
-    // Held open across the mounts below: the lab's folder may lie under one of them.
+    // Keep these open across the mounts below, which may cover the lab's directory.
     let root = open_folder(layout.root())?;
     let disk = open_folder(&layout.disk(name))?;
     let libvirt = spec.libvirt().map(open_folder).transpose()?;
@@ -65,11 +65,12 @@ pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(),
     prepare_proc()
 }
 
-/// Lays the host's disk over what the machine has installed, and over unpacked packages. At its first boot the host is "installed".
+/// Overlays the host's disk on the machine's directories and on the unpacked packages. Installs the host's image at the first
+/// boot.
 fn lay_over(image: &Path, unpacked: Option<&OwnedFd>) -> Result<(), LabError> {
     let installed = Path::new(DISK).join("installed");
     let is_first = !installed.exists();
-    // A first boot that was cut off begins anew.
+    // An interrupted first boot starts from scratch.
     for folder in INSTALLED_FOLDERS {
         let part = format!("{DISK}/{}", folder.trim_start_matches('/').replace('/', "-"));
         let [upper, work] = ["upper", "work"].map(|kind| format!("{part}/{kind}"));
@@ -105,14 +106,14 @@ fn open_folder(path: &Path) -> Result<OwnedFd, LabError> {
     rustix::fs::openat(CWD, path, flags, Mode::empty()).map_err(LabError::errno("open", path))
 }
 
-/// Binds an open folder at a path, which is created where it is missing.
+/// Bind-mounts an open directory at `path`, which is created if it is missing.
 fn bind_open(folder: &OwnedFd, path: &Path) -> Result<(), LabError> {
     fs::create_dir_all(path).map_err(LabError::system("create", path))?;
     let source = format!("/proc/self/fd/{}", folder.as_raw_fd());
     mount_bind(source, path).map_err(LabError::errno("bind at", path))
 }
 
-/// `/proc` shows this PID namespace; its switches for the whole machine are out of reach.
+/// Mounts `/proc` for this PID namespace, and blocks access to its machine-wide controls.
 fn prepare_proc() -> Result<(), LabError> {
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     mount("proc", "/proc", "proc", flags, None).map_err(LabError::errno("mount", "/proc"))?;
@@ -123,7 +124,7 @@ fn prepare_proc() -> Result<(), LabError> {
     for path in MASKED.into_iter().filter(|path| Path::new(path).exists()) {
         mount_bind("/dev/null", path).map_err(LabError::errno("mask", path))?;
     }
-    // The interfaces that /sys shows are those of the namespace that mounts it. Agents that look there find their own.
+    // sysfs shows the interfaces of the namespace that mounts it. Mount it again, so that agents find the host's own.
     if let Err(error) = mount("sysfs", "/sys", "sysfs", flags, None) {
         eprintln!("{}: /sys stays the machine's: {error}", Path::new("/sys").display());
     }

@@ -7,15 +7,15 @@ use crate::net::address::{GATEWAY_ADDRESS, PREFIX_BITS, hardware_text};
 use crate::net::{Attachment, Link};
 use crate::{LabError, Layout};
 
-/// The loopback interface alone.
+/// Brings up only the loopback interface.
 pub(super) fn loopback(name: &str) {
     if let Err(detail) = ip("link set lo up\n") {
-        // A host without a loopback interface does all that the lab itself needs; agents for addresses will say so.
+        // The lab itself works without a loopback interface. Agents for IP addresses report their own errors.
         eprintln!("{name}: the loopback interface stays down (is iproute2 installed?): {detail}");
     }
 }
 
-/// Interfaces at the lab's switch.
+/// Attaches the host's interfaces to the frame switch, and configures them.
 pub(super) fn plug_in(layout: &Layout, name: &str, id: u32) -> Result<(), LabError> {
     Attachment::hold(&layout.switch_socket(), name)?;
     let mut script = "link set lo up\n".to_owned();
@@ -30,7 +30,7 @@ pub(super) fn plug_in(layout: &Layout, name: &str, id: u32) -> Result<(), LabErr
     ip(&script).map_err(|detail| LabError::Program { command: "ip -batch -".to_owned(), detail })
 }
 
-/// Runs a script of `ip`.
+/// Runs a batch script of `ip`.
 fn ip(script: &str) -> Result<(), String> {
     let mut command = Command::new("ip");
     command.args(["-batch", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped());

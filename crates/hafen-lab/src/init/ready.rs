@@ -1,4 +1,4 @@
-//! Services that say themselves when they are ready: a datagram `READY=1` to the socket that `NOTIFY_SOCKET` names.
+//! Readiness notification: a service sends the datagram `READY=1` to the socket in `NOTIFY_SOCKET`.
 
 use std::fs;
 use std::io;
@@ -8,37 +8,37 @@ use std::path::PathBuf;
 
 use rustix::fd::BorrowedFd;
 
-/// Where these sockets are.
+/// Directory of the notification sockets.
 const FOLDER: &str = "/run/notify";
-/// The longest message that is looked at, in bytes.
+/// Size of the receive buffer. Longer messages are truncated.
 const MESSAGE_BYTES: usize = 4096;
 
-/// The messages of one run of a service.
+/// The notification socket for one run of a service.
 pub(super) struct Notifications {
     socket: Option<(UnixDatagram, PathBuf)>,
 }
 
 impl Notifications {
-    /// For a service that says nothing it is ready at once.
+    /// Opens the socket. A service that does not notify gets none, and is ready at once.
     pub(super) fn open(service: &str, notifies: bool) -> io::Result<Self> {
         if !notifies {
             return Ok(Self { socket: None });
         }
         fs::create_dir_all(FOLDER)?;
         let path = PathBuf::from(FOLDER).join(service);
-        // That of an earlier run.
+        // Remove the socket of an earlier run.
         let _ = fs::remove_file(&path);
         let socket = UnixDatagram::bind(&path)?;
         socket.set_nonblocking(true)?;
         Ok(Self { socket: Some((socket, path)) })
     }
 
-    /// What the service is told of the socket.
+    /// Returns the environment variable that passes the socket to the service.
     pub(super) fn variable(&self) -> Option<(&'static str, &PathBuf)> {
         self.socket.as_ref().map(|(_, path)| ("NOTIFY_SOCKET", path))
     }
 
-    /// What can be waited for.
+    /// Returns the descriptor to poll.
     pub(super) fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         self.socket.as_ref().map(|(socket, _)| socket.as_fd())
     }

@@ -1,4 +1,4 @@
-//! Processes that a host keeps running, and their states.
+//! Supervises the services of a host.
 
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
@@ -12,35 +12,32 @@ use rustix::process::WaitStatus;
 use super::control::{ServiceAction, ServiceAnswer};
 use super::ready::Notifications;
 
-/// The first pause before a service is started again; each further one is twice as long.
+/// Initial delay before a service is restarted. It doubles with each failure.
 const PAUSE_MINIMUM: Duration = Duration::from_millis(200);
-/// No pause is longer.
 const PAUSE_MAXIMUM: Duration = Duration::from_secs(5);
-/// A service that ran this long begins with the shortest pause again.
+/// Run time after which a service's restart delay is reset to the minimum.
 const STEADY: Duration = Duration::from_secs(10);
-/// How long a service may take until it is ready, and until it has ended.
+/// Timeout for a service to become ready, or to exit.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Requests that wait for one service at the same time, at most.
+/// Limit of requests that wait for one service.
 const WAITERS_MAXIMUM: usize = 32;
 
-/// A program that a host runs by a name.
+/// A named program that a host runs.
 #[derive(Debug, Clone)]
 pub struct Service {
-    /// Its name in the host's console log, and to those who start and stop it.
+    /// The name in the host's console log and in service requests.
     pub name: &'static str,
-    /// Its executable.
     pub program: PathBuf,
-    /// Its arguments.
     pub arguments: Vec<String>,
-    /// Its whole environment.
+    /// The complete environment. Nothing is inherited.
     pub environment: Vec<(String, String)>,
-    /// It is started again whenever it ends in another way than with exit status 0.
+    /// Whether the service is restarted unless it exits with status 0.
     pub restart: bool,
-    /// It says when it is ready (`READY=1` to `NOTIFY_SOCKET`); else it is when it runs.
+    /// Whether the service reports readiness (`READY=1` to `NOTIFY_SOCKET`). Otherwise it is ready once started.
     pub notifies: bool,
-    /// It starts at the first boot.
+    /// Whether the service starts at the first boot.
     pub enabled: bool,
-    /// What ends it when it is to be started again at once.
+    /// The signal that stops the service for a restart.
     pub restart_signal: Signal,
     /// The service that must be ready before this one starts at boot or restarts, like systemd's `Requires=` with `After=`.
     pub after: Option<&'static str>,
@@ -55,18 +52,18 @@ enum State {
     AwaitingDependency,
 }
 
-/// A service and its present run.
+/// A service and its current state.
 pub(super) struct Supervised {
     pub(super) service: Service,
     host: String,
     state: State,
     pause: Duration,
-    /// Whether it is to start at the next boot.
+    /// Whether the service starts at the next boot.
     pub(super) enabled: bool,
     waiters: Vec<SyncSender<ServiceAnswer>>,
 }
 
-/// Does what is due for all services. A service must be listed behind its dependency.
+/// Advances the state of all services. A service must be listed after its dependency.
 pub(super) fn advance(services: &mut [Supervised]) {
     let mut ready = Vec::new();
     for one in services {
@@ -85,7 +82,7 @@ impl Supervised {
         Self { service, host: host.to_owned(), state, pause: PAUSE_MINIMUM, enabled, waiters: Vec::new() }
     }
 
-    /// When something is to be done at the latest.
+    /// Returns the service's next deadline.
     pub(super) fn due(&self) -> Option<Instant> {
         match self.state {
             State::Waiting { due } => Some(due),
@@ -94,7 +91,7 @@ impl Supervised {
         }
     }
 
-    /// What tells of its end, or that it is ready.
+    /// Returns the descriptors that signal the service's exit or readiness.
     pub(super) fn watched(&self) -> Vec<BorrowedFd<'_>> {
         match &self.state {
             State::Starting { handle, ready, .. } => {
@@ -114,7 +111,7 @@ impl Supervised {
         }
     }
 
-    /// Does what is due.
+    /// Starts the service if that is due, and handles readiness and timeouts.
     fn look(&mut self, now: Instant) {
         match &mut self.state {
             State::Waiting { due } if now >= *due => self.start(now),
@@ -154,7 +151,7 @@ impl Supervised {
             command.envs(self.service.environment.iter().map(|(name, value)| (name, value)));
             command.envs(ready.variable());
             command.stdin(Stdio::null()).current_dir("/").new_session();
-            // The child is reaped with all others, by its id: its handle is not needed.
+            // Init reaps all children by PID, so the `Child` is not needed.
             let pid = command.spawn()?.id();
             Ok((pid, PidFd::open(pid)?, ready))
         });
@@ -167,7 +164,7 @@ impl Supervised {
         }
     }
 
-    /// A child has ended: perhaps this one.
+    /// Handles the exit of a child, if it is this service's process.
     pub(super) fn ended(&mut self, child: u32, status: WaitStatus, now: Instant) {
         let (pid, since, again) = match &self.state {
             State::Starting { pid, .. } => (*pid, now, None),
@@ -217,7 +214,7 @@ impl Supervised {
         }
     }
 
-    /// Does what somebody asks for, who is answered when it is done.
+    /// Handles a request, and replies to `waiter` when it has completed.
     pub(super) fn request(&mut self, action: ServiceAction, now: Instant, waiter: SyncSender<ServiceAnswer>) {
         if action == ServiceAction::Status {
             let _ = waiter.try_send(self.status());
@@ -282,7 +279,7 @@ impl Supervised {
 
     fn answer(&mut self, answer: &ServiceAnswer) {
         for waiter in self.waiters.drain(..) {
-            // Whoever asked may be gone.
+            // The client may have disconnected.
             let _ = waiter.try_send(answer.clone());
         }
     }

@@ -1,4 +1,4 @@
-//! What the processes of a host are told.
+//! The daemon configuration, the services and the environment of a host.
 
 use std::fs;
 
@@ -50,7 +50,7 @@ pub fn write_daemon_config(layout: &Layout, spec: &LabSpec, name: &str) -> Resul
     text.and_then(|text| fs::write(&path, text)).map_err(LabError::system("write", &path))
 }
 
-/// The programs that a host runs: its daemon (which starts the executor), and what that needs.
+/// Returns the services of a host: its daemon, which starts the executor, and the daemon's dependencies.
 pub fn services(layout: &Layout, spec: &LabSpec, name: &str) -> Vec<Service> {
     match &spec.net {
         None => services_on_the_hub(layout, spec, name),
@@ -87,10 +87,10 @@ fn services_on_the_hub(layout: &Layout, spec: &LabSpec, name: &str) -> Vec<Servi
     ]
 }
 
-/// As the packages' units have them: Corosync stays ended, Hafen starts again.
+/// Returns the services of a host with its own network. As in the packages' units, Hafen is restarted and Corosync is not.
 fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str) -> Vec<Service> {
     let mut environment = environment(spec);
-    // All hosts share the machine's boot id: a host that was fenced would be taken for off when it is back.
+    // Each host needs its own boot ID. With the machine's, a fenced host would still count as off after its reboot.
     environment.push((BOOT_ID_VARIABLE.to_owned(), layout.boot_id(name).display().to_string()));
     let service = |name: &'static str, program: &str, arguments: &[&str]| Service {
         name,
@@ -107,8 +107,8 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
     let is_member = !net.bare && !is_device;
     let receiver = layout.receivers().join(format!("{name}.sock")).display().to_string();
     let plain = |service: Service| Service { restart: true, notifies: false, ..service };
-    // A unit has the first command as its `ExecStartPre=`.
-    // Corosync must not get real-time priority, which is its default: while it spins, the switch that it waits for would not run.
+    // The first command is an `ExecStartPre=` of the unit. Corosync must not get its default real-time priority: while it spins,
+    // it would starve the frame switch that it waits for.
     let corosync = [
         "-c",
         "/usr/bin/hafen ring-check && exec prlimit --rtprio=0 setpriv --bounding-set -sys_nice --inh-caps -sys_nice \
@@ -132,7 +132,8 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
             enabled: is_device,
             ..service("corosync-qnetd", "/usr/bin/corosync-qnetd", &["-f", "-s", "off"])
         },
-        // SIGTERM makes it leave, with all that it runs; SIGHUP ends it alone, and the next one goes on with what runs.
+        // SIGTERM makes the daemon drain the host and leave. SIGHUP ends only the daemon, and its successor takes over the
+        // resources.
         Service {
             enabled: is_member,
             restart_signal: Signal::HUP,

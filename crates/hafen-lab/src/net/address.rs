@@ -1,4 +1,4 @@
-//! The plan of names and addresses: everything follows from a host's number.
+//! The addressing scheme. All addresses of a host are derived from its ID.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A network that all hosts are on, by the name of its interface in each host.
+/// A network that connects all hosts, named after its interface.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Link {
@@ -14,15 +14,14 @@ pub enum Link {
     Eth0,
     /// The cluster's second link: 10.77.1.ID.
     Eth1,
-    /// The network of the users, with a gateway: 10.77.9.100+ID.
+    /// The users' network, with a gateway: 10.77.9.100+ID.
     Lan0,
 }
 
 impl Link {
-    /// All of them.
     pub const ALL: [Self; 3] = [Self::Eth0, Self::Eth1, Self::Lan0];
 
-    /// The name of its interface.
+    /// Returns the interface name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Eth0 => "eth0",
@@ -31,7 +30,7 @@ impl Link {
         }
     }
 
-    /// The address of a host on it.
+    /// Returns a host's address on this network.
     pub fn address(self, id: u32) -> Ipv4Addr {
         let number = u8::try_from(id).unwrap_or(u8::MAX);
         match self {
@@ -41,7 +40,7 @@ impl Link {
         }
     }
 
-    /// The hardware address of a host's interface on it.
+    /// Returns the MAC address of a host's interface on this network.
     pub fn hardware_address(self, id: u32) -> [u8; 6] {
         [0x02, 0x77, 0x00, self as u8, 0x00, u8::try_from(id).unwrap_or(u8::MAX)]
     }
@@ -64,14 +63,14 @@ impl FromStr for Link {
 
 /// The length of each network's prefix, in bits.
 pub const PREFIX_BITS: u8 = 24;
-/// The address that hosts have as their default gateway.
+/// The hosts' default gateway.
 pub const GATEWAY_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 9, 1);
-/// The gateway answers for 10.77.9.1 up to this last number: several addresses that can be pinged.
+/// Last octet of the gateway's highest address. It replies from 10.77.9.1 up to this one, so several addresses can be pinged.
 pub const GATEWAY_LAST: u8 = 9;
-/// The hardware address of the gateway.
+/// The gateway's MAC address.
 pub const GATEWAY_HARDWARE: [u8; 6] = [0x02, 0x77, 0x00, 0xff, 0x00, 0x01];
 
-/// The text of a hardware address.
+/// Formats a MAC address.
 pub fn hardware_text(address: [u8; 6]) -> String {
     address.map(|byte| format!("{byte:02x}")).join(":")
 }

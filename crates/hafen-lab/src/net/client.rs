@@ -9,22 +9,21 @@ use super::Link;
 use super::wire::{ANSWER_BYTES_LIMIT, ShapeChange, SwitchAnswer, SwitchRequest};
 use crate::LabError;
 
-/// How long an answer may take.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A frame switch, reached by its socket.
+/// A client of the frame switch.
 #[derive(Debug, Clone)]
 pub struct FrameSwitch {
     path: PathBuf,
 }
 
 impl FrameSwitch {
-    /// The switch that listens at this socket.
+    /// Creates a client for the socket at `path`.
     pub fn at(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into() }
     }
 
-    /// Asks, and waits for the answer. A refusal is an error.
+    /// Sends a request and waits for the reply. A refusal is an error.
     pub fn ask(&self, request: &SwitchRequest) -> Result<SwitchAnswer, LabError> {
         let exchange = || -> io::Result<SwitchAnswer> {
             let mut stream = UnixStream::connect(&self.path)?;
@@ -42,13 +41,13 @@ impl FrameSwitch {
         }
     }
 
-    /// Cuts a host off from another, or from all and the gateway; on a link, or on all.
+    /// Cuts a host off from `other`, on `link`. `None` means all hosts and the gateway, or all links.
     pub fn cut(&self, host: &str, other: Option<&str>, link: Option<Link>) -> Result<(), LabError> {
         let change = ShapeChange { cut: Some(true), ..ShapeChange::default() };
         self.shape([Some(host), other], link, true, change)
     }
 
-    /// Changes what happens to frames between two places; none stands for all.
+    /// Changes the traffic shaping between two endpoints. `None` means all endpoints, or all links.
     pub fn shape(
         &self,
         [from, to]: [Option<&str>; 2],
@@ -60,18 +59,17 @@ impl FrameSwitch {
         self.ask(&SwitchRequest::Shape { from, to, link, both, change }).map(drop)
     }
 
-    /// Makes the network as new, or what a host has of it.
+    /// Removes all cuts and shaping for a host, or for the whole network.
     pub fn heal(&self, host: Option<&str>) -> Result<(), LabError> {
         self.ask(&SwitchRequest::Heal { host: host.map(str::to_owned) }).map(drop)
     }
 
-    /// What is plugged in, and what is not as new.
+    /// Returns the attached hosts, and the directions that are cut or shaped.
     pub fn status(&self) -> Result<SwitchAnswer, LabError> {
         self.ask(&SwitchRequest::Status)
     }
 }
 
-/// Reads the answer to a request.
 pub(super) fn read_answer(stream: &UnixStream) -> io::Result<SwitchAnswer> {
     let mut line = Vec::new();
     BufReader::new(stream.take(ANSWER_BYTES_LIMIT)).read_until(b'\n', &mut line)?;

@@ -1,4 +1,5 @@
-//! What `hafen init` and `hafen join` would have written: Corosync's configuration, certificates, and the daemon's.
+//! Generates the files that `hafen init` and `hafen join` would write: Corosync's configuration, the certificates and the
+//! daemon's configuration.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,9 +14,8 @@ use hafen_setup::{Paths, disk};
 use super::Link;
 use crate::{HostSpec, LabError, LabSpec, Layout, NetSpec};
 
-/// Bytes of Corosync's key.
 const AUTHKEY_BYTES: usize = 256;
-/// Readable by root alone.
+/// File mode of secrets, which only root may read.
 const SECRET: u32 = 0o600;
 const PUBLIC: u32 = 0o644;
 
@@ -29,7 +29,7 @@ pub(super) struct Configuration {
 }
 
 impl Configuration {
-    /// Chooses keys, and writes the rest.
+    /// Generates the keys and the contents of the files.
     pub(super) fn new(layout: &Layout, spec: &LabSpec, net: &NetSpec) -> Result<Self, LabError> {
         let daemon = serde_json::json!({
             "cluster": spec.cluster,
@@ -48,7 +48,7 @@ impl Configuration {
         })
     }
 
-    /// Puts it into a host's image.
+    /// Writes the configuration into a host's image.
     pub(super) fn install(&self, image: &Path, host: &HostSpec) -> Result<(), LabError> {
         let paths = Paths::new(image);
         let pki = paths.pki_dir();
@@ -88,7 +88,7 @@ fn corosync_conf(spec: &LabSpec, net: &NetSpec) -> Result<CorosyncConf, LabError
         ("crypto_hash", "sha256"),
     ];
     set(&mut conf, "totem", &totem);
-    // Without real-time priority: hosts share the machine's processors with each other and with the tests.
+    // No real-time priority: the hosts share the machine's CPUs with each other and with the tests.
     set(&mut conf, "system", &[("sched_rr", "no"), ("move_to_root_cgroup", "no")]);
     set(&mut conf, "quorum", &[("provider", "corosync_votequorum")]);
     set(&mut conf, "logging", &[("to_stderr", "yes"), ("to_syslog", "no"), ("timestamp", "hires")]);
@@ -112,7 +112,7 @@ fn set(conf: &mut CorosyncConf, section: &str, pairs: &[(&str, &str)]) {
     pairs.iter().for_each(|(key, value)| section.set(key, *value));
 }
 
-/// The vote of a third party, without certificates: the network is the lab's own.
+/// Returns the section for the quorum device. It uses no TLS, because the network is private to the lab.
 fn quorum_device(host: &HostSpec) -> Section {
     let mut net = Section::new("net");
     net.set("host", Link::Eth0.address(host.id).to_string());

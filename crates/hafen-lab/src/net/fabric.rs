@@ -1,5 +1,6 @@
-//! What the switch decides: to whom a frame goes, whether it arrives, and when. Pure: time is an argument, chance comes from
-//! one seed, and is drawn for each direction alone, so that traffic elsewhere does not change a frame's fate.
+//! The frame switch's decisions: which hosts get a frame, whether it is lost, and when it arrives. This is pure code, with the
+//! time as an argument. Each direction has its own random generator, derived from one seed, so traffic elsewhere does not affect
+//! a frame.
 
 use std::collections::BTreeMap;
 
@@ -10,33 +11,33 @@ use super::Link;
 use super::frame::{self, HEADER_BYTES, Hardware};
 use super::shape::{Direction, GATEWAY, Shapes};
 
-/// Frames that are on their way at the same time, at most; more are lost.
+/// Limit of frames in flight. Further ones are dropped.
 const FRAMES_MAXIMUM: usize = 65_536;
-/// Hardware addresses that are known at the same time, at most; the frames to others go to all.
+/// Limit of learned MAC addresses. Frames to other addresses are flooded.
 const LEARNED_MAXIMUM: usize = 4_096;
 
-/// A place on a link.
+/// A port of the switch: a host's name and a link.
 pub(super) type Place = (String, Link);
 
-/// How many frames of a host went which way.
+/// The frame counters of a port.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Counts {
     /// Sent by the host.
     pub(super) sent: u64,
-    /// Given to the host.
+    /// Delivered to the host.
     pub(super) received: u64,
-    /// On their way to the host, and lost.
+    /// Lost on the way to the host.
     pub(super) lost: u64,
 }
 
-/// The switch, less its devices.
+/// The state of the switch, without its tap devices.
 pub(super) struct Fabric {
     pub(super) shapes: Shapes,
     seed: u64,
     hosts: BTreeMap<Place, Counts>,
     learned: BTreeMap<(Link, Hardware), String>,
     dice: BTreeMap<Direction, Pcg64Mcg>,
-    /// By the time of their arrival and the order in which they were sent.
+    /// Frames in flight, keyed by arrival time and sequence number.
     travelling: BTreeMap<(u64, u64), (Place, Vec<u8>)>,
     number: u64,
 }
@@ -56,12 +57,12 @@ impl Fabric {
         }
     }
 
-    /// The counts of each host on each link.
+    /// Returns the counters of each port.
     pub(super) fn counts(&self) -> impl Iterator<Item = (&Place, &Counts)> {
         self.hosts.iter()
     }
 
-    /// Takes a frame that a host sent.
+    /// Accepts a frame from a host, and schedules its delivery.
     pub(super) fn take(&mut self, now_us: u64, place: &Place, content: &[u8]) {
         let Some((to, from)) = frame::ends(content) else { return };
         let Some(counts) = self.hosts.get_mut(place) else { return };
@@ -91,12 +92,12 @@ impl Fabric {
         }
     }
 
-    /// A host's interface is gone: what was on its way to it as well.
+    /// Drops the frames in flight to a host whose interfaces are gone.
     pub(super) fn unplug(&mut self, host: &str) {
         self.travelling.retain(|_, (place, _)| place.0 != host);
     }
 
-    /// The next frame that has arrived.
+    /// Removes and returns the next frame that is due, with its destination.
     pub(super) fn arrived(&mut self, now_us: u64) -> Option<(Place, Vec<u8>)> {
         let first = self.travelling.first_entry().filter(|entry| entry.key().0 <= now_us)?;
         let (place, content) = first.remove();
@@ -106,7 +107,6 @@ impl Fabric {
         Some((place, content))
     }
 
-    /// When the next frame arrives.
     pub(super) fn next_arrival_us(&self) -> Option<u64> {
         self.travelling.keys().next().map(|(at_us, _)| *at_us)
     }
@@ -126,7 +126,7 @@ impl Fabric {
         }
     }
 
-    /// When a frame of this direction arrives; none: never.
+    /// Returns the arrival time of a frame in this direction, or `None` if it is lost.
     fn arrival(&mut self, now_us: u64, from: &str, to: &str, link: Link, bytes: usize) -> Option<u64> {
         let direction = Direction { from: from.to_owned(), to: to.to_owned(), link };
         let shape = self.shapes.of(&direction);
@@ -139,7 +139,7 @@ impl Fabric {
         }
         let seed = self.seed ^ hash(&direction);
         let dice = self.dice.entry(direction).or_insert_with(|| Pcg64Mcg::seed_from_u64(seed));
-        // Always two draws: the same frame has the same luck whatever the shape is.
+        // Always draw both values, so that a frame gets the same random numbers whatever the shaping is.
         let (luck, jitter_us) =
             (dice.random::<f64>(), dice.random_range(0..=u64::from(shape.jitter_ms) * 1_000));
         let is_lost = luck * 100.0 < shape.loss_percent;
@@ -147,7 +147,7 @@ impl Fabric {
     }
 }
 
-/// FNV-1a of a direction's words.
+/// Returns the FNV-1a hash of a direction.
 fn hash(direction: &Direction) -> u64 {
     let words = format!("{}>{}>{}", direction.from, direction.to, direction.link);
     words

@@ -1,8 +1,8 @@
-//! Ethernet frames, and what the gateway answers to them: who it is (ARP), and that it is there (ICMP echo).
+//! Parses Ethernet frames, and builds the gateway's replies to ARP and ICMP echo requests.
 
 use super::address::{GATEWAY_ADDRESS, GATEWAY_HARDWARE, GATEWAY_LAST};
 
-/// Destination, source and type.
+/// Size of the Ethernet header: destination, source and type.
 pub(super) const HEADER_BYTES: usize = 14;
 const TYPE_IPV4: [u8; 2] = [0x08, 0x00];
 const TYPE_ARP: [u8; 2] = [0x08, 0x06];
@@ -15,10 +15,10 @@ const ICMP_ECHO: u8 = 8;
 const ICMP_ECHO_REPLY: u8 = 0;
 const TIME_TO_LIVE: u8 = 64;
 
-/// A hardware address.
+/// A MAC address.
 pub(super) type Hardware = [u8; 6];
 
-/// To whom a frame goes, and from whom it comes; none when it is shorter than a header.
+/// Returns the destination and the source, or `None` if the frame is shorter than a header.
 pub(super) fn ends(frame: &[u8]) -> Option<(Hardware, Hardware)> {
     if frame.len() < HEADER_BYTES {
         return None;
@@ -26,12 +26,12 @@ pub(super) fn ends(frame: &[u8]) -> Option<(Hardware, Hardware)> {
     Some((frame[..6].try_into().ok()?, frame[6..12].try_into().ok()?))
 }
 
-/// Whether an address stands for several receivers.
+/// Whether an address is a multicast or broadcast address.
 pub(super) fn is_group(address: Hardware) -> bool {
     address[0] & 1 == 1
 }
 
-/// The gateway's answer to a frame, if it has one.
+/// Returns the gateway's reply to a frame, if any.
 pub(super) fn gateway_answer(frame: &[u8]) -> Option<Vec<u8>> {
     let (to, from) = ends(frame)?;
     if to != GATEWAY_HARDWARE && !is_group(to) {
@@ -91,7 +91,7 @@ fn echo_answer(packet: &[u8]) -> Option<Vec<u8>> {
     Some([header, echo].concat())
 }
 
-/// The sum of the internet protocols: the complement of the sum in ones' complement.
+/// Computes the Internet checksum: the complement of the ones' complement sum.
 fn checksum(bytes: &[u8]) -> [u8; 2] {
     let words = bytes.chunks(2).map(|pair| u64::from(pair[0]) << 8 | u64::from(*pair.get(1).unwrap_or(&0)));
     let mut sum: u64 = words.sum();
@@ -101,7 +101,7 @@ fn checksum(bytes: &[u8]) -> [u8; 2] {
     (!u16::try_from(sum).unwrap_or(0)).to_be_bytes()
 }
 
-/// The address that an ARP request asks for (for tests and messages).
+/// Builds an ARP request for the address `wanted`.
 #[cfg(test)]
 pub(super) fn arp_request(from: Hardware, own: std::net::Ipv4Addr, wanted: std::net::Ipv4Addr) -> Vec<u8> {
     let head = [&[0xff; 6][..], &from, &TYPE_ARP, &[0, 1, 8, 0, 6, 4, 0, ARP_REQUEST], &from].concat();

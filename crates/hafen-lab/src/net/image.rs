@@ -1,4 +1,4 @@
-//! What is on a host's disk before its first boot: names, the links of an installation, and how services are started.
+//! Builds the image that a host installs at its first boot: host names, the symlinks of an installation, and the service command.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -14,16 +14,16 @@ use crate::{LabError, LabSpec, Layout, NetSpec};
 
 /// Starts and stops services, as `PROGRAM start|stop|restart|status NAME`.
 const SERVICE_PROGRAM: &str = "/usr/bin/lab-service";
-/// Names that program to Hafen.
+/// The file from which Hafen reads the path of `SERVICE_PROGRAM`.
 const SERVICE_COMMAND: &str = "etc/hafen/service-command";
-/// An agent for tests: its resource says that it runs.
+/// A test agent whose resource writes heartbeats while it runs.
 const RECORDER: &str = include_str!("../../assets/recorder");
-/// Where it is in a host.
+/// Path of the recorder agent in a host.
 const RECORDER_PROGRAM: &str = "/usr/lib/ocf/resource.d/lab/recorder";
-/// Where the executable is in a host.
+/// Path of the executable in a host.
 const EXECUTABLE: &str = "/usr/bin/hafen";
 
-/// Makes the images of all hosts.
+/// Builds the images of all hosts.
 pub(crate) fn build(layout: &Layout, spec: &LabSpec, net: &NetSpec) -> Result<(), LabError> {
     let mut links = links(layout)?;
     links.push(EXECUTABLE.to_owned());
@@ -53,7 +53,7 @@ pub(crate) fn build(layout: &Layout, spec: &LabSpec, net: &NetSpec) -> Result<()
         .try_for_each(|(host, configuration)| configuration.install(&layout.image(&host.name), host))
 }
 
-/// The names by which the executable is something else, as an installation has them.
+/// Returns the paths of the symlinks to the executable that an installation has.
 fn links(layout: &Layout) -> Result<Vec<String>, LabError> {
     let program = layout.executable();
     let output = Command::new(&program).args(["lab", "links"]).output();
@@ -74,7 +74,7 @@ fn names(spec: &LabSpec) -> String {
     text
 }
 
-/// Writes a program of an image.
+/// Writes an executable file into an image.
 fn write_program(image: &Path, path: &str, text: &str) -> Result<(), LabError> {
     let path = path.trim_start_matches('/');
     write(image, path, text)?;
@@ -83,7 +83,6 @@ fn write_program(image: &Path, path: &str, text: &str) -> Result<(), LabError> {
         .map_err(LabError::system("make executable", &path))
 }
 
-/// Writes a file of an image.
 fn write(image: &Path, path: &str, content: &str) -> Result<(), LabError> {
     let path = image.join(path);
     create_parent(&path)?;

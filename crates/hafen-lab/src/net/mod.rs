@@ -1,5 +1,5 @@
-//! Hosts with network interfaces of their own, on a switch that is a process: each frame that a host sends is a read of its
-//! tap device, and what becomes of it is decided here. Loss, delay, jitter, cuts, for each direction of each pair on each link.
+//! The network of `hafen net`: each host has its own tap devices, and a user-space switch forwards their frames. Loss, delay,
+//! jitter and cuts can be set for each direction between two hosts on each link.
 
 pub mod address;
 mod client;

@@ -1,5 +1,5 @@
-//! How a host's tap devices get to the switch: made by the host's first process in its own network namespace, passed on over
-//! the switch's socket. Both hold them: when the switch is started again, the host passes them once more.
+//! Passes a host's tap devices to the frame switch. The host's init creates them in its network namespace, and sends the
+//! descriptors over the switch's socket. It keeps them open too, to pass them again if the switch restarts.
 
 use std::io::{self, IoSlice, IoSliceMut, Read};
 use std::mem::MaybeUninit;
@@ -18,14 +18,13 @@ use super::client::read_answer;
 use super::wire::{REQUEST_BYTES_LIMIT, SwitchRequest};
 use crate::LabError;
 
-/// Descriptors that one request may carry.
+/// Limit of descriptors per request.
 const DESCRIPTORS: usize = Link::ALL.len();
-/// How long the switch may take to answer the first time.
+/// Timeout for the first attachment to the switch.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(20);
-/// The pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A host's interfaces at the switch, for as long as the process lives.
+/// Keeps a host's interfaces attached to the switch while the process lives.
 #[derive(Debug)]
 pub struct Attachment {
     socket: PathBuf,
@@ -34,7 +33,7 @@ pub struct Attachment {
 }
 
 impl Attachment {
-    /// Makes the interfaces, in the calling thread's network namespace, and plugs them in.
+    /// Creates the interfaces in the calling thread's network namespace, and attaches them to the switch.
     pub fn hold(socket: &Path, host: &str) -> Result<(), LabError> {
         let devices: io::Result<Vec<OwnedFd>> =
             Link::ALL.iter().map(|link| hafen_sys::create_tap(link.name())).collect();
@@ -67,11 +66,11 @@ impl Attachment {
         }
     }
 
-    /// Plugs the interfaces in again whenever the switch was started again. Never returns.
+    /// Attaches the interfaces again whenever the switch has restarted. Never returns.
     fn stay(&self, mut connection: UnixStream) {
         loop {
             let _ = connection.set_read_timeout(None);
-            // The switch says nothing more; what ends is its process.
+            // The switch sends nothing more, so this blocks until its process exits.
             let _ = connection.read(&mut [0]);
             connection = loop {
                 std::thread::sleep(RETRY_INTERVAL);
@@ -95,16 +94,16 @@ fn send_with(stream: &UnixStream, line: &[u8], descriptors: &[OwnedFd]) -> io::R
     if sent == line.len() { Ok(()) } else { Err(io::ErrorKind::WriteZero.into()) }
 }
 
-/// What has come over a connection and was not looked at yet.
+/// The received bytes and descriptors of a connection that are not processed yet.
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
     bytes: Vec<u8>,
-    /// The descriptors that came, in their order.
+    /// In the order of arrival.
     pub(super) descriptors: Vec<OwnedFd>,
 }
 
 impl Inbox {
-    /// The next line; none at the end of the connection. An error when a line is too long.
+    /// Returns the next line, or `None` at the end of the connection. Fails if a line is too long.
     pub(super) fn line(&mut self, stream: &UnixStream) -> io::Result<Option<Vec<u8>>> {
         loop {
             if let Some(end) = self.bytes.iter().position(|byte| *byte == b'\n') {
@@ -130,7 +129,7 @@ impl Inbox {
                 self.descriptors.extend(descriptors);
             }
         }
-        // Nobody needs more: those of an earlier request have been taken.
+        // No request needs more, and those of earlier requests have been taken.
         self.descriptors.truncate(DESCRIPTORS);
         self.bytes.extend_from_slice(&bytes[..received.bytes]);
         Ok(received.bytes)

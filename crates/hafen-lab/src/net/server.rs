@@ -1,4 +1,4 @@
-//! The frame switch's process: one thread moves frames, one for each connection answers requests.
+//! The frame switch's process. One thread forwards frames, and one thread per connection serves requests.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -18,14 +18,14 @@ use super::shape::Shape;
 use super::wire::{PortStatus, SwitchAnswer, SwitchRequest};
 use crate::{LabError, LabSpec, Layout};
 
-/// Connections that are served at once; more are refused. Each host holds one.
+/// Limit of concurrent connections. Further ones are refused. Each host holds one.
 const CONNECTIONS_MAXIMUM: usize = 128;
-/// Longer than any frame of a tap device.
+/// Size of the read buffer, larger than any frame of a tap device.
 const FRAME_BYTES: usize = 65_536 + 64;
-/// Frames that are taken from a device before the others have their turn.
+/// Limit of frames that are read from one device before the others get their turn.
 const FRAMES_A_TURN: usize = 64;
 
-/// A device that is plugged in.
+/// An attached tap device.
 #[derive(Clone)]
 struct Port {
     attachment: u64,
@@ -35,7 +35,7 @@ struct Port {
 struct Stand {
     fabric: Mutex<Fabric>,
     ports: Mutex<BTreeMap<Place, Port>>,
-    /// Written to when the thread that moves frames should look anew.
+    /// An eventfd that makes the forwarding thread reload the ports.
     wake: OwnedFd,
     attachments: AtomicU64,
     connections: AtomicUsize,
@@ -47,7 +47,7 @@ pub fn run(layout: &Layout) -> Result<(), LabError> {
     let spec = LabSpec::load(layout)?;
     let hosts: Vec<String> = spec.all_hosts().map(|host| host.name.clone()).collect();
     let path = layout.switch_socket();
-    // A switch that was killed leaves its socket.
+    // A killed switch leaves its socket behind.
     let _ = std::fs::remove_file(&path);
     let listener = UnixListener::bind(&path).map_err(LabError::system("listen at", &path))?;
     let wake = rustix::event::eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC);
@@ -95,11 +95,11 @@ impl Stand {
     }
 
     fn look_anew(&self) {
-        // A counter that is full wakes as well.
+        // The write fails if the counter is full, but that wakes the thread too.
         let _ = rustix::io::write(&self.wake, &1u64.to_ne_bytes());
     }
 
-    /// Never returns but with an error.
+    /// Forwards frames. Returns only on an error.
     fn move_frames(&self) -> Result<(), Errno> {
         let mut buffer = vec![0; FRAME_BYTES];
         loop {
@@ -141,7 +141,7 @@ impl Stand {
         }
     }
 
-    /// Gives hosts the frames that have arrived. A device that takes none loses it, as a full receiver does.
+    /// Writes the due frames to their devices. A frame that the device rejects is lost, as with a full receive queue.
     fn deliver(&self) {
         loop {
             let Some((place, content)) = locked(&self.fabric).arrived(self.now_us()) else { return };
@@ -197,7 +197,7 @@ impl Stand {
         let attachment = self.attachments.fetch_add(1, Ordering::SeqCst);
         let mut ports = locked(&self.ports);
         for (link, device) in Link::ALL.into_iter().zip(devices) {
-            // Reading must never wait.
+            // Reads must never block.
             rustix::fs::fcntl_setfl(device.as_fd(), rustix::fs::OFlags::NONBLOCK)
                 .map_err(|error| format!("the descriptor of {link} is of no use: {error}"))?;
             ports.insert((host.clone(), link), Port { attachment, device: Arc::new(device) });

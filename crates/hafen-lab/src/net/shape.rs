@@ -1,4 +1,4 @@
-//! What the switch does to the frames of one direction between two places on one link.
+//! Traffic shaping for each direction between two endpoints on a link.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,33 +6,31 @@ use serde::{Deserialize, Serialize};
 
 use super::Link;
 
-/// The name of the gateway as a place on `lan0`.
+/// The gateway's name as an endpoint on `lan0`.
 pub const GATEWAY: &str = "gateway";
-/// The longest delay, in milliseconds.
+/// Limit of the delay and of the jitter.
 pub(super) const DELAY_MAXIMUM_MS: u32 = 60_000;
 
-/// The treatment of frames. The default lets them pass at once.
+/// The shaping of one direction. The default passes all frames without delay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct Shape {
-    /// Nothing passes.
+    /// Whether all frames are dropped.
     #[serde(default)]
     pub cut: bool,
-    /// How many frames of a hundred are lost.
     #[serde(default)]
     pub loss_percent: f64,
-    /// How long a frame takes, in milliseconds.
     #[serde(default)]
     pub delay_ms: u32,
-    /// A frame takes longer by a random time up to this, in milliseconds; frames may overtake each other.
+    /// Maximum random extra delay. Frames may overtake each other.
     #[serde(default)]
     pub jitter_ms: u32,
-    /// Longer frames are lost, in bytes of what is behind the Ethernet header; 0: no limit.
+    /// Limit of the bytes after the Ethernet header. Longer frames are dropped. 0 means no limit.
     #[serde(default)]
     pub mtu: u32,
 }
 
 impl Shape {
-    /// What is wrong with it, in a sentence.
+    /// Validates the ranges. The error is a message for the user.
     pub(super) fn check(&self) -> Result<(), String> {
         if !(0.0..=100.0).contains(&self.loss_percent) {
             return Err(format!("a loss is 0 to 100 percent, not {}", self.loss_percent));
@@ -44,18 +42,15 @@ impl Shape {
     }
 }
 
-/// Frames from one place to another on a link. A place is a host or the [`GATEWAY`].
+/// One direction between two endpoints on a link. An endpoint is a host or the [`GATEWAY`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Direction {
-    /// Who sends.
     pub from: String,
-    /// Who receives.
     pub to: String,
-    /// On which link.
     pub link: Link,
 }
 
-/// Shapes of all directions that have one.
+/// The shapes of all directions that differ from the default.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Shapes {
     places: BTreeSet<String>,
@@ -76,7 +71,8 @@ impl Shapes {
         self.shapes.iter()
     }
 
-    /// Changes the shapes of all directions that match; none stands for any. With `both` also of the opposite directions.
+    /// Changes the shapes of all matching directions, and with `both` those of the opposite directions too. `None` matches
+    /// anything.
     pub(super) fn change(
         &mut self,
         [from, to]: [Option<&str>; 2],

@@ -12,69 +12,58 @@ use serde::{Deserialize, Serialize};
 use super::Link;
 use super::shape::{Direction, Shape};
 
-/// The longest request, in bytes.
 pub(super) const REQUEST_BYTES_LIMIT: usize = 16 * 1024;
-/// The longest answer, in bytes.
 pub(super) const ANSWER_BYTES_LIMIT: u64 = 4 * 1024 * 1024;
 
 /// A request to the frame switch.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "request")]
 pub enum SwitchRequest {
-    /// Plugs a host's interfaces in, whose descriptors come with the request.
-    Attach {
-        /// The host's name.
-        host: String,
-    },
-    /// Changes what happens to frames.
+    /// Attaches a host's interfaces. Their descriptors come with the request.
+    Attach { host: String },
+    /// Changes the shaping of the matching directions.
     Shape {
-        /// Who sends; none: anybody.
+        /// The sender. `None` matches any.
         #[serde(default)]
         from: Option<String>,
-        /// Who receives; none: anybody.
+        /// The receiver. `None` matches any.
         #[serde(default)]
         to: Option<String>,
-        /// On which link; none: on all.
+        /// `None` matches all links.
         #[serde(default)]
         link: Option<Link>,
-        /// Also in the opposite direction.
+        /// Whether the opposite direction changes too.
         #[serde(default)]
         both: bool,
-        /// What changes.
         change: ShapeChange,
     },
-    /// Frames pass again.
+    /// Removes cuts and shaping.
     Heal {
-        /// Of this host only.
+        /// The host to heal, or `None` for all.
         #[serde(default)]
         host: Option<String>,
     },
-    /// What is plugged in, and what is not as new.
+    /// Returns the ports, and the directions that are cut or shaped.
     Status,
 }
 
-/// Fields of a [`Shape`]; what is none stays.
+/// A change of a [`Shape`]. Fields that are `None` keep their values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct ShapeChange {
-    /// Nothing passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut: Option<bool>,
-    /// How many frames of a hundred are lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss_percent: Option<f64>,
-    /// In milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay_ms: Option<u32>,
-    /// In milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jitter_ms: Option<u32>,
-    /// In bytes; 0: no limit.
+    /// In bytes. 0 means no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mtu: Option<u32>,
 }
 
 impl ShapeChange {
-    /// Changes a shape.
     pub(super) fn apply(self, shape: &mut Shape) {
         shape.cut = self.cut.unwrap_or(shape.cut);
         shape.loss_percent = self.loss_percent.unwrap_or(shape.loss_percent);
@@ -84,33 +73,30 @@ impl ShapeChange {
     }
 }
 
-/// The answer of the frame switch.
+/// A reply of the frame switch.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SwitchAnswer {
-    /// What was wrong; none: nothing.
+    /// `None` on success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// All places of hosts (`status`).
+    /// The ports of all hosts (`status`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<PortStatus>,
-    /// The directions that are not as new (`status`).
+    /// The directions that are cut or shaped (`status`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shapes: Vec<(Direction, Shape)>,
 }
 
-/// A host on a link.
+/// The state of a host's port on one link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortStatus {
-    /// The host.
     pub host: String,
-    /// The link.
     pub link: Link,
-    /// Whether its interface is plugged in.
     pub attached: bool,
-    /// Frames that it sent.
+    /// Frames sent by the host.
     pub sent: u64,
-    /// Frames that it was given.
+    /// Frames delivered to the host.
     pub received: u64,
-    /// Frames to it that were lost.
+    /// Frames lost on the way to the host.
     pub lost: u64,
 }

@@ -1,4 +1,4 @@
-//! The client side of the switch.
+//! The client of the power switch.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -8,27 +8,26 @@ use std::time::Duration;
 use super::wire::{Answer, HostPower, LINE_BYTES_LIMIT, Request};
 use crate::LabError;
 
-/// How long `status` and `list` may take.
+/// Timeout for `status`, `list` and `set`.
 const LOOK_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A power switch, reached by its socket.
+/// A client of the power switch.
 #[derive(Debug, Clone)]
 pub struct PowerSwitch {
     path: PathBuf,
 }
 
 impl PowerSwitch {
-    /// The switch that listens at this socket.
+    /// Creates a client for the socket at `path`.
     pub fn at(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into() }
     }
 
-    /// Its socket.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Asks, and waits for the answer. `error` as an answer is an error.
+    /// Sends a request and waits for the reply. An `error` reply becomes an `Err`.
     pub fn ask(&self, request: &Request, timeout: Duration) -> Result<Answer, LabError> {
         let wrong = |detail: String| LabError::Switch { path: self.path.clone(), detail };
         let exchange = || -> std::io::Result<Vec<u8>> {
@@ -51,12 +50,12 @@ impl PowerSwitch {
         Ok(answer)
     }
 
-    /// Switches a host on. Returns when its init runs.
+    /// Powers a host on. Returns when its init runs.
     pub fn on(&self, host: &str) -> Result<(), LabError> {
         self.ask(&Request::about("on", host), Duration::from_secs(60)).map(drop)
     }
 
-    /// Switches a host off. Returns when it is proved off.
+    /// Powers a host off. Returns when the switch has verified that it is off.
     pub fn off(&self, host: &str) -> Result<(), LabError> {
         self.ask(&Request::about("off", host), Duration::from_secs(60)).map(drop)
     }
@@ -66,13 +65,13 @@ impl PowerSwitch {
         Ok(self.ask(&Request::about("status", host), LOOK_TIMEOUT)?.result == "on")
     }
 
-    /// All hosts.
+    /// Returns the power state of all hosts.
     pub fn list(&self) -> Result<Vec<HostPower>, LabError> {
         let request = Request::new("list");
         Ok(self.ask(&request, LOOK_TIMEOUT)?.power)
     }
 
-    /// The process id of a host's init; an error when the host is off.
+    /// Returns the PID of a host's init. Fails if the host is off.
     pub fn init_of(&self, host: &str) -> Result<u32, LabError> {
         let all = self.list()?;
         let power = all.iter().find(|power| power.host == host);
@@ -82,7 +81,7 @@ impl PowerSwitch {
         })
     }
 
-    /// Sets how long changes of the power take from now on, for one host or all.
+    /// Sets the delay of later power changes, and whether they fail, for one host or all.
     pub fn set(&self, host: Option<&str>, delay: Duration, fail: bool) -> Result<(), LabError> {
         let delay_ms = Some(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
         let request =

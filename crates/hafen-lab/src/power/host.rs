@@ -1,4 +1,4 @@
-//! One host at the switch: its init, and the proof that it is off.
+//! Boots and kills one host, and verifies that it is off.
 
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::MetadataExt;
@@ -10,10 +10,9 @@ use hafen_sys::{CommandHooks, Namespaces, PidFd, Signal};
 
 use crate::{LabError, Layout};
 
-/// How long the kernel may take to end everything in a namespace.
+/// Timeout for the kernel to kill all processes in a namespace.
 const END_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A host that runs.
 pub(super) struct RunningHost {
     child: Child,
     handle: PidFd,
@@ -21,7 +20,7 @@ pub(super) struct RunningHost {
 }
 
 impl RunningHost {
-    /// Starts a host's init. Must be called on the switch's main thread: the host ends with the thread that started it.
+    /// Starts a host's init. Call it only on the switch's main thread: the host dies with the thread that started it.
     pub(super) fn boot(layout: &Layout, name: &str) -> Result<Self, LabError> {
         write_boot_id(layout, name)?;
         let console_path = layout.console(name);
@@ -38,7 +37,7 @@ impl RunningHost {
         match opened {
             Ok((handle, namespace)) => Ok(Self { child, handle, namespace }),
             Err(error) => {
-                // What cannot be held must not run.
+                // A host that the switch cannot control must not run.
                 let _ = child.kill();
                 let _ = child.wait();
                 Err(LabError::system("hold the init of", name)(error))
@@ -46,17 +45,17 @@ impl RunningHost {
         }
     }
 
-    /// The process id of its init.
+    /// Returns the PID of the host's init.
     pub(super) fn init(&self) -> u32 {
         self.child.id()
     }
 
-    /// Whether its init runs.
+    /// Whether the host's init runs.
     pub(super) fn is_running(&self) -> bool {
         !self.handle.wait(Some(Duration::ZERO)).unwrap_or(false)
     }
 
-    /// Ends its init, and with it everything in there; returns when nothing of it is left. On an error the host is not off.
+    /// Kills the init, and thus the whole host. Returns when no process is left. After an error the host is not off.
     pub(super) fn end(&mut self) -> Result<(), String> {
         match self.handle.signal(Signal::KILL) {
             Ok(()) => {}
@@ -69,7 +68,7 @@ impl RunningHost {
             return Err(format!("{} of its processes do not end: {left:?}", left.len()));
         }
         let _ = self.child.wait();
-        // The kernel ends an init only after all others; the look at /proc proves that this is so.
+        // The kernel lets an init exit only after all other processes of its namespace. Verify that in /proc.
         loop {
             let left =
                 self.namespace.processes().map_err(|error| format!("/proc cannot be read: {error}"))?;
@@ -84,7 +83,7 @@ impl RunningHost {
     }
 }
 
-/// A PID namespace, held open. The kernel gives the number of a closed one to the next namespace, which may be another lab's.
+/// An open PID namespace. The kernel reuses the inode number of a closed one, possibly for another lab.
 #[derive(Debug)]
 pub struct PidNamespace {
     inode: u64,
@@ -103,7 +102,7 @@ impl PidNamespace {
         fs::metadata(format!("/proc/{pid}/ns/pid")).is_ok_and(|other| other.ino() == self.inode)
     }
 
-    /// Its processes, by their ids as seen here. Zombies are left out.
+    /// Returns the PIDs of the namespace's processes as seen by the caller, without zombies.
     pub fn processes(&self) -> std::io::Result<Vec<u32>> {
         let mut found = hafen_sys::process_ids()?;
         found.retain(|&pid| self.contains(pid) && hafen_sys::is_running(pid));

@@ -1,4 +1,4 @@
-//! What the switch did, and when: for whoever proves afterwards that a host was off.
+//! The power switch's journal, with which scenarios prove afterwards that a host was off.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
@@ -11,19 +11,18 @@ use serde::{Deserialize, Serialize};
 use super::server::locked;
 use crate::{LabError, Layout};
 
-/// One thing that the switch did.
+/// One entry of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PowerEvent {
     /// Milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// The host.
     pub host: String,
-    /// `on` (its first process runs), `off` (proved), `off-asked`, `on-asked`, `reboot-asked`, `failed`, `watchdog-armed`,
+    /// `on` (its init runs), `off` (verified), `off-asked`, `on-asked`, `reboot-asked`, `failed`, `watchdog-armed`,
     /// `watchdog-disarmed` or `watchdog-expired`.
     pub what: String,
 }
 
-/// The file that grows by a line for each event.
+/// The journal file, with one line per event.
 pub(super) struct Journal {
     path: PathBuf,
     file: Mutex<File>,
@@ -38,7 +37,7 @@ impl Journal {
 
     pub(super) fn tell(&self, host: &str, what: &str) {
         let mut file = locked(&self.file);
-        // The time is taken under the lock: the lines are in its order.
+        // Read the time under the lock, so that the lines are in chronological order.
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
         let event = PowerEvent { wall_ms, host: host.to_owned(), what: what.to_owned() };
@@ -50,11 +49,11 @@ impl Journal {
     }
 }
 
-/// All that the switch of a lab did so far.
+/// Reads all events from the journal of a lab's power switch.
 pub fn power_events(layout: &Layout) -> Result<Vec<PowerEvent>, LabError> {
     let path = layout.power_journal();
     let text = fs::read_to_string(&path).map_err(LabError::system("read", &path))?;
-    // A line that is being written has no end yet.
+    // Skip an unterminated last line: it is still being written.
     let whole = text.rsplit_once('\n').map_or("", |(whole, _)| whole);
     Ok(whole.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
 }

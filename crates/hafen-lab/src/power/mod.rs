@@ -1,4 +1,5 @@
-//! The power switch: starts hosts, ends them, and says `off` only when nothing of a host is left.
+//! The power switch, which is the lab's fence device. It starts and kills hosts. It reports `off` only when no process of the
+//! host is left: otherwise the cluster could recover a VM that still runs.
 
 mod client;
 mod host;

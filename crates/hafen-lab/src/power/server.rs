@@ -1,7 +1,7 @@
-//! The switch's process.
+//! The power switch's process.
 //!
-//! A host's life hangs on the thread that started it, so the main thread starts hosts and nothing else. Requests are
-//! served by a thread for each connection: those about different hosts do not wait for each other.
+//! A host dies with the thread that started it, so only the main thread starts hosts. Each connection has its own thread, so
+//! requests for different hosts do not block each other.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -21,20 +21,20 @@ use super::watchdog::Watchdogs;
 use super::wire::{Answer, HostPower, LINE_BYTES_LIMIT, Request};
 use crate::{LabError, LabSpec, Layout};
 
-/// Connections that are served at once; more are refused.
+/// Limit of concurrent connections. Further ones are refused.
 const CONNECTIONS_MAXIMUM: usize = 64;
-/// How often the network's process is looked at.
+/// Interval of the check that the hub or frame switch still runs.
 const NETWORK_LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// No request may take longer than this.
+/// Limit of the artificial delay of a request.
 const DELAY_MAXIMUM: Duration = Duration::from_secs(600);
 
-/// What the switch holds of a host.
+/// A host's power outlet.
 struct Socket {
     host: Option<RunningHost>,
     boots: u64,
 }
 
-/// How the switch treats changes of a host's power.
+/// The injected faults for a host's power changes.
 #[derive(Clone, Copy)]
 struct Manner {
     delay: Duration,
@@ -50,14 +50,14 @@ struct Switch {
     journal: Journal,
 }
 
-/// An order to the main thread.
+/// A request to the main thread to boot a host.
 struct Boot {
     name: String,
     answer: SyncSender<Result<RunningHost, LabError>>,
 }
 
-/// Serves until the process is killed; with `lease` until standard input ends. Must run in a mount namespace of its own.
-/// Begins when standard input says so: then the lab's record knows this process.
+/// Serves until the process is killed or, with `lease`, until standard input is closed. Must run in its own mount namespace.
+/// First waits for a line on standard input, which means that this process is in the lab's record.
 pub fn run(layout: &Layout, lease: bool) -> Result<(), LabError> {
     let mut word = String::new();
     let read = std::io::stdin().read_line(&mut word).map_err(LabError::system("read", "standard input"))?;
@@ -88,12 +88,12 @@ pub fn run(layout: &Layout, lease: bool) -> Result<(), LabError> {
     serve_boots(layout, network_process(&spec), &orders)
 }
 
-/// The process that joins the hosts, as a subcommand of `hafen lab`.
+/// Returns the subcommand of `hafen lab` that runs the process that connects the hosts.
 fn network_process(spec: &LabSpec) -> &'static str {
     if spec.net.is_some() { "switch" } else { "hub" }
 }
 
-/// The main thread's work: starts hosts, and keeps the network running. What it starts ends with it.
+/// The main thread's loop: boots hosts, and keeps the network process running. These children die with the thread.
 fn serve_boots(layout: &Layout, network: &str, orders: &Receiver<Boot>) -> Result<(), LabError> {
     let mut running = start_network(layout, network)?;
     loop {
@@ -109,7 +109,7 @@ fn serve_boots(layout: &Layout, network: &str, orders: &Receiver<Boot>) -> Resul
             }
         };
         let started = RunningHost::boot(layout, &order.name);
-        // Nobody waits for the answer when its connection's thread died: then the host ends at once, below.
+        // If the connection's thread has died, the reply cannot be sent. Kill the host at once in that case.
         if let Err(unwanted) = order.answer.send(started)
             && let Ok(mut host) = unwanted.0
             && let Err(detail) = host.end()
@@ -130,7 +130,7 @@ fn start_network(layout: &Layout, network: &str) -> Result<Child, LabError> {
     command.spawn().map_err(LabError::system("start the network with", layout.executable()))
 }
 
-/// Whoever started the lab holds the other end of standard input, and is gone.
+/// Exits when standard input is closed, which means that the process that started the lab is gone.
 fn end_with_lease() {
     let mut rest = Vec::new();
     let _ = std::io::stdin().take(1 << 20).read_to_end(&mut rest);
@@ -173,7 +173,7 @@ fn converse(switch: &Switch, stream: UnixStream) -> std::io::Result<()> {
     }
 }
 
-/// Cuts the power of hosts whose watchdog has expired, and switches them on again.
+/// Power-cycles each host whose watchdog expires.
 fn bite(switch: &Arc<Switch>) {
     loop {
         let name = switch.watchdogs.next_expired();
@@ -233,7 +233,7 @@ impl Switch {
         match request.request.as_str() {
             "watchdog-feed" => self.watchdogs.feed(name),
             "watchdog-arm" => {
-                // Held until it is armed, so that no watchdog of a host that is off is.
+                // Hold the lock until the watchdog is armed, so that a host that is off never has an armed one.
                 let mut socket = locked(socket);
                 if !socket.is_on() {
                     return Err(format!("{name} is off"));
@@ -318,7 +318,7 @@ impl Switch {
         if socket.host.as_ref().is_some_and(RunningHost::is_running) {
             return Ok(());
         }
-        // What a dead init left must be gone before the same host begins anew.
+        // Processes that a dead init left behind must be gone before the host boots again.
         self.off(name, socket)?;
         let (answer, answers) = sync_channel(1);
         self.boots.send(Boot { name: name.to_owned(), answer }).map_err(|_| "the switch ends".to_owned())?;
@@ -331,7 +331,7 @@ impl Switch {
 }
 
 impl Socket {
-    /// A host whose init ended counts as on until it is proved that nothing is left of it.
+    /// Whether the host is on. After its init has exited, it counts as on until no process is provably left.
     fn is_on(&mut self) -> bool {
         match &self.host {
             None => false,
@@ -348,7 +348,7 @@ impl Socket {
     }
 }
 
-/// Mounts a host's disk: an image of limited size by a loop device, or else a tmpfs of that size. Both outlive the host.
+/// Mounts a host's disk: a loop-mounted image of limited size, or else a tmpfs of that size. Both outlive the host.
 fn mount_disk(layout: &Layout, name: &str, size_mib: u32) -> Result<(), LabError> {
     let (image, folder) = (layout.disk_image(name), layout.disk(name));
     let mut attempts = Vec::new();

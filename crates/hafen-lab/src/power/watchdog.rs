@@ -1,4 +1,5 @@
-//! The hosts' watchdogs: a host that arms its own and then does not feed it loses its power, and is switched on again.
+//! Emulates the hosts' hardware watchdogs. A host that arms its watchdog and does not feed it in time is power-cycled. This
+//! happens in the power switch, so it works even if the whole host hangs.
 
 use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex};
@@ -6,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use super::server::locked;
 
-/// No watchdog waits longer.
 const TIMEOUT_MAXIMUM: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy)]
@@ -15,7 +15,7 @@ struct Armed {
     until: Instant,
 }
 
-/// All watchdogs that are armed.
+/// The armed watchdogs of all hosts.
 #[derive(Default)]
 pub(super) struct Watchdogs {
     armed: Mutex<BTreeMap<String, Armed>>,
@@ -23,7 +23,7 @@ pub(super) struct Watchdogs {
 }
 
 impl Watchdogs {
-    /// From now on the host must feed it, each time within the timeout. Arming it again is allowed.
+    /// Arms a host's watchdog, which must then be fed within each timeout. Arming it again is allowed.
     pub(super) fn arm(&self, host: &str, timeout_ms: u64) -> Result<(), String> {
         let timeout = Duration::from_millis(timeout_ms);
         if timeout.is_zero() || timeout > TIMEOUT_MAXIMUM {
@@ -35,7 +35,7 @@ impl Watchdogs {
         Ok(())
     }
 
-    /// The host lives.
+    /// Restarts the timeout. Fails if the watchdog is not armed.
     pub(super) fn feed(&self, host: &str) -> Result<(), String> {
         let mut all = locked(&self.armed);
         let armed = all.get_mut(host).ok_or_else(|| format!("the watchdog of {host} is not armed"))?;
@@ -43,18 +43,18 @@ impl Watchdogs {
         Ok(())
     }
 
-    /// The host need not feed it any more. Whether it was armed.
+    /// Disarms a host's watchdog. Returns whether it was armed.
     pub(super) fn disarm(&self, host: &str) -> bool {
         locked(&self.armed).remove(host).is_some()
     }
 
-    /// The timeouts of those that are armed, in milliseconds.
+    /// Returns the timeout of a host's watchdog, or `None` if it is not armed.
     pub(super) fn timeout_ms(&self, host: &str) -> Option<u64> {
         let armed = locked(&self.armed).get(host).copied()?;
         u64::try_from(armed.timeout.as_millis()).ok()
     }
 
-    /// Waits for the next one that nobody fed in time; it is not armed any more.
+    /// Waits until a watchdog expires, disarms it and returns its host.
     pub(super) fn next_expired(&self) -> String {
         let mut armed = locked(&self.armed);
         loop {

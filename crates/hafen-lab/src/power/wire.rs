@@ -16,63 +16,61 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The longest line, in bytes.
 pub(super) const LINE_BYTES_LIMIT: u64 = 64 * 1024;
 
-/// A request to the switch.
+/// A request to the power switch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
     /// `status`, `on`, `off`, `reboot`, `list`, `set`, `watchdog-arm`, `watchdog-feed` or `watchdog-disarm`.
     pub request: String,
-    /// The host's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// How long this request takes (or, with `set`, all later ones), in milliseconds.
+    /// Artificial delay of this power change or, with `set`, of all later ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay_ms: Option<u64>,
-    /// With `set`: later requests to change the power fail after their delay.
+    /// With `set`: whether later power changes fail after their delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fail: Option<bool>,
-    /// With `watchdog-arm`: within what time it must be fed, in milliseconds.
+    /// With `watchdog-arm`: the watchdog's timeout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
 }
 
 impl Request {
-    /// A request about no host, or about all.
+    /// Creates a request without a host.
     pub fn new(request: &str) -> Self {
         Self { request: request.to_owned(), ..Self::default() }
     }
 
-    /// A request about a host.
+    /// Creates a request for one host.
     pub fn about(request: &str, host: &str) -> Self {
         Self { host: Some(host.to_owned()), ..Self::new(request) }
     }
 }
 
-/// The switch's answer.
+/// A reply of the power switch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     /// `on`, `off`, `ok` or `error`.
     pub result: String,
-    /// What was wrong.
+    /// The error message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
     /// The names of the hosts (`list`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
-    /// More about them (`list`).
+    /// The power state of each host (`list`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub power: Vec<HostPower>,
 }
 
 impl Answer {
-    /// `on`, `off` or `ok`.
+    /// Creates a reply of `on`, `off` or `ok`.
     pub(super) fn result(word: &str) -> Self {
         Self { result: word.to_owned(), ..Self::default() }
     }
 
-    /// `ok`, or `error`.
+    /// Creates a reply of `ok` or `error`.
     pub(super) fn of(outcome: Result<(), String>) -> Self {
         match outcome {
             Ok(()) => Self::result("ok"),
@@ -80,24 +78,21 @@ impl Answer {
         }
     }
 
-    /// `error`.
     pub(super) fn error(detail: impl Into<String>) -> Self {
         Self { result: "error".to_owned(), detail: Some(detail.into()), ..Self::default() }
     }
 }
 
-/// A host at the switch.
+/// The power state of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostPower {
-    /// Its name.
     pub host: String,
-    /// Whether it is on.
     pub on: bool,
-    /// The process id of its init, seen from outside; none when it is off.
+    /// The PID of the host's init as seen from outside, or `None` if the host is off.
     pub init: Option<u32>,
-    /// How often it was switched on.
+    /// Number of times that the host was powered on.
     pub boots: u64,
-    /// The timeout of its watchdog, if that is armed, in milliseconds.
+    /// The watchdog's timeout, or `None` if it is not armed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watchdog_ms: Option<u64>,
 }

@@ -66,7 +66,7 @@ use crate::LabError;
 pub use play::{Report, play};
 pub use stand::Stand;
 
-/// A folder that is part of the program: its name, and its files by name.
+/// An embedded scenario directory: its name, and the name and content of each file.
 type BuiltIn = (&'static str, &'static [(&'static str, &'static str)]);
 
 macro_rules! built_in {
@@ -75,7 +75,7 @@ macro_rules! built_in {
     };
 }
 
-/// The scenarios that are part of the program.
+/// The scenarios that are embedded in the executable.
 const BUILT_IN: [BuiltIn; 30] = [
     built_in!("failover", "commands", "events"),
     built_in!("migrate", "commands", "events"),
@@ -117,23 +117,22 @@ const BUILT_IN: [BuiltIn; 30] = [
     built_in!("net-double-shoot-bare", "stand", "commands", "events"),
 ];
 
-/// A scenario as it was read.
+/// A parsed scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scenario {
-    /// Its name.
     pub name: String,
-    /// The lines of `commands` that are commands: number and words.
+    /// The line number and the words of each command in `commands`.
     pub commands: Vec<(usize, Vec<String>)>,
-    /// The lines of `events`: kind and subject (`*`: any).
+    /// The expected events from `events`: kind and subject (`*` matches any).
     pub story: Vec<(String, String)>,
-    /// On what it is played; none: on the hub, as its caller sets it up.
+    /// The fixture that the scenario needs. With `None` it runs on a hub lab that the caller sets up.
     pub stand: Option<Stand>,
-    /// The other files of the folder, by name.
+    /// The directory's other files, by name.
     pub files: BTreeMap<String, String>,
 }
 
 impl Scenario {
-    /// A scenario by its name, or by the path of its folder.
+    /// Loads a built-in scenario by name, or another one from the path of its directory.
     pub fn load(name: &str) -> Result<Self, LabError> {
         if let Some((_, files)) = BUILT_IN.iter().find(|(known, _)| *known == name) {
             let files = files.iter().map(|(file, text)| ((*file).to_owned(), (*text).to_owned()));
@@ -189,7 +188,7 @@ impl Scenario {
     }
 }
 
-/// The names of the scenarios that are part of the program.
+/// Returns the names of the built-in scenarios.
 pub fn names() -> Vec<&'static str> {
     BUILT_IN.map(|(name, _)| name).to_vec()
 }

@@ -1,4 +1,4 @@
-//! The commands of scenarios for hosts with networks of their own.
+//! The scenario commands for hosts with their own networks.
 
 use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
@@ -10,14 +10,14 @@ use crate::net::{Link, ShapeChange};
 use crate::power::{PowerEvent, power_events};
 use crate::{LabError, guests};
 
-/// How long the commands that wait do so.
+/// Timeout of the commands that wait.
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
-/// Nothing was said for so long: whoever said it has ended. Recorders speak every 0.2 s.
+/// Time without a heartbeat after which a recorder counts as stopped. Recorders write one every 0.2 s.
 const SILENCE: Duration = Duration::from_secs(2);
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// After the first of two went off, the second has this long to follow.
+/// In a fence race, the time to wait for the second host to go off after the first.
 const DUEL_TIME: Duration = Duration::from_secs(4);
-/// The longest `pause`, in seconds.
+/// Limit of `pause` in seconds.
 const PAUSE_MAXIMUM: u64 = 120;
 
 impl Player<'_> {
@@ -109,13 +109,13 @@ impl Player<'_> {
         switch.shape(ends, link, both, change).map_err(|error| error.to_string())
     }
 
-    /// What a command in a host says; it must succeed.
+    /// Runs a command in a host and returns its output. The command must succeed.
     fn run_in(&self, host: &str, words: &[&str]) -> Result<String, String> {
         let (success, said) = self.in_host(host, words)?;
         if success { Ok(said) } else { Err(said) }
     }
 
-    /// What a command in a host says, however it ends.
+    /// Runs a command in a host and returns its output, whatever its exit status.
     fn output_in(&self, host: &str, words: &[&str]) -> Result<String, String> {
         self.in_host(host, words).map(|(_, said)| said)
     }
@@ -160,7 +160,7 @@ impl Player<'_> {
         Ok(events)
     }
 
-    /// Waits until no recorder has spoken on a host for a while.
+    /// Waits until no recorder has written a heartbeat on `host` for `SILENCE`.
     fn silent(&mut self, host: &str) -> Result<(), String> {
         let counts = |player: &Self| -> Result<Vec<u64>, String> {
             let count = |name: String| {
@@ -180,7 +180,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// Which of two hosts went off since the note: waits for the first, then gives the second its time.
+    /// Returns which of two hosts went off since the `note` command. Waits for the first, then up to `DUEL_TIME` for the second.
     fn gone_off(&self, hosts: [&str; 2], wanted: usize) -> Result<BTreeSet<String>, String> {
         let off = |player: &Self| -> Result<BTreeSet<String>, String> {
             let events = player.power_since_note()?.into_iter();
@@ -195,7 +195,7 @@ impl Player<'_> {
         off(self)
     }
 
-    /// Of two hosts that shoot each other exactly one goes off: the other.
+    /// Returns the survivor of a fence race between two hosts. Fails unless exactly one went off.
     pub(super) fn survivor(&self, hosts: [&str; 2]) -> Result<String, String> {
         let off = self.gone_off(hosts, 2)?;
         let left: Vec<&&str> = hosts.iter().filter(|host| !off.contains(**host)).collect();

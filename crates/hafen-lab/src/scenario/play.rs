@@ -1,4 +1,4 @@
-//! Plays a scenario's commands against a lab.
+//! Runs a scenario's commands against a lab.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Output};
@@ -10,44 +10,41 @@ use crate::layout::FOLDER_VARIABLE;
 use crate::oracle::{self, Verdict};
 use crate::{Lab, LabError};
 
-/// How long the cluster may take to settle where the command does not say.
+/// Default timeout of `settle`.
 const SETTLE_SECONDS: u64 = 180;
-/// How long `wait-event` waits.
+/// Timeout of `wait-event`.
 const EVENT_LIMIT: Duration = Duration::from_secs(120);
-/// Events that are shown after a failure.
+/// Number of events that are shown after a failure.
 const EVENTS_SHOWN: usize = 120;
 /// Lines of each host's console log that are shown after a failure.
 const CONSOLE_LINES_SHOWN: usize = 60;
-/// Names the number of rounds of scenarios that play something again and again (`repeat $rounds`).
+/// Environment variable with the number of rounds for scenarios that use `repeat $rounds`.
 const ROUNDS_VARIABLE: &str = "HAFEN_ROUNDS";
-/// That number where nothing else is said.
 const ROUNDS_DEFAULT: &str = "10";
-/// The most rounds.
+/// Limit of the count of `repeat`.
 const ROUNDS_MAXIMUM: usize = 10_000;
 
-/// A command: its number and its words.
+/// A command: its line number and its words.
 type Line = (usize, Vec<String>);
 
-/// How a scenario ended.
+/// The result of a scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The scenario's name.
     pub name: String,
-    /// What was found out, a sentence each.
+    /// The facts that the scenario established, one sentence each.
     pub findings: Vec<String>,
-    /// Why steps could not run on this machine.
+    /// The steps that could not run on this machine, with the reasons.
     pub skipped: Vec<String>,
-    /// What was not as it should be.
+    /// The failed step or check, or `None` if the scenario passed.
     pub failure: Option<String>,
-    /// The last events, for whoever looks into a failure.
+    /// The last events after a failure, for debugging.
     pub events: Vec<String>,
     /// The end of each host's console log after a failure, with the output of Corosync and the other services.
     pub consoles: Vec<String>,
-    /// How long it took.
     pub took: Duration,
 }
 
-/// Plays a scenario. `tell` hears each step as it begins.
+/// Runs a scenario. Calls `tell` with each command before running it.
 pub fn play(lab: &Lab, scenario: &Scenario, tell: &mut dyn FnMut(&str)) -> Report {
     let began = Instant::now();
     let rounds = std::env::var(ROUNDS_VARIABLE).unwrap_or_else(|_| ROUNDS_DEFAULT.to_owned());
@@ -69,7 +66,7 @@ pub(super) struct Player<'a> {
     variables: BTreeMap<String, String>,
     noted: Machines,
     pub(super) noted_ms: u64,
-    /// The hosts that are expected to be members; none: those that are on and not cut off.
+    /// The expected members. `None` means the hosts that are on and not cut off.
     pub(super) members: Option<Vec<String>>,
     findings: Vec<String>,
     skipped: Vec<String>,
@@ -132,7 +129,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// The commands, with what stands between `repeat N` and `end` as often as it is to be played.
+    /// Returns the commands with each block between `repeat N` and `end` unrolled.
     fn repeated<'b>(&self, commands: &'b [Line]) -> Result<Vec<&'b Line>, String> {
         let (mut all, mut block): (Vec<&Line>, Option<(usize, Vec<&Line>)>) = (Vec::new(), None);
         for line in commands {
@@ -162,9 +159,9 @@ impl Player<'_> {
         self.findings.push(text);
     }
 
-    /// A word with its variables put in.
+    /// Substitutes the variables in a word.
     fn resolved(&self, word: &str) -> String {
-        // Longer names first: `$vm2` is not `$vm` and a 2.
+        // Replace longer names first, so that `$vm2` is not read as `$vm` and a 2.
         let mut names: Vec<(&String, &String)> = self.variables.iter().collect();
         names.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
         names
@@ -277,7 +274,7 @@ impl Player<'_> {
         Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr).trim()))
     }
 
-    /// A refusal names a reason, and has an exit status of `sysexits.h`.
+    /// Runs `hafen` and checks that it refuses the command with a message and an exit status from `sysexits.h`.
     fn refused(&mut self, arguments: &[&str]) -> Result<(), String> {
         let output = self.run_hafen(arguments)?;
         let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
@@ -292,7 +289,8 @@ impl Player<'_> {
 
     fn run_hafen(&self, arguments: &[&str]) -> Result<Output, String> {
         let mut command = Command::new(self.lab.layout().executable());
-        // Without the option, a real cluster on this machine would come first. Pacemaker's tools do not have it.
+        // Without `--lab`, a real cluster on this machine would take precedence. Pass it only then: Pacemaker's tools lack the
+        // option.
         if std::path::Path::new(hafen_client::SOCKET_PATH).exists() {
             command.arg("--lab").arg(self.lab.layout().root());
         }
@@ -301,7 +299,7 @@ impl Player<'_> {
         command.output().map_err(|error| error.to_string())
     }
 
-    /// The words, files of the scenario written into the lab's folder and named by their paths there.
+    /// Writes the scenario's files that `words` name into the lab's directory, and replaces their names with their paths.
     pub(super) fn with_files(&self, words: &[&str]) -> Result<Vec<String>, String> {
         let word = |word: &&str| match self.files.get(*word) {
             Some(text) => {
@@ -355,7 +353,8 @@ impl Player<'_> {
         }
     }
 
-    /// What ran on the host at the note is another boot on another host; what ran elsewhere has not noticed.
+    /// Checks that the VMs that ran on `host` at the `note` command were restarted on other hosts, and that all others kept their
+    /// host and boot ID.
     fn leaves(&mut self, host: &str) -> Result<(), String> {
         let now = world::machines(self.lab)?;
         let noted = self.noted.0.clone();
@@ -377,7 +376,7 @@ impl Player<'_> {
     fn fenced(&mut self, host: &str, wanted: usize) -> Result<(), String> {
         let events = world::events_since(self.lab, self.noted_ms);
         let starts = events.iter().filter(|event| event.kind == "fence-start" && event.subject == host);
-        // Every host's log tells of the same fencing: those at the coordinator count once by their text and time.
+        // Every host logs the same fencing, so count per host and take the maximum.
         let mut by_host: BTreeMap<&str, usize> = BTreeMap::new();
         for event in starts {
             *by_host.entry(event.host.as_str()).or_default() += 1;

@@ -1,26 +1,24 @@
-//! On what a scenario is played.
+//! The fixture of a scenario: the lab that it needs.
 
 use std::path::PathBuf;
 
 use crate::{LabError, LabSpec, NetSpec};
 
-/// The file `stand` of a scenario.
+/// A scenario's fixture, parsed from its file `stand`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stand {
-    /// How many hosts.
     pub hosts: u32,
-    /// How many virtual machines.
     pub vms: u32,
-    /// From what the network draws.
+    /// Seed of the network's random decisions.
     pub seed: u64,
-    /// How long the power switch takes, in milliseconds.
+    /// Delay of each power change.
     pub power_delay_ms: u64,
-    /// All the rest.
+    /// All other options.
     pub net: NetSpec,
 }
 
 impl Stand {
-    /// Reads the words of its lines; an error names the line.
+    /// Parses numbered lines that are split into words. An error names the line.
     pub(super) fn parse(lines: &[(usize, Vec<String>)]) -> Result<Self, String> {
         let mut stand = Self { hosts: 3, seed: 1, ..Self::default() };
         for (number, words) in lines {
@@ -51,7 +49,7 @@ impl Stand {
         Ok(())
     }
 
-    /// The lab that it describes. `guest` holds the guests' kernel where there are virtual machines.
+    /// Returns the spec of the lab. `guest` is the directory of the guest kernel, which is used only if there are VMs.
     pub fn spec(&self, guest: Option<PathBuf>) -> Result<LabSpec, LabError> {
         let mut spec = LabSpec::with_hosts(self.hosts)?;
         spec.vms = self.vms;

@@ -1,8 +1,8 @@
-//! The story that the event logs of a lab must tell: kinds and subjects, in this order, others between them.
+//! Checks that the event logs contain the expected events (the story) in order. Other events may come between them.
 
 use hafen_protocol::client::Event;
 
-/// The first part of the story that is missing, if any: its index.
+/// Returns the index of the first expected event that is missing.
 pub(super) fn missing(story: &[(String, String)], events: &[Event]) -> Option<usize> {
     let mut told = 0;
     for event in events {

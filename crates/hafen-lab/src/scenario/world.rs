@@ -1,4 +1,4 @@
-//! What is the case in a lab: hosts, virtual machines, events, all hosts asked.
+//! Queries all hosts of a lab for their status, VMs and events, and waits for the cluster to settle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -8,17 +8,17 @@ use hafen_protocol::client::{Event, StatusReport};
 use crate::heartbeat::History;
 use crate::{Lab, LabError, guests};
 
-/// How long a daemon may take to answer.
+/// Timeout for a daemon's reply.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The pause between two looks.
+/// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// The state must be the same for this long before it counts as settled.
+/// Time for which the state must stay unchanged to count as settled.
 const CALM: Duration = Duration::from_millis(500);
 
 /// The hosts of each resource.
 type Places = Vec<(String, Vec<String>)>;
 
-/// Where each virtual machine runs, and which boot of it was heard of last.
+/// The host and the last reported boot ID of each VM.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Machines(pub(crate) BTreeMap<String, (String, String)>);
 
@@ -28,7 +28,7 @@ pub(crate) fn wall_ms() -> u64 {
     u64::try_from(wall.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The statuses of all hosts that answer, by host.
+/// Returns the status of each host that replies.
 pub(crate) fn statuses(lab: &Lab) -> BTreeMap<String, StatusReport> {
     let hosts = lab.spec().hosts.iter().map(|host| host.name.clone());
     hosts
@@ -39,13 +39,13 @@ pub(crate) fn statuses(lab: &Lab) -> BTreeMap<String, StatusReport> {
         .collect()
 }
 
-/// The status as a host with quorum sees it.
+/// Returns the status from a host that has quorum.
 pub(crate) fn quorate_status(lab: &Lab) -> Result<StatusReport, LabError> {
     let found = statuses(lab).into_values().find(|report| report.quorate);
     found.ok_or_else(|| LabError::State("no host answers that has quorum".to_owned()))
 }
 
-/// The events of all hosts since a moment, in the order of their times (all hosts share the machine's clock).
+/// Returns the events of all hosts since `wall_ms`, sorted by time. All hosts share the machine's clock.
 pub(crate) fn events_since(lab: &Lab, wall_ms: u64) -> Vec<Event> {
     let mut all = Vec::new();
     for host in &lab.spec().hosts {
@@ -57,12 +57,12 @@ pub(crate) fn events_since(lab: &Lab, wall_ms: u64) -> Vec<Event> {
     all
 }
 
-/// Waits until the cluster has settled and every guest is heard. What is missing, if the time passes.
+/// Waits until the cluster has settled and every guest sends heartbeats. On timeout, the error names the unmet condition.
 pub(crate) fn settle(lab: &Lab, limit: Duration) -> Result<Machines, String> {
     settle_among(lab, None, limit)
 }
 
-/// As [`settle`], where only these hosts are expected to be members.
+/// Like [`settle`], but with `Some`, only the given hosts are expected to be members.
 pub(crate) fn settle_among(
     lab: &Lab,
     members: Option<&[String]>,
@@ -99,7 +99,8 @@ pub(crate) fn settle_among(
     machines(lab)
 }
 
-/// Where each resource is when all agree that nothing is left to do; else what is not as it should be.
+/// Returns the hosts of each resource if all members agree that the cluster has settled. Otherwise the error names the unmet
+/// condition.
 fn unsettled(lab: &Lab, members: Option<&[String]>) -> Result<Places, String> {
     let expected = match members {
         Some(members) => members.to_vec(),
@@ -136,7 +137,7 @@ fn unsettled(lab: &Lab, members: Option<&[String]>) -> Result<Places, String> {
     if places.is_empty() && expected.is_empty() { Err("no host is on".to_owned()) } else { Ok(places) }
 }
 
-/// The hosts that are on and not cut off.
+/// Returns the hosts that are on and not cut off.
 fn expected_hosts(lab: &Lab) -> Result<Vec<String>, LabError> {
     let power = lab.power().list()?;
     let on: BTreeSet<&str> = power.iter().filter(|host| host.on).map(|host| host.host.as_str()).collect();
@@ -150,7 +151,7 @@ fn expected_hosts(lab: &Lab) -> Result<Vec<String>, LabError> {
     Ok(expected)
 }
 
-/// Waits until each guest's counter has grown twice from now: what was on its way when the guest died does not count.
+/// Waits until each guest's counter has grown by two. A single heartbeat may have been in transit when the guest died.
 fn heard(lab: &Lab, deadline: Instant) -> Result<(), String> {
     let names = guests::names(lab.spec());
     let count = |vm: &str| History::read(lab.layout(), vm).map(|history| history.count());
@@ -167,7 +168,7 @@ fn heard(lab: &Lab, deadline: Instant) -> Result<(), String> {
     Ok(())
 }
 
-/// Where each virtual machine runs, and which boot it is.
+/// Returns the host and the boot ID of each VM.
 pub(crate) fn machines(lab: &Lab) -> Result<Machines, String> {
     let report = quorate_status(lab).map_err(|error| error.to_string())?;
     let mut machines = Machines::default();
@@ -180,7 +181,7 @@ pub(crate) fn machines(lab: &Lab) -> Result<Machines, String> {
     Ok(machines)
 }
 
-/// What proves that a guest ran twice at once.
+/// Returns the evidence that any VM ran twice at once.
 pub(crate) fn doubles(lab: &Lab) -> Vec<String> {
     let mut found = Vec::new();
     for vm in guests::names(lab.spec()) {

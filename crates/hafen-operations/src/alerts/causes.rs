@@ -1,4 +1,4 @@
-//! Which states of a cluster are causes for an alert, and how they are described. A cause has a key, `KIND/NAME`.
+//! Finds and describes the cluster states that cause an alert. Each cause has a key, `KIND/NAME`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,17 +21,16 @@ const QUORUM: &str = "no-quorum";
 
 /// How long hosts may be missing when a cluster starts.
 pub(super) const START_GRACE_MS: u64 = 300_000;
-/// How long a state must last that also occurs briefly in normal operation.
+/// How long a state must last before it is reported, if it also occurs briefly in normal operation.
 const GRACE_MS: u64 = 30_000;
 /// Quorum is unknown for a moment after each change of membership.
 const QUORUM_GRACE_MS: u64 = 2_000;
 
-/// A failure, noted when it happens: it may be over before anybody looks at the cluster.
+/// A failure, recorded when it happens, because it may be over before the next cluster snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Signal {
     /// A host is lost, or the cluster fences it.
     HostLost {
-        /// Its name.
         host: String,
         /// The resources that were active on it.
         ran: Vec<String>,
@@ -40,9 +39,8 @@ pub enum Signal {
     },
     /// An operation failed.
     ResourceFailed {
-        /// The resource, by its name in histories.
+        /// The resource's name in the operation history.
         resource: String,
-        /// Where.
         host: String,
     },
 }
@@ -65,7 +63,7 @@ fn was_shut_down(host: &HostReport) -> bool {
     host.reason == "it left in good order" || host.attributes.contains_key(LEFT_RUNNING)
 }
 
-/// What is wrong with a host that is a member.
+/// Returns the defects of a member host.
 fn defects(host: &HostReport) -> Vec<String> {
     let down = host.links.iter().filter(|link| !link.connected);
     let down = down.map(|link| format!("link {} is down", link.link));
@@ -106,20 +104,20 @@ impl<'a> Scene<'a> {
         Self { picture, problems: problems(picture, &utc) }
     }
 
-    /// Whether this host speaks for its partition.
+    /// Whether this host reports for its partition.
     pub(super) fn is_reporter(&self) -> bool {
         let status = &self.picture.status;
         status.bus_lost.is_some() || status.coordinator.as_ref().is_none_or(|host| *host == status.host)
     }
 
-    /// Whether the cluster is at work, and needs no help to go on.
+    /// Whether the cluster is still working, and can continue without an operator.
     pub(super) fn is_recovering(&self) -> bool {
         let status = &self.picture.status;
         let cannot_fence = status.protection.iter().any(|gap| gap.host.is_some());
         self.picture.sees_all() && status.waiting_for.is_some() && !cannot_fence
     }
 
-    /// The loss of quorum with how long it must last, unless all missing hosts were shut down.
+    /// Returns the loss of quorum as a cause, with its grace period. Empty if all missing hosts were shut down.
     pub(super) fn quorum_causes(&self, had_quorum: bool) -> BTreeMap<String, u64> {
         let status = &self.picture.status;
         let is_sudden = status.bus_lost.is_some() || status.hosts.iter().any(|host| host.state == "unclean");
@@ -132,7 +130,7 @@ impl<'a> Scene<'a> {
         BTreeMap::from([(format!("{QUORUM}/{}", status.host), grace_ms)])
     }
 
-    /// The causes in a cluster with quorum, each with how long it must last.
+    /// Returns the causes in a cluster with quorum, each with its grace period in milliseconds.
     pub(super) fn causes(&self, ledger: &Ledger) -> BTreeMap<String, u64> {
         let hosts = &self.picture.status.hosts;
         let mut found = BTreeMap::new();
@@ -148,7 +146,7 @@ impl<'a> Scene<'a> {
             };
             found.insert(format!("{kind}/{}", host.name), grace_ms);
         }
-        // A remote node is unclean for a moment when the cluster starts. Of a guest node its machine tells.
+        // A remote node is briefly unclean when the cluster starts. A guest node is reported through its VM.
         let remotes = self.picture.status.remote_nodes.iter();
         let lost = remotes.filter(|node| node.state == "unclean" && node.machine.is_none());
         found.extend(lost.map(|node| (format!("{HOST}/{}", node.name), GRACE_MS)));
@@ -157,7 +155,7 @@ impl<'a> Scene<'a> {
             let kind = match problem.kind {
                 "runs-twice" if problem.urgency == Urgency::Human => TWICE,
                 "paused" => PAUSED,
-                // An old failure on record is not why a resource is down with its host.
+                // If a resource is down because its host is missing, an old recorded failure is not the cause.
                 "failure" | "failed" | "blocked" if self.is_down(name) && !self.is_host_missing() => RESOURCE,
                 _ => continue,
             };
@@ -186,7 +184,7 @@ impl<'a> Scene<'a> {
                 .any(|node| node.state == "unclean" && node.machine.is_none())
     }
 
-    /// How a cause stands now. `signal` is how it began, if that is not reported yet.
+    /// Describes the current state of a cause. `signal` is the failure that began it, if that is not reported yet.
     pub(super) fn describe(&self, key: &str, signal: Option<&Signal>) -> Alert {
         let (kind, name) = key.split_once('/').unwrap_or((key, ""));
         let host = self.picture.nodes().find(|host| host.name == name);
@@ -250,7 +248,7 @@ impl<'a> Scene<'a> {
         })
     }
 
-    /// Where a resource is, as the rest of a sentence.
+    /// Returns "runs on HOSTS" or "is stopped" for a resource.
     fn place(&self, name: &str) -> String {
         let hosts: Vec<&String> = self.instances(name).flat_map(|(one, _)| &one.hosts).collect();
         if hosts.is_empty() { "is stopped".to_owned() } else { format!("runs on {}", names(&hosts)) }
@@ -280,7 +278,7 @@ impl<'a> Scene<'a> {
             details.push(format!("Reason: {}", record.cause));
         }
         let is_single = |one: &&Whereabouts| !is_fence_device(one) && !self.picture.is_in_clone(one);
-        // Of two hosts, the survivor's own fence device has no place left. That is no outage.
+        // With two hosts, the survivor's own fence device has no host left to run on. That is not an outage.
         let idle = self.picture.idle().filter(|(one, _)| !is_fence_device(one));
         let mut down: BTreeSet<&String> = idle.map(|(one, _)| &one.id).collect();
         let lost = self.picture.lost_with(name).filter(|_| host.state == "unclean");

@@ -1,4 +1,4 @@
-//! What was reported and what waits for delivery: the state that passes from one sender to the next.
+//! The alert ledger: the state that passes from one sending host to the next.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,19 +12,19 @@ pub const LEDGER_ATTRIBUTE: &str = "#hafen-alerts";
 /// An attribute holds 64 KiB.
 const PUBLISHED_BYTES_MAXIMUM: usize = 60_000;
 
-/// What was reported, and what waits for delivery.
+/// The reported causes and the undelivered messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Ledger {
-    /// Grows with each change. Of two ledgers the one with the higher revision counts.
+    /// Grows with each change. Of two ledgers, the one with the higher revision wins.
     pub revision: u64,
     /// The error of the last attempt, for each target where it failed.
     pub errors: BTreeMap<String, String>,
     /// When each target last accepted a message, in milliseconds since the Unix epoch.
     pub delivered_ms: BTreeMap<String, u64>,
-    /// The causes that last or ended recently, by key.
+    /// The causes that persist or ended recently, by key.
     pub(super) records: BTreeMap<String, Record>,
-    /// The oldest first.
+    /// Undelivered messages, oldest first.
     pub(super) queue: VecDeque<Queued>,
 }
 
@@ -32,9 +32,9 @@ pub struct Ledger {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Record {
-    /// Its end is yet to be reported.
+    /// Whether the end of the cause is still to be reported.
     pub(super) open: bool,
-    /// Another host reports it.
+    /// Whether another host reports this cause.
     pub(super) silent: bool,
     pub(super) severity: Severity,
     /// How often it occurred without a quiet period in between.
@@ -68,7 +68,8 @@ impl Ledger {
         serde_json::from_str(text).ok()
     }
 
-    /// The value of the attribute. What does not fit stays with this host: first old messages, then records.
+    /// Returns the value of the attribute. If it is too long, old messages are left out first, then records. They stay on this
+    /// host.
     pub(super) fn published(&self) -> String {
         let mut copy = self.clone();
         loop {

@@ -1,28 +1,27 @@
-//! What receivers get. docs/alerts.md documents the fields.
+//! The messages that targets receive. docs/alerts.md documents the fields.
 
 use std::cmp::Reverse;
 
 use hafen_scheduler::date::Fields;
 use serde::{Deserialize, Serialize};
 
-/// Causes that one message describes; it only counts the others.
+/// Limit of causes that one message describes. Further ones are only counted.
 const ALERTS_MAXIMUM: usize = 20;
 const LINE_CHARS_MAXIMUM: usize = 600;
 const SUMMARY_CHARS_MAXIMUM: usize = 160;
 const BODY_CHARS_MAXIMUM: usize = 6000;
 
-/// Whether a cause lasts.
+/// Whether a cause persists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// It lasts. Another message follows when it is over.
+    /// The cause persists. Another message follows when it ends.
     #[default]
     Firing,
-    /// It was over before it was reported. No other message follows.
+    /// The cause ended before it was reported. No other message follows.
     Recovered,
-    /// It was reported, and is over.
+    /// The cause was reported, and has ended.
     Resolved,
-    /// A test message.
     Test,
 }
 
@@ -44,11 +43,9 @@ pub enum Severity {
 pub struct Alert {
     /// `KIND/NAME`, the same in all messages about this cause.
     pub key: String,
-    /// Whether it lasts.
     pub status: Status,
-    /// How urgent it is.
     pub severity: Severity,
-    /// What happened, in a line.
+    /// One line that describes the cause.
     pub summary: String,
     /// Lines for the message's body.
     #[serde(skip)]
@@ -58,17 +55,17 @@ pub struct Alert {
 /// A message about one cause, or about several that came together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// The same in each attempt to deliver it.
+    /// Stays the same across delivery attempts.
     pub id: String,
     /// The cluster's name.
     pub cluster: String,
-    /// The host that wrote it.
+    /// The host that created the message.
     pub sender: String,
-    /// When it was written, in milliseconds since the Unix epoch.
+    /// Creation time, in milliseconds since the Unix epoch.
     pub time_ms: u64,
-    /// That of the first cause.
+    /// The status of the first cause.
     pub status: Status,
-    /// That of the first cause.
+    /// The severity of the first cause.
     pub severity: Severity,
     /// One line.
     pub subject: String,
@@ -126,7 +123,7 @@ impl Message {
     }
 }
 
-/// A text as one line of limited length.
+/// Truncates a text, and replaces control characters with spaces.
 fn line(text: &str, maximum: usize) -> String {
     text.chars().take(maximum).map(|char| if char.is_control() { ' ' } else { char }).collect()
 }

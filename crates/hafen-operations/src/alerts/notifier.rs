@@ -15,41 +15,41 @@ use super::tracker::{GATHER_MS, Tracker};
 use super::{Ledger, Message, Signal};
 use crate::Picture;
 
-/// The time between two looks at the cluster: while a message is in the making, after other changes, and at rest.
+/// Intervals between cluster snapshots: while a message is pending, after other changes, and when idle.
 const LOOK_SOON_MS: u64 = 1_000;
 const LOOK_LATER_MS: u64 = 5_000;
 const LOOK_AT_REST_MS: u64 = 30_000;
-/// When a ledger is published again that has not appeared in the cluster.
+/// Delay before a ledger that has not appeared in the cluster is published again.
 const REPUBLISH_MS: u64 = 10_000;
 
-/// This host's place in the cluster.
+/// This host's role in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Role {
-    /// Its partition has quorum.
+    /// Whether its partition has quorum.
     pub quorate: bool,
-    /// It coordinates its partition.
+    /// Whether it coordinates its partition.
     pub coordinator: bool,
-    /// The cluster has nothing left to do.
+    /// Whether the cluster has nothing left to do.
     pub settled: bool,
 }
 
-/// Which ledger a message is in.
+/// The ledger that holds a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// The cluster's.
+    /// The cluster's ledger.
     Cluster,
-    /// This host's own.
+    /// This host's own ledger.
     Host,
 }
 
-/// What the notifier is told.
+/// An input of the notifier.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The names of the enabled targets.
     Targets(BTreeSet<String>),
-    /// This host's place has changed.
+    /// This host's role has changed.
     Role(Role),
-    /// Something failed.
+    /// A host or an operation failed.
     Signal(Signal),
     /// The values of [`super::LEDGER_ATTRIBUTE`], by host.
     Published(BTreeMap<String, String>),
@@ -57,34 +57,25 @@ pub enum Input {
     Delivered(Scope, String, Result<(), String>),
 }
 
-/// What the shell has to do, in this order.
+/// An action for the shell. Outputs must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Keep this for the next run of the daemon.
+    /// Store this state for the next run of the daemon.
     Save(Box<Saved>),
     /// Set or delete this host's [`super::LEDGER_ATTRIBUTE`].
     Publish(Option<String>),
     /// Deliver a message, and answer with [`Input::Delivered`].
-    Deliver {
-        /// Its ledger.
-        scope: Scope,
-        /// The target's name.
-        target: String,
-        /// The message.
-        message: Box<Message>,
-    },
+    Deliver { scope: Scope, target: String, message: Box<Message> },
     /// Add an event to the log.
     Event {
         /// `alert-sent`, `alert-failed` or `alert-dropped`.
         kind: &'static str,
-        /// The target's name.
         target: String,
-        /// What happened.
         text: String,
     },
 }
 
-/// What outlives the daemon.
+/// The state that survives a restart of the daemon.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Saved {
@@ -106,7 +97,7 @@ pub struct Notifier {
     targets: BTreeSet<String>,
     role: Role,
     had_quorum: bool,
-    /// Since when this host coordinates with quorum.
+    /// Since when this host has been the coordinator with quorum.
     leads_since_ms: Option<u64>,
     cluster: Channel,
     host: Channel,
@@ -115,12 +106,12 @@ pub struct Notifier {
     revisions: BTreeMap<String, u64>,
     republish_ms: u64,
     looked_ms: u64,
-    /// Something has happened since the last look.
+    /// Whether the role has been updated since the last snapshot.
     is_stale: bool,
 }
 
 impl Notifier {
-    /// The notifier of the host with this name.
+    /// Creates the notifier of the host `name`.
     #[must_use]
     pub fn new(name: &str, saved: Saved) -> Self {
         let channel = |ledger: &Ledger| Channel { ledger: ledger.clone(), ..Channel::default() };
@@ -155,7 +146,7 @@ impl Notifier {
         }
     }
 
-    /// A new coordinator first gives the others time to publish a newer ledger.
+    /// Whether this host sends for the cluster. A new coordinator first gives the others time to publish a newer ledger.
     fn is_sender(&self, now: Now) -> bool {
         self.leads_since_ms.is_some_and(|since| since + GATHER_MS <= now.monotonic_ms)
     }
@@ -164,7 +155,7 @@ impl Notifier {
         self.host.ledger.records.values().any(|record| record.open)
     }
 
-    /// Whether the next step needs a picture of the cluster.
+    /// Whether the next step needs a cluster snapshot.
     #[must_use]
     pub fn wants_picture(&self, now: Now) -> bool {
         let is_sender = self.is_sender(now);
@@ -181,7 +172,7 @@ impl Notifier {
         !self.targets.is_empty() && is_concerned && self.looked_ms + pause_ms <= now.monotonic_ms
     }
 
-    /// Decides. Call it after inputs, and about once a second while there are targets.
+    /// Returns the actions that are due. Call it after inputs, and about once a second while there are targets.
     pub fn step(&mut self, now: Now, picture: Option<&Picture>) -> Vec<Output> {
         let before = self.cluster.ledger.clone();
         if let Some(picture) = picture {
@@ -242,8 +233,8 @@ impl Notifier {
         }
     }
 
-    /// Keeps the newest ledger visible in the cluster. Setting an attribute makes the cluster plan again, so all but the sender's
-    /// own changes wait until it is settled.
+    /// Keeps the newest ledger visible in the cluster. Setting an attribute triggers a new plan, so everything but the sender's
+    /// own changes waits until the cluster has settled.
     fn publication(&mut self, now: Now, is_changed: bool) -> Option<Output> {
         if self.targets.is_empty() {
             return self.revisions.remove(&self.name).map(|_| Output::Publish(None));

@@ -6,14 +6,14 @@ use hafen_protocol::Now;
 
 use super::{Ledger, Output, Scope};
 
-/// Messages that wait; the oldest is dropped for a new one.
+/// Limit of queued messages. Beyond it, the oldest is dropped.
 pub(super) const QUEUE_MAXIMUM: usize = 32;
-/// A message that is older is dropped.
+/// Age at which a queued message is dropped.
 pub(super) const AGE_MAXIMUM_MS: u64 = 24 * 3_600_000;
 const RETRY_FIRST_MS: u64 = 5_000;
 const RETRY_MAXIMUM_MS: u64 = 300_000;
 
-/// The attempts of this host, by target.
+/// This host's delivery attempts, by target.
 #[derive(Debug, Default)]
 pub(super) struct Outbox(BTreeMap<String, Attempts>);
 
@@ -21,7 +21,7 @@ pub(super) struct Outbox(BTreeMap<String, Attempts>);
 struct Attempts {
     /// The id and subject of the message that is being delivered.
     current: Option<(String, String)>,
-    /// Its result, until this host may write it to the ledger.
+    /// The result of that delivery, kept until this host may write it to the ledger.
     result: Option<Result<(), String>>,
     pause_ms: u64,
     next_ms: u64,
@@ -34,7 +34,7 @@ impl Outbox {
         }
     }
 
-    /// Records results, drops what is over the limits, and begins the attempts that are due.
+    /// Records results, drops messages beyond the limits, and starts the attempts that are due.
     pub(super) fn step(
         &mut self,
         now: Now,
@@ -87,7 +87,7 @@ impl Attempts {
             self.pause_ms = (self.pause_ms * 2).clamp(RETRY_FIRST_MS, RETRY_MAXIMUM_MS);
             self.next_ms = now.monotonic_ms + self.pause_ms;
             let text = format!("cannot deliver an alert to {target}, will retry: {error}");
-            // Errors contain durations, and each change of the ledger makes the cluster plan.
+            // Ignore digits: errors contain durations, and each change of the ledger triggers a new plan.
             let words = |text: &str| text.replace(|char: char| char.is_ascii_digit(), "");
             if ledger.errors.get(&target).is_none_or(|known| words(known) != words(&error)) {
                 ledger.errors.insert(target.clone(), error);

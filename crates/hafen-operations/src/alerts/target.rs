@@ -19,16 +19,14 @@ const ADDRESS_BYTES_MAXIMUM: usize = 254;
 /// A receiver of messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Its id in the configuration.
+    /// The target's id in the configuration.
     pub name: String,
-    /// How messages get there.
     pub transport: Transport,
 }
 
 /// How messages are delivered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Transport {
-    /// By mail.
     Mail(Mail),
     /// By HTTP POST.
     Webhook(Webhook),
@@ -39,7 +37,6 @@ pub enum Transport {
 /// The settings of a mail target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mail {
-    /// The recipients.
     pub to: Vec<String>,
     /// The sender's address.
     pub from: Option<String>,
@@ -87,11 +84,11 @@ pub struct Webhook {
 /// A target as found in the configuration, which may have been edited by hand.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configured {
-    /// Its id.
+    /// The target's id in the configuration.
     pub name: String,
     /// False with the meta attribute `enabled=false`.
     pub enabled: bool,
-    /// The target, or why it is invalid.
+    /// The target, or the validation error.
     pub target: Result<Target, String>,
 }
 
@@ -104,7 +101,7 @@ impl Tls {
         }
     }
 
-    /// The mode of this name. The default depends on the server's port.
+    /// Parses a TLS mode. The default depends on the server's port.
     pub fn named(word: Option<&str>, server: &str) -> Result<Self, String> {
         let word = word.unwrap_or(if server.ends_with(":465") { "tls" } else { "starttls" });
         let found = [Self::Start, Self::Implicit, Self::None].into_iter().find(|tls| tls.word() == word);
@@ -208,7 +205,7 @@ impl Transport {
         }
     }
 
-    /// Where messages go, without secrets.
+    /// Describes the destination, without secrets.
     #[must_use]
     pub fn destination(&self) -> String {
         match self {
@@ -300,7 +297,7 @@ impl Transport {
 }
 
 impl Target {
-    /// A target with a valid name and valid settings.
+    /// Creates a target after validating its name and settings.
     pub fn new(name: &str, transport: Transport) -> Result<Self, String> {
         if !is_name(name) || !is_word(name, "-_.") || name.len() > NAME_BYTES_MAXIMUM {
             return Err(format!(
@@ -311,7 +308,7 @@ impl Target {
         Ok(Self { name: name.to_owned(), transport })
     }
 
-    /// Its element for the section `alerts`.
+    /// Returns the target's element for the `alerts` section.
     #[must_use]
     pub fn to_xml(&self) -> String {
         let name = &self.name;

@@ -1,4 +1,4 @@
-//! Three notifiers in a made-up cluster, second by second.
+//! Tests three notifiers in a simulated cluster, second by second.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ struct World {
 }
 
 impl World {
-    /// `a` coordinates, and all machines run on `b`.
+    /// `a` is the coordinator, and all VMs run on `b`.
     fn new(machines: usize) -> Self {
         let primitive =
             |number| format!(r#"<primitive id="vm{number}" class="ocf" provider="hafen" type="qemu"/>"#);
@@ -100,7 +100,7 @@ impl World {
         }));
     }
 
-    /// Returns the subjects that arrive, without the cluster's name.
+    /// Advances the time, and returns the subjects that arrive, without the cluster's name.
     fn pass(&mut self, seconds: u64) -> Vec<String> {
         let mut subjects = Vec::new();
         self.tell(&Input::Published(self.published.clone()));

@@ -1,4 +1,4 @@
-//! When a cause is reported: once when its outcome is known, once more if it becomes critical, and once when it is over.
+//! Decides when a cause is reported: once when its outcome is known, again if it becomes critical, and once when it ends.
 
 use std::collections::BTreeMap;
 
@@ -9,18 +9,18 @@ use super::ledger::Record;
 use super::message::utc;
 use super::{Alert, Ledger, Severity, Status};
 
-/// Causes that begin within this time share a message. A cause is over when it has been absent as long.
+/// Causes that begin within this time share a message. A cause has ended once it has been absent for this time.
 pub(super) const GATHER_MS: u64 = 3_000;
 /// How long a message waits for the cluster to finish its recovery.
 const RECOVERY_MS: u64 = 60_000;
 /// A cause that occurs this often without a quiet period is flapping.
 const FLAPS_MAXIMUM: u32 = 3;
-/// That period.
+/// Length of the quiet period that ends flapping.
 pub(super) const QUIET_MS: u64 = 30 * 60_000;
 /// How long a host keeps a signal in case it becomes the sender: longer than a sender takes to report it.
 const SIGNAL_LIFETIME_MS: u64 = 2 * RECOVERY_MS;
 
-/// What this host has noticed, by key. Times are monotonic.
+/// The causes that this host has noticed, by key. Times are monotonic.
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
     /// Failures that are not reported yet, with their time.
@@ -36,19 +36,19 @@ impl Tracker {
         self.signals.entry(signal.key()).or_insert((now.monotonic_ms, signal));
     }
 
-    /// Forgets the signals that another sender has dealt with between two ledgers.
+    /// Drops the signals that another sender has handled between two ledgers.
     pub(super) fn follow(&mut self, old: &Ledger, new: &Ledger) {
         self.signals.retain(|key, _| new.records.get(key).is_none_or(|is| old.records.get(key) == Some(is)));
     }
 
-    /// Another host sends.
+    /// Called while this host does not send. Keeps only recent signals.
     pub(super) fn stand_by(&mut self, now: Now) {
         self.signals.retain(|_, (at, _)| now.monotonic_ms < *at + SIGNAL_LIFETIME_MS);
         self.present.clear();
         self.changed.clear();
     }
 
-    /// A host without quorum cannot tell whether the others failed or it is cut off.
+    /// Drops the signals of lost hosts. A host without quorum cannot know whether the others failed or it is cut off itself.
     pub(super) fn forget_hosts(&mut self) {
         self.signals.retain(|_, (_, signal)| !matches!(signal, Signal::HostLost { .. }));
     }
@@ -59,7 +59,7 @@ impl Tracker {
         !self.signals.is_empty() || times.any(|since| now.monotonic_ms <= since + RECOVERY_MS)
     }
 
-    /// The new causes that are due. `found` has those that are present, each with how long it must last.
+    /// Returns alerts for the new causes that are due. `found` holds the present causes, each with its grace period.
     pub(super) fn begun(
         &mut self,
         now: Now,
@@ -103,7 +103,7 @@ impl Tracker {
         since.into_keys().filter_map(report).collect()
     }
 
-    /// The reported causes that are over or have become critical.
+    /// Returns alerts for the reported causes that have ended or become critical.
     pub(super) fn updates(&mut self, now: Now, scene: &Scene<'_>, ledger: &mut Ledger) -> Vec<Alert> {
         let mut alerts = Vec::new();
         let before = std::mem::take(&mut self.changed);

@@ -1,4 +1,4 @@
-//! Reading and changing a definition. No change restarts the guest.
+//! Reads and changes a VM's definition. No change restarts the VM.
 
 use hafen_cib::Cib;
 use hafen_domain::{Followed, Guest, Hypervisor, Sizes};
@@ -16,24 +16,23 @@ use crate::hypervisor::{DiskQuestion, Question, Session};
 use crate::problems::names;
 use crate::{Cluster, Failure, Transient};
 
-/// The attribute with the domains of a host that cannot migrate for now. A change of it has all VMs checked again.
+/// The node attribute that lists a host's domains that temporarily cannot migrate. When it changes, all VMs are checked again.
 pub const GUESTS_BUSY: &str = "#guests-busy";
-/// So many letters tell how one guest differs.
+/// Limit of characters that describe how one VM differs from its definition.
 const DIFFERENCE_LETTERS_MAXIMUM: usize = 400;
 
-/// New sizes; the others stay.
+/// New sizes. `None` keeps the current value.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Resize {
-    /// Its memory.
     pub memory_mib: Option<u64>,
-    /// How far that can grow while it runs.
+    /// The limit up to which memory can grow while the VM runs.
     pub max_memory_mib: Option<u64>,
-    /// Its virtual CPUs.
     pub cpus: Option<u64>,
 }
 
 impl Prepared {
-    /// Has the hypervisor check a definition, and fill in what must stay the same at each start: MAC and PCI addresses, the machine type.
+    /// Has the hypervisor validate a definition, and fill in the values that must stay the same at each start: MAC and PCI
+    /// addresses, and the machine type.
     pub(super) fn complete(
         &mut self,
         host: &str,
@@ -46,7 +45,8 @@ impl Prepared {
         self.hosts.ask(host, &Question::Complete(guest, is_strict))
     }
 
-    /// Where a stopped guest is at home: on those of these hosts, or of all, that it is not kept off.
+    /// Returns the hosts that a stopped VM is not banned from for unmet needs: among `holders`, or among all hosts if that is
+    /// empty.
     pub(super) fn homes(&self, id: &str, holders: &[String]) -> Vec<String> {
         let all = self
             .hosts
@@ -62,7 +62,7 @@ impl Prepared {
         .collect()
     }
 
-    /// Stores a new definition. Returns it as it was completed.
+    /// Stores a new definition, and returns its completed form.
     pub(super) fn redefine(
         &mut self,
         vm: &str,
@@ -99,8 +99,8 @@ impl Prepared {
         Ok(new)
     }
 
-    /// Frees a VM of the storage that its new definition does not need. The old files are not opened, since their server may be gone.
-    /// A running VM still uses them, so the periodic check frees it later.
+    /// Removes a VM's dependencies on storage that its new definition does not need. The old files are not opened, since their
+    /// server may be gone. A running VM still uses them, so the periodic check removes its dependencies later.
     fn leave_storage(&mut self, vm: &str, (old, new): (&Guest, &Guest), fit: &Fit, is_running: bool) {
         let mut before = old_storage(&self.base, vm);
         before.extend(named_by(&self.base, old).into_iter().map(str::to_owned));
@@ -127,18 +127,18 @@ impl Prepared {
 }
 
 impl Cluster {
-    /// What a guest starts from.
+    /// Returns the stored definition that a VM starts from.
     pub fn definition(&mut self, vm: &str) -> Result<Guest, Failure> {
         stored(&self.cib(false)?, vm)
     }
 
-    /// The changes of a definition that are on record, the newest first, each with the text before and after.
+    /// Returns the recorded changes of a definition, newest first, each with the text before and after.
     pub fn definition_history(&mut self, vm: &str) -> Result<Vec<(ChangeRecord, String, String)>, Failure> {
         self.definition(vm)?;
         self.history_of(|cib| stored(cib, vm).unwrap_or_default().text)
     }
 
-    /// The same for any text that the configuration holds.
+    /// Like [`Self::definition_history`], for any text derived from the configuration.
     pub fn history_of(
         &mut self,
         text: impl Fn(&Cib) -> String,
@@ -156,14 +156,14 @@ impl Cluster {
         Ok(found)
     }
 
-    /// The size of a guest's disk, in MiB.
+    /// The size of a VM's disk, in MiB.
     pub fn disk_size(&mut self, vm: &str, disk: &str) -> Result<u64, Failure> {
         let mut change = self.prepare()?;
         let guest = stored(&change.base, vm)?;
         Ok(change.disk_size(vm, &guest, disk)?.1)
     }
 
-    /// Prepares to enlarge a disk, which is named as in the definition. A guest's only disk needs no name.
+    /// Prepares to enlarge a disk, named as in the definition. A VM's only disk needs no name.
     pub fn prepare_growth(&mut self, vm: &str, disk: Option<&str>, mib: u64) -> Result<Prepared, Failure> {
         let mut change = self.prepare()?;
         let guest = stored(&change.base, vm)?;
@@ -199,7 +199,7 @@ impl Cluster {
         Ok(change)
     }
 
-    /// Prepares a new definition that was made from `old`.
+    /// Prepares to replace a definition. Fails if the stored one differs from `old`, which the edit is based on.
     pub fn prepare_edit(
         &mut self,
         vm: &str,
@@ -215,7 +215,7 @@ impl Cluster {
         self.foresee(change)
     }
 
-    /// Prepares other sizes. The memory changes at once, up to the maximum that the guest was started with.
+    /// Prepares a resize. Memory changes immediately, up to the maximum that the VM was started with.
     pub fn prepare_resize(&mut self, vm: &str, wish: Resize, restrict: bool) -> Result<Prepared, Failure> {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
@@ -244,7 +244,7 @@ impl Cluster {
         self.foresee(change)
     }
 
-    /// Prepares to take the hardware of a running guest into its definition.
+    /// Prepares to copy the hardware of a running VM into its definition.
     pub fn prepare_accept(&mut self, vm: &str, restrict: bool) -> Result<Prepared, Failure> {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
@@ -270,8 +270,8 @@ impl Cluster {
         self.foresee(change)
     }
 
-    /// Tells the cluster how the guests on a host differ from their packed definitions, and which cannot migrate for now.
-    /// `reported` are the present values of those two attributes.
+    /// Reports to the cluster how the VMs on a host differ from their packed definitions, and which temporarily cannot migrate.
+    /// `reported` holds the current values of those two attributes.
     pub fn report_differences(
         &mut self,
         host: &str,

@@ -1,4 +1,4 @@
-//! New guests: from a recipe, or as a copy of another.
+//! Creates VMs, from a recipe or as a copy of another VM.
 
 use std::path::Path;
 
@@ -14,19 +14,19 @@ use crate::{Cluster, Failure};
 
 const FORMATS: [&str; 2] = ["raw", "qcow2"];
 
-/// A disk of a new guest.
+/// The spec of a new VM's disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DiskWish {
-    /// An empty one of so many MiB.
+    /// An empty disk, with its size in MiB.
     New(u64),
-    /// The same in a pool of the site file.
+    /// An empty disk in a pool of the site file: the pool, and the size in MiB.
     InPool(String, u64),
     /// A file or device, and its format if that is given.
     Existing(String, Option<&'static str>),
 }
 
 impl DiskWish {
-    /// From `PATH`, `PATH,format=raw` or `PATH,format=qcow2`.
+    /// Parses `PATH`, `PATH,format=raw` or `PATH,format=qcow2`.
     pub fn existing(text: &str) -> Result<Self, String> {
         let Some((path, given)) = text.rsplit_once(",format=") else {
             return Ok(Self::Existing(text.to_owned(), None));
@@ -36,14 +36,14 @@ impl DiskWish {
         Ok(Self::Existing(path.to_owned(), Some(format)))
     }
 
-    /// Of one that exists.
+    /// The path of an existing disk. `None` for a new one.
     #[must_use]
     pub fn path(&self) -> Option<&str> {
         if let Self::Existing(path, _) = self { Some(path) } else { None }
     }
 }
 
-/// The format of an existing disk. `detected` is what its first bytes look like.
+/// Returns the format of an existing disk. `detected` is the format that its first bytes indicate.
 fn format_of(path: &str, given: Option<&str>, detected: &str) -> Result<String, Failure> {
     match given {
         Some("qcow2") if detected != "qcow2" => refuse(format!("{path} is not a qcow2 image")),
@@ -54,8 +54,8 @@ fn format_of(path: &str, given: Option<&str>, detected: &str) -> Result<String, 
     }
 }
 
-/// The lines about an existing disk. A header that names further files counts only if the user or the file's name says qcow2: a guest
-/// can write one to its raw disk, and the new guest would get those files.
+/// Returns the preview lines for an existing disk. A header that names further files is trusted only if the user or the file name
+/// specifies qcow2: a guest can write such a header to its raw disk, and the new VM would get access to those files.
 fn describe_existing(
     path: &str,
     given: Option<&str>,
@@ -77,29 +77,29 @@ fn describe_existing(
     Ok(std::iter::once(format!("  Use the disk {path} ({format}).")).chain(included).collect())
 }
 
-/// Where and how disks are made.
+/// Options for new disks.
 #[derive(Debug, Clone, Default)]
 pub struct Storage {
     /// The shared folder; by default `vm-folder`.
     pub folder: Option<String>,
-    /// Whether space is taken only when it is written.
+    /// Whether space is allocated only when it is written.
     pub is_thin: bool,
 }
 
-/// What `hafen vm create` is to make.
+/// The spec of a VM for `hafen vm create`.
 #[derive(Debug, Clone, Default)]
 pub struct NewGuest {
-    /// All of it but its disks.
+    /// Everything but the disks.
     pub recipe: Recipe,
-    /// In the guest's order.
+    /// In the order in which the guest sees them.
     pub disks: Vec<DiskWish>,
     /// For new disks.
     pub storage: Storage,
-    /// By default what the hosts have.
+    /// `None` chooses the hypervisor that the hosts have.
     pub hypervisor: Option<Hypervisor>,
-    /// The meta attribute.
+    /// The `priority` meta attribute.
     pub priority: Option<i32>,
-    /// Whether it stays off.
+    /// Whether the VM stays off after its creation.
     pub is_stopped: bool,
 }
 
@@ -138,7 +138,7 @@ impl Prepared {
         }
     }
 
-    /// The path of a new file. The first folder that is given becomes the default.
+    /// Returns the path of a new file. The first folder that a user ever gives becomes the default, `vm-folder`.
     fn new_path(&mut self, storage: &Storage, beside: Option<&str>, file: &str) -> Result<String, Failure> {
         let Some(folder) = storage.folder.as_deref().or(beside).or(self.base.property("vm-folder")) else {
             return match &Vec::from_iter(pools(&self.base).into_keys())[..] {
@@ -176,7 +176,7 @@ impl Prepared {
         }
     }
 
-    /// Asks the hosts about a guest of which some files are still to be made.
+    /// Checks on the hosts whether they can run a VM, some of whose files do not exist yet.
     fn fit_new(&mut self, guest: &Guest, files: &[NewFile]) -> Result<Fit, Failure> {
         let needs = guest.needs.iter().map(|need| match need {
             Need::Path(_, path) if files.iter().any(|file| file.path == *path) => {
@@ -208,7 +208,7 @@ impl Prepared {
 }
 
 impl Cluster {
-    /// Prepares a new guest. With `restrict`, it is kept off the hosts that lack something for it.
+    /// Prepares a new VM. With `restrict`, it is banned from the hosts that lack something it needs.
     pub fn prepare_creation(&mut self, wish: &NewGuest, restrict: bool) -> Result<Prepared, Failure> {
         let (mut change, name) = (self.prepare()?, &wish.recipe.name);
         change.must_be_free(name)?;
@@ -253,7 +253,7 @@ impl Cluster {
             disks.push((path, "raw".to_owned()));
         }
         let identities = identities();
-        // A disk whose space is reserved would lose that by a discard.
+        // A discard would release the reserved space of a preallocated disk.
         let recipe = Recipe { discards: wish.storage.is_thin, ..wish.recipe.clone() };
         let define =
             |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine);
@@ -283,7 +283,7 @@ impl Cluster {
         self.foresee(change)
     }
 
-    /// Prepares a copy of a stopped guest and its disks. The copy stays off.
+    /// Prepares a copy of a stopped VM and its disks. The copy stays off.
     pub fn prepare_clone(
         &mut self,
         vm: &str,
@@ -367,7 +367,8 @@ impl Cluster {
     }
 }
 
-/// The previous release copies only the top image, so the copy would share the backing files that its original may write.
+/// Refuses a clone that a host with the previous release would get wrong. That release copies only the top image, so the copy
+/// would share backing files that the original may write.
 fn must_be_able_to_merge(
     home: &str,
     is_current: bool,

@@ -1,4 +1,4 @@
-//! Deleting a virtual machine, and its disks on request.
+//! Deletes a VM, and its disks on request.
 
 use hafen_cib::{Cib, Element};
 use hafen_domain::{Guest, Need, Role};
@@ -10,11 +10,11 @@ use crate::pools::pool_of_volume;
 use crate::switches::switch;
 use crate::{Cluster, Failure, Switch};
 
-/// So long a deletion waits for the stop.
+/// How long a deletion waits for the VM to stop.
 const STOP_SECONDS: u64 = 1800;
 
 impl Prepared {
-    /// The files that only this guest has, and a host that reaches them.
+    /// Returns a host that can reach the VM's files, and the files that only this VM uses.
     fn own_files(&mut self, vm: &str) -> Result<(String, Vec<String>), Failure> {
         let Some(Ok(guest)) = Guest::stored(&self.base, vm) else { return Ok(Default::default()) };
         let disks = guest.disks.iter().filter(|disk| disk.is_exclusive()).map(|disk| disk.source.clone());
@@ -53,7 +53,8 @@ fn delete(cib: &mut Cib, vm: &str) -> Result<(), Failure> {
     hafen_crm::delete(cib, &[vm.to_owned()]).map(drop).map_err(|error| Failure::Machine(error.to_string()))
 }
 
-/// What depends on a machine would be stopped with it, and started again when it is gone.
+/// Removes the constraints that make other resources depend on a VM. Otherwise they would stop with it, and start again once it
+/// is deleted.
 fn free_dependents(cib: &mut Cib, vm: &str) {
     let ties = cib.constraints().into_iter().flat_map(Element::children);
     let ties = ties.filter(|one| [one.attribute("first"), one.attribute("with-rsc")].contains(&Some(vm)));
@@ -62,12 +63,14 @@ fn free_dependents(cib: &mut Cib, vm: &str) {
 }
 
 impl Cluster {
-    /// The files that can be deleted with a guest: those that it writes and no other guest uses. Of devices, only the volumes of pools.
+    /// Returns the files that can be deleted with a VM: those that it writes and no other VM uses. The only devices included are
+    /// pool volumes.
     pub fn deletable_files(&mut self, vm: &str) -> Result<Vec<String>, Failure> {
         Ok(self.prepare()?.own_files(vm)?.1)
     }
 
-    /// Shuts a virtual machine down, then deletes its resource and constraints, then these of its [`Cluster::deletable_files`].
+    /// Shuts a VM down, deletes its resource and constraints, and then deletes `files`, which must be among its
+    /// [`Cluster::deletable_files`].
     pub fn delete_machine(&mut self, vm: &str, files: &[String]) -> Result<(), Failure> {
         delete(&mut self.cib(false)?, vm)?;
         if !files.is_empty() {

@@ -1,4 +1,4 @@
-//! Keeps the definitions up to date with the disks that guests run on, and settles those that a failure left in doubt.
+//! Keeps definitions up to date with the disks that VMs really use, and resolves disks that a failure left in doubt.
 
 use hafen_cib::Cib;
 use hafen_domain::{Followed, Guest, Hypervisor, Need};
@@ -12,12 +12,12 @@ use crate::problems::names;
 use crate::{Cluster, Failure, Forget};
 
 impl Cluster {
-    /// Stores each change of the disks of a host's libvirt guests as it happens. Returns only with an error.
+    /// Stores each disk change of a host's libvirt VMs as it happens. Returns only with an error.
     pub fn follow_disks(&mut self, host: &str) -> Result<std::convert::Infallible, Failure> {
         let mut session = Session::open(self.running()?, host)?;
         loop {
             let changed: Vec<String> = session.ask(&Question::Disks(DiskQuestion::AwaitChanges))?;
-            // One VM's trouble must not hold up the others.
+            // An error with one VM must not hold up the others.
             let outcomes: Vec<_> = changed.iter().map(|vm| self.follow(&mut session, vm)).collect();
             outcomes.into_iter().collect::<Result<(), _>>()?;
         }
@@ -31,7 +31,7 @@ impl Cluster {
         }) else {
             return Ok(());
         };
-        // A VM that starts from a file gets a definition in the cluster when its disks change. That counts before the file.
+        // A VM that starts from a file gets a stored definition when its disks change. That takes precedence over the file.
         let old = match (Guest::stored(&cib, vm), resource.instance_attribute("config")) {
             (None, Some(file)) => {
                 let found: Vec<Found> = session.ask(&Question::Guests(vec![file.to_owned()]))?;
@@ -109,7 +109,7 @@ impl Cluster {
 }
 
 impl Prepared {
-    /// The definition with one of the files that are in doubt, and the others.
+    /// Returns the definition that uses `keep`, one of the files in doubt, and a description of the files left behind.
     fn choose_file(
         &mut self,
         vm: &str,

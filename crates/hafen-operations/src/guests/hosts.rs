@@ -1,4 +1,4 @@
-//! Asking all hosts at once what they have.
+//! Queries all hosts in parallel for their hypervisors and VMs, and finds conflicts between VMs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
@@ -27,11 +27,11 @@ impl Host {
 
 #[derive(Default)]
 pub(crate) struct Hosts {
-    /// Those that answer, the one that was asked first.
+    /// The hosts that reply, beginning with the one that the client is connected to.
     pub(crate) all: Vec<Host>,
-    /// Why the others do not.
+    /// The reason for each host that does not reply.
     pub(super) absent: Vec<String>,
-    /// The same for those of them that are members.
+    /// The entries of `absent` that are about members.
     pub(crate) silent: Vec<String>,
 }
 
@@ -96,7 +96,7 @@ impl Hosts {
         Ok(hosts)
     }
 
-    /// No answer never means that a guest does not run there.
+    /// Fails unless all hosts have replied. A missing reply never proves that a VM does not run there.
     pub(super) fn must_be_complete(&self) -> Result<(), Failure> {
         let silent = |why| Failure::Silent(format!("every host must tell which guests it runs, but {why}"));
         self.absent.first().map_or(Ok(()), |why| Err(silent(why)))
@@ -107,7 +107,7 @@ impl Hosts {
         found.ok_or_else(|| Failure::Silent(format!("{host} does not answer")))?.session.ask(question)
     }
 
-    /// Whether a host answers all questions of this release.
+    /// Whether a host supports all requests of this release.
     pub(super) fn is_current(&self, host: &str) -> bool {
         self.all.iter().any(|one| one.name() == host && one.facts.is_current())
     }
@@ -116,7 +116,7 @@ impl Hosts {
         self.all.iter().flat_map(|host| host.guests.iter().map(|found| (host.name(), found)))
     }
 
-    /// Where a domain runs.
+    /// Returns the host that runs a domain, and its report. Fails if two hosts run it.
     pub(super) fn running(&self, name: &str) -> Result<Option<(String, Found)>, Failure> {
         let mut copies = self.found().filter(|(_, found)| found.name == name && found.is_running);
         match (copies.next(), copies.next()) {
@@ -133,7 +133,7 @@ impl Hosts {
         self.found().find(|(_, found)| found.file.as_deref() == Some(path))?.1.defined.as_ref()
     }
 
-    /// Every guest that the cluster or a host knows, but for that of this name; each with words for it.
+    /// Returns every VM that the cluster or a host knows, except the one with this name, each with a label for messages.
     pub(super) fn others(&self, cib: &Cib, name: &str) -> Vec<(String, Guest)> {
         let mut all: Vec<_> = all_stored(cib).collect();
         for (host, found) in self.found() {
@@ -154,7 +154,7 @@ impl Hosts {
         all
     }
 
-    /// What paths lead to on a host.
+    /// Resolves the symbolic links in paths on a host.
     pub(super) fn resolve<T: Iterator<Item = String>>(
         &mut self,
         host: &str,
@@ -165,7 +165,7 @@ impl Hosts {
         Ok(paths.into_iter().zip(real).collect())
     }
 
-    /// The backing files of these guests' disks, each with the words for a guest that needs it.
+    /// Returns the backing files of these VMs' disks, each with the label of a VM that needs it.
     pub(super) fn bases(
         &mut self,
         host: &str,
@@ -202,7 +202,7 @@ impl Hosts {
         Ok(sources.into_iter().zip(found).collect())
     }
 
-    /// Refuses a guest that has a disk, MAC address, UUID or port of another one.
+    /// Refuses a VM that shares a disk, MAC address, UUID or port with another one.
     pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
         let others = self.others(cib, &guest.name);
         let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);

@@ -1,4 +1,4 @@
-//! Taking over guests that libvirt or xl has.
+//! Imports VMs that are defined in libvirt or xl.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +11,14 @@ use super::{Prepared, refuse};
 use crate::hypervisor::{DiskQuestion, Found, Question};
 use crate::{Cluster, Failure};
 
-/// What is taken over.
+/// The VMs to import.
 #[derive(Debug, Clone)]
 pub enum Import {
-    /// Every guest of every host that is no resource yet.
+    /// Every VM on every host that is not a resource yet.
     All,
     /// A domain, or a resource that starts from a file.
     Named(String),
-    /// A definition that the user brings.
+    /// A definition that the user supplies.
     Given(Box<Guest>),
 }
 
@@ -35,7 +35,7 @@ impl Prepared {
         virtual_machines(&self.work).into_iter().find(|vm| self.domain_of(vm).as_deref() == Some(domain))
     }
 
-    /// The definition that the hosts have. That of the host which runs it counts; otherwise all must agree.
+    /// Chooses among the hosts' definitions. If the VM runs, its host's definition is used. Otherwise all must agree.
     fn choose(
         &self,
         name: &str,
@@ -155,7 +155,7 @@ impl Prepared {
             self.add(&guest, running.is_none().then_some(("target-role", "Stopped")).as_slice());
         }
         let file = self.work.resource(&id).and_then(|one| one.instance_attribute("xmfile"));
-        // The resource needs that file to find its guest.
+        // The resource needs that file to find its VM.
         let stays = file.is_some_and(|path| path.starts_with("/etc/xen/auto/"));
         for host in holders.into_iter().filter(|_| !stays) {
             let meaning =
@@ -168,7 +168,7 @@ impl Prepared {
 }
 
 impl Cluster {
-    /// Prepares the import of guests. Those that run are not touched, and the others stay off.
+    /// Prepares the import of VMs. Running ones are not touched, and the others stay off.
     pub fn prepare_import(&mut self, wanted: &[Import], restrict: bool) -> Result<Prepared, Failure> {
         let mut change = self.prepare()?;
         change.hosts.must_be_complete()?;

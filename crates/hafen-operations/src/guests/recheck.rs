@@ -1,8 +1,8 @@
-//! Repeats the checks of an import for all VMs, since hosts, storage and running guests change afterwards.
+//! Repeats the checks of an import for all VMs, since hosts, storage and running VMs change afterwards.
 //!
-//! The results steer the cluster's own decisions: bans keep a failover off hosts where it would fail or use the wrong disk, and migration
-//! obstacles keep a running guest off a lesser CPU. A wrong ban keeps a VM down, so a host is banned only by comparison with a home on which
-//! everything is in order, and a ban for something missing is lifted as soon as the host has it.
+//! The results steer the cluster's own decisions. Bans keep a failover off hosts where it would fail or use the wrong disk, and
+//! migration obstacles keep a running VM off a CPU with fewer features. A wrong ban keeps a VM down. So a host is banned only by
+//! comparison with a reference host that meets all needs, and a ban for something missing is lifted as soon as the host has it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,18 +20,18 @@ use crate::cluster::now;
 use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
 use crate::{Cluster, Failure, Transient, merged, reconfigured};
 
-/// The attribute with what the last check has found wrong with VMs, a sentence in each line.
+/// The node attribute with the VM problems that the last check found, one sentence per line.
 pub const VM_TROUBLES: &str = "#vm-troubles";
-/// Limit of those lines.
+/// Limit of lines in [`VM_TROUBLES`].
 const TROUBLES_MAXIMUM: usize = 20;
-/// Limit of the letters in the reason of an obstacle.
+/// Limit of characters in the reason of an obstacle.
 const REASON_LETTERS_MAXIMUM: usize = 300;
 
-/// A VM with what is known of it.
+/// A VM to check, with its definition and where it runs.
 struct Subject {
     vm: VirtualMachine,
     definition: Guest,
-    /// Only such a VM gets bans. A file can differ between hosts.
+    /// Whether the cluster stores the definition. Only then does the VM get bans, since a file can differ between hosts.
     is_stored: bool,
     running: Option<(String, Found)>,
 }
@@ -47,7 +47,7 @@ impl Prepared {
         let subject = |vm: VirtualMachine| {
             let stored = Guest::stored(&self.base, &vm.id).and_then(Result::ok);
             let definition = stored.clone().or_else(|| self.hosts.file_of(&self.base, &vm).cloned())?;
-            // One that is migrating is checked afterwards.
+            // A migrating VM is on two hosts. It is checked later.
             let running = self.hosts.running(&definition.name).ok()?;
             Some(Subject { vm, definition, is_stored: stored.is_some(), running })
         };
@@ -58,7 +58,7 @@ impl Prepared {
             .collect()
     }
 
-    /// The comparison with the host that runs a VM, or else with the allowed host that most others agree with.
+    /// Compares the hosts with the one that runs a VM, or else with the allowed host that most others match.
     fn reference(&self, subject: &Subject, answers: &Answers) -> Option<Fit> {
         let (id, needs) = (&subject.vm.id, &subject.definition.needs);
         let configured = self.base.configured_nodes().map(|node| node.uname().to_owned());
@@ -101,7 +101,8 @@ impl Prepared {
         }
     }
 
-    /// Why no other host could take a running VM over. A passed-through device is a tie that its owner has chosen.
+    /// Explains why no other host could take over a running VM. A passed-through device is not reported, since the VM's owner
+    /// chose that restriction.
     fn why_tied(&self, subject: &Subject, answers: &Answers) -> Option<String> {
         let (home, _) = subject.running.as_ref()?;
         let fit =
@@ -118,7 +119,7 @@ impl Prepared {
         ))
     }
 
-    /// Frees a VM of the storage that an edit has left, once no running guest can use it.
+    /// Removes a VM's dependencies on storage that an edit has dropped, once the running VM cannot use it any more.
     fn release_old_storage(&self, subject: &Subject, answers: &Answers, work: &mut Cib) -> Option<()> {
         let (id, definition) = (&subject.vm.id, &subject.definition);
         let old = Some(old_storage(&self.base, id)).filter(|old| !old.is_empty())?;
@@ -173,8 +174,8 @@ impl Prepared {
 }
 
 impl Cluster {
-    /// Checks all VMs on all hosts that answer, and updates their constraints, their migration obstacles and the sizes. Returns whether a host
-    /// is banned for lacking something, which can change at any time.
+    /// Checks all VMs on all hosts that reply, and updates their constraints, their migration obstacles and the sizes. Returns
+    /// whether a host is banned for lacking something, which can change at any time.
     pub fn recheck_guests(&mut self) -> Result<bool, Failure> {
         let mut change = self.prepare()?;
         let subjects = change.subjects();
@@ -224,7 +225,7 @@ impl Cluster {
         Ok(has_lacking)
     }
 
-    /// Sets the attributes of the hosts that were checked. The first of them gets the troubles.
+    /// Sets the attributes of the hosts that were checked. The first of them gets [`VM_TROUBLES`].
     fn publish_findings(
         &mut self,
         change: &Prepared,
@@ -247,7 +248,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Makes the changes from `base` to `work`, unless they would interrupt something.
+    /// Commits the changes from `base` to `work`, unless they would interrupt a resource.
     pub(super) fn commit_if_harmless(&mut self, base: &Cib, work: &Cib) -> Result<(), Failure> {
         if base == work {
             return Ok(());

@@ -1,4 +1,4 @@
-//! A guest in the configuration: its resource, definition, sizes and constraints.
+//! A VM in the configuration: its resource, definition, sizes and constraints.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::capacity::set_value;
 use crate::cluster::now;
 use crate::{Failure, reconfigured};
 
-/// The value that the previous release gave to all guests.
+/// The `migrate_to` timeout that the previous release gave to all VMs.
 const OLD_MIGRATION_TIMEOUT: &str = "1200s";
 
 pub(super) fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str, &str)]) -> bool {
@@ -36,9 +36,9 @@ pub(super) fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str
 /// A constraint by which the checks keep a VM off a host.
 #[derive(Clone, Copy)]
 pub(super) enum Ban {
-    /// It is lifted only by a comparison with a host that the VM may run on.
+    /// Lifted only by a comparison with a host that the VM may run on.
     Unfit,
-    /// The cluster found something missing there. It is lifted as soon as the host has that.
+    /// The host lacks something. Lifted as soon as the host has it.
     Lacking,
 }
 
@@ -63,7 +63,7 @@ pub fn is_unfit(cib: &Cib, vm: &str, host: &str) -> bool {
     [Ban::Unfit, Ban::Lacking].iter().any(|ban| cib.document().by_id(&ban.id(vm, host)).is_some())
 }
 
-/// Whether any constraint keeps a VM off a host by their names.
+/// Whether any constraint that names the VM and the host bans the VM there.
 pub(super) fn is_banned(cib: &Cib, vm: &str, host: &str) -> bool {
     let wanted = [("rsc", vm), ("node", host), ("score", "-INFINITY")];
     cib.constraints()
@@ -73,7 +73,8 @@ pub(super) fn is_banned(cib: &Cib, vm: &str, host: &str) -> bool {
 }
 
 impl Prepared {
-    /// Refuses a guest that could not run, or not on all hosts unless it may be restricted to some.
+    /// Refuses a VM that could not run. Unless `restrict` is set, also refuses one that cannot run on all hosts that it is
+    /// allowed on.
     pub(super) fn judge(
         &mut self,
         id: &str,
@@ -168,7 +169,7 @@ impl Prepared {
         guest.immovable.clone().or(pv.or(tpm).map(str::to_owned)).or(single)
     }
 
-    /// Adds a resource for a guest.
+    /// Adds a resource for a VM.
     pub(super) fn add(&mut self, guest: &Guest, meta: &[(&str, &str)]) {
         let id = guest.id();
         let mut all: Vec<(&str, &str)> = hafen_vm::recovery_defaults(&self.work);
@@ -194,7 +195,7 @@ impl Prepared {
         }
     }
 
-    /// Stores a resource's definition, with what follows from it.
+    /// Stores a resource's definition, with the sizes, constraints and settings derived from it.
     pub(super) fn store(&mut self, id: &str, guest: Guest, fit: &Fit) {
         let Some(resource) = self.work.resource(id) else { return };
         let primitive = resource.element().node();
@@ -208,7 +209,7 @@ impl Prepared {
             self.lines.push(format!("  It moves by shutdown and start, because {why}."));
             set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", false);
         }
-        // The hosts have just shown what libvirt cannot tell.
+        // The hosts have just proved that the storage is shared, which libvirt cannot detect.
         let is_shared = fit.offers.values().any(|offer| offer.looks_local)
             && fit.unconfirmed.is_empty()
             && self.hosts.all.len() > fit.unfit().len() + 1;
@@ -258,7 +259,8 @@ impl Prepared {
         self.lines.extend((!banned.is_empty()).then(|| format!("  It is kept off {}.", names(&banned))));
     }
 
-    /// Fills in the hosts' sizes. With its first guest, a cluster begins to place by size, unless that would disturb anything.
+    /// Fills in the hosts' sizes. With its first VM, a cluster begins to place by utilization, unless that would disturb
+    /// anything.
     pub(super) fn count_capacity(&mut self, live: &Cib) {
         self.measure_hosts();
         if all_stored(&self.base).next().is_some() {
@@ -280,7 +282,7 @@ impl Prepared {
         }
     }
 
-    /// A CIB whose status has the new resources where their guests already run.
+    /// Returns the CIB with a status in which the new resources are started on the hosts where their VMs already run.
     pub(super) fn as_probed(&self, mut cib: Cib) -> Cib {
         for (id, guest) in self.guests.iter().filter(|(id, _)| self.base.resource(id).is_none()) {
             let (Ok(Some((host, _))), Some(resource)) =

@@ -1,4 +1,4 @@
-//! The utilizations of hosts and guests.
+//! The utilization attributes of hosts and VMs.
 
 use hafen_cib::{Cib, NodeId};
 use hafen_domain::Guest;
@@ -8,16 +8,16 @@ use super::Prepared;
 use crate::capacity::set_value;
 use crate::hypervisor::Facts;
 
-/// The utilization for reserved huge pages, in MiB. Other guests cannot use that memory.
+/// The utilization for reserved huge pages, in MiB. VMs without huge pages cannot use that memory.
 pub(super) const HUGE_PAGES: &str = "hv_hugepages";
 /// The host attribute with the last measurement of memory and CPUs. A utilization that differs from it was set by hand, and stays.
 const MEASURED: &str = "hafen-measured";
 /// The number of virtual CPUs that may share one thread of a host.
 const CPUS_PER_THREAD: u64 = 4;
-/// A host's memory varies a little from boot to boot. A change below one part in so many is ignored.
+/// A host's memory varies a little from boot to boot. A relative change of up to 1/`TOLERANCE` is ignored.
 const TOLERANCE: u64 = 100;
 
-/// Gives a host the sizes that it has none of.
+/// Sets the utilization attributes that a host does not have yet.
 pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &Facts) {
     for (name, amount) in amounts(facts) {
         if let Some(node) = cib.configured_node(host).filter(|node| node.utilization().get(name).is_none()) {
@@ -28,7 +28,7 @@ pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &Facts) {
 
 fn amounts(facts: &Facts) -> Vec<(&'static str, u64)> {
     let memory_mib = facts.memory_mib.saturating_sub(facts.huge_pages_mib);
-    // ocf:heartbeat:VirtualDomain gives its guests `host_memory` too. Where no host had any, they would be stopped.
+    // ocf:heartbeat:VirtualDomain also sets `host_memory` on its VMs. If no host offered any, they would be stopped.
     let all = [(MEMORY, memory_mib), ("host_memory", memory_mib), (CPU, facts.cpus * CPUS_PER_THREAD)];
     all.into_iter().chain((facts.huge_pages_mib > 0).then_some((HUGE_PAGES, facts.huge_pages_mib))).collect()
 }
@@ -44,7 +44,7 @@ pub(super) fn measure(cib: &mut Cib, host: &str, facts: &Facts) {
         .as_deref()
         .and_then(|text| text.split_once(','))
         .and_then(|(memory, cpus)| memory.parse().ok().zip(cpus.parse().ok()));
-    // An earlier release counted the huge pages as memory, and noted nothing.
+    // An earlier release counted the huge pages as memory, and recorded no measurement.
     let (old_memory_mib, old_cpus): (u64, u64) = earlier.unwrap_or((facts.memory_mib, cpus));
     let is_near = |one: u64, other: u64| one.abs_diff(other) <= one / TOLERANCE;
     let value = |cib: &Cib, name| cib.configured_node(host)?.utilization().get(name)?.parse::<u64>().ok();
@@ -67,7 +67,8 @@ pub(super) fn measure(cib: &mut Cib, host: &str, facts: &Facts) {
 }
 
 impl Prepared {
-    /// The memory that a guest takes as huge pages. Hosts of the previous release do not report theirs, so it counts as ordinary then.
+    /// Returns the memory that a VM takes as huge pages. Hosts of the previous release do not report theirs, so with such a host
+    /// it counts as ordinary memory.
     pub(super) fn huge_pages_of(&self, guest: &Guest) -> u64 {
         if self.hosts.all.iter().all(|host| host.facts.is_current()) { guest.huge_pages_mib() } else { 0 }
     }
@@ -100,7 +101,7 @@ impl Prepared {
         }
     }
 
-    /// Measures the hosts, and counts the huge pages of guests that an earlier release has stored.
+    /// Measures the hosts, and adds the huge pages of VMs that an earlier release has stored.
     pub(super) fn update_sizes(&mut self, stored: &[(&str, &Guest)]) {
         if stored.is_empty() || self.hosts.all.iter().any(|host| !host.facts.is_current()) {
             return;

@@ -13,7 +13,7 @@ use crate::Failure;
 use crate::capacity::set_value;
 use crate::hypervisor::{Found, Offer, Question, Session};
 
-/// The meta attribute with the storage that a VM's definition has left while the VM ran.
+/// The meta attribute that lists the storage that was dropped from a VM's definition while the VM ran.
 pub const OLD_STORAGE: &str = "old-storage";
 
 pub(super) fn old_storage(cib: &Cib, vm: &str) -> BTreeSet<String> {
@@ -21,7 +21,8 @@ pub(super) fn old_storage(cib: &Cib, vm: &str) -> BTreeSet<String> {
     list.into_iter().flat_map(str::split_whitespace).map(str::to_owned).collect()
 }
 
-/// Frees a VM of storage that its definition has left, but records what `is_in_use` as its old storage. Returns what it was freed of.
+/// Removes a VM's dependencies on storage that its definition has dropped. Storage that `is_in_use` is recorded in
+/// [`OLD_STORAGE`] instead. Returns the storage whose constraints were removed.
 pub(super) fn leave<'a>(
     cib: &mut Cib,
     vm: &str,
@@ -40,7 +41,7 @@ pub(super) fn leave<'a>(
     freed
 }
 
-/// The storage that a guest has files on, as far as its home could examine them.
+/// The storage that a VM has files on, as far as the reference host could examine them.
 pub(super) fn needed_by(cib: &Cib, guest: &Guest, fit: &Fit) -> BTreeSet<String> {
     let found = guest.needs.iter().flat_map(|need| fit.storage(cib, need)).map(Resource::id);
     found.chain(named_by(cib, guest)).map(str::to_owned).collect()
@@ -67,7 +68,7 @@ pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {
     std::iter::successors(Some(innermost), |one| one.parent()).last()
 }
 
-/// The resources that provide a path, by its spelling or by where it leads, and those of a disk's backing files.
+/// The resources that provide a path, as written or as resolved, and those that provide a disk's backing files.
 pub(super) fn providers<'c>(cib: &'c Cib, need: &Need, offer: Option<&Offer>) -> Vec<Resource<'c>> {
     let Need::Path(_, path) = need else { return Vec::new() };
     let own = storage_of(cib, path).or_else(|| storage_of(cib, &offer?.path));
@@ -115,8 +116,8 @@ pub(super) fn named_by<'c>(cib: &'c Cib, guest: &Guest) -> BTreeSet<&'c str> {
     files_of(guest).iter().flat_map(|need| providers(cib, need, None)).map(Resource::id).collect()
 }
 
-/// The storage that a guest has left by a change of its disks. The session is with its host.
-/// None is left while a file of the guest cannot be examined, because its backing files could be anywhere.
+/// Returns the storage that a VM has stopped using through a change of its disks. `session` is with the VM's host. Returns none
+/// while a file of the VM cannot be examined, because its backing files could be anywhere.
 pub(super) fn left_by<'c>(
     session: &mut Session,
     cib: &'c Cib,

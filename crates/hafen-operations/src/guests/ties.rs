@@ -1,4 +1,4 @@
-//! What ties a guest to a host.
+//! Compares what a VM needs with what each host offers, to find the hosts that cannot run it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +17,9 @@ use crate::{Cluster, Failure};
 /// How a host falls short of a need. The text completes a sentence about the need.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Shortfall {
-    /// It lacks the thing, so a start there fails.
+    /// The host lacks the item, so a start there fails.
     Lacks(String),
-    /// It has another thing than the guest's home, so a start there could succeed with the wrong data.
+    /// The host has a different item than the reference host, so a start there could succeed with the wrong data.
     Differs(String),
 }
 
@@ -30,33 +30,33 @@ impl Shortfall {
     }
 }
 
-/// How the hosts meet a guest's needs.
+/// How the hosts meet a VM's needs.
 pub(super) struct Fit {
-    /// The host that the others are compared with.
+    /// The reference host, which the others are compared with.
     pub(super) home: String,
-    /// What that host has.
+    /// The offers of the reference host.
     pub(super) offers: BTreeMap<Need, Offer>,
-    /// The hosts that fail a need in a certain way.
+    /// The hosts that do not meet a need, by need and shortfall.
     pub(super) ties: BTreeMap<(Need, Shortfall), Vec<String>>,
     /// The hosts whose release cannot check all of the needs.
     pub(super) partly_checked: BTreeSet<String>,
-    /// The hosts that cannot be compared now, because a cloned file system that may be local may not be mounted there.
+    /// The hosts that cannot be compared at present: a cloned file system looks local, and may not be mounted there.
     pub(super) unconfirmed: BTreeSet<String>,
 }
 
 impl Fit {
-    /// The hosts on which it cannot start.
+    /// The hosts on which the VM cannot start.
     pub(super) fn unfit(&self) -> BTreeSet<&str> {
         self.unfit_by(|_| true)
     }
 
-    /// Those of them with a certain kind of shortfall.
+    /// The hosts on which the VM cannot start because of a shortfall that matches `is_meant`.
     pub(super) fn unfit_by(&self, is_meant: impl Fn(&Shortfall) -> bool) -> BTreeSet<&str> {
         let hard = self.ties.iter().filter(|((need, how), _)| !need.is_for_migration() && is_meant(how));
         hard.flat_map(|(_, hosts)| hosts).map(String::as_str).collect()
     }
 
-    /// Each tie with its fix, on an indented line.
+    /// Formats each unmet need with its fix, on an indented line.
     pub(super) fn words(&self) -> String {
         let line = |((need, how), hosts): (&(Need, Shortfall), &Vec<String>)| {
             format!("\n  On {}, {} {}. {}.", names(hosts), need.subject(), how.text(), need.fix())
@@ -80,7 +80,7 @@ fn lacking_features(wanted: &Offer, offer: &Offer) -> Vec<String> {
     Vec::from_iter(&features(wanted) - &features(offer))
 }
 
-/// How a host's offer differs from that of the guest's home.
+/// Describes how a host's offer differs from that of the reference host.
 fn difference(need: &Need, home: &str, wanted: &Offer, offer: &Offer) -> Option<String> {
     let not_the_one = format!("is not the one that {home} has");
     match need {
@@ -98,13 +98,14 @@ fn difference(need: &Need, home: &str, wanted: &Offer, offer: &Offer) -> Option<
     }
 }
 
-/// The hosts' answers about needs. A host lacks the entries that its release cannot check.
+/// The hosts' replies about needs. Needs that a host's release cannot check have no entry.
 pub(super) struct Answers(Vec<(String, Offers)>);
 
 type Offers = BTreeMap<Need, Result<Offer, String>>;
 
 impl Answers {
-    /// The fit of a guest with some of these needs. Its home is the first of `homes`, or of all, that meets the most of them.
+    /// Returns the fit of a VM with a subset of these needs. The reference host is the first of `homes`, or else of all hosts,
+    /// that meets the most needs.
     pub(super) fn fit(&self, cib: &Cib, needs: &BTreeSet<Need>, homes: &[String]) -> Option<Fit> {
         let failures = |offers: &BTreeMap<Need, Result<_, _>>| {
             needs.iter().filter(|need| offers.get(need).is_some_and(Result::is_err)).count()
@@ -120,7 +121,8 @@ impl Answers {
             unconfirmed: BTreeSet::new(),
         };
         for need in needs {
-            // The cluster brings its own storage to where the guest runs. But a clone can mount another local disk on each host.
+            // The cluster activates its own storage wherever the VM runs. But a clone can mount a different local disk on each
+            // host.
             let storage = if let Need::Path(_, path) = need { storage_of(cib, path) } else { None };
             let may_be_local = storage.is_some_and(|one| one.kind() == ResourceKind::Clone)
                 && fit.offers.get(need).is_some_and(|offer| offer.looks_local);
@@ -138,7 +140,7 @@ impl Answers {
                     _ => None,
                 };
                 let Some(how) = how else { continue };
-                // Without the mount, a file is missing and a folder is another one.
+                // Without the mount, a file appears missing and a folder appears different.
                 let is_other_disk =
                     matches!((need, &how), (Need::Path(Role::Disk, _), Shortfall::Differs(_)));
                 if may_be_local && !is_other_disk {
@@ -183,7 +185,7 @@ impl Hosts {
         answers.into_iter().collect::<Result<_, _>>().map(Answers)
     }
 
-    /// The same for one guest, with the comparison.
+    /// Asks the hosts about one VM's needs, and compares their replies.
     pub(super) fn fit(
         &mut self,
         cib: &Cib,
@@ -200,7 +202,7 @@ impl Hosts {
     }
 }
 
-/// What a guest needs now and after its next start.
+/// Returns the needs of a VM, both as it runs and after its next start.
 pub(super) fn needs_of(defined: &Guest, live: Option<&Guest>) -> BTreeSet<Need> {
     defined.needs.iter().chain(live.into_iter().flat_map(|live| &live.needs)).cloned().collect()
 }
@@ -221,8 +223,8 @@ impl Cluster {
         Ok(lacking_features(&offer(&here)?, &offer(target)?))
     }
 
-    /// Refuses the move of a guest whose definition the cluster keeps, if the host lacks something for it. What cannot be found out
-    /// hinders no move.
+    /// Refuses the move of a VM with a stored definition if the target lacks something it needs. A check that cannot be made does
+    /// not block the move.
     pub fn check_move(&mut self, vm: &str, to: &str) -> Result<(), Failure> {
         let cib = self.cib(false)?;
         let (Some(Ok(guest)), Some(client)) = (Guest::stored(&cib, vm), self.client()) else { return Ok(()) };
@@ -271,7 +273,7 @@ mod tests {
         Offer { identity: identity.to_owned(), more_features, ..Offer::default() }
     }
 
-    /// The fit of a disk on a cloned mount that libvirt takes for local, if host2 answers so.
+    /// Returns the fit of a disk on a cloned mount that libvirt considers local. `identity` is host2's reply.
     fn on_cloned_mount(role: Role, identity: Result<&str, &str>) -> Fit {
         let cib = Cib::parse(
             r#"<cib><configuration><resources><clone id="mounts">

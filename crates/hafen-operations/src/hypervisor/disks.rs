@@ -1,18 +1,18 @@
-//! Questions about the disks on a host. Only hosts of [`super::LEVEL`] 1 know them.
+//! Requests about the disks on a host. Only hosts of [`super::LEVEL`] 1 support them.
 
 use std::collections::BTreeSet;
 
 use hafen_domain::{Guest, Hardware};
 use serde::{Deserialize, Serialize};
 
-/// A question, and the type of its answer where it has one.
+/// A request about disks. Each variant names the type of its reply, if it has one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum DiskQuestion {
     /// The files and devices behind each of these sources, with `true` for a qcow2 image: `Vec<Footprint>`.
     Footprints(Vec<(String, bool)>),
-    /// The definition with the changes of the running domain's disks: `Followed`.
+    /// The definition, updated with the running domain's disk changes: `Followed`.
     Follow(Guest),
-    /// The same with all its changes: `Followed`.
+    /// The definition, updated with all changes of the running domain: `Followed`.
     Accept(Guest),
     /// Set the running domain's baseline.
     SetBaseline(Guest, Hardware),
@@ -20,13 +20,13 @@ pub enum DiskQuestion {
     Overlays(Guest),
     /// When this file was last changed, in milliseconds since the Unix epoch: `Option<u64>`.
     Modified(String),
-    /// The domains that cannot migrate for now: `Vec<String>`.
+    /// The domains that temporarily cannot migrate: `Vec<String>`.
     Busy,
     /// Wait up to a minute for resources whose disks have changed: `Vec<String>`.
     AwaitChanges,
 }
 
-/// The files and devices behind a disk on one host. The keys mean nothing on another one.
+/// The files and devices behind a disk on one host. The keys are not comparable between hosts.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Footprint {
     /// Its image and data file, or its device.
@@ -47,19 +47,19 @@ impl Footprint {
     }
 }
 
-/// A further file of a disk.
+/// An additional file of a disk: a data file or a backing file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Part {
     /// Its path without links.
     pub path: String,
     /// Equal on hosts that share it.
     pub place: String,
-    /// Equal on hosts that have a copy of it. None for a file that the guest writes.
+    /// Equal on hosts that have a copy of it. `None` for a file that the guest writes.
     pub content: Option<String>,
 }
 
 impl Part {
-    /// Whether another host's file can stand for this one.
+    /// Whether another host's file is equivalent to this one.
     #[must_use]
     pub fn matches(&self, other: &Self) -> bool {
         !self.place.is_empty() && self.place == other.place

@@ -11,7 +11,7 @@ use hafen_vm::DomainId;
 use super::{Found, Question, Session};
 use crate::Failure;
 
-/// The domain of each resource and file, from the first other host that knows it within the timeout.
+/// Returns the domain for each pair of resource and file, from the first other host that identifies it within the timeout.
 pub fn identify_elsewhere(
     socket: &Path,
     vms: &[(String, String)],
@@ -24,7 +24,7 @@ pub fn identify_elsewhere(
     let (sender, answers) = mpsc::channel();
     for host in status.hosts.into_iter().filter(|host| host.is_member() && host.name != status.host) {
         let (sender, socket, vms) = (sender.clone(), socket.to_owned(), vms.to_vec());
-        // In parallel, because a host's storage may hang. Without a thread, that host is not asked.
+        // Ask in parallel, because a host's storage may hang. If no thread can be spawned, that host is skipped.
         let _ =
             thread::Builder::new().spawn(move || sender.send(ask(&socket, &host.name, vms, timeout).ok()));
     }
@@ -48,7 +48,7 @@ fn ask(
     let mut session = Session::open(&Client::connect(socket, timeout)?, host)?;
     let files: Vec<String> = vms.iter().map(|(_, file)| file.clone()).collect();
     session.ask(&Question::Identify(vms)).or_else(|_| {
-        // An older release has only this request, which also reads all of its domains.
+        // An older release has only this request, which also reads all domains of the host.
         let found: Vec<Found> = session.ask(&Question::Guests(files.clone()))?;
         let defined_by = |file| found.iter().find(|one| one.file.as_ref() == Some(file))?.defined.clone();
         Ok(files.iter().map(|file| defined_by(file).map(DomainId::from)).collect())

@@ -1,4 +1,4 @@
-//! Operations that failed, as they are on record.
+//! Problems for the failed operations on record.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     let is_own = |failure: &&FailedOperation| {
         !status.remote_nodes.iter().any(|node| remotes::is_part_of(node, failure))
     };
-    // The monitor of a VM that waits for space reports that too.
+    // The monitor of a VM that is paused for lack of space also fails. The pause has its own row.
     let is_paused = |failure: &FailedOperation| {
         failure.interval_ms > 0
             && status
@@ -29,7 +29,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     }
 }
 
-/// Failures that are alike but for the host, in the order of the first of each.
+/// Groups failures that differ only in their host, in order of first occurrence.
 fn alike<'f>(failures: impl Iterator<Item = &'f FailedOperation>) -> Vec<Vec<&'f FailedOperation>> {
     fn kind(one: &FailedOperation) -> (&str, &str, u64, i32, i32, &str) {
         (&one.resource, &one.task, one.interval_ms, one.rc, one.op_status, &one.reason)
@@ -46,7 +46,7 @@ fn alike<'f>(failures: impl Iterator<Item = &'f FailedOperation>) -> Vec<Vec<&'f
     groups
 }
 
-/// What failed alike on some hosts.
+/// Returns the problem for one group of equal failures.
 fn of_failures(
     picture: &Picture,
     failures: &[&FailedOperation],
@@ -55,7 +55,7 @@ fn of_failures(
     let first = failures.first()?;
     let mut its = picture.resources.iter().enumerate().filter(|(_, one)| one.history == first.resource);
     let known = its.next();
-    // What still stands in the way is broken; what was mended since is only on record.
+    // A failure counts as broken while it still affects the resource. Once that has recovered, it is only a leftover.
     let is_broken = known.into_iter().chain(its).any(|(at, one)| {
         let is_meant = |failure: &&FailedOperation| one.hosts.is_empty() || one.hosts.contains(&failure.host);
         picture.conditions.get(at) == Some(&Condition::Wrong) && failures.iter().any(is_meant)
@@ -92,7 +92,7 @@ fn of_failures(
     })
 }
 
-/// A failed operation in a line: what, where, how, why.
+/// Describes a failed operation in one line: the operation, its host, its result and the reason.
 #[must_use]
 pub fn failure_words(failure: &FailedOperation) -> String {
     let (what, how) = words_on(failure, &failure.host);

@@ -1,4 +1,4 @@
-//! Hosts that are lost, with how far their fencing is and what waits for it; and fencings that failed.
+//! Problems for lost hosts, with the progress of their fencing and the resources that wait for it, and for failed fencings.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,8 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     for host in &status.hosts {
         let condition = condition_of_host(host);
         match condition {
-            // From here nobody can tell, and nothing can be mended: that there is no quorum is the problem.
+            // Without quorum, this host can neither know the other's state nor recover anything. The missing quorum is the
+            // problem.
             Condition::Wrong
                 if host.state == "unclean" && !picture.sees_all() && !is_seen_to(picture, host) => {}
             Condition::Wrong => all.push(lost(picture, host, moment)),
@@ -31,7 +32,8 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
             _ => {}
         }
     }
-    // The newest fencing of each host. That of a lost one is told with it, and where the host is back, it is over.
+    // Only the newest fencing of each host counts. That of a lost host is in the host's row, and an ended one is irrelevant once
+    // the host is back.
     let mut seen = BTreeSet::new();
     for record in picture.fencings.iter().rev() {
         if !seen.insert(&record.target) || record.outcome == FenceOutcome::Succeeded {
@@ -57,7 +59,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     }
 }
 
-/// Whether a lost host is being fenced, or could not be.
+/// Whether a lost host is being fenced, or could not be fenced.
 pub(super) fn is_seen_to(picture: &Picture, host: &HostReport) -> bool {
     let last = picture.fencings.iter().rev().find(|record| record.target == host.name);
     let is_tried = last.is_some_and(|record| record.outcome != FenceOutcome::Succeeded);
@@ -65,7 +67,7 @@ pub(super) fn is_seen_to(picture: &Picture, host: &HostReport) -> bool {
     is_tried || gaps.any(|gap| gap.host.as_ref() == Some(&host.name))
 }
 
-/// One host is left that may run resources, because others are in standby.
+/// Returns a problem if only one host may run resources, because others are in standby.
 fn last_one(hosts: &[HostReport]) -> Option<Problem> {
     let named = |state: &str| -> Vec<&str> {
         hosts.iter().filter(|host| host.state == state).map(|host| host.name.as_str()).collect()
@@ -78,7 +80,7 @@ fn last_one(hosts: &[HostReport]) -> Option<Problem> {
     Some(Problem { fix, ..Problem::new(Urgency::Risk, Condition::Warn, "last-host", cause, why) })
 }
 
-/// A host that is gone and not known to be off, or whose daemon is gone.
+/// Returns the problem for a host that is gone and not known to be off, or whose daemon is gone.
 pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) -> String) -> Problem {
     let name = &host.name;
     let status = &picture.status;
@@ -92,8 +94,7 @@ pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) ->
         let (_, words) = fencing_words(record);
         why = if why.is_empty() { words } else { format!("{why}; {words}") };
     }
-    // A host that is cut off does not know that the resources of another one are down.
-    // Those of a host without a daemon keep running.
+    // A host that is cut off cannot know that another host's resources are down. Those of a host without a daemon keep running.
     let down = picture.lost_with(name).filter(|_| picture.sees_all() && host.state != "daemon lost");
     let mut holds_up: Vec<String> = down.map(|resource| resource.id.clone()).collect();
     if gap.is_some() {
@@ -118,7 +119,7 @@ pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) ->
     }
 }
 
-/// The next step where no device is broken: a person has to fence, or the device's success does not count.
+/// Returns the next step if no device is broken: an operator has to fence the host, or the device's proof is too weak.
 fn special_fix(picture: &Picture, record: &FenceRecord) -> Option<String> {
     let target = &record.target;
     if record.outcome == FenceOutcome::TooWeak {
@@ -136,7 +137,7 @@ fn special_fix(picture: &Picture, record: &FenceRecord) -> Option<String> {
     ))
 }
 
-/// A fencing in a line.
+/// Describes a fencing in one line.
 #[must_use]
 pub fn fencing_words(record: &FenceRecord) -> (Condition, String) {
     let FenceRecord { target, action, .. } = record;
@@ -164,7 +165,7 @@ pub fn fencing_words(record: &FenceRecord) -> (Condition, String) {
     }
 }
 
-/// Why, when, and what the devices answered.
+/// Returns the reason and times of a fencing, and the devices' replies.
 #[must_use]
 pub fn fencing_details(record: &FenceRecord, moment: &dyn Fn(u64) -> String) -> Vec<String> {
     let mut details = vec![format!("reason: {}", record.cause)];

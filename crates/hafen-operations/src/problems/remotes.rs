@@ -8,7 +8,7 @@ use crate::{Condition, Picture};
 
 pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
     for (node, host) in picture.status.remote_nodes.iter().zip(picture.remotes()) {
-        // Without quorum, that is the problem.
+        // Without quorum, the missing quorum is the problem.
         let problem = match node.state.as_str() {
             "unclean" if picture.sees_all() || is_seen_to(picture, host) => {
                 Some(of_lost(picture, node, host, moment))
@@ -27,7 +27,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     }
 }
 
-/// Whether a failure only says that a node does not answer: it is no row of its own, and nothing has to be cleaned up.
+/// Whether a failure only means that a node does not answer. Such a failure gets no row of its own, and needs no cleanup.
 pub(super) fn is_part_of(node: &RemoteReport, failure: &FailedOperation) -> bool {
     let is_of_connection = failure.resource == node.name;
     match node.state.as_str() {
@@ -43,7 +43,7 @@ fn kind_of(node: &RemoteReport) -> &'static str {
     if node.machine.is_some() { "guest node" } else { "remote node" }
 }
 
-/// What does not run, and would run on a node if it were online.
+/// Returns the resources that do not run, and would run on a node if it were online.
 fn waiting_for(picture: &Picture, node: &RemoteReport) -> Vec<String> {
     let idle = picture.idle().map(|(resource, _)| &resource.id);
     idle.filter(|id| picture.awaited_node(id) == Some(&node.name)).cloned().collect()
@@ -81,7 +81,7 @@ fn of_lost(
     problem
 }
 
-/// Nothing where it is off on purpose, or with its machine, and nothing waits for it.
+/// Returns `None` if the node is off on purpose or together with its VM, and no resource waits for it.
 fn of_offline(picture: &Picture, node: &RemoteReport) -> Option<Problem> {
     let name = &node.name;
     let holds_up = waiting_for(picture, node);

@@ -1,4 +1,4 @@
-//! Resources that do not run as they should, where nothing else tells why.
+//! Problems for resources that do not run as they should, if no other problem explains that.
 
 use hafen_protocol::client::ResourceReport;
 use hafen_scheduler::Whereabouts;
@@ -8,7 +8,7 @@ use super::{Act, Problem, Urgency, names};
 use crate::picture::is_fence_device;
 use crate::{Condition, Picture};
 
-/// So many resources that do not run have a row each; more share one.
+/// Limit of stopped resources that get a row each. More share one row.
 const APART_MAXIMUM: usize = 3;
 
 pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
@@ -25,7 +25,7 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
         .map(|(resource, _)| resource)
         .filter(|resource| !held.contains(&resource.id))
         .collect();
-    // Where no host may run anything, that is the cause.
+    // If no host may run anything, that is the cause.
     if let Some(cause) =
         all.iter_mut().find(|problem| problem.kind == "not-protected" && nothing_may_run(picture))
     {
@@ -58,7 +58,7 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
     }));
 }
 
-/// A VM that is paused. The cluster does not restart it, since that would lose its memory and cure nothing.
+/// Returns the problem for a paused VM. The cluster does not restart it, since that would lose its memory and fix nothing.
 fn paused(vm: &ResourceReport) -> Option<Problem> {
     let (pause, id, host) = (vm.paused?, &vm.id, vm.hosts.first()?);
     let (urgency, condition, fix) = match pause {
@@ -83,7 +83,7 @@ fn nothing_may_run(picture: &Picture) -> bool {
     states.clone().any(|state| state == "standby") && !states.any(|state| state == "online")
 }
 
-/// What is wrong with something that runs, or may run. A host that is lost tells it of what it ran, and a failure on record of what failed.
+/// Returns the problem of a resource that runs, or may run. `None` if the row of a lost node or of a recorded failure covers it.
 fn of_active(picture: &Picture, resource: &Whereabouts) -> Option<Problem> {
     let (id, name, hosts) = (&resource.id, &resource.name, names(&resource.hosts));
     let clean_up = format!("`hafen crm resource cleanup {name}`");

@@ -1,4 +1,4 @@
-//! Texts that take the whole screen: help, explanations, choosing a host, and what something would lead to.
+//! Full-screen views: help, explanations, host selection, and the preview of an action.
 
 use hafen_operations::{Act, Condition, condition_of_host, word_of_host};
 use ratatui::style::{Modifier, Style};
@@ -37,7 +37,7 @@ fn bar(paper: &mut Paper<'_>, title: &str) {
     paper.put(title, Style::new().add_modifier(Modifier::REVERSED | Modifier::BOLD));
 }
 
-/// Lines with their looks, from where they were scrolled to.
+/// Draws styled lines, starting at the scroll position.
 fn scrolled(screen: &Screen, paper: &mut Paper<'_>, lines: &[(String, Condition)], keys: &str) {
     let page = paper.free().saturating_sub(1).max(1);
     let top = screen.top.get().min(lines.len().saturating_sub(page));
@@ -72,7 +72,7 @@ pub(super) fn text(screen: &Screen, paper: &mut Paper<'_>, title: &str, lines: &
     scrolled(screen, paper, &lines, "q back");
 }
 
-/// Which host a resource is moved to.
+/// Draws the list of target hosts for a move.
 pub(super) fn hosts(screen: &Screen, paper: &mut Paper<'_>, resource: &str, hosts: &[String], at: usize) {
     bar(paper, &format!("Move {resource} to which host?"));
     let page = paper.free().saturating_sub(1);
@@ -91,13 +91,13 @@ pub(super) fn hosts(screen: &Screen, paper: &mut Paper<'_>, resource: &str, host
     }
 }
 
-/// What something would lead to, and the question.
+/// Draws the preview of an action, and asks for confirmation.
 pub(super) fn confirm(screen: &Screen, paper: &mut Paper<'_>, act: &Act, lines: &[String]) {
     bar(paper, &format!("{}?", act.words()));
     let columns = paper.columns();
     let mut shown = Vec::new();
     for line in lines {
-        // What interrupts something that runs has that sign.
+        // A `!` marks a step that interrupts a running resource.
         let look = if line.trim_start().starts_with('!') { Condition::Wrong } else { Condition::Plain };
         shown.extend(text::wrapped(line, columns, 6).into_iter().map(|line| (line, look)));
     }

@@ -1,4 +1,4 @@
-//! The upper lines: which cluster, what it does, what is wrong, and the hosts by state.
+//! The top of the screen: the cluster's name, its activity, its problems, and the hosts by state.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use crate::look;
 use crate::screen::Screen;
 use crate::text;
 
-/// So many lines are for hosts.
+/// Limit of the lines for one kind of node.
 const HOST_LINES_MAXIMUM: usize = 3;
-/// How wide the bar of a transition is.
+/// Width of a transition's progress bar.
 const BAR_COLUMNS: u64 = 16;
 
 pub(super) fn title(screen: &Screen, paper: &mut Paper<'_>) {
@@ -36,7 +36,7 @@ pub(super) fn title(screen: &Screen, paper: &mut Paper<'_>) {
     paper.put(&line, Style::new().add_modifier(Modifier::REVERSED | Modifier::BOLD));
 }
 
-/// What the cluster does at the moment.
+/// Draws the cluster's current activity.
 pub(super) fn activity(screen: &Screen, paper: &mut Paper<'_>) {
     if let Some(why) = &screen.lost {
         let words = format!("! NO ANSWER from the cluster, retrying. The data below is old. {why}");
@@ -83,7 +83,7 @@ fn of_transition(transition: &TransitionReport, who: &str) -> String {
     words
 }
 
-/// The worst of what is wrong. One that has no room is cut; `f` shows all of it.
+/// Draws the most severe problems, truncated to fit. The `f` key shows them in full.
 pub(super) fn problems(screen: &Screen, paper: &mut Paper<'_>) {
     let all = &screen.problems;
     if all.is_empty() && screen.lost.is_some() {
@@ -120,13 +120,13 @@ pub(super) fn problems(screen: &Screen, paper: &mut Paper<'_>) {
     }
 }
 
-/// The hosts, and below them the remote nodes and guest nodes.
+/// Draws the hosts, and below them the remote nodes and guest nodes.
 pub(super) fn hosts(picture: &Picture, paper: &mut Paper<'_>) {
     by_state(picture.status.hosts.iter(), "", paper);
     by_state(picture.remotes().iter(), " remote", paper);
 }
 
-/// Nodes of one kind by state, the worst first.
+/// Draws the nodes of one kind grouped by state, worst first.
 fn by_state<'p>(nodes: impl Iterator<Item = &'p HostReport>, kind: &str, paper: &mut Paper<'_>) {
     let mut states: BTreeMap<(std::cmp::Reverse<Condition>, String), Vec<&str>> = BTreeMap::new();
     for host in nodes {

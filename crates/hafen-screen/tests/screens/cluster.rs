@@ -1,4 +1,4 @@
-//! Clusters to look at.
+//! Sample clusters for the screen tests.
 
 use hafen_cib::Cib;
 use hafen_operations::Picture;
@@ -7,16 +7,16 @@ use hafen_protocol::client::{
     TransitionReport,
 };
 
-/// When all of it happens: 2026-11-26 03:12:45 UTC.
+/// The time of all samples: 2026-11-26 03:12:45 UTC.
 pub(crate) const NOW: u64 = 1_795_662_765;
 
-/// A cluster as its daemon tells it.
+/// A cluster's state as its daemon reports it.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) status: StatusReport,
     resources: String,
     pub(crate) constraints: String,
-    /// What is on record of a resource: host, resource, operations.
+    /// Operation histories: host, resource, operations as XML.
     histories: Vec<(String, String, String)>,
     unclean: Vec<String>,
     pub(crate) fencings: Vec<FenceRecord>,
@@ -45,7 +45,7 @@ fn operation(resource: &str, task: &str, interval: u64, (rc, status): (i32, i32)
 }
 
 impl Cluster {
-    /// Settled, with so many hosts, and nothing to run.
+    /// Returns a settled cluster with `hosts` hosts and no resources.
     pub(crate) fn new(hosts: usize) -> Self {
         let names = (1..=hosts).map(|number| host(&format!("host{number}"), "online", ""));
         let status = StatusReport {
@@ -67,7 +67,7 @@ impl Cluster {
         }
     }
 
-    /// Three hosts with a little of everything, all of it well.
+    /// Returns three healthy hosts with primitives, a group, a clone and a disabled resource.
     pub(crate) fn healthy() -> Self {
         let mut cluster = Self::new(3);
         for (id, host) in [("db", "host1"), ("mail", "host2"), ("web", "host1")] {
@@ -87,7 +87,7 @@ impl Cluster {
         cluster
     }
 
-    /// A primitive, where it runs.
+    /// Adds a primitive that runs on `host`, or is stopped if that is `None`.
     pub(crate) fn machine(&mut self, id: &str, host: Option<&str>) {
         self.resources += &dummy(id, "");
         if let Some(host) = host {
@@ -95,7 +95,7 @@ impl Cluster {
         }
     }
 
-    /// A remote node that has joined; `by`: the host that is connected to it.
+    /// Adds a remote node that has joined. `by` is the host that is connected to it.
     pub(crate) fn remote(&mut self, name: &str, state: &str, by: Option<&str>) {
         self.resources +=
             &format!(r#"<primitive id="{name}" class="ocf" provider="pacemaker" type="remote"/>"#);
@@ -133,17 +133,17 @@ impl Cluster {
         self.history(host, resource, operation(resource, "start", 0, (0, 0), 3));
     }
 
-    /// What was known of a resource is forgotten.
+    /// Removes a resource's history.
     pub(crate) fn forget(&mut self, resource: &str) {
         self.histories.retain(|(_, of, _)| of != resource);
     }
 
-    /// An operation is under way.
+    /// Records an operation in progress.
     pub(crate) fn pending(&mut self, resource: &str, task: &str, host: &str) {
         self.history(host, resource, operation(resource, task, 0, (193, -1), 4));
     }
 
-    /// A monitor of something that ran has failed.
+    /// Records a failed monitor of a started resource.
     pub(crate) fn failed(&mut self, resource: &str, host: &str, reason: &str, output: &str) {
         self.forget(resource);
         let failure = operation(resource, "monitor", 10_000, (1, 0), 5)
@@ -168,7 +168,7 @@ impl Cluster {
         });
     }
 
-    /// A host is lost; it ran what it ran.
+    /// Marks a host as lost and unclean. Its history stays.
     pub(crate) fn lose(&mut self, name: &str) {
         self.unclean.push(name.into());
         let host = self.status.hosts.iter_mut().find(|host| host.name == name).expect("a host");

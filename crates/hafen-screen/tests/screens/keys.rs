@@ -1,4 +1,4 @@
-//! What keys do.
+//! Key handling.
 
 use hafen_operations::Act;
 use hafen_protocol::client::FenceOutcome;
@@ -187,7 +187,7 @@ fn a_failure_is_cleaned_up_where_it_is_read() {
     let mut screen = screen_of(&cluster);
     press(&mut screen, "f");
     let mut asked = None;
-    // Whichever line is about it first.
+    // Move down to the first line about the resource.
     for _ in 0..5 {
         asked = press(&mut screen, "c");
         if asked.is_some() {

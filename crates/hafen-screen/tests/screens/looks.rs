@@ -1,4 +1,4 @@
-//! Snapshots.
+//! Snapshot tests of the screens.
 
 use hafen_operations::Act;
 use hafen_protocol::client::{FenceOutcome, GapExtent, ProtectionGap};

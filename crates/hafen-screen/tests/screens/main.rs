@@ -1,4 +1,4 @@
-//! The screens as they are seen, and what keys do to them. Nothing here has colours: words must say all of it.
+//! Tests of the rendered screens and their keys. Colours are ignored, so the text alone must carry all information.
 
 mod cluster;
 mod keys;
@@ -12,7 +12,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent};
 
 use cluster::Cluster;
 
-/// What is on the screen, as text.
+/// Renders the screen as text.
 pub(crate) fn seen(screen: &Screen, columns: u16, lines: u16) -> String {
     let mut terminal = Terminal::new(TestBackend::new(columns, lines)).expect("a terminal");
     terminal.draw(|frame| draw(screen, frame)).expect("drawn");
@@ -27,7 +27,7 @@ pub(crate) fn screen_of(cluster: &Cluster) -> Screen {
     screen
 }
 
-/// Presses keys one after the other; what the last one asks for.
+/// Presses keys in sequence. Returns the request that the last one causes.
 pub(crate) fn press(screen: &mut Screen, keys: &str) -> Option<Ask> {
     let mut ask = None;
     for char in keys.chars() {

@@ -1,4 +1,4 @@
-//! Remote nodes, and what runs on them.
+//! Remote nodes and their resources.
 
 use crate::cluster::Cluster;
 use crate::{press, screen_of, seen};

@@ -1,4 +1,4 @@
-//! Shell: plays seeds of the simulation on all cores, and says what did not hold.
+//! Shell: runs simulation seeds on all cores, and reports the violated invariants.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 use std::io::{IsTerminal as _, Write as _};
@@ -16,10 +16,10 @@ use hafen_simulation::runner;
 use hafen_simulation::seed::Seed;
 use hafen_simulation::shrink::shrink;
 
-/// So many lines of a failed seed's log are printed where no story is told.
+/// Default number of log lines printed for a failed seed when no shrunk run is described instead.
 const TAIL_LINES: usize = 120;
 
-/// A fifth of a run goes into small pieces of memory, which this allocator hands out quicker than the system's.
+/// Small allocations take a fifth of the run time, and mimalloc serves them faster than the system allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -85,7 +85,7 @@ fn main() -> ExitCode {
     if arguments.log || arguments.cut.is_some() {
         return play_aloud(&arguments);
     }
-    // A panic in a node is a violation of its seed, and is told with it.
+    // A panic in a node is reported as a violation of its seed, so the default message is not needed.
     std::panic::set_hook(Box::new(|_| {}));
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let threads = arguments.threads.unwrap_or(cores);

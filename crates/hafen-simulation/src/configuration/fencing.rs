@@ -1,4 +1,4 @@
-//! How the hosts of a simulated cluster are fenced: devices, levels, delays, where devices may be used.
+//! The fencing setup of a simulated cluster: devices, levels, delays and the devices' location constraints.
 
 use std::fmt::Write as _;
 
@@ -6,39 +6,39 @@ use super::uname;
 use crate::device::{BOARD, OUTLET, SWITCH};
 use crate::dice::Dice;
 
-/// `stonith-watchdog-timeout` where watchdogs are counted on: more than `daemon-restart-timeout` and the device's own.
+/// `stonith-watchdog-timeout` for watchdog fencing. It exceeds `daemon-restart-timeout` plus the watchdog's own timeout.
 pub const WATCHDOG_FENCES_AFTER_S: u64 = 30;
 
-/// How hosts are fenced.
+/// The fencing method of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fencing {
-    /// Not at all.
+    /// Fencing is disabled.
     None,
-    /// By one switch for all.
+    /// One power switch for all hosts.
     Switch,
-    /// By two switches, one for each of a host's two supplies, in one level.
+    /// Two power switches in one fencing level, one for each of a host's two power supplies.
     Outlets,
-    /// By a board in each host, and by a switch where that fails.
+    /// A management board (BMC) in each host, with a power switch as the second level.
     BoardsThenSwitch,
-    /// By a board in each host alone.
+    /// Only a management board (BMC) in each host.
     Boards,
-    /// By the hosts' own watchdogs.
+    /// Only the hosts' own watchdogs.
     Watchdogs,
 }
 
-/// Parts of a CIB.
+/// XML fragments of a CIB.
 #[derive(Debug, Clone, Default)]
 pub struct Parts {
-    /// Devices.
+    /// The fence devices.
     pub resources: String,
-    /// Where they may not be used.
+    /// The location constraints of the fence devices.
     pub constraints: String,
     /// The contents of `fencing-topology`.
     pub topology: String,
 }
 
 impl Fencing {
-    /// Draws how hosts are fenced, if they are.
+    /// Draws a fencing method, or returns `Fencing::None` unless `enabled`.
     pub fn draw(enabled: bool, dice: &mut Dice) -> Fencing {
         let kinds = [
             (Fencing::Switch, 50),
@@ -50,7 +50,7 @@ impl Fencing {
         if enabled { dice.pick_weighted(&kinds).unwrap_or(Fencing::Switch) } else { Fencing::None }
     }
 
-    /// What it takes in the CIB of a cluster whose hosts have numbers up to that.
+    /// Returns the CIB fragments that this method needs for hosts 1 to `hosts`.
     pub fn parts(self, hosts: u32, dice: &mut Dice) -> Parts {
         let mut parts = Parts::default();
         match self {
@@ -58,7 +58,7 @@ impl Fencing {
             Fencing::Switch => {
                 parts.device("power", SWITCH, &[]);
                 if dice.chance(300) {
-                    // Where the device's resource does not mind which host it is on, its stickiness still settles it.
+                    // Without this constraint the device has no preferred host, but its stickiness still keeps it on one.
                     parts.constraints.push_str(
                         r#"<rsc_location id="power-not-1" rsc="power" node="host1" score="-100"/>"#,
                     );
@@ -115,7 +115,7 @@ impl Parts {
         );
     }
 
-    /// A board in a host, which another host must use; the first host is shot last.
+    /// Adds a host's BMC, which only other hosts may use. The fencing of host 1 is delayed.
     fn board(&mut self, host: u32) {
         let name = uname(host);
         self.shooter(
@@ -126,7 +126,7 @@ impl Parts {
         );
     }
 
-    /// A device that fences one host, and is used by others, after a delay.
+    /// Adds a device that fences one host, with an optional delay, and bans it from that host.
     pub(super) fn shooter(&mut self, id: &str, agent: &str, host: u32, delay_ms: Option<u64>) {
         let name = uname(host);
         let delay = delay_ms.map(|ms| format!("{}s", ms.div_ceil(1_000)));

@@ -1,4 +1,4 @@
-//! A promotable clone in a simulated cluster, as a replicated SAN has one.
+//! Adds a promotable clone to a simulated cluster, like that of a replicated SAN.
 
 use super::{Configuration, primitive, uname};
 use crate::agents::promoted;
@@ -44,7 +44,7 @@ impl Configuration {
         self.policy = policy;
     }
 
-    /// The resources that an administrator cleans up. The clone is among them as often as all others together.
+    /// Draws a resource for the administrator to clean up. Half of the time it is the clone.
     pub fn cleaned_up(&self, dice: &mut Dice) -> String {
         let names: Vec<&String> = self.exclusive.iter().filter(|name| **name != promoted(CLONED)).collect();
         let other = dice.pick(&names).copied().filter(|_| dice.chance(500));

@@ -7,7 +7,7 @@ use crate::agents::promoted;
 use crate::dice::Dice;
 use crate::seed::Kind;
 
-/// A node, with the resource that it is, if it is a guest.
+/// A node's name and, for a guest node, the id of its VM or container.
 pub type Node = (&'static str, Option<&'static str>);
 
 /// The nodes of a run with remote nodes.
@@ -20,7 +20,7 @@ pub const BUNDLED: [Node; 4] = [
     ("solo-0", Some("solo-podman-0")),
 ];
 
-/// The nodes without a cluster stack that a kind of run has.
+/// Returns the remote nodes and guest nodes that a kind of run has.
 pub fn nodes_of(kind: Kind) -> &'static [Node] {
     match kind {
         Kind::Remote => &NODES,
@@ -29,13 +29,13 @@ pub fn nodes_of(kind: Kind) -> &'static [Node] {
     }
 }
 
-/// Whether a node is inside of a bundle's container.
+/// Whether a node runs inside a bundle's container.
 pub fn is_bundled((name, machine): Node) -> bool {
     machine.is_some_and(|machine| hafen_scheduler::bundles::is_node_of(name, machine))
 }
 
 impl Configuration {
-    /// Adds the nodes, as they are after they have joined, and a resource that prefers each. All other resources may run there, too.
+    /// Adds the nodes as already joined, each with a resource that prefers it. All other resources may run there too.
     pub fn use_remote_nodes(&mut self, all: &[Node], dice: &mut Dice) {
         let (mut nodes, mut resources, mut constraints) = (String::new(), String::new(), String::new());
         for (name, machine) in all.iter().copied().filter(|node| !is_bundled(*node)) {

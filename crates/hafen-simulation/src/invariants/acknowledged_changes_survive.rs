@@ -1,9 +1,9 @@
-//! `acknowledged_changes_survive`: what a client was told to be done is in the configuration of every coordinator that
-//! comes after, until a client changes it again.
+//! `acknowledged_changes_survive`: a change that was acknowledged to a client is in the configuration of every later coordinator,
+//! until a client changes it again.
 //!
-//! Not claimed in clusters whose clients override a missing quorum. With fencing off each part takes the others for off,
-//! as the configuration says, so a change counts only if a majority of the hosts was there. What was acknowledged before an
-//! operator goes on without a host may have been known to that host alone, and is given up.
+//! This is not checked in clusters whose clients override a missing quorum. With fencing disabled, each partition treats the
+//! other hosts as off, so a change counts only if a majority of the hosts was present. A change acknowledged before an operator
+//! proceeds without a host may be lost, because only that host may have had it.
 
 use hafen_cib::Cib;
 
@@ -35,7 +35,8 @@ pub fn value_of(cib: &Cib, key: &Key) -> Value {
     }
 }
 
-/// Looks at a configuration that must hold everything that was acknowledged before a time. What is missing.
+/// Checks that a configuration contains every change acknowledged before `before_us`. Returns a description of the first missing
+/// one.
 pub fn acknowledged_changes_survive(
     clients: &Clients,
     cib: &Cib,

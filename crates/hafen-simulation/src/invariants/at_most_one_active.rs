@@ -1,13 +1,13 @@
-//! `at_most_one_active`: a resource that is no clone runs on one host at most.
+//! `at_most_one_active`: a resource that is not a clone runs on one host at most.
 //!
-//! Claimed where fencing is enabled, and for instances that no agent has denied while they ran: see `agents`.
+//! This is checked only with fencing enabled. Instances that an agent has falsely reported as stopped do not count: see `agents`.
 
 use std::collections::BTreeSet;
 
 use crate::agents::Agents;
 use crate::configuration::uname;
 
-/// Looks at a resource after something began to run. What is wrong, if it runs twice.
+/// Checks a resource after it may have started. Returns a description if it runs twice.
 pub fn at_most_one_active(agents: &Agents, exclusive: &BTreeSet<String>, resource: &str) -> Option<String> {
     if !exclusive.contains(resource) {
         return None;

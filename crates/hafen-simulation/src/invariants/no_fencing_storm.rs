@@ -1,59 +1,64 @@
-//! `no_fencing_storm`: a host is fenced only for a recorded cause, and one cause leads to one successful fencing at most.
+//! `no_fencing_storm`: a host is fenced only for a recorded cause, and one cause leads to at most one successful fencing.
 //!
-//! Causes are recorded by the world as it sees them happen: a host or its daemon is lost from a member's view, a stop fails,
-//! a migration to it ends well after it was fenced, an operator asks. For a member a cause expires after two minutes.
-//! A cluster that starts and knows nothing of a host may
-//! fence it too. A second fencing without a new cause counts when somebody in the asking member's view knew of the first
-//! one's success; where nobody there did (the fencer was lost with the answer, or hangs and the others went on without it) it
-//! is a new attempt, not a storm. Neither is it one where the asking member has not seen the host since its own daemon
-//! started: what others know to be off may have come back in a part that is gone again. Nor where the first one began without
-//! knowing any run of the host's daemon, and a merge has told of one since: nobody can know whether it began before the power was cut.
-//! Nor where the host runs resources again, outside of that view: it has been back, and whoever lost it may have died before it was told.
-//! The target of a migration whose result was not heard may be fenced once more: the VM may have arrived after the first fencing.
+//! The simulation records causes as they happen. For example, a host or its daemon drops out of a member's view, a stop fails, or
+//! a migration to the host succeeds after the host was fenced. For a host that is a member, a cause expires after two minutes. A
+//! starting cluster may also fence a host that it knows nothing about.
+//!
+//! A second fencing without a new cause is a violation, except in these cases:
+//!
+//! - No member of the requester's view knew of the first fencing's success, because the fencer was lost with the result, or hangs
+//!   and was dropped. The second fencing is then a retry.
+//! - The requester has not seen the host since its own daemon started. A host that others know as off may have returned in a
+//!   partition that is gone again.
+//! - The first fencing named no incarnation of the host's daemon, and a merge has since revealed one. That incarnation may have
+//!   started before or after the power was cut.
+//! - The host runs resources again outside the requester's view. It has been back, and the member that lost it may have died
+//!   before it learned of the loss.
+//! - The host is the target of a migration whose result is unknown. It may be fenced once more, because the VM may have arrived
+//!   after the first fencing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 
-/// A request to the device, with what was known when it was made.
+/// A fencing request, with the facts at the time it was made.
 #[derive(Debug, Clone)]
 pub struct Asked {
-    /// The fencing's id.
     pub id: String,
-    /// When, in simulated microseconds.
+    /// Time of the request, in simulated microseconds.
     pub us: u64,
-    /// Fencings of the same host, in flight or successful, that somebody in the asking member's view knew of.
+    /// Ids of the host's other fencings, in flight or successful, that a member of the requester's view knew of.
     pub known: BTreeSet<String>,
-    /// The last cause for it, and when that was seen.
+    /// The latest cause for fencing the host, with its time in simulated microseconds.
     pub cause: Option<(u64, String)>,
-    /// Whether the target was a member of the asking member's view.
+    /// Whether the target was a member of the requester's view.
     pub present: bool,
-    /// Whether the asking member has not seen the target since its daemon started.
+    /// Whether the requester had not seen the target since its own daemon started.
     pub unseen: bool,
-    /// Whether it names a run of the target's daemon.
+    /// Whether the request names an incarnation of the target's daemon.
     pub names_a_run: bool,
     /// Whether the target ran a resource that must not run twice.
     pub is_active: bool,
-    /// The migrations to the target that the asking member knows of, by their transition keys.
+    /// Transition keys of the migrations to the target that the requester knows of.
     pub migrations: BTreeSet<String>,
 }
 
-/// Causes and successes, by host.
+/// The causes for fencing and the successful fencings, by host.
 #[derive(Debug, Default)]
 pub struct Causes {
     last: BTreeMap<HostId, (u64, String)>,
     successes: BTreeMap<HostId, Vec<Asked>>,
-    /// When each of them ended, in simulated microseconds, by its id.
+    /// End time of each successful fencing, by its id, in simulated microseconds.
     ended: BTreeMap<String, u64>,
 }
 
 impl Causes {
-    /// Something happened that a host may be fenced for.
+    /// Records a cause for which a host may be fenced.
     pub fn record(&mut self, host: HostId, now_us: u64, cause: impl Into<String>) {
         self.last.insert(host, (now_us, cause.into()));
     }
 
-    /// The last cause for a host, and when it was seen.
+    /// Returns the latest cause for fencing a host, with its time.
     pub fn last(&self, host: HostId) -> Option<(u64, String)> {
         self.last.get(&host).cloned()
     }
@@ -68,14 +73,14 @@ impl Causes {
         self.ended_us(&self.successes.get(&host)?.last()?.id)
     }
 
-    /// The device has fenced a host, and said so.
+    /// Records a successful fencing.
     pub fn succeeded(&mut self, host: HostId, asked: Asked, now_us: u64) {
         self.ended.insert(asked.id.clone(), now_us);
         self.successes.entry(host).or_default().push(asked);
     }
 }
 
-/// Looks at a request that the device carries out with success: what is wrong, if it had no cause of its own.
+/// Checks a successful fencing. Returns a description if it had no cause of its own.
 pub fn no_fencing_storm(causes: &Causes, host: HostId, asked: &Asked) -> Option<String> {
     let covers = |before: &Asked| !asked.unseen && (before.names_a_run || !asked.names_a_run);
     let known = |before: &&Asked| covers(before) && before.us <= asked.us && asked.known.contains(&before.id);

@@ -1,8 +1,8 @@
-//! `same_order_same_state`: members of one view that have delivered the same messages of it in the same order, and have
-//! taken over the coordinator's copy, are in the same state.
+//! `same_order_same_state`: synchronised members of one view are in the same state if they have delivered the same messages in
+//! the same order.
 //!
-//! The messages are compared, not their count: where a view ends, a member may have delivered one of its own that
-//! the others never see, in the place of another one.
+//! The check compares the messages, not their count. At the end of a view, a member may deliver a message of its own that the
+//! others never see, while they deliver another.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +13,22 @@ use hafen_protocol::view::ViewId;
 
 use crate::trace::fingerprint;
 
-/// A frame that is no longer says that somebody lives, or how far it is, and changes next to nothing: what it did change is
-/// seen after the next longer one.
+/// Size up to which a frame counts as short. Such a frame reports only liveness or progress and changes almost nothing, so the
+/// state is compared only after the next long one.
 const SHORT_BYTES: usize = 160;
-/// After every so many longer messages the whole state is looked at; the configuration's digest after each.
+/// Number of long messages between comparisons of the whole state. The configuration's digest is compared after each.
 const WHOLE_EVERY: u64 = 16;
-/// How many positions are remembered, the latest ones.
+/// Limit of recorded positions. The latest ones are kept.
 const POSITIONS_MAXIMUM: usize = 4_096;
 
-/// What was seen at positions of views.
+/// The states observed at each position of each view.
 #[derive(Debug, Default)]
 pub struct Observed {
-    /// By view, position and hash over the messages: who was seen there first, and in which state.
+    /// Maps view, position and hash of the messages to the first host seen there and the hash of its state.
     states: BTreeMap<(ViewId, u64, u64), (HostId, u64)>,
 }
 
-/// The hash of what a node has replicated.
+/// Returns the hash of a node's replicated state. Unless `whole`, it covers only the configuration's digest and lineage.
 pub fn state_hash(node: &Node, whole: bool) -> u64 {
     let replica = node.replica();
     if whole { fingerprint(&replica.comparable()) } else { fingerprint(&(replica.digest(), replica.lineage)) }
@@ -37,16 +37,14 @@ pub fn state_hash(node: &Node, whole: bool) -> u64 {
 /// The messages that the network has delivered to a member in its view.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Delivered {
-    /// The hash over them, in their order.
+    /// Hash of the messages, in order.
     hash: u64,
-    /// How many of them were not short.
+    /// Number of messages longer than `SHORT_BYTES`.
     long: u64,
-    /// Whether the last one was.
     last_is_long: bool,
 }
 
 impl Delivered {
-    /// Adds one.
     pub fn add(&mut self, from: HostId, bytes: &[u8]) {
         self.hash = fingerprint(&(self.hash, from, bytes));
         self.last_is_long = bytes.len() > SHORT_BYTES;
@@ -54,7 +52,8 @@ impl Delivered {
     }
 }
 
-/// Looks at a member after it delivered a message. What is wrong, if another one was in another state there.
+/// Checks a member after it has delivered a message. Returns a description if another member had a different state at the same
+/// position.
 pub fn same_order_same_state(
     observed: &mut Observed,
     host: HostId,

@@ -1,7 +1,7 @@
-//! `settles`: some time after the last fault the policy's state is reached, and stays.
+//! `settles`: some time after the last fault, the cluster reaches its configured state and stays in it.
 //!
-//! Reached: all hosts have joined one view and have the same state, the scheduler has nothing to do for the
-//! coordinator's live CIB, and what that says to be active really is.
+//! This means that all hosts are in one view and have the same state, the scheduler plans no actions for the coordinator's live
+//! CIB, and the resources reported as active really run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +16,8 @@ use crate::configuration::uname;
 use crate::host::Host;
 use crate::invariants::same_order_same_state::state_hash;
 
-/// What is missing until the policy's state is reached; `live` gives a coordinator's CIB with its status, `now` is the
-/// coordinator's date in seconds since the Unix epoch.
+/// Returns the reason why the cluster has not settled, or `None` if it has. `now` is the coordinator's time, in seconds since the
+/// Unix epoch.
 pub fn settles(hosts: &BTreeMap<HostId, Host>, now: u64) -> Option<String> {
     let mut states = BTreeMap::new();
     let mut coordinator: Option<&Node> = None;
@@ -50,7 +50,7 @@ pub fn settles(hosts: &BTreeMap<HostId, Host>, now: u64) -> Option<String> {
 
 fn nothing_to_do(cib: &Cib, now: u64) -> Option<String> {
     let plan = hafen_scheduler::schedule(cib, now);
-    // A failure that has expired by time alone is cleared at the coordinator's next recheck.
+    // An expired failure is only cleared at the coordinator's next recheck, so that action does not count.
     let left = plan.actions.iter().filter(|action| action.task() != "clear_failcount");
     let names: Vec<String> = left.take(6).map(|action| action.operation_key().into_owned()).collect();
     if names.is_empty() {
@@ -59,8 +59,9 @@ fn nothing_to_do(cib: &Cib, now: u64) -> Option<String> {
     Some(format!("the scheduler still has {} actions: {}", plan.actions.len(), names.join(", ")))
 }
 
-/// What a coordinator reports to run must really run there, and nothing else openly. Where a resource has failed and
-/// only an operator can help (a failed stop without fencing) nobody knows what it does.
+/// Checks that resources really run where the coordinator reports them, and nowhere else except as hidden instances. Only
+/// resources reported as running or stopped are checked: after a failed stop without fencing, for example, the true state is
+/// unknown.
 pub fn as_reported(report: &StatusReport, exclusive: &BTreeSet<String>, agents: &Agents) -> Option<String> {
     let certain = |resource: &&ResourceReport| {
         exclusive.contains(&resource.id) && matches!(resource.state.as_str(), "running" | "stopped")

@@ -1,4 +1,4 @@
-//! Whom an aimed fault finds.
+//! Finds the hosts that match a fault's aim.
 
 use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
@@ -8,13 +8,13 @@ use crate::fault::Aim;
 use crate::host::Host;
 
 impl World {
-    /// The hosts that fit an aim at this moment.
+    /// Returns the hosts that currently match an aim.
     pub(super) fn targets(&self, aim: Aim) -> Vec<HostId> {
         let fits = |host: &&Host| host.powered && self.fits(host, aim);
         self.hosts.values().filter(fits).map(|host| host.id).collect()
     }
 
-    /// Whether any host fits an aim at this moment.
+    /// Whether any host currently matches an aim.
     pub(super) fn is_anyone(&self, aim: Aim) -> bool {
         self.hosts.values().any(|host| host.powered && self.fits(host, aim))
     }

@@ -1,4 +1,4 @@
-//! When the invariants are looked at.
+//! Runs the checks of the invariants at the moments when they must hold.
 
 use hafen_node::Input;
 use hafen_node::membership::Phase;
@@ -12,11 +12,11 @@ use crate::invariants::acknowledged_changes_survive::acknowledged_changes_surviv
 use crate::invariants::same_order_same_state::same_order_same_state;
 use crate::invariants::settles::{as_reported, settles};
 
-/// A client that waits longer than this in a quiet cluster waits for ever, in microseconds.
+/// Time after which a client that still has no reply in a fault-free cluster counts as stuck, in microseconds.
 const PATIENCE_US: u64 = 300_000_000;
 
 impl World {
-    /// A member has delivered a message.
+    /// Checks `same_order_same_state` after a member has delivered a message.
     pub(super) fn check_same_order(&mut self, member: MemberId) {
         let Some(daemon) = self.hosts.get(&member.host).and_then(|host| host.daemon.as_ref()) else { return };
         let delivered = daemon.delivered;
@@ -25,7 +25,7 @@ impl World {
         }
     }
 
-    /// A node may just have opened a term: then it has everything that was acknowledged before.
+    /// Checks that a node that has just opened a term has every change that was acknowledged before.
     pub(super) fn check_term(&mut self, member: MemberId) {
         let Some(host) = self.hosts.get_mut(&member.host) else { return };
         let Some(daemon) = host.daemon_mut(member.incarnation) else { return };
@@ -34,30 +34,31 @@ impl World {
         if !open || was_open || !self.majority_shares_view(member.host) {
             return;
         }
-        // This member may lag behind others of its view: what they have acknowledged in it comes later here.
+        // This member may lag behind others in its view, and lack changes that they have acknowledged in it. Check only changes
+        // from before the view.
         let Some(&began_us) = self.view_of(member.host).and_then(|view| self.views.get(&view)) else {
             return;
         };
         self.check_survival(member.host, began_us);
     }
 
-    /// Whether a majority of all hosts is in the same view as this one, and at its state: then no other part can
-    /// have acknowledged anything since.
+    /// Whether a majority of all hosts is synchronised in this host's view. No other partition can then have acknowledged a
+    /// change since.
     fn majority_shares_view(&self, id: HostId) -> bool {
         let Some(view) = self.view_of(id) else { return false };
         let sharing = self.hosts.keys().filter(|&&other| self.view_of(other) == Some(view)).count();
         sharing * 2 > self.hosts.len()
     }
 
-    /// The view that a host's daemon is in, at its coordinator's state.
+    /// Returns the view of a host's daemon, if that is synchronised with its coordinator.
     pub(super) fn view_of(&self, id: HostId) -> Option<ViewId> {
         let membership = self.hosts.get(&id)?.node()?.membership();
         let view = membership.view.as_ref()?.id();
         (membership.phase == Phase::Synchronised).then_some(view)
     }
 
-    /// Where an operator went on without a host, or two hosts without fencing were apart, one side knows nothing of the other until both
-    /// meet: what it is told before is given up then. Whether any such hosts are still apart.
+    /// Whether any hosts in `divided` are still apart. Until they meet, each side is unaware of the other's changes. When they
+    /// do, the changes acknowledged so far are allowed to be lost.
     fn is_divided(&mut self) -> bool {
         let gone = |id: &HostId| !self.hosts.contains_key(id);
         let meet = |one, other| self.view_of(one).is_some_and(|view| self.view_of(other) == Some(view));
@@ -71,7 +72,7 @@ impl World {
     }
 
     fn check_survival(&mut self, id: HostId, before_us: u64) {
-        // A change that overrides a missing quorum takes others with it.
+        // A change that overrides a missing quorum can cause the loss of other changes.
         if self.options.overrides || self.is_divided() {
             return;
         }
@@ -84,7 +85,7 @@ impl World {
         }
     }
 
-    /// The time that a cluster has to settle is over.
+    /// Checks that the cluster has settled by the deadline, and that no client is stuck.
     pub(super) fn check_settled(&mut self) {
         self.note(None, "must be settled by now");
         self.still_settled();
@@ -97,13 +98,13 @@ impl World {
         }
     }
 
-    /// Two hosts with nothing but watchdogs do not fence each other: after a failed stop they wait for somebody.
+    /// Whether the cluster needs an operator: two hosts with only watchdogs cannot fence each other after a failed stop.
     fn waits_for_an_operator(&self) -> bool {
         let cannot_fence = self.options.configuration.how == Fencing::Watchdogs && self.hosts.len() <= 2;
         cannot_fence && self.hosts.values().any(|host| host.stop_failed)
     }
 
-    /// The cluster must be settled, and still have everything that was acknowledged.
+    /// Checks that the cluster is settled, and still has every acknowledged change.
     pub(super) fn still_settled(&mut self) {
         let coordinator =
             self.hosts.values().find(|host| host.node().is_some_and(|node| node.is_coordinator()));
@@ -120,10 +121,10 @@ impl World {
         self.feed(member, Input::Client { request: requests::STATUS, body: Request::Status });
     }
 
-    /// A coordinator reports what is active where.
+    /// Compares the coordinator's status with what really runs.
     pub(super) fn status_reported(&mut self, report: &StatusReport) {
         if !self.options.configuration.fencing {
-            // A stop that failed is never made good here: nobody can know what it left behind.
+            // Without fencing a failed stop is never recovered, so the cluster cannot know what still runs.
             return;
         }
         if let Some(text) = as_reported(report, &self.options.configuration.exclusive, &self.agents)

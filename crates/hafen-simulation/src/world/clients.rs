@@ -1,4 +1,4 @@
-//! Clients at work.
+//! Sends the simulated clients' requests to daemons, and records the replies.
 
 use hafen_node::Input;
 use hafen_protocol::MemberId;
@@ -7,11 +7,11 @@ use super::{Happening, World};
 use crate::clients::describe_value;
 use crate::dice::bounds;
 
-/// How often clients look whether a standby is left over, when nothing else is to do, in milliseconds.
+/// Interval at which clients end remaining standbys once all faults have ended.
 const LEFTOVERS_EVERY_MS: u64 = 10_000;
 
 impl World {
-    /// A client asks for a change at some daemon.
+    /// Sends a client's change to a random daemon.
     pub(super) fn client_acts(&mut self) {
         let ms =
             if self.quiet { LEFTOVERS_EVERY_MS } else { self.dice.within(self.options.client_every_ms()) };
@@ -29,13 +29,13 @@ impl World {
         self.note(Some(to.host), format_args!("client {request} asks: {body:?}"));
         self.feed(to, Input::Client { request, body });
         if self.dice.chance(30) {
-            // The client has gone away; what it asked for may still come about.
+            // The client disconnects early. Its change may still be applied.
             let ms = self.dice.within(bounds(0, 2_000));
             self.after_ms(ms, Happening::ClientGone(to, request));
         }
     }
 
-    /// A client has gone away.
+    /// Disconnects a client that has no reply yet.
     pub(super) fn client_gone(&mut self, to: MemberId, request: u64) {
         let now_us = self.now_us;
         if self.clients.answered(to, request, None, now_us).is_some() {
@@ -43,8 +43,8 @@ impl World {
         }
     }
 
-    /// Whether a change that this member acknowledges now must survive: with fencing off, two parts can both accept changes,
-    /// and one part's are lost.
+    /// Whether a change that this member acknowledges now must survive. With fencing disabled, two partitions can both accept
+    /// changes, and one side's are lost.
     fn keeps_what_it_acknowledges(&self, member: MemberId) -> bool {
         let node = self.hosts.get(&member.host).and_then(|host| host.node());
         let view = node.and_then(|node| node.membership().view.as_ref());
@@ -52,7 +52,7 @@ impl World {
             || view.is_some_and(|view| view.members.len() * 2 > self.hosts.len())
     }
 
-    /// A daemon answers a client.
+    /// Records a daemon's reply to a client. `word` describes the reply in the log.
     pub(super) fn client_answered(
         &mut self,
         from: MemberId,

@@ -1,4 +1,4 @@
-//! Daemons: the shell around a node, which only feeds it and carries out what it puts out.
+//! Simulated daemons: the shell around a node, which passes it inputs and executes its outputs.
 
 use std::collections::BTreeMap;
 
@@ -16,17 +16,17 @@ use crate::mutant::Mutant;
 use crate::seed::Kind;
 use crate::situations::Situation;
 
-/// A node that puts out more than this for one input does not stop.
+/// Limit of outputs for one input. A node that exceeds it counts as looping endlessly.
 const OUTPUTS_MAXIMUM: usize = 100_000;
-/// A node that asks for more time-outs than this in one millisecond spins.
+/// Limit of wake-ups in one millisecond. A node that exceeds it counts as spinning.
 const WAKES_MAXIMUM: u32 = 50;
-/// How often the mutant that holds results back does so, in a thousand.
+/// Share of results that the `ResultOvertakes` mutant delays, in per mille.
 const HELD_BACK: u64 = 20;
-/// For how long, in milliseconds.
+/// Delay of such a result.
 const HELD_BACK_MS: u64 = 4_000;
 
 impl World {
-    /// A daemon starts, with what its disk and `/run` hold.
+    /// Starts a daemon from the contents of its host's disk and `/run`.
     pub(super) fn daemon_starts(&mut self, id: HostId, boot: u64) {
         let now = self.now_of(id);
         let settings = self.settings(id);
@@ -62,7 +62,7 @@ impl World {
         self.after_ms(connect_ms, Happening::Connect(id, incarnation));
         self.after_ms(attach_ms, Happening::Attach(id, incarnation));
         if self.quiet {
-            // Its disk may be the only one that has the mode.
+            // Maintenance mode may still be set on this host's disk alone.
             self.after_ms(0, Happening::MaintenanceEnds);
         }
         if matches!(self.options.seed.kind, Kind::Migration | Kind::Promotable) {
@@ -75,7 +75,7 @@ impl World {
         let run = self.hosts.get(&id).map_or(0, |host| host.incarnations + 1);
         Settings {
             cluster: "simulated".to_owned(),
-            // Corosync's node list says which there are.
+            // The hosts come from Corosync's node list.
             hosts: BTreeMap::new(),
             daemon_restart_timeout_ms: self.options.daemon_restart_timeout_ms,
             startup_wait_ms: self.options.startup_wait_ms,
@@ -84,7 +84,7 @@ impl World {
         }
     }
 
-    /// A daemon is killed: what it had not handed on yet is gone.
+    /// Kills a daemon, which loses everything that it has not passed on yet. Returns whether one was running.
     pub(super) fn daemon_dies(&mut self, id: HostId) -> bool {
         let Some(member) = self.hosts.get(&id).and_then(|host| host.member()) else { return false };
         self.count_daemon_loss(id);
@@ -101,11 +101,11 @@ impl World {
         true
     }
 
-    /// Gives a node an input, and carries out what it wants.
+    /// Passes an input to a node, and executes its outputs.
     pub(super) fn feed(&mut self, to: MemberId, input: Input) {
         let now = self.now_of(to.host);
         let Some(host) = self.hosts.get_mut(&to.host) else { return };
-        // This input may end the maintenance mode, and only then does the time for its stops begin.
+        // This input may end maintenance mode, and the time allowed for the stops begins only then.
         if host.without_quorum_us.is_some() && host.node().is_some_and(Self::is_in_maintenance) {
             host.disturbed_us = self.now_us;
         }
@@ -118,7 +118,7 @@ impl World {
         self.drain(to);
     }
 
-    /// A daemon's timeout is due, if it still is.
+    /// Handles a daemon's timeout, if it is still due.
     pub(super) fn wake(&mut self, id: HostId, incarnation: Incarnation) {
         let (now, now_us) = (self.now_of(id), self.now_us);
         let Some(daemon) = self.hosts.get_mut(&id).and_then(|host| host.daemon_mut(incarnation)) else {
@@ -140,7 +140,7 @@ impl World {
         self.drain(MemberId { host: id, incarnation });
     }
 
-    /// A daemon handles what its executor has sent.
+    /// Lets a daemon handle the events from its executor.
     pub(super) fn link_events(&mut self, to: MemberId) {
         let now = self.now_of(to.host);
         while let Some(daemon) = self.daemon_of(to).filter(|daemon| !daemon.hangs)
@@ -175,7 +175,7 @@ impl World {
         }
     }
 
-    /// The checks and the mutants see what a dispatcher gives its node.
+    /// Passes an input from the dispatcher to the node, after the checks and mutants have seen it.
     fn pass_to_node(&mut self, to: MemberId, mut input: Input) {
         let results = match &mut input {
             Input::ExecutorConnected { results, .. } => {
@@ -308,7 +308,7 @@ impl World {
         }
     }
 
-    /// A daemon ended by its own will; whoever supervises it starts it again.
+    /// Handles a daemon's own exit. Its supervisor restarts it, unless the host is being removed.
     fn exited(&mut self, member: MemberId) {
         if let Some(daemon) = self.daemon_of(member) {
             daemon.dispatcher.release_watchdog(&daemon.node);

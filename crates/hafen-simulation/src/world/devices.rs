@@ -1,4 +1,4 @@
-//! Fence agents and their devices, from an executor's run to its end.
+//! Simulates the runs of fence agents, and their effect on the hosts' power.
 
 use hafen_engine::engine::Input;
 use hafen_engine::wire::{End, FenceOperation};
@@ -28,12 +28,12 @@ enum Action {
 /// A request to a device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Request {
-    /// The host that runs the agent, its boot, and the number of the run.
+    /// The host that runs the agent, its boot number, and the executor's run number.
     run: (HostId, u64, u64),
     reach: Reach,
     target: HostId,
     action: Action,
-    /// How the agent ends, if it does not succeed.
+    /// The op-status if the agent fails. `None` if it succeeds.
     failure: Option<OpStatus>,
 }
 
@@ -43,7 +43,7 @@ impl World {
         (1..=self.options.hosts_at_most()).map(HostId).chain(self.remotes.keys().copied())
     }
 
-    /// An executor runs a fence agent.
+    /// Begins a run of a fence agent for an executor.
     pub(super) fn fence_agent_begins(&mut self, id: HostId, run: u64, operation: &FenceOperation) {
         let action = match operation.action.as_str() {
             "off" => Action::Off,
@@ -64,7 +64,7 @@ impl World {
         let switches = matches!(action, Action::Off | Action::On);
         let mut course = self.devices.draw(reach, switches, operation.timeout_ms, &mut self.device_dice);
         if reach == Reach::Board && !self.hosts.get(&target).is_some_and(|host| host.supplied()) {
-            // It is as dead as its host.
+            // A BMC has no power when its host has none.
             (course.holds_after_ms, course.done) = (None, false);
             self.reach(Situation::BoardWithoutPower);
         }
@@ -78,7 +78,7 @@ impl World {
         self.after_ms(course.answer_after_ms, Happening::DeviceAnswers(request));
     }
 
-    /// What a device reads of the power of a host or remote node. Nothing: it cannot tell.
+    /// Returns the power state that a device reads for a host or remote node. `None` if the device cannot read it.
     pub(super) fn has_power(&self, reach: Reach, target: HostId) -> Option<bool> {
         let Some(host) = self.hosts.get(&target) else {
             return Some(self.remotes.get(&target).is_some_and(super::remote::Remote::has_power));
@@ -90,7 +90,7 @@ impl World {
         }
     }
 
-    /// A device answers, and its agent ends.
+    /// Ends a fence agent's run with the device's reply.
     pub(super) fn device_answers(&mut self, request: &Request) {
         let (id, boot, run) = request.run;
         if self.with_executor(id, boot).is_none() {
@@ -112,13 +112,13 @@ impl World {
         self.executor_takes(id, Input::Ended(run, end));
     }
 
-    /// The host after that one, or the first.
+    /// Returns the next host by number, wrapping around to the first.
     fn beside(&self, host: HostId) -> HostId {
         let next = self.hosts.keys().find(|&&other| other > host).or_else(|| self.hosts.keys().next());
         next.copied().unwrap_or(host)
     }
 
-    /// A device does what it was asked.
+    /// Applies a request to switch the power.
     pub(super) fn device_holds(&mut self, request: &Request) {
         let on = request.action == Action::On;
         let Some(host) = self.hosts.get_mut(&request.target) else {
@@ -149,7 +149,7 @@ impl World {
     fn fenced_off(&mut self, target: HostId) {
         if self.power_off(target, "fenced") {
             self.shot.push((target, self.now_ms()));
-            // Whatever becomes of the one who shot it: an operator finds it without power.
+            // An operator eventually powers the host on again, even if the fencer never does.
             let ms = self.dice.within(OPERATOR_MS) + 60_000;
             self.after_ms(ms, Happening::PowerOn(target));
         }

@@ -1,4 +1,4 @@
-//! Disks: effects one after another, each in its time; slow, full or failing now and then.
+//! Simulated disks. They execute storage effects one at a time, and are sometimes slow, full or failing.
 
 use hafen_node::Input;
 use hafen_node::api::{StorageEffect, StorageError};
@@ -11,7 +11,7 @@ use crate::options::{DISK_US, SLOW_DISK_US};
 use crate::situations::Situation;
 
 impl World {
-    /// A daemon hands an effect to its disk.
+    /// Queues a daemon's storage effect.
     pub(super) fn effect_begins(&mut self, from: MemberId, token: u64, effect: StorageEffect) {
         let Some(host) = self.hosts.get_mut(&from.host) else { return };
         let condition = host.condition;
@@ -32,7 +32,7 @@ impl World {
         self.after_us(us, Happening::EffectEnds(id, incarnation));
     }
 
-    /// The disk has carried out, or failed, the first effect in a daemon's queue.
+    /// Completes or fails the first effect in a daemon's queue. A failure cancels the rest of the queue.
     pub(super) fn effect_ends(&mut self, id: HostId, incarnation: Incarnation) {
         let lies = self.mutant == Some(Mutant::AcknowledgeBeforeSync);
         let Some(host) = self.hosts.get_mut(&id) else { return };
@@ -68,7 +68,7 @@ impl World {
         }
     }
 
-    /// A daemon dies: the effect under way may have been carried out, those behind it not.
+    /// Drops the queue of a daemon that dies. The effect in progress may still be applied.
     pub(super) fn disk_interrupted(&mut self, id: HostId) {
         let done = self.disk_dice.chance(500);
         let Some(host) = self.hosts.get_mut(&id) else { return };
@@ -78,13 +78,13 @@ impl World {
             && done
             && healthy
         {
-            // A file that is not there is an error for a daemon that still lives, and for nobody else.
+            // Ignore errors such as a missing file: no daemon is left to receive them.
             let _ = host.disk.apply(&effect);
         }
         daemon.effects.clear();
     }
 
-    /// A host loses its power.
+    /// Simulates a power loss on a host's disk, which may lose or tear unsynced writes.
     pub(super) fn disk_loses_power(&mut self, id: HostId) {
         let dice = &mut self.disk_dice;
         let Some(host) = self.hosts.get_mut(&id) else { return };

@@ -1,4 +1,4 @@
-//! Executors as processes: they start and die, take a daemon's requests, and carry out what their engines decide.
+//! Simulated executor processes: they start and die, receive a daemon's requests, and execute the outputs of their engines.
 
 use hafen_dispatch::{LinkEvent, Session};
 use hafen_engine::AgentClass;
@@ -17,12 +17,12 @@ impl World {
         Now { monotonic_ms: now.monotonic_ms, wall_seconds: now.epoch_seconds() }
     }
 
-    /// The host, if it is still in that boot and its executor lives.
+    /// Returns the host, if it is still in that boot and its executor is running.
     pub(super) fn with_executor(&mut self, id: HostId, boot: u64) -> Option<&mut Host> {
         self.hosts.get_mut(&id).filter(|host| host.boot == boot && host.executor.alive)
     }
 
-    /// A daemon connects to its executor. One that hangs does so when it goes on.
+    /// Connects a daemon to its executor. A hung daemon connects when it continues.
     pub(super) fn connect(&mut self, id: HostId, incarnation: Incarnation) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.executor.alive) else { return };
         let recovered = host.executor.recovered;
@@ -37,7 +37,7 @@ impl World {
         self.executor_takes(id, Input::Request(Request::List));
     }
 
-    /// A request of the connected daemon arrives.
+    /// Handles a request from the connected daemon.
     pub(super) fn executor_asked(&mut self, id: HostId, request: Request) {
         let now_ms = self.now_of(id).monotonic_ms;
         let Some(host) = self.hosts.get_mut(&id) else { return };
@@ -68,7 +68,7 @@ impl World {
         self.executor_runs(id);
     }
 
-    /// An executor's timeout is due, if it still is.
+    /// Handles an executor's timeout, if it is still due.
     pub(super) fn executor_wakes(&mut self, id: HostId, boot: u64) {
         let now_us = self.now_us;
         if self
@@ -109,7 +109,7 @@ impl World {
             }
         }
         let Some(Host { executor, boot, .. }) = self.hosts.get_mut(&id) else { return };
-        // Feeding that is due and not allowed waits for the next report.
+        // A feeding of the watchdog that is due but not allowed waits for the daemon's next report.
         let feed_ms = executor.feeding.plan.due_ms().filter(|due_ms| *due_ms > now.monotonic_ms);
         let Some(due_ms) = executor.engine.poll_timeout().into_iter().chain(feed_ms).min() else { return };
         let (after_us, boot) = (due_ms.saturating_sub(now.monotonic_ms).saturating_mul(1_000), *boot);
@@ -136,7 +136,7 @@ impl World {
         }
     }
 
-    /// A new executor takes over the journal of the one that died.
+    /// Starts a new executor, which takes over the journal of the one that died.
     pub(super) fn executor_starts(&mut self, id: HostId, boot: u64) {
         let now = self.executor_now(id);
         let is_due = |host: &&mut Host| host.booted && host.boot == boot && !host.executor.alive;
@@ -152,7 +152,7 @@ impl World {
         }
     }
 
-    /// An executor is killed. Its agents run on until the next one ends them.
+    /// Kills an executor. Its agents keep running until the next executor kills them.
     pub(super) fn executor_dies(&mut self, id: HostId, back_after_ms: u64) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.executor.alive) else { return };
         host.executor.alive = false;

@@ -1,4 +1,4 @@
-//! Faults that strike and end.
+//! Injects and ends the faults of a run.
 
 use std::collections::BTreeSet;
 
@@ -16,11 +16,11 @@ use crate::host::DiskCondition;
 use crate::situations::Situation;
 use crate::story;
 
-/// A fault that finds no host with power comes again after this time, in milliseconds.
+/// Delay before a fault is retried if no host has power.
 const NOBODY_MS: u64 = 5_000;
 
 impl World {
-    /// A fault strikes, or waits for whom it is aimed at.
+    /// Injects a fault at once, or arms it until a host matches its aim.
     pub(super) fn fault_armed(&mut self, index: usize) {
         let fault = self.fault(index);
         if matches!(fault.aim, Aim::Anyone | Aim::Coordinator) {
@@ -30,7 +30,7 @@ impl World {
         self.after_ms(AIM_PATIENCE_MS, Happening::PatienceEnds(index));
     }
 
-    /// Strikes with those that have found their target.
+    /// Injects the first armed fault whose aim a host matches.
     pub(super) fn strike_armed(&mut self) {
         let found = self.armed.iter().copied().find(|&index| self.is_anyone(self.fault(index).aim));
         if let Some(index) = found {
@@ -58,7 +58,7 @@ impl World {
         let fault = self.fault(index);
         let mut dice = Dice::new(fault.roll, "fault");
         let Some(victim) = self.victim(&fault, &mut dice) else {
-            // All hosts are without power: it strikes the first one that has it again.
+            // No host has power. Retry until one has.
             return self.after_ms(NOBODY_MS, Happening::FaultArmed(index));
         };
         self.struck += 1;
@@ -115,7 +115,7 @@ impl World {
 
     fn kill_daemon(&mut self, victim: HostId, boot: u64, back_after_ms: u64) {
         if self.daemon_dies(victim) {
-            // Also where it was alone: others may find its host in their ring later.
+            // Record the cause even if the daemon was alone: other hosts may later find its host in their ring.
             self.causes.record(victim, self.now_us, "its daemon was killed");
             self.after_ms(back_after_ms, Happening::DaemonStarts(victim, boot));
         }
@@ -145,7 +145,7 @@ impl World {
         ids
     }
 
-    /// One host has its power back long before the others.
+    /// Cuts the power of all hosts, and restores the victim's long before the others'.
     fn leave_one_alone(&mut self, fault: &Fault, victim: HostId, dice: &mut Dice) {
         for id in self.all_lose_power() {
             let late_ms = if id == victim { 0 } else { fault.lasts_ms };
@@ -155,7 +155,7 @@ impl World {
         self.reach(Situation::OneAlone);
     }
 
-    /// All but one host have their power back; nothing but a repair brings that one back.
+    /// Cuts the power of all hosts, and restores it for all but the victim, which needs a repair.
     fn leave_one_dead(&mut self, victim: HostId, dice: &mut Dice) {
         for id in self.all_lose_power() {
             let ms = dice.within(bounds(2_000, 30_000));
@@ -167,7 +167,7 @@ impl World {
         self.reach(Situation::OneDead);
     }
 
-    /// A dead host is repaired, and gets its power.
+    /// Repairs a dead host, and powers it on.
     pub(super) fn repair(&mut self, id: HostId) {
         if let Some(host) = self.hosts.get_mut(&id) {
             host.repairable = true;
@@ -210,7 +210,7 @@ impl World {
         }
     }
 
-    /// Faults that make something behave badly for a time.
+    /// Injects a fault that degrades the network, a disk, agents or fence devices for a time.
     fn worsen(&mut self, fault: &Fault, victim: HostId, dice: &mut Dice) {
         let often = dice.within(bounds(150, 700));
         if self.devices.conduct == DeviceConduct::default() {
@@ -262,7 +262,7 @@ impl World {
         self.hosts.values_mut().for_each(|host| host.disturbed_us = now_us);
     }
 
-    /// Changes the conduct of the agents on a host, or half of the times on all.
+    /// Sets the fault rates of the agents on the victim or, half of the time, on all hosts.
     fn set_conduct(&mut self, victim: HostId, dice: &mut Dice, change: impl FnOnce(&mut Conduct, &mut Dice)) {
         let all = dice.chance(500);
         let mut conduct = Conduct::default();
@@ -273,7 +273,7 @@ impl World {
         }
     }
 
-    /// A fault's time is over.
+    /// Ends a fault after its duration.
     pub(super) fn fault_ends(&mut self, index: usize) {
         let Some(victim) = self.active.remove(&index).flatten() else { return };
         let kind = self.fault(index).kind;
@@ -321,7 +321,7 @@ impl World {
         *self.sequencer.settings_mut() = mended;
     }
 
-    /// From now on nothing goes wrong any more.
+    /// Ends all faults for the rest of the run, and restarts everything that is down.
     pub(super) fn quiet(&mut self) {
         self.quiet = true;
         self.armed.clear();
@@ -349,7 +349,7 @@ impl World {
         }
     }
 
-    /// What the loss of a daemon cuts short.
+    /// Counts the situations that the loss of a daemon creates.
     pub(super) fn count_daemon_loss(&mut self, id: HostId) {
         let Some(host) = self.hosts.get(&id) else { return };
         let Some(member) = host.member() else { return };
@@ -372,7 +372,7 @@ impl World {
         }
     }
 
-    /// The member that a request names, if it still runs.
+    /// Whether this incarnation of a daemon is still running.
     pub(super) fn still_runs(&self, member: MemberId) -> bool {
         self.hosts.get(&member.host).and_then(|host| host.member()) == Some(member)
     }

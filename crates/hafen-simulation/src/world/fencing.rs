@@ -14,19 +14,20 @@ use crate::invariants::no_fencing_storm::{Asked, no_fencing_storm};
 use crate::mutant::Mutant;
 use crate::situations::Situation;
 
-/// How long after a failed stop a fencing counts as its consequence, in microseconds.
+/// Time after a failed stop within which a fencing counts as its consequence, in microseconds.
 const STOP_TO_FENCE_US: u64 = 60_000_000;
-/// For how long a member may be fenced for a past cause, or after it has entered a view, in microseconds.
+/// Time for which a past cause justifies fencing a member, counted from the cause or from the member's entry into a view, in
+/// microseconds.
 const CAUSE_LASTS_US: u64 = 120_000_000;
 
-/// A fencing whose node has no result yet.
+/// A fencing that has no result yet.
 #[derive(Debug)]
 pub(super) struct InFlight {
     start: FenceStart,
     pub(super) by: MemberId,
-    /// What was known when it was ordered.
+    /// The facts at the time of the order.
     pub(super) asked: Asked,
-    /// The boot of the target at that time, if it had power.
+    /// The target's boot number at that time, if it had power.
     boot: Option<u64>,
 }
 
@@ -35,7 +36,7 @@ impl World {
         self.fencings.values()
     }
 
-    /// A node asks for a fencing.
+    /// Checks and begins a fencing that a node has ordered.
     pub(super) fn fence_ordered(&mut self, from: MemberId, mut start: FenceStart) {
         if self.mutant == Some(Mutant::OneOutletIsEnough) {
             start.levels.iter_mut().for_each(|level| level.truncate(1));
@@ -56,9 +57,9 @@ impl World {
             let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
             return self.feed(from, Input::FenceEnded(Box::new(result)));
         }
-        // Its id names the host that ordered it.
+        // The fencing's id begins with the number of the host that ordered it.
         let orders = start.id.split('-').next().and_then(|id| id.parse().ok()).map_or(from.host, HostId);
-        // One that has lost its power since had seen its cluster before.
+        // A power loss clears `may_fence`, so assume that a host without power was allowed to fence before.
         let may = |id| self.hosts.get(&id).is_none_or(|host: &Host| host.may_fence || !host.powered);
         if start.action != "on" && start.target != orders && !may(orders) && !may(from.host) {
             let text = format!("host{orders} fences host{} before it has seen its cluster", start.target);
@@ -78,7 +79,7 @@ impl World {
 
     fn begin_fencing(&mut self, by: MemberId, id: String, start: FenceStart) {
         let ordering = self.hosts.get(&by.host).and_then(|host| host.node()?.membership().coordinator);
-        // What the daemon believes is no cause.
+        // The daemon's belief that it lacks quorum is not a cause by itself. The quorum model must agree.
         let lacks_quorum = |member: MemberId| {
             let node = self.hosts.get(&member.host).and_then(Host::node);
             let view = node.filter(|node| !node.quorate()).map(|node| node.membership().view.as_ref());
@@ -106,7 +107,7 @@ impl World {
         self.fencings.entry((by, id)).or_insert(InFlight { start, by, asked, boot });
     }
 
-    /// A dispatcher has the result of a fencing.
+    /// Checks the result of a fencing as the dispatcher reports it.
     pub(super) fn fencing_ended(&mut self, by: MemberId, result: &FenceResult) {
         let Some(fencer) = self.fencings.remove(&(by, result.id.clone())) else { return };
         let (start, target, fenced) = (&fencer.start, fencer.start.target, result.outcome.is_ok());
@@ -144,7 +145,8 @@ impl World {
         }
     }
 
-    /// The last cause for fencing a host. For a member it expires, unless it still holds: a stop has failed, or a daemon hangs.
+    /// Returns the latest cause for fencing a host. For a member it expires, unless a stop has failed, the daemon hangs, the
+    /// executor is down, or the member has recently joined a view.
     fn current_cause(&self, target: HostId, is_present: bool) -> Option<(u64, String)> {
         let lasts = self.hosts.get(&target).is_some_and(|host| {
             host.stop_failed
@@ -155,11 +157,12 @@ impl World {
         self.causes.last(target).filter(|(us, _)| !is_present || lasts || us + CAUSE_LASTS_US > self.now_us)
     }
 
-    /// What those who ask know of earlier fencings of the same host.
+    /// Collects the facts about a fencing request, including the earlier fencings of the same host that the requester's view
+    /// knows of.
     fn asked_now(&self, from: MemberId, start: &FenceStart) -> Asked {
         let asking = self.hosts.get(&from.host).and_then(|host| host.daemon.as_ref());
         let view = asking.and_then(|daemon| daemon.view.clone());
-        // Whom the others went on without told them nothing.
+        // A member that the others have dropped as hung has not shared what it knows.
         let present = asking.map(|daemon| daemon.node.membership().present()).unwrap_or_default();
         let members = view.iter().flat_map(|view| view.member_ids());
         let nodes = members.filter(|member| present.contains(&member.host)).filter_map(|member| {
@@ -169,8 +172,9 @@ impl World {
         let known = nodes.flat_map(|daemon| {
             let replica = daemon.node.replica();
             let succeeded = replica.fence_history.iter().filter(|entry| entry.result.outcome.is_ok());
-            // What a daemon has from a disk alone says nothing of a host that it has not heard since: that may have been back.
-            // A record of the fenced run itself, from a member that never got the proof, is from before.
+            // A fencing that a daemon knows only from disk does not count if the daemon has not heard from the host since,
+            // because the host may have been back. A record of the fenced incarnation itself, from a member that never got the
+            // proof, predates the fencing.
             let was_heard = |earlier: &FenceStart| {
                 replica.hosts.get(&start.target).is_some_and(|record| {
                     let is_from_before = record.incarnation == earlier.target_incarnation
@@ -183,7 +187,7 @@ impl World {
                 was_heard(start) || times.is_some_and(|(ended_us, proof_us)| *proof_us >= ended_us)
             };
             let ended = succeeded.map(|entry| &entry.start).filter(is_seen);
-            // A member may hear late that the one who fenced is gone with the answer, or has given it up.
+            // A member may learn late that the fencer is gone with the result, or has abandoned the fencing.
             let is_done_still = |start: &&FenceStart| {
                 let doer = self.hosts.get(&start.by.host).and_then(Host::node);
                 let goes_on = doer.is_some_and(|node| node.replica().fencings.contains_key(&start.id));
@@ -210,16 +214,16 @@ impl World {
         }
     }
 
-    /// A fencing by a watchdog is a wait and touches nothing: where the host has come back meanwhile, or the part that waited
-    /// is gone, its end means nothing.
+    /// Whether a fencing's result still matters. Watchdog fencing only waits, so its end means nothing if the host has returned
+    /// meanwhile or the waiting partition is gone.
     fn still_counts(&self, fencer: &InFlight) -> bool {
         let daemon = self.hosts.get(&fencer.by.host).and_then(|host| host.daemon.as_ref());
         let waits = |daemon: &Daemon| daemon.node.replica().fencings.contains_key(&fencer.start.id);
         self.options.configuration.how != Fencing::Watchdogs || daemon.is_some_and(waits)
     }
 
-    /// A host that is said to be off has power, and has had it all the time. A watchdog ends only hosts that run
-    /// something, and that have not come back; once one has, nobody asks for the answer any more.
+    /// Reports a violation for a host that counts as fenced, but has had power throughout. With watchdog fencing, a host is
+    /// exempt if it runs nothing or has returned: its watchdog does not fire then, and after a return the result is not used.
     fn check_said_off(&mut self, fencer: &InFlight) {
         let (target, by) = (fencer.start.target, fencer.by);
         let mut running: Vec<String> = Vec::new();

@@ -1,4 +1,5 @@
-//! The daemons' search for copies that the cluster did not start. Nobody starts one here, so it must find and pause nothing.
+//! Simulates the daemons' search for copies that the cluster did not start. The simulation starts no such copy, so the search
+//! must find and pause nothing.
 
 use hafen_node::Input;
 use hafen_node::api::{CopyCommand, CopyResult};
@@ -20,7 +21,7 @@ impl World {
         self.after_ms(ms, Happening::CopyCheckReads(from, command));
     }
 
-    /// A check reads what really runs.
+    /// Executes a check against what really runs.
     pub(super) fn copy_check_reads(&mut self, from: MemberId, command: CopyCommand) {
         let result = match command {
             CopyCommand::List(skip) => {

@@ -1,6 +1,7 @@
-//! Guests of libvirt: a migration pauses the source's copy, completes the target's, and removes the source's, and can break at each point.
+//! Simulated libvirt VMs. A migration pauses the source's copy, completes the target's, and removes the source's. It can break at
+//! each point.
 //!
-//! The agent's part is that of `hafen_protocol::handover`. This agent fails and hangs, and does not lie.
+//! The agent follows `hafen_protocol::handover`. It may fail or hang, but never reports a false state.
 
 use std::collections::BTreeMap;
 
@@ -14,34 +15,34 @@ use crate::dice::{Bounds, bounds};
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
 
-/// How many of a thousand migrations break while there are faults.
+/// Share of migrations that break until all faults end, in per mille.
 const BREAKS: u64 = 500;
-/// How many of a thousand steps give no answer then.
+/// Share of hand-over steps that fail without a finding during that time, in per mille.
 const UNKNOWN: u64 = 150;
-/// How long a job outlives its agent, in milliseconds.
+/// Time by which a libvirt job outlives its agent.
 const JOB_MS: Bounds = bounds(0, 30_000);
 
-/// What a host has of a guest that does not run there.
+/// The remains of a VM on a host where it is not running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Remains {
     /// The source's copy, paused.
     Outgoing,
     /// The target's copy, complete and paused.
     Arrived,
-    /// The log entry that it has migrated.
+    /// The log entry that the VM has migrated away.
     Left,
 }
 
-/// What libvirt on a source goes on with by itself.
+/// A job that libvirt on the source continues after the agent has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Job {
-    /// The transfer to that host.
+    /// The transfer to the named host.
     Transfers(String),
-    /// It waits for a target that hangs, and then resumes the guest.
+    /// libvirt waits for a hung target, and then resumes the VM on the source.
     GivesUp,
 }
 
-/// How a migration breaks that has begun.
+/// The ways in which a migration can break after it has begun.
 #[derive(Clone, Copy)]
 enum Break {
     AgentDiesEarly,
@@ -52,10 +53,10 @@ enum Break {
 
 type Place = (HostId, String);
 
-/// All that migrations have left behind.
+/// The paused copies, log entries and jobs that migrations have left behind.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
-    /// With whether the guest has run since.
+    /// The flag is set if the VM has run since, which makes the copy outdated.
     remains: BTreeMap<Place, (Remains, bool)>,
     jobs: BTreeMap<Place, (u64, Job)>,
     jobs_begun: u64,
@@ -71,7 +72,7 @@ impl Copies {
         self.remains.get(place).map(|(remains, _)| *remains)
     }
 
-    /// A copy that is still paused.
+    /// Describes a copy that is still paused, if there is one.
     pub(super) fn paused(&self) -> Option<String> {
         let ((host, resource), _) =
             self.remains.iter().find(|(_, (remains, _))| *remains != Remains::Left)?;
@@ -79,13 +80,13 @@ impl Copies {
     }
 }
 
-/// Whether an order is for a guest of libvirt.
+/// Whether an order is for a libvirt VM.
 pub(super) fn is_for_guest(order: &Execute) -> bool {
     handover::is_kept_by(order.provider.as_deref(), &order.agent)
 }
 
 impl World {
-    /// Draws what will become of an operation.
+    /// Draws the course of an operation on a VM.
     pub(super) fn guest_course(&mut self, order: &Execute, conduct: Conduct) -> Course {
         let honest = Conduct { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..conduct };
         let course = Agents::begin(order, &honest, &mut self.agent_dice);
@@ -104,7 +105,7 @@ impl World {
         Course { holds_after_ms, answer: Answer::Error, ..course }
     }
 
-    /// What an operation does takes hold.
+    /// Applies the effect of an operation on a VM.
     pub(super) fn guest_holds(&mut self, order: &Execute, answer: Answer) {
         let here = (order.host, order.resource.clone());
         let step = Step::named(&order.task);
@@ -158,7 +159,7 @@ impl World {
         self.copies.jobs.insert(here, (serial, job));
     }
 
-    /// The guest is paused at its source and complete at its target, if the transfer can be made.
+    /// Pauses the VM on the source and completes its copy on the target. Returns false if the transfer is not possible.
     fn hand_over(&mut self, here: &Place, target: &str) -> bool {
         let Some(&target) = self.reachable(here.0).get(target) else { return false };
         let there = (target, here.1.clone());
@@ -180,7 +181,7 @@ impl World {
         self.copies.remains.insert(here, (Remains::Left, false));
     }
 
-    /// The guest boots or is resumed. All other copies of its memory no longer fit its disk.
+    /// Boots or resumes the VM. All other copies of its memory become outdated, because they do not match its disk any more.
     fn run_guest(&mut self, here: &Place) {
         let (host, resource) = here;
         self.agents.run(*host, resource, self.now_ms());
@@ -213,7 +214,7 @@ impl World {
         }
     }
 
-    /// An operation ends: its exit status and op-status.
+    /// Ends an operation on a VM, and returns its exit code and op-status.
     pub(super) fn guest_answers(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
         let remains = self.copies.at(&(order.host, order.resource.clone()));
         let rc = match (order.task.as_str(), remains) {

@@ -1,4 +1,5 @@
-//! Daemons that hang, as stopped processes do: nothing that comes in is taken, time passes, and then all of it at once.
+//! Daemons that hang like stopped processes: their inputs queue up while time passes, and are handled all at once when they
+//! continue.
 
 use hafen_node::api::Input;
 use hafen_node::testing::Mistake;
@@ -8,13 +9,13 @@ use super::{Happening, World};
 use crate::mutant::Mutant;
 use crate::situations::Situation;
 
-/// How long a daemon may hang, in milliseconds.
+/// Time after which the executor kills a hung daemon.
 const HANGS_MAXIMUM_MS: u64 = 60_000;
-/// How long the next one takes to start, in milliseconds.
+/// Delay until the next daemon starts.
 const RESTARTS_MS: u64 = 1_000;
 
 impl World {
-    /// A daemon hangs, for a time or until something ends it.
+    /// Makes a daemon hang for `for_ms`, or with `None` until it is killed.
     pub(super) fn hang_daemon(&mut self, id: HostId, for_ms: Option<u64>) {
         let Some(daemon) = self.hosts.get_mut(&id).and_then(|host| host.daemon.as_mut()) else { return };
         if std::mem::replace(&mut daemon.hangs, true) {
@@ -31,14 +32,14 @@ impl World {
         self.after_ms(HANGS_MAXIMUM_MS, Happening::HungDaemonEnds(id, incarnation));
     }
 
-    /// The executor ends a daemon that hangs, and whoever supervises it starts the next one.
+    /// Lets the executor kill a hung daemon, which its supervisor then restarts.
     pub(super) fn hung_daemon_ends(&mut self, id: HostId, incarnation: Incarnation) {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let (boot, sees_it) = (host.boot, host.executor.alive);
         if !host.daemon_mut(incarnation).is_some_and(|daemon| daemon.hangs) {
             return;
         }
-        // What this mistake does for ever would be over after a minute.
+        // Under this mutant the daemon is not killed, or the endless wait that the mutant causes would end after a minute.
         if !sees_it || self.mutant == Some(Mutant::Node(Mistake::WaitForTheHanging)) {
             return self.after_ms(HANGS_MAXIMUM_MS, Happening::HungDaemonEnds(id, incarnation));
         }
@@ -47,7 +48,7 @@ impl World {
         self.after_ms(RESTARTS_MS, Happening::DaemonStarts(id, boot));
     }
 
-    /// A daemon goes on where it was.
+    /// Lets a hung daemon continue.
     pub(super) fn daemon_goes_on(&mut self, id: HostId, incarnation: Incarnation) {
         let Some(daemon) = self.hosts.get_mut(&id).and_then(|host| host.daemon_mut(incarnation)) else {
             return;
@@ -64,7 +65,8 @@ impl World {
         self.disturbed(id);
         self.reach(Situation::DaemonHung);
         let member = MemberId { host: id, incarnation };
-        // What came and went meanwhile, it learns only after the fencings that it had decided before and asks for now.
+        // The daemon first requests the fencings that it had decided on before, and only then learns of members that came and
+        // went during the hang.
         let mut earlier: Vec<MemberId> = Vec::new();
         for input in waiting {
             if let Input::Bus(Delivery::View(view)) = &input {

@@ -1,4 +1,4 @@
-//! What stands on the agenda.
+//! The events of the simulation's event queue.
 
 use hafen_node::api::{CopyCommand, CopyResult};
 use hafen_protocol::client::Advice;
@@ -8,18 +8,18 @@ use hafen_protocol::{HostId, Incarnation, MemberId};
 
 use super::devices;
 
-/// What happens at some time. What concerns a run of a daemon, or a boot, names it, and is void after its end.
+/// A scheduled event. One that belongs to a daemon's incarnation or a host's boot names it, and is ignored once that has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Happening {
-    /// The network has something due.
+    /// The network has a delivery or timeout due.
     Network,
-    /// A node's time-out is due.
+    /// A daemon's timeout is due.
     Wake(HostId, Incarnation),
     /// The disk has carried out the first effect in a daemon's queue.
     EffectEnds(HostId, Incarnation),
     /// A daemon connects to its executor.
     Connect(HostId, Incarnation),
-    /// A daemon's engine of the bus is back.
+    /// A daemon connects to the bus.
     Attach(HostId, Incarnation),
     /// A host has booted.
     Booted(HostId, u64),
@@ -27,85 +27,85 @@ pub(crate) enum Happening {
     DaemonStarts(HostId, u64),
     /// A new executor takes over.
     ExecutorStarts(HostId, u64),
-    /// What an operation does takes hold.
+    /// An operation takes effect.
     OperationHolds(HostId, u64, u64),
     /// An operation ends.
     OperationEnds(HostId, u64, u64),
-    /// A result that was held back reaches its daemon (a mutant).
+    /// A result that the `ResultOvertakes` mutant has delayed reaches its daemon.
     ResultArrives(MemberId, Box<OperationResult>),
     /// A migration job that has outlived its agent ends.
     JobEnds(HostId, String, u64),
     /// A search for foreign copies reads what runs.
     CopyCheckReads(MemberId, CopyCommand),
-    /// Its result reaches the node.
+    /// The result of that search reaches the node.
     CopyCheckEnds(MemberId, CopyResult),
     /// An executor's timeout is due.
     ExecutorWakes(HostId, u64),
     /// A daemon handles what its executor has sent.
     LinkEvents(MemberId),
-    /// A fence device does what it was asked.
+    /// A fence device switches the power.
     DeviceHolds(devices::Request),
-    /// A fence device answers.
+    /// A fence device replies.
     DeviceAnswers(devices::Request),
     /// A host's watchdog resets it, unless it is fed.
     WatchdogExpires(HostId, u64),
-    /// A host that lost quorum at that time must have stopped what it runs.
+    /// A host that lost quorum at the given time must have stopped its resources.
     MustHaveStopped(HostId, u64, u64),
     /// The resources of a host that this coordinator knows to be off must be starting.
     MustRecover(MemberId, ViewId, HostId),
-    /// A host that was reset comes back.
+    /// A host that its watchdog has reset powers on again.
     ComesBack(HostId),
-    /// Somebody gives a host its power back, if it has none.
+    /// An operator restores a host's power, if it has none.
     PowerOn(HostId),
     /// A fault is armed.
     FaultArmed(usize),
-    /// An aimed fault has waited long enough.
+    /// An aimed fault has found no matching host in time, and strikes any host.
     PatienceEnds(usize),
     /// A fault ends.
     FaultEnds(usize),
-    /// A host is stopped in maintenance mode, and its daemon starts again after so many milliseconds.
+    /// A host is stopped in maintenance mode. Its daemon restarts after the given number of milliseconds.
     StoppedInMaintenance(HostId, u64),
-    /// Maintenance mode is to end.
+    /// The administrator tries to end maintenance mode.
     MaintenanceEnds,
-    /// Something goes wrong with a remote node.
+    /// A fault strikes a remote node.
     RemoteFault,
-    /// Somebody gives a remote node its power back, if it has none.
+    /// An operator restores a remote node's power, if it has none.
     RemoteOn(HostId),
-    /// A client does something.
+    /// A client requests a change.
     Client,
-    /// A client goes away without waiting for its answer.
+    /// A client disconnects without waiting for its reply.
     ClientGone(MemberId, u64),
-    /// All faults end, whatever they are.
+    /// All faults end.
     Quiet,
-    /// A daemon is told of the quorum of a ring.
+    /// A daemon is notified of a ring's quorum state.
     QuorumTold(MemberId, RingId),
-    /// The server of the quorum device decides, unless something changed since it began to.
+    /// The server of the quorum device decides, unless a later change has superseded this decision.
     DeviceDecides(u64),
-    /// The ring of a host forms again, as long as a fault lasts.
+    /// A ring re-forms, repeatedly while the given fault lasts.
     RingReforms(usize),
     /// A host's Corosync starts again.
     CorosyncStarts(HostId, u64),
-    /// The operator looks at the status.
+    /// The operator requests a host's status.
     OperatorLooks,
-    /// The operator looks at the status, in a hurry.
+    /// The operator reads a host's advice directly, at short intervals.
     OperatorHurries,
-    /// Another operator says that a host is off which runs.
+    /// A second operator wrongly confirms that a running host is off.
     OperatorErrs,
-    /// No fence device contradicts an operator's word.
+    /// An operator's confirmation reaches the node, after no fence device has contradicted it.
     WordCounts(MemberId, Advice),
-    /// A host reads the node list as it is now.
+    /// A host loads the current node list.
     ListReloads(HostId),
-    /// A host that was to leave for good has not left in time.
+    /// The time for a host to leave the cluster permanently is up.
     RemovalEnds(HostId),
-    /// A host that has left for good is taken away.
+    /// A host that has left permanently is removed.
     HostGone(HostId),
-    /// A daemon that hung goes on.
+    /// A hung daemon continues.
     DaemonGoesOn(HostId, Incarnation),
-    /// A daemon hangs for too long.
+    /// A daemon has hung for so long that its executor kills it.
     HungDaemonEnds(HostId, Incarnation),
     /// From now on the cluster must be settled.
     Settled,
-    /// Look whether it still is.
+    /// The cluster must still be settled.
     StillSettled,
     /// The run is over.
     End,

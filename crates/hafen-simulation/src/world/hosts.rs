@@ -1,4 +1,4 @@
-//! Hosts that join and hosts that are removed while the cluster runs, and the node lists that tell of it.
+//! Adds hosts to a running cluster, removes them, and distributes the changed node lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,22 +15,21 @@ use crate::situations::Situation;
 
 /// How long a reload of the node list takes to reach a host, in milliseconds.
 const RELOAD_MS: Bounds = bounds(0, 2_000);
-/// How often a host that was off has an old node list when it boots, in a thousand.
+/// Probability that a host that was off boots with an outdated node list, in per mille.
 const OLD_LIST: u64 = 300;
-/// How long until somebody gives it the new one, in milliseconds.
+/// Delay until such a host gets the current list.
 const OLD_LIST_MS: Bounds = bounds(2_000, 60_000);
-/// How long a host that is removed has to leave, in milliseconds.
+/// Time that a host has to leave when it is removed.
 const LEAVES_WITHIN_MS: u64 = 180_000;
 /// No cluster shrinks below this.
 const HOSTS_MINIMUM: usize = 2;
 
 impl World {
-    /// The hosts that are configured now.
     fn nodes(&self) -> BTreeSet<HostId> {
         self.hosts.keys().copied().collect()
     }
 
-    /// A host that was never there joins: `hafen join`.
+    /// Adds a new host, as `hafen join` does.
     pub(super) fn host_joins(&mut self) {
         let next = self.joined + self.options.hosts + 1;
         if next > self.options.hosts_at_most() {
@@ -47,7 +46,7 @@ impl World {
         self.after_ms(500, Happening::PowerOn(id));
     }
 
-    /// Whether `hafen leave` refuses on a host, since those that stay in its ring would be no majority.
+    /// Whether `hafen leave` refuses on a host, because the hosts that remain in its ring would not be a majority.
     fn too_few_stay(&self, victim: HostId) -> bool {
         let ring = self.quorum.ring(victim);
         let all = self.hosts.len();
@@ -55,7 +54,7 @@ impl World {
         self.quorum.is_quorate(victim) && !self.quorum.has_device() && stay + 1 < all && stay * 2 <= all
     }
 
-    /// A host is to leave for good: `hafen leave`.
+    /// Begins to remove a host permanently, as `hafen leave` does.
     pub(super) fn host_is_removed(&mut self, victim: HostId) {
         let three = self.options.configuration.how == Fencing::Watchdogs;
         if self.hosts.len() <= HOSTS_MINIMUM + usize::from(three)
@@ -73,14 +72,14 @@ impl World {
         self.after_ms(LEAVES_WITHIN_MS, Happening::RemovalEnds(victim));
     }
 
-    /// A host could not leave in time: it stays.
+    /// Cancels the removal of a host that has not left in time.
     pub(super) fn removal_ends(&mut self, id: HostId) {
         if let Some(host) = self.hosts.get_mut(&id) {
             host.leaves_for_good = false;
         }
     }
 
-    /// A host has left for good: it is taken away, and the others get a list without it.
+    /// Removes a host that has left permanently, and sends the others a node list without it.
     pub(super) fn host_is_gone(&mut self, id: HostId) {
         self.power_off(id, "it is taken away");
         self.hosts.remove(&id);
@@ -90,7 +89,7 @@ impl World {
         self.lists_change();
     }
 
-    /// All hosts that run are given the node list as it is now.
+    /// Schedules a reload of the node list on every host whose Corosync runs.
     fn lists_change(&mut self) {
         let running: Vec<HostId> =
             self.hosts.values().filter(|host| host.corosync).map(|host| host.id).collect();
@@ -100,7 +99,7 @@ impl World {
         }
     }
 
-    /// A host reads the node list as it is now.
+    /// Loads the current node list on a host.
     pub(super) fn list_reloads(&mut self, id: HostId) {
         let nodes = self.nodes();
         if !self.hosts.contains_key(&id) || self.quorum.nodes(id) == nodes {
@@ -115,7 +114,7 @@ impl World {
         }
     }
 
-    /// A host that boots has the list as it is now, or as it was when it ran last.
+    /// Gives a booting host the current node list, or sometimes leaves it with its old one for a while.
     pub(super) fn list_at_boot(&mut self, id: HostId) {
         let old = self.quorum.nodes(id);
         let nodes = self.nodes();
@@ -130,7 +129,7 @@ impl World {
         self.after_ms(ms, Happening::ListReloads(id));
     }
 
-    /// A daemon is told the node list of its host.
+    /// Sends a daemon the node list of its host.
     pub(super) fn tell_hosts(&mut self, to: MemberId) {
         let nodes = self.quorum.nodes(to.host);
         let hosts: BTreeMap<HostId, String> = nodes.into_iter().map(|id| (id, uname(id.0))).collect();

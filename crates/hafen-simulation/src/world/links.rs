@@ -1,4 +1,4 @@
-//! Links that work one way only, Corosync that dies under its daemon, and a quorum device's server out of reach.
+//! Faults around Corosync: one-way links, a Corosync that dies while its daemon runs, and an unreachable quorum device.
 
 use hafen_protocol::HostId;
 use hafen_protocol::sequencer::Input as NetworkInput;
@@ -8,12 +8,11 @@ use crate::dice::{Bounds, Dice, bounds};
 use crate::fault::FaultKind;
 use crate::situations::Situation;
 
-/// How often a ring forms again while somebody is heard that does not get in, in milliseconds.
+/// Interval at which a ring re-forms while it receives packets from a host that cannot join it.
 const REFORM_MS: Bounds = bounds(800, 6_000);
 
 impl World {
-    /// A host is heard and does not hear, or hears and is not heard: it is alone, and who hears it, or what it hears,
-    /// makes rings form again and again.
+    /// Makes a host's link one-way. The host is isolated, and the ring on the receiving side keeps re-forming.
     pub(super) fn hear_one_way(&mut self, index: usize, victim: HostId) {
         for daemon in self.hosts.values_mut().filter_map(|host| host.daemon.as_mut()) {
             daemon.parted();
@@ -23,7 +22,7 @@ impl World {
         self.after_ms(ms, Happening::RingReforms(index));
     }
 
-    /// The ring forms again, as long as the fault lasts.
+    /// Re-forms that ring, and repeats this while the fault lasts.
     pub(super) fn ring_reforms(&mut self, index: usize) {
         let Some(&Some(victim)) = self.active.get(&index) else { return };
         let alone = self.fault(index).kind == FaultKind::Mute;
@@ -36,7 +35,7 @@ impl World {
         self.after_ms(ms, Happening::RingReforms(index));
     }
 
-    /// A host's Corosync starts, if it does not run.
+    /// Starts a host's Corosync, unless it is running.
     pub(super) fn corosync_starts(&mut self, id: HostId, boot: u64) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.powered && host.boot == boot) else {
             return;
@@ -49,7 +48,7 @@ impl World {
         self.network(NetworkInput::HostUp(id));
     }
 
-    /// A host's Corosync is gone, by itself or with the host.
+    /// Ends a host's Corosync, which has died alone or with the host.
     pub(super) fn corosync_ends(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         if !std::mem::replace(&mut host.corosync, false) {
@@ -60,7 +59,7 @@ impl World {
         self.quorum_moves();
     }
 
-    /// Corosync is killed under a daemon, which hears of it and connects again when it can.
+    /// Kills a host's Corosync. Its daemon loses the bus, and reconnects when it can.
     pub(super) fn kill_corosync(&mut self, id: HostId, boot: u64, back_after_ms: u64) {
         if !self.hosts.get(&id).is_some_and(|host| host.corosync) {
             return;
@@ -78,7 +77,7 @@ impl World {
         }
     }
 
-    /// The server of the quorum device is out of reach, for one host or for all.
+    /// Makes the server of the quorum device unreachable, for one host or for all.
     pub(super) fn lose_device_server(&mut self, victim: HostId, dice: &mut Dice) {
         let all = dice.chance(500);
         let ids: Vec<HostId> = self.hosts.keys().copied().filter(|&id| all || id == victim).collect();
@@ -88,7 +87,7 @@ impl World {
         self.quorum_moves();
     }
 
-    /// It is within reach again.
+    /// Makes the server of the quorum device reachable for all hosts.
     pub(super) fn find_device_server(&mut self) {
         if !self.quorum.has_device() {
             return;

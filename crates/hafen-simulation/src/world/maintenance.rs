@@ -1,4 +1,5 @@
-//! Administration: maintenance mode, in which hosts are stopped while their resources go on, cleanups, and setting clocks.
+//! Actions of an administrator: maintenance mode, in which hosts are stopped while their resources keep running, cleanups, and
+//! clock steps.
 
 use hafen_node::Input;
 use hafen_protocol::client::{Edit, FailuresOf, Request};
@@ -10,14 +11,14 @@ use crate::dice::{Dice, bounds};
 use crate::fault::FaultKind;
 use crate::host::Host;
 
-/// How often it is asked for until the cluster knows it, in milliseconds.
+/// Interval at which the request to end maintenance mode is repeated until it takes effect.
 const ASK_EVERY_MS: u64 = 5_000;
 /// The largest step of a clock, in milliseconds.
 const CLOCK_STEP_MS: u64 = 3_600_000;
 const MODE: &str = "maintenance-mode";
 
 impl World {
-    /// The administrator refreshes or cleans up a few resources, on one host or on all. Or all resources of one host.
+    /// Refreshes or cleans up a few resources on one host or on all, or refreshes all resources of one host.
     pub(super) fn refresh(&mut self, victim: HostId, dice: &mut Dice) {
         let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };
         let record = self.hosts.get(&victim).and_then(|host| host.node()?.replica().hosts.get(&victim));
@@ -46,7 +47,7 @@ impl World {
         }
     }
 
-    /// A host's wall clock is set.
+    /// Sets a host's wall clock to a random offset from the true time.
     pub(super) fn step_clock(&mut self, victim: HostId, dice: &mut Dice) {
         let Some(host) = self.hosts.get_mut(&victim) else { return };
         host.ahead_ms = dice.within(bounds(0, 2 * CLOCK_STEP_MS)).cast_signed() - CLOCK_STEP_MS.cast_signed();
@@ -56,7 +57,7 @@ impl World {
         self.tell(text);
     }
 
-    /// The administrator switches it on, and stops a host a little later. Its daemon may be back before the mode ends, or after.
+    /// Enables maintenance mode, and stops a host a little later. Its daemon may return before or after the mode ends.
     pub(super) fn begin_maintenance(&mut self, victim: HostId, dice: &mut Dice) {
         let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };
         self.ask_for_mode(member, Some("true"));
@@ -65,11 +66,11 @@ impl World {
         self.after_ms(stops_in_ms, Happening::StoppedInMaintenance(victim, back_after_ms));
     }
 
-    /// The administrator switches it off, and looks until it is. Daemons that hang are restarted, as the status says: nobody is
-    /// fenced in maintenance mode, and a host that is alone may not be allowed to change the configuration.
+    /// Disables maintenance mode, and retries until it is off. Hung daemons are restarted, as the status advises: no host is
+    /// fenced in maintenance mode, and a lone host may not be allowed to change the configuration.
     pub(super) fn end_maintenance(&mut self) {
         let another = self.active.keys().any(|&index| self.fault(index).kind == FaultKind::Maintenance);
-        // One that hangs knows no better.
+        // A hung daemon's configuration may be stale, so it counts only if no daemon responds.
         let nobody_answers = self.hosts.values().all(|host| host.node().is_none() || host.hangs());
         let is_on = |host: &&Host| {
             host.node().is_some_and(Self::is_in_maintenance) && (nobody_answers || !host.hangs())
@@ -88,7 +89,7 @@ impl World {
         self.after_ms(ASK_EVERY_MS, Happening::MaintenanceEnds);
     }
 
-    /// Whether a member takes the cluster for being in maintenance mode.
+    /// Whether maintenance mode is set in a node's configuration.
     pub(super) fn is_in_maintenance(node: &hafen_node::Node) -> bool {
         node.replica().cib().property_boolean(MODE)
     }

@@ -1,4 +1,4 @@
-//! The network: the seeded sequencer, which produces the contract's worst.
+//! The simulated network: a seeded sequencer, which produces the worst behaviour that the contract of the bus allows.
 
 use std::collections::BTreeSet;
 
@@ -17,11 +17,10 @@ use crate::mutant::Mutant;
 use crate::options::Options;
 use crate::situations::Situation;
 
-/// How long a daemon that lost its engine needs to have it back, in milliseconds.
+/// Time that a daemon needs to reconnect after it has lost the bus.
 const REATTACH_MS: Bounds = bounds(200, 5_000);
 
-/// How the network of a cluster behaves while no fault makes it worse. What it says of quorum is not listened to: see
-/// `quorum`.
+/// Returns the network's settings in the absence of faults. The sequencer's own quorum state is ignored: see `quorum`.
 pub(super) fn settings(options: &Options) -> Settings {
     let configured: BTreeSet<HostId> = (1..=options.hosts_at_most()).map(HostId).collect();
     if options.moment.is_some() {
@@ -29,7 +28,8 @@ pub(super) fn settings(options: &Options) -> Settings {
             order_delay: Span::between(0, 5),
             delivery_delay: Span::between(0, 10),
             stream_delay: Span::between(0, 20),
-            // What Corosync needs with the timings that `hafen init` chooses, and how far two hosts are apart in it.
+            // Corosync's detection time with the timings that `hafen init` chooses. The range covers the difference between two
+            // hosts.
             detection_delay: Span::between(1_500, 2_500),
             quorum_delay: Span::between(0, 200),
             ..Settings::calm(configured)
@@ -41,14 +41,12 @@ pub(super) fn settings(options: &Options) -> Settings {
 /// How often a daemon tries to connect to a Corosync that does not run, in milliseconds.
 const ATTACH_AGAIN_MS: u64 = 1_000;
 
-/// The network of a cluster.
 pub(super) fn sequencer(options: &Options) -> Sequencer {
     Sequencer::new(settings(options), options.run_seed())
 }
 
 impl World {
-    /// Gives the network an input. What it delivers is handed out from the agenda: no node is entered while another
-    /// one is.
+    /// Passes an input to the network. Its deliveries go through the event queue, so that no node is called from inside another.
     pub(super) fn network(&mut self, input: NetworkInput) {
         let now = Now { monotonic_ms: self.now_ms(), wall_ms: 0 };
         self.sequencer.handle(now, input);
@@ -105,7 +103,7 @@ impl World {
         }
     }
 
-    /// A daemon loses its engine of the bus, and has it back a little later.
+    /// Disconnects a daemon from the bus, and schedules its reconnection.
     pub(super) fn lose_bus(&mut self, member: MemberId, reason: &str) {
         self.set_attached(member, false);
         if let Some(view) = self.hosts.get(&member.host).and_then(|host| host.daemon.as_ref()?.view.clone()) {
@@ -116,7 +114,7 @@ impl World {
         self.after_ms(ms, Happening::Attach(member.host, member.incarnation));
     }
 
-    /// A daemon's engine joins the group.
+    /// Lets a daemon join the process group, or retries later if Corosync is down.
     pub(super) fn attach(&mut self, host: HostId, incarnation: Incarnation) {
         let corosync = self.hosts.get(&host).is_some_and(|host| host.corosync);
         let Some(daemon) = self.hosts.get_mut(&host).and_then(|host| host.daemon_mut(incarnation)) else {
@@ -160,7 +158,8 @@ impl World {
         }
     }
 
-    /// Members that were given the same messages in the same order have the same hash over them.
+    /// Updates the hash of a member's delivered messages. Members that got the same messages in the same order have the same
+    /// hash.
     fn count_delivered(&mut self, to: MemberId, delivery: &Delivery) {
         let Some(daemon) = self.hosts.get_mut(&to.host).and_then(|host| host.daemon_mut(to.incarnation))
         else {
@@ -176,8 +175,8 @@ impl World {
         }
     }
 
-    /// The mutant that applies out of order: host 1 gets a message after the one that follows it, now and then. Whether
-    /// this one was held back.
+    /// Implements the `ApplyOutOfOrder` mutant: host 1 sometimes gets a message only after the next one. Returns whether this one
+    /// was held back.
     fn hold_back(&mut self, to: MemberId, delivery: &Delivery) -> bool {
         if to.host != HostId(1) || !matches!(delivery, Delivery::Message { .. }) || !self.dice.chance(20) {
             return false;
@@ -191,8 +190,8 @@ impl World {
         true
     }
 
-    /// At most half of the daemons cannot confirm that a fenced host has stayed off. If it is still in their ring, because its watchdog
-    /// was disarmed, they wait for that watchdog once more.
+    /// Records a cause for a repeated fencing: a view with at most half of the daemons cannot confirm that a fenced host has
+    /// stayed off. If that host is still in their ring because its watchdog was disarmed, they wait for that watchdog once more.
     fn count_doubt(&mut self, view: &View) {
         if view.members.len() * 2 > self.hosts.len() {
             return;
@@ -209,7 +208,7 @@ impl World {
         }
     }
 
-    /// A member is told of a new view: whom it lost, and what that cuts short.
+    /// Records a member's new view, the members that it has lost, and the situations that the change creates.
     fn view_delivered(&mut self, to: MemberId, view: &View) {
         let Some(daemon) = self.hosts.get(&to.host).and_then(|host| host.daemon.as_ref()) else { return };
         let before = daemon.view.clone();
@@ -217,7 +216,7 @@ impl World {
         if let Some(before) = &before {
             self.count_interruption(to.host, before);
             for member in before.member_ids().filter(|member| !view.contains(*member)) {
-                // A loss that is delivered right after an order came after it.
+                // A loss that is delivered in the same instant as a fencing order must count as later than the order.
                 let follows_order = self.fencings_in_flight().any(|one| one.asked.us == self.now_us);
                 let now_us = self.now_us + u64::from(follows_order);
                 self.causes.record(
@@ -255,8 +254,7 @@ impl World {
         self.reach(situation);
     }
 
-    /// The first member is told of a view: whether parts meet in it that each have changed the configuration since
-    /// they parted.
+    /// Records the first delivery of a view, and counts it if it merges partitions that have each changed the configuration.
     fn count_merge(&mut self, view: &View) {
         if self.views.contains_key(&view.id()) {
             return;

@@ -23,7 +23,7 @@ fn place_of(order: &Execute) -> String {
 }
 
 impl World {
-    /// An executor runs a resource's agent.
+    /// Begins a run of a resource agent for an executor.
     pub(super) fn operation_begins(&mut self, id: HostId, run: u64, order: Arc<Execute>) {
         let (now_ms, began_seconds) = (self.now_ms(), self.now_of(id).epoch_seconds());
         let Some(conduct) = self.hosts.get(&id).map(|host| host.conduct) else { return };
@@ -47,7 +47,8 @@ impl World {
         self.after_ms(course.ends_after_ms, Happening::OperationEnds(id, boot, run));
     }
 
-    /// An agent ends. Without an executor nobody sees that, and the next one finds it in the journal.
+    /// Ends an agent's run. If the executor is down, the result is lost, and the next executor finds the operation in the
+    /// journal.
     pub(super) fn operation_ends(&mut self, id: HostId, boot: u64, run: u64) {
         let now = self.executor_now(id);
         let Some(flight) = self.with_executor(id, boot).and_then(|host| host.executor.flights.remove(&run))
@@ -69,7 +70,7 @@ impl World {
         self.executor_takes(id, Input::Ended(run, end));
     }
 
-    /// What an operation does takes hold.
+    /// Applies the effect of an operation.
     pub(super) fn operation_holds(&mut self, id: HostId, boot: u64, serial: u64) {
         let Some(host) = self.hosts.get(&id).filter(|host| host.powered && host.boot == boot) else { return };
         let Some(flight) = host.executor.flights.get(&serial) else { return };
@@ -88,7 +89,7 @@ impl World {
         self.check_active(&crate::agents::promoted(&order.resource));
     }
 
-    /// Something may have begun to run.
+    /// Checks for a double run after a resource may have started.
     pub(super) fn check_active(&mut self, resource: &str) {
         if self.agents.active(resource).len() > 1 {
             self.ran_twice.insert(resource.to_owned());
@@ -109,7 +110,7 @@ impl World {
         hosts.map(|host| (host.uname.clone(), host.id)).collect()
     }
 
-    /// An executor has recorded a result.
+    /// Logs a result that an executor has recorded, and notes any cause for fencing in it.
     pub(super) fn resulted(&mut self, id: HostId, result: &OperationResult) {
         let order = &result.order;
         let text = format!(
@@ -128,7 +129,7 @@ impl World {
         self.count_late_arrival(result);
     }
 
-    /// A stop that failed is a cause for fencing.
+    /// Records a failed stop on a host as a cause for fencing.
     pub(super) fn count_failed_stop(&mut self, id: HostId, result: &OperationResult) {
         if result.order.task == "stop"
             && result.order.place.is_none()
@@ -143,8 +144,8 @@ impl World {
         }
     }
 
-    /// So is a migration of which a daemon hears that it may have ended well, although its target was fenced meanwhile and is with no
-    /// other host yet: it may be on again, with the machine.
+    /// Records a cause for fencing the target of a migration that may have succeeded, if the target is in no other host's view.
+    /// It may have been fenced meanwhile, and be up again with the VM.
     pub(super) fn count_late_arrival(&mut self, result: &OperationResult) {
         let named = migration_target(&result.order).filter(|_| result.order.task == "migrate_to");
         let views =

@@ -1,8 +1,9 @@
-//! Two humans beside the cluster. One does to the letter what a status advises, as soon as what it asks for first is true. The
-//! other is wrong: he says that a host is off which runs.
+//! Two simulated operators. One follows the advice in the status exactly, as soon as its precondition is true. The other wrongly
+//! confirms that a running host is off.
 //!
-//! A word goes the way that it goes on real hosts: the fence devices are asked first, and one that reads "on" refuses it. Where
-//! the device that could refuse it does not answer, the wrong one is not listened to: nothing but his own eyes would be left.
+//! A confirmation ("word" in the identifiers) is handled as on real hosts: the fence devices are queried first, and it is refused
+//! if one reports "on". The wrong operator does not act if the device that could refuse him does not reply, because nothing would
+//! then protect the cluster from his mistake.
 
 use std::collections::BTreeSet;
 
@@ -21,26 +22,25 @@ use crate::situations::Situation;
 
 use hafen_node::Input;
 
-/// How often an operator looks, in milliseconds.
+/// Interval at which the operator requests a status.
 const LOOKS_MS: Bounds = bounds(40_000, 90_000);
-/// How often one looks who is in a hurry, in milliseconds.
+/// Interval at which the operator reads a node's advice directly.
 const HURRIES_MS: Bounds = bounds(1_000, 20_000);
-/// How often the one who is wrong speaks, in milliseconds.
+/// Interval between wrong confirmations.
 const ERRS_MS: Bounds = bounds(20_000, 300_000);
-/// How long a host is off that is restarted by hand, in milliseconds.
+/// Time for which a host is off when it is power-cycled by hand.
 const BY_HAND_MS: u64 = 3_000;
-/// How long the fence devices are asked before a word counts, in milliseconds.
+/// Duration of the queries to the fence devices before a confirmation counts.
 const ASKED_MS: Bounds = bounds(200, 4_000);
-/// What a word set free, and runs twice so soon after it, runs twice because of it, in microseconds.
+/// Time after a confirmation within which a double run of a resource that it released is attributed to it, in microseconds.
 const WORD_US: u64 = 300_000_000;
 
-/// A host by its name.
 fn host_of(name: &str) -> Option<HostId> {
     name.strip_prefix("host")?.parse().ok().map(HostId)
 }
 
 impl World {
-    /// The operator looks at some host's status.
+    /// Requests the status of a random host for the operator.
     pub(super) fn operator_looks(&mut self) {
         let ms = self.dice.within(LOOKS_MS);
         self.after_ms(ms, Happening::OperatorLooks);
@@ -49,7 +49,8 @@ impl World {
         self.feed(to, Input::Client { request: requests::LOOK, body: Request::Status });
     }
 
-    /// The operator looks again and again, so that advice is followed at the worst moment, too. To look disturbs nobody.
+    /// Reads a random node's advice, often enough that advice is also followed at the worst moment. This sends no request, so it
+    /// does not affect the node.
     pub(super) fn operator_hurries(&mut self) {
         let ms = self.operator_dice.within(HURRIES_MS);
         self.after_ms(ms, Happening::OperatorHurries);
@@ -62,7 +63,7 @@ impl World {
         }
     }
 
-    /// What the operator reads, and does about it.
+    /// Follows each piece of advice whose precondition is true.
     pub(super) fn operator_reads(&mut self, at: MemberId, advice: &[Advice]) {
         for advice in advice {
             if let Advice::Restart { host } = advice {
@@ -77,7 +78,7 @@ impl World {
         }
     }
 
-    /// Somebody switches a host off and on again.
+    /// Power-cycles a host.
     fn restart_by_hand(&mut self, name: &str) {
         let Some(id) = host_of(name) else { return };
         if self.power_off(id, "restarted by hand") {
@@ -86,7 +87,7 @@ impl World {
         }
     }
 
-    /// The other operator says of a host that runs that it is off.
+    /// Lets the second operator wrongly confirm that a running host is off.
     pub(super) fn operator_errs(&mut self) {
         let ms = self.operator_dice.within(ERRS_MS);
         self.after_ms(ms, Happening::OperatorErrs);
@@ -108,7 +109,7 @@ impl World {
         }
     }
 
-    /// A word is weighed: where a device reads that the host has power, it does not count.
+    /// Submits a confirmation that a host is off. It is refused if a fence device reports that the host has power.
     fn say_word(&mut self, at: MemberId, host: HostId, word: Advice) {
         let checks = self.read_power(at, host);
         self.weigh(at, host, word, &checks);
@@ -124,7 +125,7 @@ impl World {
         self.after_ms(ms, Happening::WordCounts(at, word));
     }
 
-    /// The devices have been asked, and none contradicts: the node hears the word.
+    /// Passes a confirmation to the node, after no fence device has contradicted it.
     pub(super) fn word_counts(&mut self, at: MemberId, word: &Advice) {
         let Some(name) = word.needs_off().filter(|_| self.still_runs(at)) else { return };
         let (host, origin) = (name.to_owned(), "operator".to_owned());
@@ -135,7 +136,7 @@ impl World {
         self.note(Some(at.host), format_args!("an operator {text} {name}"));
         self.tell(format_args!("an operator at host{} {text} {name}", at.host));
         self.reach(Situation::OperatorProceeds);
-        // A host that has power all the same goes on, too, and knows nothing of it.
+        // A host that has power after all keeps running, unaware of the confirmation.
         let divides =
             |left: &HostId| matches!(word, Advice::ProceedWithout { .. }) || !self.is_without_power(*left);
         if let Some(left) = host_of(name).filter(divides) {
@@ -146,7 +147,7 @@ impl World {
         self.feed(at, Input::Client { request: requests::WORD, body });
     }
 
-    /// What the word may start elsewhere, as the host knows where it is given.
+    /// Records the resources that a confirmation may let start elsewhere, as the receiving node knows them.
     fn note_set_free(&mut self, at: MemberId, name: &str) {
         let Some(node) = self.hosts.get(&at.host).and_then(|host| host.node()) else { return };
         let record = node.replica().hosts.values().find(|record| record.uname == name);
@@ -156,7 +157,7 @@ impl World {
         self.set_free.extend(free.into_iter().map(|resource| (resource, now_us)));
     }
 
-    /// Which promise is broken by a resource that runs twice.
+    /// Returns the invariant that a double run of this resource violates.
     pub(super) fn blame(&self, resource: &str) -> Invariant {
         match self.set_free.get(resource) {
             Some(&us) if us + WORD_US > self.now_us => Invariant::AdviceIsSafe,
@@ -167,12 +168,12 @@ impl World {
         }
     }
 
-    /// Whether a human who goes there finds the host without power, or taken away.
+    /// Whether an operator on site would find the host without power, or removed.
     fn is_without_power(&self, id: HostId) -> bool {
         self.hosts.get(&id).is_none_or(|host| !host.powered)
     }
 
-    /// Who goes on without a host sees to it that it stays off.
+    /// Keeps a host off, as an operator must who proceeds without it.
     fn keep_off(&mut self, id: HostId) {
         if let Some(host) = self.hosts.get_mut(&id).filter(|host| host.repairable) {
             host.repairable = false;
@@ -181,7 +182,7 @@ impl World {
         }
     }
 
-    /// A host that was kept off is mended, and comes back while the network is whole.
+    /// Repairs the hosts that were kept off, unless the network is partitioned.
     fn mend_kept_off(&mut self) {
         let parts = |index: &usize| {
             let kind = self.fault(*index).kind;
@@ -194,7 +195,7 @@ impl World {
         }
     }
 
-    /// What the fence devices read of a host's power, asked by another one's daemon.
+    /// Returns the power state of host `id` as each fence device reports it to the daemon `at`.
     fn read_power(&mut self, at: MemberId, id: HostId) -> Vec<FenceCheck> {
         let name = uname(id.0);
         let Some(node) = self.hosts.get(&at.host).and_then(|host| host.node()) else { return Vec::new() };
@@ -221,7 +222,7 @@ impl World {
         checks
     }
 
-    /// The engine of the bus is told to go on without hosts: their votes are not expected any more.
+    /// Handles a node's request to the bus to proceed without some hosts: their votes are not expected any more.
     pub(super) fn proceed_without(&mut self, from: MemberId, hosts: BTreeSet<HostId>) {
         self.quorum.proceed(from.host, &hosts);
         self.count_quorum();
@@ -229,7 +230,8 @@ impl World {
         self.network(NetworkInput::Transmit { from, transmission: Transmission::ProceedWithout(hosts) });
     }
 
-    /// From now on the hosts of this part may fence, and what was acknowledged before may be given up.
+    /// Applies an operator's confirmation to the checks: the hosts in this partition may fence, and changes acknowledged earlier
+    /// may be lost.
     fn human_word_given(&mut self, at: HostId) {
         self.clients.promises_end();
         let ring = self.quorum.ring(at);
@@ -246,7 +248,7 @@ impl World {
         }
     }
 
-    /// Whatever is told to have run twice did, unless agents lied about it.
+    /// Checks that every resource with an alarm really ran twice. Skipped in runs with lying agents or a mutant.
     pub(super) fn check_alarms(&mut self, report: &StatusReport) {
         let lie = self.options.faults.iter().any(|fault| fault.kind == FaultKind::LyingAgents);
         let untrue = |alarm: &&hafen_protocol::message::Alarm| !self.ran_twice.contains(&alarm.resource);

@@ -1,4 +1,4 @@
-//! Power: hosts that lose and get it.
+//! Powers hosts off and on.
 
 use hafen_protocol::HostId;
 
@@ -9,7 +9,7 @@ use crate::options::BOOT_MS;
 use crate::situations::Situation;
 
 impl World {
-    /// A host loses its mains: what is in it is dead too.
+    /// Cuts a host's mains power, which also disables its BMC.
     pub(super) fn cut_power(&mut self, id: HostId, why: &str) {
         if let Some(host) = self.hosts.get_mut(&id) {
             host.cut = true;
@@ -17,8 +17,8 @@ impl World {
         self.power_off(id, why);
     }
 
-    /// Somebody who finds a host without power gives back all that it lacks, unless it is beyond repair. A host that runs is
-    /// left alone: a device may just be switching its outlets off.
+    /// Restores the mains and all outlets of a host that is off, as an operator would, unless it is not repairable. A running
+    /// host is left alone, because a fence device may be switching its outlets off.
     pub(super) fn restore_power(&mut self, id: HostId) {
         if let Some(host) = self.hosts.get_mut(&id).filter(|host| host.repairable && !host.powered) {
             host.cut = false;
@@ -27,7 +27,7 @@ impl World {
         self.power_on(id);
     }
 
-    /// A host gets its power, unless it has it, and boots.
+    /// Powers a host on and schedules its boot, if it is off and has a power supply.
     pub(super) fn power_on(&mut self, id: HostId) {
         let now_us = self.now_us;
         let wanted = |host: &&mut Host| !host.powered && host.supplied();
@@ -41,7 +41,7 @@ impl World {
         self.after_ms(ms, Happening::Booted(id, boot));
     }
 
-    /// A host has booted: its network and executor are there, and its daemon starts.
+    /// Completes a host's boot: starts its executor and Corosync, and then its daemon.
     pub(super) fn booted(&mut self, id: HostId, boot: u64) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.powered && host.boot == boot) else {
             return;
@@ -55,7 +55,7 @@ impl World {
         self.after_ms(100, Happening::DaemonStarts(id, boot));
     }
 
-    /// A host loses its power at once. Whether it had any.
+    /// Powers a host off at once. Returns whether it was on.
     pub(super) fn power_off(&mut self, id: HostId, why: &str) -> bool {
         if !self.hosts.get(&id).is_some_and(|host| host.powered) {
             return false;
@@ -71,7 +71,7 @@ impl World {
         if let Some(host) = self.hosts.get_mut(&id) {
             host.powered = false;
             host.may_fence = false;
-            // Without fencing what failed to stop is blocked for good, on all hosts.
+            // Without fencing, a resource that failed to stop stays blocked on all hosts, even after a reboot.
             host.stop_failed &= !self.options.configuration.fencing;
             host.disturbed_us = now_us;
             host.reset_at_us = None;

@@ -1,5 +1,5 @@
-//! What daemons hear of quorum: the model of votequorum, told of rings and operators, and late and flickering as
-//! Corosync's quorum is.
+//! Feeds rings and operators' overrides into the votequorum model, and notifies daemons of the result. As with Corosync,
+//! notifications can be late and can flap. Also checks `stops_in_time`.
 
 use std::collections::BTreeSet;
 
@@ -16,20 +16,20 @@ use crate::story;
 
 /// `watchdog-timeout`, in milliseconds.
 const WATCHDOG_MS: u64 = 5_000;
-/// How often a ring with quorum is first said to have none, in a thousand.
+/// Probability that a quorate ring is first reported as not quorate, in per mille.
 const FLAP: u64 = 100;
-/// How long after that the truth is told, in milliseconds.
+/// Delay until the true state is reported after that.
 const FLAP_MS: Bounds = bounds(0, 1_500);
-/// How long a change of quorum without one of the ring takes to be told, in milliseconds.
+/// Delay of the notification when quorum changes without a change of the ring.
 const CHANGE_MS: Bounds = bounds(0, 300);
 /// How long the server of a quorum device needs to decide, in milliseconds.
 const DECISION_MS: Bounds = bounds(100, 1_500);
 
 impl World {
-    /// A ring has formed.
+    /// Updates the quorum model for a new ring.
     pub(super) fn ring_formed(&mut self, ring: RingId, hosts: &BTreeSet<HostId>) {
         self.quorum.ring_formed(ring, hosts);
-        // The network tells those who are in the new ring; the others are told here.
+        // The network notifies the hosts in the new ring. Notify the others here.
         let changes = self.quorum.changes();
         self.tell_changes(changes.into_iter().filter(|(host, ..)| !hosts.contains(host)));
         let names: Vec<String> = hosts.iter().map(|host| host.0.to_string()).collect();
@@ -53,7 +53,7 @@ impl World {
         self.quorum_moves();
     }
 
-    /// Something kept a host, or may have, from doing what it should.
+    /// Records that a fault may have kept a host from acting, which restarts the time that it has for its stops.
     pub(super) fn disturbed(&mut self, id: HostId) {
         let now_us = self.now_us;
         if let Some(host) = self.hosts.get_mut(&id) {
@@ -79,8 +79,8 @@ impl World {
         }
     }
 
-    /// Without fencing neither of two hosts gives way to the other. One side's changes are given up when they meet, also where a third host
-    /// has joined that side meanwhile.
+    /// Records the quorate partitions of a cluster without fencing as divided. Both accept changes, and one side's are lost when
+    /// they merge, even if a third host has joined that side meanwhile.
     fn parts_accept_changes(&mut self) {
         if self.options.configuration.fencing {
             return;
@@ -93,7 +93,7 @@ impl World {
         }
     }
 
-    /// Who has lost quorum is looked at when the stated time is over.
+    /// Schedules the `stops_in_time` check for each host that has just lost quorum.
     fn watch_quorum(&mut self) {
         let mut lost = Vec::new();
         let now_us = self.now_us;
@@ -105,7 +105,8 @@ impl World {
                 lost.push((host.id, host.boot));
             }
         }
-        // A host without the vote of the quorum device has obeyed its coordinator until now.
+        // A host without the quorum device's vote has obeyed its quorate coordinator so far. Its time restarts when that
+        // coordinator loses quorum.
         let obeyed = |id: &HostId| {
             self.coordinator_in_ring(*id)
                 .is_some_and(|one| one != *id && lost.iter().any(|(host, _)| *host == one))
@@ -126,7 +127,7 @@ impl World {
         }
     }
 
-    /// The stated time is over in which a host without quorum stops what it runs.
+    /// Checks `stops_in_time` at a host's deadline, or postpones the check if the host was kept from stopping.
     pub(super) fn must_have_stopped(&mut self, id: HostId, boot: u64, lost_us: u64) {
         let Some(host) = self.hosts.get(&id).filter(|host| host.powered && host.boot == boot) else { return };
         if host.without_quorum_us != Some(lost_us) {
@@ -146,15 +147,15 @@ impl World {
             {
                 return;
             }
-            // What kept it from stopping gives it as much time again.
+            // A host that was kept from stopping gets the full time again.
             let disturbed = host.conduct != crate::agents::Conduct::default()
                 || host.daemon.as_ref().is_none_or(|daemon| daemon.hangs)
                 || !host.executor.alive
-                // Nothing is stopped then.
+                // Nothing is stopped in maintenance mode.
                 || host.node().is_some_and(Self::is_in_maintenance)
-                // It does not reach the quorum device, and obeys a coordinator that does.
+                // The host does not reach the quorum device, and obeys a coordinator that does.
                 || self.obeys_quorum(id)
-                // It waits for a device to switch it off.
+                // The host waits for a fence device to power it off.
                 || configuration.policy == "suicide"
                     && self.fencings_in_flight().any(|one| self.quorum.ring(one.by.host) == self.quorum.ring(id));
             let since_us = if disturbed { self.now_us } else { host.disturbed_us };
@@ -181,7 +182,7 @@ impl World {
         (self.quorum.ring(coordinator) == self.quorum.ring(id)).then_some(coordinator)
     }
 
-    /// Something other than a ring changed what counts: it is told where it makes a difference.
+    /// Notifies the daemons whose quorum state has changed without a new ring, and schedules the quorum device's decision.
     pub(super) fn quorum_moves(&mut self) {
         self.watch_quorum();
         let changes = self.quorum.changes();
@@ -206,7 +207,7 @@ impl World {
         }
     }
 
-    /// The server of the quorum device decides, unless something has changed since.
+    /// Lets the server of the quorum device decide, unless a later change has superseded this decision.
     pub(super) fn device_decides(&mut self, decision: u64) {
         if decision != self.decision {
             return;
@@ -216,7 +217,7 @@ impl World {
         self.quorum_moves();
     }
 
-    /// The network tells a daemon about the quorum of a ring: at times the wrong thing first.
+    /// Notifies a daemon of a new ring's quorum state. Sometimes it first reports a quorate ring as not quorate.
     pub(super) fn hear_of_quorum(&mut self, to: MemberId, ring: RingId) {
         let quorate = self.quorum_of(to, ring);
         if quorate && self.dice.chance(FLAP) {
@@ -227,13 +228,13 @@ impl World {
         self.deliver(to, Delivery::Quorum { ring, quorate });
     }
 
-    /// A daemon is told what is the case.
+    /// Notifies a daemon of the true quorum state.
     pub(super) fn quorum_told(&mut self, to: MemberId, ring: RingId) {
         let quorate = self.quorum_of(to, ring);
         self.deliver(to, Delivery::Quorum { ring, quorate });
     }
 
-    /// A host that hears of quorum in a ring with others may fence from now on.
+    /// Allows a host to fence once it has quorum in a ring with another host.
     pub(super) fn note_quorate_view(&mut self, to: MemberId, delivery: &Delivery) {
         let quorate = match delivery {
             Delivery::Quorum { quorate, .. } => *quorate,
@@ -247,7 +248,7 @@ impl World {
         host.may_fence |= quorate && (known || new);
     }
 
-    /// A ring that is not the host's any more has no quorum.
+    /// Whether a host has quorum in this ring. False if the host has left the ring.
     pub(super) fn quorum_of(&self, to: MemberId, ring: RingId) -> bool {
         self.quorum.ring(to.host) == Some(ring) && self.quorum.is_quorate(to.host)
     }

@@ -1,4 +1,4 @@
-//! Operations that take minutes, and `recovers_in_time`: they delay no unrelated recovery.
+//! Simulates operations that take minutes, and checks `recovers_in_time`: they must not delay an unrelated recovery.
 
 use hafen_node::Node;
 use hafen_node::replica::HostState;
@@ -14,18 +14,18 @@ use crate::seed::Kind;
 
 /// How long a slow stop or migration takes, in milliseconds.
 const SLOW_MS: Bounds = bounds(30_000, 150_000);
-/// How many in a thousand are slow.
+/// Share of stops and migrations that are slow, in per mille.
 const SLOW_CHANCE: u64 = 200;
-/// From the proof that a host is off to the first agent for each of its resources, in milliseconds.
+/// Time allowed from the proof that a host is off to the first operation for each of its resources.
 const RECOVERS_WITHIN_MS: u64 = 2_000;
 const STALL_POLL_MS: u64 = 10;
 
-/// The group of a member, or the resource itself.
+/// Returns the group that a resource belongs to, or else the resource itself.
 fn outermost(resource: &str) -> &str {
     resource.split_once("-m").map_or(resource, |(group, _)| group)
 }
 
-/// Whether no order or colocation names a resource.
+/// Whether no ordering or colocation constraint names a resource.
 fn is_independent(node: &Node, resource: &str) -> bool {
     let constraints = node.replica().cib().constraints().into_iter().flat_map(|section| section.children());
     let mut ties = constraints.filter(|one| one.name() != "rsc_location");
@@ -59,21 +59,21 @@ impl World {
         Course { holds_after_ms: Some(ends_after_ms - 10), ends_after_ms, ..course }
     }
 
-    /// A host loses its power.
+    /// Records the resources of a host that loses power as needing recovery.
     pub(super) fn note_lost_resources(&mut self, host: HostId) {
         let exclusive = &self.options.configuration.exclusive;
         let lost = self.agents.active_on(host).filter(|(name, _)| exclusive.contains(*name));
         self.to_recover.extend(lost.map(|(name, _)| (name.to_owned(), host)));
     }
 
-    /// An agent begins.
+    /// Marks a resource and its group as recovering when a non-recurring operation begins.
     pub(super) fn note_progress(&mut self, order: &Execute) {
         if order.interval_ms == 0 {
             self.to_recover.retain(|name, _| outermost(name) != outermost(&order.resource));
         }
     }
 
-    /// A member has the result of a fencing.
+    /// Schedules the `recovers_in_time` check when the coordinator receives the result of a fencing.
     pub(super) fn fencing_delivered(&mut self, member: MemberId, target: &str) {
         let Some(node) = self.hosts.get(&member.host).and_then(|host| host.node()) else { return };
         if let Some((host, view)) = node.replica().host_by_name(target).zip(self.view_of(member.host))
@@ -83,14 +83,16 @@ impl World {
         {
             let busy: Vec<&str> =
                 node.replica().awaited_orders(true).map(|order| outermost(&order.resource)).collect();
-            // A later change, such as the end of a standby, does not make a start late.
+            // Only the starts that are possible now are due. One that a later change allows, such as the end of a standby, is not
+            // late.
             let starts = planned_starts(node, self.now_of(member.host).epoch_seconds());
             self.to_recover.retain(|name, _| starts.contains(name) && !busy.contains(&outermost(name)));
             self.after_ms(RECOVERS_WITHIN_MS, Happening::MustRecover(member, view, host));
         }
     }
 
-    /// Each resource of the host that the scheduler would start must have had an agent, unless it is tied to another one or is busy.
+    /// Checks that an operation has begun for each resource of the lost host that the scheduler would start, unless it depends on
+    /// another resource or is busy.
     pub(super) fn must_recover(&mut self, member: MemberId, view: ViewId, lost: HostId) {
         let Some(node) = self.hosts.get(&member.host).and_then(|host| host.node()) else { return };
         let mut ring = node.membership().present().into_iter();
@@ -102,7 +104,7 @@ impl World {
         if self.view_of(member.host) != Some(view) || !is_whole || !is_calm(node) {
             return;
         }
-        // The network stalls for up to two seconds. It may hold the very order that is due.
+        // The network can stall for up to two seconds, and may be holding the order that is due.
         if self
             .hosts
             .get(&member.host)
@@ -114,7 +116,7 @@ impl World {
         let starts = planned_starts(node, self.now_of(member.host).epoch_seconds());
         let is_busy =
             |unit: &str| node.replica().awaited_orders(true).any(|one| outermost(&one.resource) == unit);
-        // A start needs its probe, and a host that has just booted runs only so many at a time.
+        // A start waits for its probe, and a freshly booted host runs only a limited number of probes at a time.
         let awaits_probe = |id: &str| {
             let mut probing =
                 node.replica().hosts.values().filter(|host| {

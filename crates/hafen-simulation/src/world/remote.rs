@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes: their power, their network, and the session that they obey.
+//! Simulated remote nodes and guest nodes: their power, their network, and the session from which they accept operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +15,10 @@ use crate::dice::{Bounds, bounds};
 use crate::options::{BOOT_MS, OPERATOR_MS};
 use crate::seed::Kind;
 
-/// The time between two faults of such nodes, and how long one lasts, in milliseconds.
+/// Interval between two faults of these nodes. `FAULT_MS` is the duration of one.
 const FAULT_EVERY_MS: Bounds = bounds(10_000, 150_000);
 const FAULT_MS: Bounds = bounds(500, 90_000);
-/// How long a guest needs until its daemon listens, in milliseconds.
+/// Time from the start of a guest node's VM or container until its daemon listens.
 const GUEST_BOOT_MS: Bounds = bounds(1_000, 15_000);
 /// How long a call takes, in milliseconds.
 const CALL_MS: Bounds = bounds(5, 300);
@@ -26,13 +26,13 @@ const CALL_MS: Bounds = bounds(5, 300);
 /// A remote node or guest node.
 #[derive(Debug, Default)]
 pub(super) struct Remote {
-    /// The resource that it is, if it is a guest.
+    /// The id of the VM or container, for a guest node.
     machine: Option<&'static str>,
-    /// From when on its daemon listens, in simulated milliseconds; nothing: it has no power.
+    /// Time from which its daemon listens, in simulated milliseconds. `None` if the node has no power.
     listens_from_ms: Option<u64>,
-    /// The hosts that do not reach it, and until when.
+    /// The hosts that cannot reach the node, each with the end of the outage.
     cut_until_ms: BTreeMap<HostId, u64>,
-    /// The session that connected last since it booted.
+    /// The latest session that has connected since the node booted.
     session: Option<String>,
 }
 
@@ -42,7 +42,7 @@ impl Remote {
     }
 }
 
-/// The nodes of a run that has them.
+/// Returns the remote nodes and guest nodes that a kind of run has.
 pub(super) fn nodes(kind: Kind) -> BTreeMap<HostId, Remote> {
     let node = |(name, machine)| {
         let listens_from_ms = Option::is_none(&machine).then_some(0);
@@ -51,7 +51,7 @@ pub(super) fn nodes(kind: Kind) -> BTreeMap<HostId, Remote> {
     nodes_of(kind).iter().copied().map(node).collect()
 }
 
-/// The node that an order calls.
+/// Returns the remote node or guest node that an order calls, if any.
 pub(super) fn called(order: &Execute) -> Option<HostId> {
     order
         .place
@@ -65,7 +65,7 @@ fn connects(order: &Execute) -> bool {
 }
 
 impl World {
-    /// When a host reaches a node at the earliest, as things stand.
+    /// Returns the earliest time at which a host can reach a node, given the current faults. `None` if the node has no power.
     fn reached_from_ms(&self, node: HostId, host: HostId) -> Option<u64> {
         let remote = self.remotes.get(&node)?;
         Some(remote.listens_from_ms?.max(remote.cut_until_ms.get(&host).copied().unwrap_or(0)))
@@ -75,7 +75,7 @@ impl World {
         let reaches = |node| self.reached_from_ms(node, order.host).is_some_and(|ms| ms <= self.now_ms());
         let bundled = BUNDLED.into_iter().find(|one| is_bundled(*one) && HostId::of_remote(one.0) == node);
         let Some((_, Some(container))) = bundled else { return reaches(node) };
-        // Its socket is on the machine that runs the container.
+        // The socket of a bundle's node is on the host or remote node that runs the container.
         let server =
             Link::read(|name| order.meta.get(name).cloned()).map(|link| link.server).unwrap_or_default();
         let runner = if server.is_empty() { order.host } else { HostId::of_remote(&server) };
@@ -88,7 +88,7 @@ impl World {
         self.reaches(node, order) && is_current
     }
 
-    /// A call is tried until its node answers, or its time is over.
+    /// Returns the course of a call, which is retried until the node replies or the timeout expires.
     pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: Course) -> Course {
         let limit_ms =
             order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
@@ -103,7 +103,7 @@ impl World {
         Course { holds_after_ms, ends_after_ms: course.ends_after_ms + waits_ms, ..course }
     }
 
-    /// A call takes hold on its node.
+    /// Applies the effect of a call on its node.
     pub(super) fn call_holds(&mut self, node: HostId, order: &Execute) {
         let (reaches, obeys) = (self.reaches(node, order), self.obeys(node, order));
         let Some(remote) = self.remotes.get_mut(&node) else { return };
@@ -116,7 +116,7 @@ impl World {
         }
     }
 
-    /// How a call ends.
+    /// Ends a call, and returns its exit code and op-status.
     pub(super) fn call_answers(&mut self, node: HostId, order: &Execute, course: &Course) -> (i32, i32) {
         let obeys = self.obeys(node, order);
         let rc = match order.task.as_str() {
@@ -132,7 +132,7 @@ impl World {
         (rc, STATUS_DONE)
     }
 
-    /// A node loses its power, or gets it.
+    /// Powers a node on or off.
     pub(super) fn switch_remote(&mut self, node: HostId, on: bool) {
         let Some(remote) =
             self.remotes.get_mut(&node).filter(|remote| remote.listens_from_ms.is_some() != on)
@@ -151,7 +151,7 @@ impl World {
         self.tell(format_args!("{} {text}", uname(node.0)));
     }
 
-    /// A guest runs while its machine does.
+    /// Keeps each guest node powered exactly while its VM or container runs.
     pub(super) fn follow_machines(&mut self) {
         let guests = self.remotes.iter().filter_map(|(&node, remote)| Some((node, remote.machine?)));
         for (node, machine) in guests.collect::<Vec<_>>() {
@@ -159,7 +159,7 @@ impl World {
         }
     }
 
-    /// A node dies, or is cut off from one host or from all.
+    /// Injects a fault: a node loses power, or is cut off from one host or from all.
     pub(super) fn remote_fault(&mut self) {
         if self.quiet {
             return;
@@ -186,7 +186,7 @@ impl World {
         self.tell(text);
     }
 
-    /// A remote node that a settled cluster does not use, though nobody has stopped its connection.
+    /// Describes a remote node that is not online in a settled cluster, although its connection is not configured as stopped.
     pub(super) fn unused_remote(&self, report: &StatusReport) -> Option<String> {
         let online = report.remote_nodes.iter().filter(|node| node.state == "online");
         let online: BTreeSet<HostId> = online.map(|node| HostId::of_remote(&node.name)).collect();

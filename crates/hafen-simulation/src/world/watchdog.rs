@@ -9,11 +9,11 @@ use crate::dice::{Bounds, bounds};
 use crate::mutant::Mutant;
 use crate::situations::Situation;
 
-/// From a reset to the power of the next boot, in milliseconds.
+/// Time from a watchdog reset to the next power-on.
 const RESET_MS: Bounds = bounds(500, 3_000);
 
 impl World {
-    /// Carries out what is due for a host's watchdog.
+    /// Arms, feeds or disarms a host's watchdog, whichever is due.
     pub(super) fn tend_watchdog(&mut self, id: HostId) {
         let (now, now_us) = (self.executor_now(id), self.now_us);
         let Some(host) = self.hosts.get_mut(&id) else { return };
@@ -40,7 +40,7 @@ impl World {
         }
     }
 
-    /// A watchdog resets its host, unless it was fed since.
+    /// Resets a host whose watchdog has expired, unless it was fed meanwhile.
     pub(super) fn watchdog_expires(&mut self, id: HostId, boot: u64) {
         let Some(at_us) =
             self.hosts.get(&id).filter(|host| host.boot == boot).and_then(|host| host.reset_at_us)

@@ -1,11 +1,11 @@
-//! Shell: two hosts that lose sight of each other and shoot at once.
+//! Shell: the fence race, in which two hosts lose contact and fence each other at the same time.
 
 use std::collections::BTreeMap;
 
 use hafen_simulation::double_shoot::{DELAY_MS, Duel};
 use hafen_simulation::runner::{describe, run_duels};
 
-/// So many duels; `./dev full` plays 10,000.
+/// Number of races. `./dev full` runs 10,000.
 const DUELS: u64 = 100;
 
 #[test]

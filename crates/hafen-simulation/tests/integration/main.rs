@@ -1,4 +1,4 @@
-//! The simulation itself: its checks can fail, and its runs repeat.
+//! Tests of the simulation itself: its checks detect bugs, and its runs are reproducible.
 
 mod double_shoot;
 mod enumeration;

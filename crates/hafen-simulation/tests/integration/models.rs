@@ -1,4 +1,4 @@
-//! Shell: the world's own parts do what the runs rely on.
+//! Shell: the simulation's models behave as its runs assume.
 
 use std::collections::{BTreeMap, BTreeSet};
 

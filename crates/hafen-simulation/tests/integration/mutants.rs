@@ -1,4 +1,4 @@
-//! Shell: each invariant's check catches the mistakes that it is there for.
+//! Shell: the check of each invariant catches the deliberate bugs (mutants) that it is meant for.
 
 use hafen_node::testing::Mistake;
 use hafen_simulation::invariants::Invariant;
@@ -6,11 +6,11 @@ use hafen_simulation::mutant::Mutant;
 use hafen_simulation::runner::{describe, run_seed};
 use hafen_simulation::seed::{Kind, Seed};
 
-/// Each mistake must be caught within so many seeds.
+/// Number of seeds within which each mutant must be caught.
 const SEEDS: u64 = 500;
 
-/// Plays seeds until one breaks a promise, which must be one of those that the mistake is against. `likely` is a seed that
-/// did, and is played first.
+/// Runs seeds until one violates an invariant, which must be in `by`. `likely` is a seed known to catch the mutant, and runs
+/// first.
 fn is_caught(mutant: Mutant, by: &[Invariant], likely: impl Into<Seed>) {
     let Seed { kind, number: likely } = likely.into();
     assert!(likely <= SEEDS);
@@ -58,7 +58,7 @@ fn applying_out_of_order_is_caught_by_same_order_same_state() {
 
 #[test]
 fn forgetting_to_plan_again_is_caught_by_settles_or_stops_in_time() {
-    // What is forgotten may be the stop of a part without quorum.
+    // The skipped plan may be the one that stops resources in a partition without quorum.
     let by = [Invariant::Settles, Invariant::StopsInTime];
     is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 104);
 }
@@ -100,7 +100,7 @@ fn acknowledging_alone_is_caught_by_acknowledged_changes_survive() {
 
 #[test]
 fn losing_results_with_their_daemon_is_caught_by_no_fencing_storm_or_at_most_one_active() {
-    // The lost result may be that of a start. The executor then denies that the start ever began.
+    // The lost result may belong to a start. The executor then reports that the start never began.
     is_caught(Mutant::LoseResults, &[Invariant::NoFencingStorm, Invariant::AtMostOneActive], 12);
 }
 
@@ -123,7 +123,7 @@ fn believing_humans_rather_than_devices_is_caught_by_at_most_one_active() {
 
 #[test]
 fn starting_resources_without_an_armed_watchdog_is_caught() {
-    // A host that nobody resets goes on as it was: it hangs, or runs what others start, too.
+    // A host that its watchdog does not reset keeps going: it hangs, or runs resources that other hosts start too.
     let by = [Invariant::Settles, Invariant::OffIsOff, Invariant::AtMostOneActive, Invariant::StopsInTime];
     is_caught(Mutant::WatchdogIsNotArmed, &by, 8);
 }
@@ -143,7 +143,8 @@ fn waiting_for_unrelated_operations_is_caught_by_recovers_in_time() {
     );
 }
 
-/// Plays seeds without the ledger until one has two copies, of which one is on a host whose log ends in this way.
+/// Runs seeds without the ledger until one has two copies, one of them on a host whose log since its last daemon start satisfies
+/// `fits`.
 fn is_found_without_the_ledger(likely: u64, fits: impl Fn(&str) -> bool) {
     let is_found = |number| {
         let (seed, mutant) = (Seed { kind: Kind::Promotable, number }, Some(Mutant::Node(Mistake::NoLedger)));
@@ -176,7 +177,7 @@ fn without_the_ledger_a_host_leaves_after_a_failed_probe_and_its_resource_runs_t
 
 const HARMLESS: [Mistake; 3] = [Mistake::DropEdge, Mistake::AddStart, Mistake::EraseHistory];
 
-/// Plays seeds under a mistake that the ownership ledger must make harmless.
+/// Runs seeds with a mutant that the ownership ledger must make harmless.
 fn is_harmless(mistake: Mistake, seeds: u64) {
     for kind in [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Promotable] {
         for seed in (Seed { kind, number: 1 }).range(seeds) {

@@ -1,4 +1,4 @@
-//! Shell: a seed is a run, and always the same one.
+//! Shell: a seed always produces the same run.
 
 use std::collections::BTreeSet;
 

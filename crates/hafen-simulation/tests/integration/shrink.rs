@@ -1,4 +1,4 @@
-//! Shell: a seed that fails is cut down to a smaller run that breaks the same promise, and replays.
+//! Shell: a failing seed shrinks to a smaller run that violates the same invariant and can be replayed.
 
 use hafen_simulation::cut::Cut;
 use hafen_simulation::invariants::Invariant;
@@ -7,7 +7,7 @@ use hafen_simulation::options::Options;
 use hafen_simulation::runner::{describe_story, play, run_seed};
 use hafen_simulation::shrink::shrink;
 
-/// Shrinks the first seed that breaks an invariant by a mistake, and looks at what is left.
+/// Shrinks the first seed in which `mutant` violates `invariant`, and checks the result.
 fn shrinks(mutant: Mutant, invariant: Invariant) {
     let fails = |seed: &u64| {
         let violation = run_seed(*seed, Some(mutant), false).violation;
@@ -27,7 +27,7 @@ fn shrinks(mutant: Mutant, invariant: Invariant) {
     );
     assert!(left.hosts <= drawn.hosts);
 
-    // What is printed plays the very same run.
+    // The printed command replays exactly the same run.
     let story = describe_story(&shrunk.report, Some(mutant), &shrunk.cut);
     let (_, printed) = story.split_once(" --cut ").expect("a command");
     let cut: Cut = printed.trim().parse().expect("what the command line takes");

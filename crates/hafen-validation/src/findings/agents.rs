@@ -1,4 +1,4 @@
-//! Resources against the metadata of their agents.
+//! Checks resources against the metadata of their agents.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,18 +16,18 @@ use crate::agents::{all, block_on};
 use crate::primitives::{action_of, agent_of, primitive, time};
 use crate::{fence_metadata, own_agents};
 
-/// Operations that every agent may be given, whatever its metadata say.
+/// Operations that are allowed for every agent, whatever its metadata list.
 const ALWAYS: [&str; 5] = ["start", "stop", "monitor", "status", "notify"];
-/// The connection to a remote node, which no agent holds.
+/// The connection to a remote node, which has no agent file.
 const REMOTE: &str = "ocf:pacemaker:remote";
 
-/// Whether a resource needs no file of an agent.
+/// Whether the agent is implemented without an executable.
 fn is_built_in(agent: &AgentName) -> bool {
     let is_word = matches!(FenceFamily::of(&agent.kind), FenceFamily::Meatware | FenceFamily::Null);
     agent.to_string() == REMOTE || agent.class == AgentClass::Stonith && is_word
 }
 
-/// Holds what is new or changed against the metadata of its agent. What was wrong with a resource before stays out of it.
+/// Checks new and changed resources against their agents' metadata. Problems that a resource had before are not reported.
 pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
     let mut known: BTreeMap<String, Option<AgentMetadata>> = BTreeMap::new();
     let of_before: BTreeSet<String> =
@@ -47,7 +47,7 @@ pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
             continue;
         }
         let metadata = known.entry(name.clone()).or_insert_with(|| {
-            // One that the cluster uses already need not be on this host.
+            // An agent that the cluster uses already need not be installed on this host.
             if of_before.contains(&name) && !is_here() {
                 return None;
             }
@@ -64,7 +64,7 @@ pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
     }
 }
 
-/// The resources that have a parameter's value, by agent, name and value.
+/// The IDs of the resources that set a parameter, keyed by agent, parameter name and value.
 type Owners<'a> = BTreeMap<([Option<&'a str>; 3], (&'a str, &'a str)), Vec<&'a str>>;
 
 fn agent_parts(resource: Element<'_>) -> [Option<&str>; 3] {
@@ -80,13 +80,14 @@ fn owners(cib: &Cib) -> Owners<'_> {
     all
 }
 
-/// All primitives and templates.
+/// Returns all primitives and templates.
 fn resources(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
     let all = cib.resources().into_iter().flat_map(|resources| resources.descendants());
     all.filter(|element| matches!(element.name(), "primitive" | "template"))
 }
 
-/// What an agent says of itself; where there is none, that is an error of the resource.
+/// Returns an agent's metadata, if available. A missing agent is reported as an error of the resource, and unreadable metadata as
+/// a warning.
 fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetadata> {
     if is_built_in(agent) {
         return None;
@@ -101,7 +102,7 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
         return None;
     }
     let installed = all(agent.class);
-    // Who edits a file far from the cluster has no agents at all.
+    // A user who edits a file outside the cluster has no agents at all.
     if installed.is_empty() && all(AgentClass::Ocf).is_empty() {
         return None;
     }
@@ -129,7 +130,7 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
 fn check_unit(id: &str, agent: &AgentName, found: &mut Findings) {
     match systemd::has_unit(&agent.kind) {
         Ok(true) => {}
-        // A machine without any agents is no host of the cluster.
+        // A machine without any agents is not a cluster host.
         Ok(false) if !systemd::runs() && all(AgentClass::Ocf).is_empty() => {}
         Ok(false) => {
             found.errors.push(missing(id, agent, &all(agent.class), "systemd has no unit of that name"))
@@ -195,7 +196,7 @@ impl Resource<'_> {
         self.agent.class == AgentClass::Stonith
     }
 
-    /// The name that counts: some options of fence agents have two.
+    /// Returns the canonical name of a parameter. Some parameters of fence agents have two names.
     fn name<'n>(&self, name: &'n str) -> std::borrow::Cow<'n, str> {
         if self.is_device() { name_of_today(name) } else { name.into() }
     }
@@ -215,7 +216,7 @@ impl Resource<'_> {
                 && parameter.default.as_ref().is_none_or(String::is_empty)
                 && !all.contains(&self.name(&parameter.name))
         };
-        // A template may leave it to those who use it, and a referenced set may have it.
+        // A template may leave required parameters to its primitives, and a referenced set may contain them.
         let is_whole = self.element.name() == "primitive"
             && !self
                 .element
@@ -282,7 +283,7 @@ impl Resource<'_> {
         }
     }
 
-    /// A guest needs longer than the default timeout to shut down or migrate.
+    /// Warns if a VM stops or migrates with the default timeout, since a guest needs longer.
     fn default_timeouts(&self, found: &mut Findings) {
         let id = self.id;
         let Some((vm, resource)) = hafen_vm::virtual_machine(self.cib, id).zip(self.cib.resource(id)) else {
@@ -303,7 +304,7 @@ impl Resource<'_> {
         }
     }
 
-    /// What two resources of one agent must not share.
+    /// Warns if two resources of one agent have the same value for a unique parameter.
     fn unique(&self, found: &mut Findings) {
         for (name, value) in pairs(self.element) {
             if !self.metadata.parameter(name).is_some_and(|parameter| parameter.unique) {
@@ -319,7 +320,7 @@ impl Resource<'_> {
     }
 }
 
-/// Names and values of a resource's own parameters.
+/// Returns the names and values of a resource's own parameters.
 fn pairs(resource: Element<'_>) -> impl Iterator<Item = (&str, &str)> {
     let sets = resource.children_named("instance_attributes");
     let pairs = sets.flat_map(|set| set.children_named("nvpair"));

@@ -1,4 +1,4 @@
-//! Constraints that have no effect, and those that a user of DRBD lacks.
+//! Finds constraints that have no effect or an invalid pattern, and missing constraints for resources that use DRBD.
 
 use std::collections::BTreeSet;
 
@@ -8,17 +8,17 @@ use hafen_cib::{Cib, Element};
 
 use crate::tags;
 
-/// The top-level resources of one constraint, each with whether its promoted role is meant.
+/// The top-level resources of one constraint, each with whether the constraint refers to its promoted role.
 type Tie<'a> = Vec<(&'a str, bool)>;
 
-/// The warnings that a change adds.
+/// Returns the warnings that a change adds.
 pub(super) fn warnings(before: &Cib, after: &Cib) -> Vec<String> {
     let [known, mut all] = [before, after].map(|cib| [without_effect(cib), apart_from_drbd(cib)].concat());
     all.retain(|warning| !known.contains(warning));
     all
 }
 
-/// The patterns that a change adds, and that cannot be read.
+/// Returns an error for each invalid `rsc-pattern` that a change adds.
 pub(super) fn errors(before: &Cib, after: &Cib) -> Vec<String> {
     let [known, mut all] = [before, after].map(|cib| {
         let error = |one: Element<'_>| {
@@ -46,8 +46,8 @@ fn without_effect(cib: &Cib) -> Vec<String> {
     cib.configured_constraints().filter_map(warning).collect()
 }
 
-/// Resources with a DRBD device as a parameter that no chain of constraints ties to any primary.
-/// Which clone provides which device is only known to the hosts.
+/// Warns of resources that have a DRBD device as a parameter, but no chain of constraints to any DRBD primary. Any primary
+/// counts, because only the hosts know which clone provides which device.
 fn apart_from_drbd(cib: &Cib) -> Vec<String> {
     let is_drbd = |one: &Resource<'_>| one.class() == "ocf" && one.agent_type() == "drbd";
     let clones: BTreeSet<&str> = cib.primitives().filter(is_drbd).map(top).collect();
@@ -83,7 +83,7 @@ fn top(resource: Resource<'_>) -> &str {
     resource.parent().map_or(resource.id(), top)
 }
 
-/// The colocations that keep resources together, and the orders.
+/// Returns the positive colocations and the orders.
 fn ties(cib: &Cib) -> (Vec<Tie<'_>>, Vec<Tie<'_>>) {
     let (mut colocations, mut orders) = (Vec::new(), Vec::new());
     for constraint in cib.configured_constraints() {
@@ -98,7 +98,7 @@ fn ties(cib: &Cib) -> (Vec<Tie<'_>>, Vec<Tie<'_>>) {
     (colocations, orders)
 }
 
-/// `ends` are the attributes that name resources. `how` is the one for their role or action.
+/// Returns the resources of a constraint. `ends` are the attributes that name them, and `how` is `role` or `action`.
 fn tie<'a>(cib: &'a Cib, constraint: Element<'a>, ends: [&str; 2], how: &str) -> Tie<'a> {
     let pair = ends.map(|end| (constraint.attribute(end), constraint.attribute(&format!("{end}-{how}"))));
     let sets = constraint.children_named("resource_set");

@@ -1,4 +1,4 @@
-//! Changes that a cluster takes, and that harm virtual machines.
+//! Finds changes that the cluster would accept, but that harm VMs.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use hafen_cib::{Cib, Element};
 use hafen_operations::pitfalls;
 use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
 
-/// The machines that have a second resource.
+/// Returns a message for each VM that has a second resource, and so can run twice.
 fn duplicates(cib: &Cib) -> Vec<String> {
     let (mut all, mut owners) = (Vec::new(), BTreeMap::new());
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
@@ -23,13 +23,13 @@ fn duplicates(cib: &Cib) -> Vec<String> {
     all
 }
 
-/// Those that a change adds.
+/// Returns the duplicate VMs that a change adds.
 pub(crate) fn new_duplicates(before: &Cib, after: &Cib) -> Vec<String> {
     let known = duplicates(before);
     duplicates(after).into_iter().filter(|fault| !known.contains(fault)).collect()
 }
 
-/// The faults of a configuration's VMs and sizes.
+/// Returns the faults in a configuration's VMs, colocations and utilization values.
 fn faults(cib: &Cib) -> Vec<String> {
     let mut all = pitfalls(cib).into_iter().map(|(what, fix)| format!("{what}. {fix}")).collect::<Vec<_>>();
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
@@ -64,7 +64,7 @@ fn faults(cib: &Cib) -> Vec<String> {
     all
 }
 
-/// What a change adds to that, or takes away from a machine.
+/// Returns the faults that a change adds, and the VMs that lose their definition or are renamed while they should run.
 pub(crate) fn harm(before: &Cib, after: &Cib) -> Vec<String> {
     let (known, mut all) = (faults(before), faults(after));
     all.retain(|fault| !known.contains(fault));

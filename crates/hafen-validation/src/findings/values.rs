@@ -1,4 +1,4 @@
-//! Unreadable values whose parsers `hafen-cib` does not have: those of rules, and packed files.
+//! Checks the values for which `hafen-cib` has no parser: those in rules, and packed files.
 
 use hafen_cib::{Cib, Element, checks};
 use hafen_domain::Guest;
@@ -6,7 +6,7 @@ use hafen_scheduler::date;
 
 const NO_DATE: &str = "is not a date; write one such as 2026-12-31 18:00:00";
 
-/// The VM definitions, dates and site file that cannot be read at all.
+/// Returns an error for each VM definition, date and site file that cannot be parsed.
 pub(crate) fn errors(cib: &Cib) -> Vec<String> {
     let mut all = Vec::new();
     for vm in cib.primitives() {
@@ -28,7 +28,7 @@ pub(crate) fn errors(cib: &Cib) -> Vec<String> {
     all
 }
 
-/// The dates, ranges and numbers that are not read as they are written, each with its problem.
+/// Returns the dates, ranges and numbers that are invalid, ignored or misinterpreted, each with its problem.
 fn problems(cib: &Cib) -> impl Iterator<Item = (String, &'static str)> {
     cib.configuration().into_iter().flat_map(Element::descendants).flat_map(|element| {
         element.attributes().filter_map(move |(name, value)| {
@@ -40,7 +40,7 @@ fn problems(cib: &Cib) -> impl Iterator<Item = (String, &'static str)> {
     })
 }
 
-/// All values that are not read as they are written, for `hafen check`.
+/// Returns all values that are invalid, ignored or misinterpreted, for `hafen check`.
 pub fn misread_values(cib: &Cib) -> Vec<String> {
     let of_options =
         checks::check_fallbacks(cib).into_iter().map(|one| format!("{}; {}", one.problem, one.mend));
@@ -51,7 +51,7 @@ pub fn misread_values(cib: &Cib) -> Vec<String> {
         .collect()
 }
 
-/// The problems that are no errors.
+/// Returns the problems that are not errors.
 pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
     let lesser = problems(cib).filter(|(_, problem)| *problem != NO_DATE);
     let mut all: Vec<String> = lesser.map(|(what, problem)| format!("warning: {what} {problem}")).collect();

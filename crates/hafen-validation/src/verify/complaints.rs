@@ -1,4 +1,4 @@
-//! What Pacemaker's scheduler complains of when it reads a configuration, in its words.
+//! The errors and warnings that Pacemaker's scheduler reports for a configuration, in its wording.
 
 mod constraints;
 mod operations;
@@ -14,18 +14,18 @@ use hafen_cib::{Cib, Document};
 use hafen_reports::{MonitorView, Sections};
 use hafen_scheduler::whereabouts;
 
-/// One complaint.
+/// An error or a warning of the scheduler.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Complaint {
-    /// Whether it is no mere warning; the configuration is invalid in either case.
+    /// Whether this is an error rather than a warning. Both make the configuration invalid.
     pub is_error: bool,
-    /// The message, in Pacemaker's words.
+    /// The message, in Pacemaker's wording.
     pub text: String,
-    /// Whether it is about the state of hosts, not about what is configured.
+    /// Whether the message concerns the state of hosts rather than the configuration.
     pub of_state: bool,
-    /// Where it stands, and what to do: not in Pacemaker's words.
+    /// Hafen's own hint: the location in the XML, and the fix.
     pub mend: Option<String>,
-    /// Whether the cluster does something weaker instead: no reason to refuse a change.
+    /// Whether the cluster falls back to a weaker behaviour, so that the error need not block a change.
     pub is_weakened: bool,
 }
 
@@ -36,7 +36,7 @@ impl Complaint {
     }
 }
 
-/// Seconds since the Unix epoch.
+/// Returns the seconds since the Unix epoch.
 fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
@@ -44,7 +44,7 @@ fn now() -> u64 {
 #[derive(Default)]
 struct Complaints {
     all: Vec<Complaint>,
-    /// The kinds of what is told but once, wherever else it stands.
+    /// The kinds of one-time warnings that have been reported.
     told: BTreeSet<&'static str>,
 }
 
@@ -57,7 +57,7 @@ impl Complaints {
         self.all.push(Complaint { is_error, text, mend, of_state: false, is_weakened: false });
     }
 
-    /// An error that the cluster meets with something weaker.
+    /// Adds an error for which the cluster has a weaker fallback.
     fn weaken(&mut self, place: (Element<'_>, &str), text: String) {
         self.add(true, Some(place), text);
         if let Some(last) = self.all.last_mut() {
@@ -65,14 +65,14 @@ impl Complaints {
         }
     }
 
-    /// A warning that is told the first time alone.
+    /// Adds a warning, unless one of this kind has been reported.
     fn warn_once(&mut self, kind: &'static str, place: (Element<'_>, &str), text: String) {
         if self.told.insert(kind) {
             self.add(false, Some(place), text);
         }
     }
 
-    /// Roles of old.
+    /// Warns of the deprecated role names.
     fn role(&mut self, element: Element<'_>, role: &str) {
         for (old, today) in [("Master", "Promoted"), ("Slave", "Unpromoted")] {
             if role.eq_ignore_ascii_case(old) {
@@ -87,7 +87,7 @@ impl Complaints {
     }
 }
 
-/// What the scheduler complains of; and what it notices of the state, which makes nothing invalid.
+/// Returns the scheduler's complaints, and its messages about the state, which do not make the configuration invalid.
 pub(super) fn complaints(cib: &Cib) -> (Vec<Complaint>, Vec<String>) {
     let mut found = Complaints::default();
     let all = whereabouts(cib, now());
@@ -138,7 +138,7 @@ fn properties(cib: &Cib, found: &mut Complaints) {
     let mut resources = cib.resources().into_iter().flat_map(|section| section.descendants());
     let any = cib.resources().is_some_and(|section| section.children().next().is_some());
     let devices = resources.any(|element| element.attribute("class") == Some("stonith"));
-    // A watchdog that the cluster counts on fences, too.
+    // A watchdog that the cluster relies on counts as fencing too.
     let watchdog = property(cib, "have-watchdog").and_then(parse_boolean).unwrap_or(false);
     if fencing(cib) && !devices && !watchdog {
         let lines = [
@@ -148,7 +148,7 @@ fn properties(cib: &Cib, found: &mut Complaints) {
         ];
         for line in lines {
             found.add(true, None, line.to_owned());
-            // Where there is nothing to start yet, it is no reason to refuse a change.
+            // While there are no resources, missing fencing does not block a change.
             if let Some(last) = found.all.last_mut() {
                 last.is_weakened = !any;
             }
@@ -156,7 +156,7 @@ fn properties(cib: &Cib, found: &mut Complaints) {
     }
 }
 
-/// Nodes that are to be fenced, and cannot be: without quorum, or because fencing is disabled.
+/// Warns of unclean nodes that cannot be fenced, because quorum is missing or fencing is disabled.
 fn unclean(cib: &Cib, found: &mut Complaints) {
     let may = cib.root().attribute("have-quorum").and_then(parse_boolean) == Some(true)
         || property(cib, "no-quorum-policy") == Some("ignore");
@@ -185,7 +185,7 @@ fn unclean(cib: &Cib, found: &mut Complaints) {
 
 const DISCOVERY: &str = "resource-discovery-enabled";
 
-/// Attributes of nodes that have no effect.
+/// Warns of node attributes that are ignored or deprecated.
 fn nodes(cib: &Cib, found: &mut Complaints) {
     let configured = cib.nodes().into_iter().flat_map(|section| section.children());
     let is_member = |node: &Element<'_>| !matches!(node.attribute("type"), Some("remote" | "ping"));
@@ -218,7 +218,7 @@ fn nodes(cib: &Cib, found: &mut Complaints) {
     }
 }
 
-/// The attribute by which a node says that nobody is to look for resources on it.
+/// Finds the attribute that disables resource discovery on a node.
 fn denied_discovery(owner: Element<'_>) -> Option<Element<'_>> {
     let mut pairs = owner.descendants().filter(|pair| pair.attribute("name") == Some(DISCOVERY));
     pairs.find(|pair| pair.attribute("value").and_then(parse_boolean) != Some(true))

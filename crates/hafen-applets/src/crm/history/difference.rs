@@ -1,4 +1,4 @@
-//! What two CIBs differ in, in words: the configuration in the crm language, and the status.
+//! Compares two CIBs: the configuration as crm statements, and the status as a list of changes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -7,7 +7,7 @@ use hafen_cib::{Cib, Element, merge};
 use hafen_crm::show_object;
 use hafen_scheduler::whereabouts;
 
-/// The differences, a line each; nothing where there are none. `then` and `now` are the times that the CIBs are of.
+/// Returns the differences, one per line, or an empty string. `then` and `now` are the times of the two CIBs.
 pub(super) fn difference(before: &Cib, then: u64, after: &Cib, now: u64) -> String {
     let mut text = configuration(before, after);
     let hosts = changes(&hosts(before), &hosts(after), "not known");
@@ -21,13 +21,13 @@ pub(super) fn difference(before: &Cib, then: u64, after: &Cib, now: u64) -> Stri
     text
 }
 
-/// Objects of the configuration, before (`-`) and after (`+`).
+/// Lists the changed configuration objects, before (`-`) and after (`+`).
 fn configuration(before: &Cib, after: &Cib) -> String {
     let mut text = String::new();
     for (touch, object) in merge::touched(before, after) {
         let (old, new) = (show_object(before, &object.id), show_object(after, &object.id));
         if old == new {
-            // Something that the language has no words for.
+            // The crm language cannot express this difference.
             let what = match touch {
                 merge::Touch::Created => "is new",
                 merge::Touch::Changed => "is another",
@@ -44,7 +44,7 @@ fn configuration(before: &Cib, after: &Cib) -> String {
     if text.is_empty() { text } else { format!("Configuration:\n{text}") }
 }
 
-/// What differs between two tables.
+/// Lists the entries that differ between two maps. `none` is the text for a missing entry.
 fn changes(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>, none: &str) -> String {
     let names: std::collections::BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let mut text = String::new();
@@ -63,7 +63,7 @@ fn states(cib: &Cib) -> Vec<Element<'_>> {
     status.into_iter().flat_map(|status| status.children_named("node_state")).collect()
 }
 
-/// How each host stands.
+/// Returns the membership state of each host.
 fn hosts(cib: &Cib) -> BTreeMap<String, String> {
     let state = |state: Element<'_>| {
         let is = |name: &str, wanted: &str| state.attribute(name) == Some(wanted);
@@ -78,7 +78,7 @@ fn hosts(cib: &Cib) -> BTreeMap<String, String> {
     states(cib).into_iter().filter_map(state).collect()
 }
 
-/// Transient attributes, failure counts among them.
+/// Returns the transient attributes, including fail counts.
 fn attributes(cib: &Cib) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for state in states(cib) {
@@ -93,7 +93,7 @@ fn attributes(cib: &Cib) -> BTreeMap<String, String> {
     found
 }
 
-/// Where each primitive runs; instances that are alike are one.
+/// Returns the hosts of each running primitive. The instances of an anonymous clone share one entry.
 fn places(cib: &Cib, now: u64) -> BTreeMap<String, String> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for one in whereabouts(cib, now).into_iter().filter(|one| one.is_primitive && !one.hosts.is_empty()) {

@@ -1,4 +1,4 @@
-//! What the daemons have on record: events, and the transitions that they planned, with what they were given for them.
+//! Reads the history from the daemons: their events, their transitions and the saved transition inputs.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,18 +10,18 @@ use hafen_scheduler::{Whereabouts, whereabouts};
 use crate::crm_node::own_host;
 use crate::output::{self, CrmExit, Failed};
 
-/// The same event, logged by several hosts, has times no further apart.
+/// Largest time difference at which identical events from several hosts count as one.
 const SAME_EVENT_MS: u64 = 5000;
-/// A saved input has the second in which its transition was planned; the event may be told in the next.
+/// Tolerance between a saved input's time and its `plan` event, which may be logged in the next second.
 const SAME_PLAN_SECONDS: u64 = 1;
 
-/// A host whose daemon tells.
+/// A host whose daemon supplied its event log.
 pub(super) struct Witness {
     pub(super) host: String,
     socket: PathBuf,
 }
 
-/// An event, and who logged it.
+/// An event, and the hosts that logged it.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Entry {
     pub(super) event: Event,
@@ -31,32 +31,32 @@ pub(super) struct Entry {
 /// A transition that a host planned.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Transition {
-    /// Who planned it.
+    /// The host that planned it.
     pub(super) host: String,
     pub(super) number: u64,
-    /// Its planning.
+    /// Its `plan` event.
     pub(super) plan: Event,
-    /// How it ended, in a sentence; nothing while it is under way, or where its host stopped.
+    /// The event that ended it. `None` while it runs, or if its host stopped first.
     pub(super) end: Option<Event>,
-    /// How many operations did not end as expected.
+    /// Number of operations that did not end as expected.
     pub(super) failures: usize,
-    /// Whether no later one of that host has its number: a daemon counts from its start.
+    /// Whether this is the host's latest transition with this number. Numbering restarts with the daemon.
     pub(super) is_newest: bool,
 }
 
-/// All that is on record, oldest first.
+/// The recorded history, oldest first.
 pub(super) struct Past {
     pub(super) witnesses: Vec<Witness>,
-    /// Hosts of the cluster that did not tell.
+    /// Cluster hosts that supplied no log.
     pub(super) silent: Vec<String>,
     pub(super) entries: Vec<Entry>,
     pub(super) transitions: Vec<Transition>,
-    /// What each configured resource consists of, by id: itself, its members, its instances.
+    /// For each configured resource, the IDs of the resource itself, its members and its instances.
     parts: BTreeMap<String, Vec<String>>,
 }
 
 impl Past {
-    /// Asks the daemons.
+    /// Fetches the history from the daemons.
     pub(super) fn read() -> Result<Self, Failed> {
         let failed = |error: &hafen_client::ClientError| output::failed_request("the daemon", error);
         let clients = output::connect_all().map_err(|error| failed(&error))?;
@@ -83,7 +83,7 @@ impl Past {
         Ok(Self { witnesses, silent, entries: merged(logs), transitions, parts })
     }
 
-    /// What its host was given for a transition.
+    /// Fetches a transition's saved input from the host that planned it.
     pub(super) fn input(&self, transition: &Transition) -> Result<String, Failed> {
         let gone = || {
             let text = format!(
@@ -103,13 +103,13 @@ impl Past {
         if is_its_own { Ok(xml) } else { Err(gone()) }
     }
 
-    /// The ids under which a resource is told about.
+    /// Returns the IDs under which events may refer to a resource.
     pub(super) fn parts_of(&self, resource: &str) -> Vec<String> {
         self.parts.get(resource).cloned().unwrap_or_else(|| vec![resource.to_owned()])
     }
 }
 
-/// The time that a saved input was planned for, in seconds since 1970.
+/// Returns the time at which a saved input was planned, in seconds since 1970.
 pub(super) fn time_of(xml: &str) -> Option<u64> {
     Cib::parse(xml).ok()?.root().attribute("execution-date")?.trim().parse().ok()
 }
@@ -140,7 +140,7 @@ fn has_failed(event: &Event) -> bool {
     event.kind == "result" && event.result.map_or_else(in_text, |result| result == EventResult::Failed)
 }
 
-/// The transitions of one host's log, in its order.
+/// Extracts the transitions from one host's log, in log order.
 fn transitions_of(log: &[Event]) -> Vec<Transition> {
     let mut found: Vec<Transition> = Vec::new();
     let mut is_open = false;
@@ -169,7 +169,7 @@ fn transitions_of(log: &[Event]) -> Vec<Transition> {
     found
 }
 
-/// The logs in one, in the order of time. What several hosts logged is there once.
+/// Merges the logs in time order. An event that several hosts logged appears once.
 fn merged(logs: Vec<Vec<Event>>) -> Vec<Entry> {
     let mut events: Vec<Event> = logs.into_iter().flatten().collect();
     events.sort_by_key(|event| (event.wall_ms, event.number));
@@ -212,7 +212,7 @@ mod tests {
             event("h", 4, 30, "plan-ended", "transition 1 is complete"),
             event("h", 5, 31, "result", "monitor a on h ended: timed out"),
             event("h", 6, 40, "plan", "transition 2 has 1 steps"),
-            // The daemon was started anew.
+            // The daemon was restarted.
             event("h", 7, 50, "plan", "transition 1 has 2 steps"),
         ];
         let found = transitions_of(&log);

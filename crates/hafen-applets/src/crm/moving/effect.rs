@@ -1,4 +1,4 @@
-//! Where a resource is, and why a move would not change that.
+//! Finds the hosts of a resource, and explains why a move would have no effect.
 
 use hafen_cib::Cib;
 use hafen_scheduler::{Moving, Settling, settle, whereabouts};
@@ -7,7 +7,7 @@ use super::present;
 use crate::crm::shell::Shell;
 use crate::output;
 
-/// Why a move changes nothing now; the CIB has its constraints already.
+/// Returns the reason why a move has no effect now, if so. `with` is the CIB with the move's constraints added.
 pub(super) fn no_effect(shell: &Shell, with: &Cib, moving: &Moving) -> Option<String> {
     let cib = present(shell).ok()?;
     let Moving { resource: id, host, promoted, .. } = moving;
@@ -23,7 +23,7 @@ pub(super) fn no_effect(shell: &Shell, with: &Cib, moving: &Moving) -> Option<St
     }
 }
 
-/// That a resource stays where it is, as the beginning of a sentence.
+/// Returns the start of a sentence stating that the resource was not moved.
 pub(super) fn not_moved(cib: &Cib, id: &str) -> String {
     match hosts_of(cib, id).as_slice() {
         [] => format!("{id} was not moved"),
@@ -31,7 +31,7 @@ pub(super) fn not_moved(cib: &Cib, id: &str) -> String {
     }
 }
 
-/// Where a resource runs, or what is in it.
+/// Returns the hosts that run a resource or any of its members.
 pub(super) fn hosts_of(cib: &Cib, id: &str) -> Vec<String> {
     let all = whereabouts(cib, output::now());
     let mut hosts: Vec<String> = Vec::new();

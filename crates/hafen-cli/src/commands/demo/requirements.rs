@@ -1,4 +1,4 @@
-//! What `hafen demo` needs from the machine, and the guest that it builds there.
+//! Checks the prerequisites of `hafen demo`, and builds its guest system.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -27,12 +27,13 @@ fn find(program: &str) -> Option<PathBuf> {
     std::env::split_paths(&folders).map(|folder| folder.join(program)).find(is_program)
 }
 
-/// Whether a program names a dynamic loader, which the guest does not have. The name is in the first page of an ELF file.
+/// Whether a program needs a dynamic loader, which the guest does not have. The loader's name is in the first page of an ELF
+/// file.
 fn is_dynamic(program: &Path) -> bool {
     fs::read(program).is_ok_and(|bytes| bytes.windows(4).take(4096).any(|word| word == b"/ld-"))
 }
 
-/// Fails with a list of all that is missing.
+/// Checks the prerequisites. The error lists all that are missing.
 pub(super) fn check(has_machines: bool, builds_guest: bool) -> Result<(), LabError> {
     let (mut missing, mut packages) = (Vec::new(), Vec::new());
     if !rustix::process::geteuid().is_root() {
@@ -67,7 +68,7 @@ pub(super) fn guest() -> anyhow::Result<PathBuf> {
     let cache = Path::new(CACHE);
     let (sources, guest) = (cache.join("guest-sources"), cache.join("guest"));
     for folder in [cache, &sources, &guest] {
-        // Root runs and boots what is in there.
+        // Root runs and boots these files, so no other user may be able to write them.
         if fs::metadata(folder).is_ok_and(|found| found.uid() != 0 || found.mode() & 0o022 != 0) {
             let text = format!("users other than root can write to {}: remove it", folder.display());
             return Err(LabError::State(text).into());

@@ -51,7 +51,7 @@ pub(super) fn run(options: &FenceAdd, connection: &Connection) -> anyhow::Result
     Ok(())
 }
 
-/// The device that the options describe, with its parameters, in a cluster of these hosts.
+/// Builds the device from the options and parameters, and validates its targets against `hosts`.
 fn device(options: &FenceAdd, parameters: Vec<String>, hosts: &[NodeEntry]) -> anyhow::Result<Device> {
     let (agent, mut pairs) = fencing::split(&options.agent);
     pairs.extend(parameters);
@@ -74,7 +74,7 @@ fn device(options: &FenceAdd, parameters: Vec<String>, hosts: &[NodeEntry]) -> a
     Ok(device)
 }
 
-/// What a device may fence. Remote nodes have the highest numbers.
+/// Returns the possible targets of a device: hosts and remote nodes. Remote nodes have the highest IDs.
 fn hosts(status: &StatusReport) -> Vec<NodeEntry> {
     let hosts = status.hosts.iter().map(|host| (host.id, &host.name));
     let remotes =

@@ -1,4 +1,4 @@
-//! `hafen fence change` and `hafen fence remove`: the ways back from `hafen fence add`.
+//! `hafen fence change` and `hafen fence remove`.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::arguments::{Connection, FenceChange};
 use crate::exit::WrongInput;
 use crate::target;
 
-/// The device of an id.
+/// Finds a fence device by ID. The error lists the existing devices.
 fn device<'a>(cib: &'a Cib, id: &str) -> anyhow::Result<FencingDevice<'a>> {
     if let Some(device) = cib.fencing_devices().find(|device| device.id() == id) {
         return Ok(device);
@@ -61,7 +61,7 @@ pub(super) fn change(options: &FenceChange, connection: &Connection) -> anyhow::
     Ok(())
 }
 
-/// The configuration with other parameters of a device.
+/// Returns a copy of the CIB with the device's parameters changed. A value of `None` removes the parameter.
 fn changed(before: &Cib, id: &str, changes: &BTreeMap<&str, Option<&str>>) -> anyhow::Result<Cib> {
     let owner = device(before, id)?.resource().element().node();
     let mut after = before.clone();
@@ -100,7 +100,7 @@ pub(super) fn remove(id: &str, force: bool, connection: &Connection) -> anyhow::
     Ok(())
 }
 
-/// What takes a device out, with its constraints and the levels that are its own.
+/// Returns the edits that delete a device, its location constraints and the fencing levels that use only this device.
 fn removal(cib: &Cib, id: &str, force: bool) -> anyhow::Result<Vec<Edit>> {
     let device = device(cib, id)?;
     let others = || cib.fencing_devices().filter(|other| other.id() != id && other.is_enabled());

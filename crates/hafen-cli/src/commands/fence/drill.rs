@@ -48,7 +48,7 @@ pub(super) fn run(
     Ok(exit(&checks))
 }
 
-/// Failure if a device failed, or none was tried.
+/// Returns the exit status: failure if a device failed or none was tested.
 pub(super) fn exit(checks: &[FenceCheck]) -> ExitCode {
     if is_success(checks) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -102,7 +102,7 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
 
 fn render_forecast(host: &str, forecast: &Forecast) -> String {
     let mut text = format!("When {host} is lost:\n");
-    // Fence devices are used wherever they are.
+    // Omit fence devices: they are usable regardless of where they run.
     let told = forecast.resources.iter().filter(|one| one.class != "stonith");
     let lines: String = told.map(fate).collect();
     text += if lines.is_empty() { "  nothing that runs is touched\n" } else { &lines };

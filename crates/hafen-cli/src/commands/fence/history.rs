@@ -10,9 +10,9 @@ use super::super::text::{span, wrapped};
 use crate::arguments::Connection;
 use crate::target;
 
-/// The width that a line keeps to where its text allows.
+/// Target width of a line. A long text may exceed it.
 const COLUMNS: usize = 80;
-/// A day and its time, in UTC.
+/// Format of a date and time in UTC.
 const FORMAT: &str = "%Y-%m-%d %H:%M:%S";
 
 pub(super) fn run(
@@ -36,7 +36,7 @@ pub(super) fn run(
     Ok(())
 }
 
-/// A line for each fencing, and what to do for a host that still waits for one after the last has failed.
+/// Formats one line per fencing. Adds a hint for each host that is still unclean after its last fencing failed.
 fn list(records: &[FenceRecord], unclean: &BTreeSet<String>) -> String {
     let is_alike = |one: &FenceRecord, next: &FenceRecord| {
         has_failed(one)
@@ -54,7 +54,7 @@ fn list(records: &[FenceRecord], unclean: &BTreeSet<String>) -> String {
     text + "`hafen fence history --verbose` shows who asked, and what each device said.\n"
 }
 
-/// A fencing, or the attempts at one that failed alike, in a line: why, where there is room.
+/// Formats a fencing, or a series of identical failed attempts, as one line. The error or cause is added if it fits.
 fn line(attempts: &[FenceRecord]) -> Option<String> {
     let (first, last) = (attempts.first()?, attempts.last()?);
     let times = match attempts.len() {
@@ -74,7 +74,7 @@ fn has_failed(record: &FenceRecord) -> bool {
     matches!(record.outcome, FenceOutcome::Failed | FenceOutcome::TooWeak | FenceOutcome::Unknown)
 }
 
-/// What to do where a fencing failed and the host still waits for one.
+/// Returns a hint if the fencing failed and its target is still unclean.
 fn mend(record: &FenceRecord, unclean: &BTreeSet<String>) -> Option<String> {
     let host = &record.target;
     (has_failed(record) && unclean.contains(host)).then(|| {
@@ -105,7 +105,7 @@ fn took(record: &FenceRecord) -> Option<String> {
     record.ended_ms.map(|ended| format!(" in {}", span(ended.saturating_sub(record.began_ms))))
 }
 
-/// How far a proof can be trusted, in a word.
+/// Describes a proof level in a few words.
 fn proof(level: ProofLevel) -> &'static str {
     match level {
         ProofLevel::None => "nothing is proven",
@@ -115,7 +115,7 @@ fn proof(level: ProofLevel) -> &'static str {
     }
 }
 
-/// A fencing: a line for what and how, then who, why, and what each device said.
+/// Formats a fencing in full: action and result, then the requester, the cause and the reply of each device.
 pub(super) fn render(record: &FenceRecord, unclean: &BTreeSet<String>) -> String {
     let proof = record.proof.map(|level| format!(" ({})", proof(level))).unwrap_or_default();
     let (outcome, took) = (outcome(record.outcome), took(record).unwrap_or_default());

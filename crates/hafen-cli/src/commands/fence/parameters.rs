@@ -1,4 +1,4 @@
-//! The parameters of fence devices, held against what their agents know, and tried out.
+//! Validates the parameters of a fence device against its agent's metadata, and tests the device.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,17 +11,18 @@ use hafen_cib::options::{FENCING_PARAMETERS, fencing_parameter};
 
 use crate::exit::WrongInput;
 
-/// How long a device may take to answer when it is tried.
+/// Timeout of the device test.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
-/// What the cluster takes of a device's parameters, beside those that begin with `pcmk_`.
+/// Device parameters that the cluster itself interprets, besides those that begin with `pcmk_`.
 const OF_CLUSTER: [&str; 3] = ["provides", "stonith-timeout", "priority"];
-/// The beginnings of the names of agents for management cards. A card switches its own host, whichever is asked for.
+/// Name prefixes of the agents for management cards. A card always switches its own host, whichever target is requested.
 const CARD_AGENTS: [&str; 7] =
     ["fence_ipmi", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_idrac", "fence_imm", "fence_redfish"];
 /// The parameters that together select what a device switches.
 const SWITCH_PARAMETERS: [&str; 5] = ["ip", "ipport", "plug", "target", "systems_uri"];
 
-/// That the agent is installed here, gets what it needs, and knows what it is given. With `force` what is wrong is told only.
+/// Checks that the agent is installed here, that no required parameter is missing, and that none is unknown. With `force`,
+/// problems with parameters are only printed.
 pub(super) fn check(agent: &str, parameters: &BTreeMap<String, String>, force: bool) -> anyhow::Result<()> {
     let name = AgentName::new("stonith", None, agent).map_err(|error| WrongInput(error.to_string()))?;
     let metadata = runtime()?.block_on(Agents::default().describe(&name)).map_err(|error| {
@@ -33,7 +34,8 @@ pub(super) fn check(agent: &str, parameters: &BTreeMap<String, String>, force: b
     if problems.is_empty() { Ok(()) } else { refuse_unless(force, &problems.join("; ")) }
 }
 
-/// Refuses a card or outlet that another device has for another host. It would answer, and fencing would switch off the wrong host.
+/// Refuses a card or outlet that another device uses for another host. It would pass the test, and fencing would switch off the
+/// wrong host.
 pub(super) fn check_switch(
     cib: &Cib,
     id: &str,
@@ -59,7 +61,7 @@ pub(super) fn check_switch(
     Ok(())
 }
 
-/// The values of [`SWITCH_PARAMETERS`] and the host, if the device always switches the same thing.
+/// Returns the values of [`SWITCH_PARAMETERS`] and the host list, if the device always switches the same card or outlet.
 fn switch_and_host<'a>(
     agent: &str,
     parameters: &[(&str, &'a str)],
@@ -80,7 +82,7 @@ fn refuse_unless(force: bool, text: &str) -> anyhow::Result<()> {
     Err(WrongInput(format!("{text}. Nothing was changed. --force stores it as it is")).into())
 }
 
-/// Tries a device before it counts, without harm. With `force` it is only told that it does not answer.
+/// Tests a device before it is stored, without switching anything. With `force`, a failure is only printed.
 pub(super) fn try_out(
     device: &str,
     agent: &str,
@@ -96,7 +98,7 @@ pub(super) fn try_out(
     Ok(())
 }
 
-/// Asks the device whether it answers with these parameters. What it says where it does not.
+/// Runs the agent's monitor action with these parameters. Returns the reason of a failure, or `None` if the device replies.
 fn answers(
     device: &str,
     agent: &str,
@@ -116,7 +118,7 @@ fn answers(
             Err(not) => not.outcome,
         }
     });
-    // A device of one host tells by 2 that it is off.
+    // A device for a single host exits with 2 if that host is off.
     let answers = outcome.is_ok() || outcome.status == hafen_agents::OpStatus::Done && outcome.rc.0 == 2;
     let said = || outcome.exit_reason.clone().unwrap_or_else(|| format!("it ended with {}", outcome.rc));
     Ok((!answers).then(said))
@@ -126,7 +128,7 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-/// What is wrong with parameters, in clauses.
+/// Returns a message for each unknown parameter and each missing required one.
 fn problems(agent: &str, parameters: &BTreeMap<String, String>, metadata: &AgentMetadata) -> Vec<String> {
     let is_known = |name: &str| {
         fencing_parameter(name).is_some()
@@ -143,7 +145,7 @@ fn problems(agent: &str, parameters: &BTreeMap<String, String>, metadata: &Agent
         let nearest = hafen_crm::nearest(name, known()).map(|nearest| format!(" (do you mean '{nearest}'?)"));
         format!("{agent} has no parameter '{name}'{}", nearest.unwrap_or_default())
     });
-    // The cluster gives these itself.
+    // The cluster passes these parameters itself.
     let given_by_cluster = |name: &str| matches!(name, "action" | "port" | "plug" | "nodename");
     let is_given = |wanted: &str| parameters.keys().any(|name| name_of_today(name) == name_of_today(wanted));
     let needed = metadata.parameters.iter().filter(|one| one.required && one.default.is_none());

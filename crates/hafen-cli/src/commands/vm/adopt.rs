@@ -23,7 +23,8 @@ pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters:
         .into());
     }
     let mut on_xen = Vec::new();
-    // The hosts were asked before the agent changed. One that is lost since must not keep the machine in maintenance.
+    // Check the hosts only before the agent changes. When an interrupted run is resumed, a host that was lost since must not keep
+    // the VM in maintenance.
     if !plan.is_rewritten {
         let host = this_host()?;
         let survey = Survey::take(&host, &host.corosync_conf()?.nodes(), Some(&cib))?;
@@ -50,7 +51,7 @@ pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters:
     Ok(())
 }
 
-/// Why the new agent would not work on all hosts.
+/// Returns the reason why the new agent would not work on all hosts, if there is one.
 fn obstacle(survey: &Survey, cib: &Cib, plan: &Adoption) -> Option<String> {
     let agent = plan.agent.as_str();
     if let Some(why) = survey.unknown.values().next() {

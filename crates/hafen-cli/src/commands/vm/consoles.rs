@@ -16,7 +16,7 @@ use crate::target;
 /// Ctrl-]
 const ESCAPE: u8 = 0x1d;
 
-/// Connects to a console on the host where the machine runs now.
+/// Connects to a VM's console on the host where the VM runs.
 fn open(vm: &str, kind: ConsoleKind, connection: &Connection) -> anyhow::Result<UnixStream> {
     let mut client = target::connect(connection)?;
     known(&configuration(&mut client)?, vm)?;
@@ -26,7 +26,7 @@ fn open(vm: &str, kind: ConsoleKind, connection: &Connection) -> anyhow::Result<
     Ok(client.console(vm, Some(host), kind)?)
 }
 
-/// Copies without delay, until one side ends or `end` is read. Says whether it was.
+/// Copies without buffering until one side closes or the byte `end` is read. Returns whether `end` was read.
 fn copy(mut from: impl Read, mut to: impl Write, end: Option<u8>) -> bool {
     let mut buffer = [0; 16 << 10];
     while let Ok(length @ 1..) = from.read(&mut buffer) {
@@ -49,7 +49,7 @@ pub(super) fn serial(vm: &str, connection: &Connection) -> anyhow::Result<()> {
         raw.make_raw();
         tcsetattr(io::stdin(), OptionalActions::Now, &raw)?;
     }
-    // After the end of the input, the output goes on.
+    // The output continues after standard input has ended.
     thread::spawn(move || {
         copy(io::stdin(), &typing, Some(ESCAPE)) && typing.shutdown(Shutdown::Both).is_ok()
     });

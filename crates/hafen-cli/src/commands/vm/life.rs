@@ -1,4 +1,4 @@
-//! The commands of `hafen vm` for guests whose definitions the cluster keeps.
+//! The `hafen vm` commands for VMs whose definitions the cluster stores.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -18,7 +18,8 @@ use crate::commands::text::difference;
 use crate::exit::{WrongInput, error_text};
 use crate::target;
 
-/// Shows a change, and makes it unless the user says otherwise. What it leaves out is an error, after the rest is done.
+/// Previews a change, and applies it unless the user declines. Parts that were refused are returned as an error after the rest is
+/// done.
 fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &Previewed) -> anyhow::Result<()> {
     let refused = std::mem::take(&mut change.refused);
     if change.is_empty() {
@@ -67,7 +68,7 @@ pub(super) fn resolve(vm: &str, keep: &str, how: &Previewed, connection: &Connec
     Ok(())
 }
 
-/// Links are not followed: their names are what all hosts have in common.
+/// Makes a path absolute. Symbolic links are not resolved, because only their names are the same on all hosts.
 fn absolute(path: impl AsRef<Path>) -> anyhow::Result<String> {
     let path = std::path::absolute(path).map_err(|error| WrongInput(error.to_string()))?;
     let path: PathBuf = path.components().collect();
@@ -128,9 +129,9 @@ fn read(file: &str) -> anyhow::Result<Guest> {
     Ok(guest.map_err(|why| WrongInput(format!("{file}: {why}")))?)
 }
 
-/// Without words, all guests.
+/// Imports the VMs that `words` names, by domain name or file. Imports all if `words` is empty.
 pub(super) fn import(words: &[String], how: &Previewed, connection: &Connection) -> anyhow::Result<()> {
-    // A disk or a folder that is named like the guest may lie here, so a bare name is never a file.
+    // A disk or folder here may have the VM's name, so a bare name never counts as a file.
     let is_file = |word: &str| {
         word == "-"
             || word.contains('/')
@@ -214,7 +215,8 @@ pub(super) fn edit(
     }
 }
 
-/// `with_disks`: the answer, if it is given already.
+/// Deletes a VM. `with_disks` is set by `--delete-disks` or `--keep-disks`. With `None`, the user is asked if possible, and
+/// otherwise the disks are kept.
 pub(super) fn delete(
     vm: &str,
     with_disks: Option<bool>,

@@ -1,4 +1,4 @@
-//! `crm_mon` that goes on: round after round, and in the background.
+//! `crm_mon` in its continuous modes: refreshing periodically, and in the background.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{HAFEN, outcome, run};
 use crate::daemon::{CIB, FakeDaemon};
 
-/// Waits for what comes in its own time.
+/// Polls for up to a minute until `look` returns a value.
 fn awaited<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     for _ in 0..600 {
         if let Some(found) = look() {
@@ -32,7 +32,7 @@ fn crm_mon_shows_the_state_again_and_again() {
         command.env("HAFEN_SOCKET", daemon.socket()).stdout(Stdio::piped()).spawn().expect("runs");
     let lines = BufReader::new(shown.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
     let rounds = lines.filter(|line| line == "  * 2 nodes configured").take(3).count();
-    // `timeout` passes it on.
+    // `timeout` forwards the signal.
     terminate(shown.id());
     let status = shown.wait().expect("it ends");
     assert_eq!(rounds, 3);
@@ -61,7 +61,7 @@ fn crm_mon_goes_on_in_the_background() {
     awaited("the page of another round", is_page);
     terminate(process);
     let status = format!("/proc/{process}/status");
-    // Nobody may have asked how it ended.
+    // The process may remain a zombie, since nothing is sure to reap it.
     awaited("its end", || match std::fs::read_to_string(&status) {
         Ok(text) => text.contains("State:\tZ").then_some(()),
         Err(_) => Some(()),

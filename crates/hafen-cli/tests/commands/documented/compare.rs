@@ -1,4 +1,4 @@
-//! Whether two tools did the same.
+//! Compares the outcome of Debian's tool with that of ours.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +7,10 @@ use regex_lite::Regex;
 
 use super::stage::{Files, Outcome};
 
-/// Exit statuses after which all that is printed are words about the call: it is not understood, or reaches no cluster.
+/// Exit statuses for a usage error and for no connection. After them the output is only an error message, and may differ.
 const WORDS_ALONE: [i32; 2] = [64, 102];
 
-/// What differs, for people; nothing where the same was done. Letter by letter where that is asked for.
+/// Describes the differences, or returns `None` if there are none. With `exactly`, the printed text must be identical.
 pub(crate) fn difference(command: &str, theirs: &Outcome, ours: &Outcome, exactly: bool) -> Option<String> {
     let mut text = String::new();
     if theirs.status != ours.status {
@@ -36,19 +36,19 @@ pub(crate) fn difference(command: &str, theirs: &Outcome, ours: &Outcome, exactl
     (!text.is_empty()).then_some(text)
 }
 
-/// What a file says, however its XML is laid out.
+/// Returns a file's content, with its XML layout normalised.
 fn stored(files: &Files, name: &str) -> String {
     let Some(content) = files.get(name) else { return "(there is none)\n".to_owned() };
     let text = String::from_utf8_lossy(content);
     masked(&Document::parse(&text).map_or_else(|_| text.into_owned(), |document| document.to_xml()))
 }
 
-/// Without what changes from run to run, and what Debian's tells of its upgrading of old schemas.
+/// Masks what varies between runs, and drops the debug lines that Debian's tools print when they upgrade an old schema.
 fn masked(text: &str) -> String {
     let lines = text.split_inclusive('\n').filter(|line| !line.starts_with("DEBUG: "));
     let text: String = lines.collect();
     let time = Regex::new(r"\d\d:\d\d:\d\d(\.\d+)?|\b1[789]\d{8}\b").expect("a pattern");
-    // Which number an action has in its transition is nobody's matter.
+    // An action's number within its transition does not matter.
     let action = Regex::new(r"Pretending action \d+").expect("a pattern");
     action.replace_all(&time.replace_all(&text, "NOW"), "Pretending action").into_owned()
 }
@@ -57,11 +57,11 @@ fn masked(text: &str) -> String {
 fn options(help: &str) -> BTreeSet<&str> {
     let option = Regex::new(r"(?m)^ +(?:-\S, )?--([a-z][a-z0-9-]+)").expect("a pattern");
     let options = option.captures_iter(help).filter_map(|found| found.get(1)).map(|name| name.as_str());
-    // A part of the help is the whole of ours.
+    // Our help is not split into parts, so skip the `--help-*` options.
     options.filter(|name| !name.starts_with("help-")).collect()
 }
 
-/// The words that stand in the cluster's configuration and state, too, and the numbers: how often each.
+/// Returns the numbers in the text, and the words that also occur in the CIB's attribute values. Sorted, with duplicates.
 fn facts(text: &str, outcome: &Outcome) -> Vec<String> {
     let cib = outcome.files.get("cib.xml").map(|cib| String::from_utf8_lossy(cib)).unwrap_or_default();
     let value = Regex::new("=\"([^\"]*)\"").expect("a pattern");

@@ -1,4 +1,4 @@
-//! Reads the examples out of the documentation that the oracle has installed.
+//! Extracts the examples from the documentation installed in the oracle.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use regex_lite::Regex;
 
-/// The programs that are ours, too.
+/// Pacemaker's tools that Hafen also provides.
 pub(crate) const TOOLS: &[&str] = &[
     "attrd_updater",
     "cibadmin",
@@ -32,16 +32,16 @@ pub(crate) const TOOLS: &[&str] = &[
 ];
 const BOOKS: &[&str] = &["Pacemaker_Administration", "Pacemaker_Explained"];
 
-/// What stands together in a document.
+/// Content of one example.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Body {
-    /// Commands, which are typed one after the other.
+    /// Commands to run in sequence.
     Commands(Vec<String>),
     /// A part of a configuration, or a whole one.
     Snippet(String),
 }
 
-/// An example, and where it stands: the book, the section, which of the section's.
+/// An example. Its name gives the document, the section and its number within the section.
 #[derive(Debug)]
 pub(crate) struct Example {
     pub(crate) name: String,
@@ -59,7 +59,7 @@ pub(crate) fn examples(root: &Path) -> Vec<Example> {
     examples
 }
 
-/// The commands in the examples of a manual page, each by itself.
+/// Returns each command in a man page's EXAMPLES section as a separate example.
 fn manual_page(root: &Path, tool: &str) -> Vec<Example> {
     let page = root.join(format!("usr/share/man/man8/{tool}.8.gz"));
     let output = Command::new("zcat").arg(&page).output().expect("zcat runs");
@@ -95,7 +95,7 @@ fn book_examples(book: &str, html: &str) -> Vec<Example> {
     examples
 }
 
-/// The text between the tags.
+/// Strips HTML tags and decodes entities.
 fn text(html: &str) -> String {
     let tags = Regex::new("<[^>]*>").expect("a pattern");
     let text = tags.replace_all(html, "");
@@ -113,7 +113,7 @@ fn body(text: &str) -> Option<Body> {
     (!commands.is_empty()).then_some(Body::Commands(commands))
 }
 
-/// The command that is typed in this line, where it calls one of the tools.
+/// Returns the command in this line, without its prompt, if it calls one of the tools.
 fn command(line: &str) -> Option<String> {
     let prompt = Regex::new(r"^[a-z]*(-[0-9.]+)?(\[[a-z]+\])? *# *").expect("a pattern");
     let command = prompt.replace(line, "").trim_end().to_owned();

@@ -1,4 +1,4 @@
-//! Puts a part of a configuration where it belongs, into a cluster that has what it refers to.
+//! Embeds an XML snippet in a CIB, and builds a cluster with the objects that it refers to.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -7,7 +7,7 @@ use regex_lite::Regex;
 
 use super::stage::Files;
 
-/// What stands around an element, by its name. The sections themselves stand in the configuration.
+/// Enclosing elements for each element name, outermost first.
 const PLACES: &[(&str, &[&str])] = &[
     ("cib", &[]),
     ("configuration", &["cib"]),
@@ -50,12 +50,12 @@ const PLACES: &[(&str, &[&str])] = &[
         &["cib", "status", "node_state id=\"1\" uname=\"node1\"", "lrm id=\"1\"", "lrm_resources"],
     ),
 ];
-/// Around a rule that asks for a resource's or an operation's type.
+/// Enclosing elements for a rule with a resource or operation expression.
 const DEFAULTS: &[&str] = &["cib", "configuration", "op_defaults", "meta_attributes id=\"defaults\""];
-/// When rules are asked for: a Monday morning in March.
+/// Time at which rules are evaluated: a Monday morning in March.
 const DATE: &str = "2005-03-07 10:30:00Z";
 
-/// The files to begin with, and the commands, of this snippet; none where it is no part of a configuration.
+/// Returns the initial files and the commands for a snippet, or `None` if it is not part of a CIB.
 pub(crate) fn played(snippet: &str) -> Option<(Files, Vec<String>)> {
     let snippet = snippet.trim_start();
     let name =
@@ -82,13 +82,13 @@ pub(crate) fn played(snippet: &str) -> Option<(Files, Vec<String>)> {
     Some((files.map(|(name, text)| (name.to_owned(), text.into_bytes())).into(), commands))
 }
 
-/// What the pattern's group finds, each once.
+/// Returns the distinct matches of the pattern's first group.
 fn found(pattern: &str, text: &str) -> BTreeSet<String> {
     let pattern = Regex::new(pattern).expect("a pattern");
     pattern.captures_iter(text).map(|found| found[1].to_owned()).collect()
 }
 
-/// Two hosts and those that the snippet names; the resources that it names and does not have itself.
+/// Returns a CIB with two hosts, the hosts that the snippet names, and the resources that it refers to but does not define.
 fn cluster(snippet: &str) -> String {
     let mut hosts = found(r#" (?:node|target)="([^"]+)""#, snippet);
     hosts.extend(["node1".to_owned(), "node2".to_owned()]);

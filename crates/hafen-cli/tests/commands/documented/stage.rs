@@ -1,4 +1,4 @@
-//! A folder in the oracle's root, in which Debian's tools and ours run in turn, with the same path, agents and users.
+//! A folder in the oracle's chroot where Debian's tools and ours run in turn, with the same path, agents and users.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,17 +8,17 @@ use std::process::{Command, Stdio};
 
 use super::documents::TOOLS;
 
-/// No command may take longer, in seconds. Debian's tries for 18 seconds to reach a cluster before it fences.
+/// Timeout of a command, in seconds. Debian's tool tries to reach a cluster for 18 seconds before it fences.
 const LIMIT: &str = "40";
-/// The host of the example's cluster on which all commands are typed.
+/// Host of the example cluster on which all commands run.
 const HOST: &str = "sles-1";
-/// Takes that host's name and goes into the oracle's root.
+/// Script that sets the host name and enters the oracle's chroot.
 const ENTER: &str = "echo \"$0\" > /proc/sys/kernel/hostname; exec chroot \"$@\"";
 
-/// What a folder holds, by name.
+/// Contents of a folder's files, by relative path.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
-/// How a command ended, what it printed and what it left.
+/// Exit status and output of a command, and the files that it left.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) status: Option<i32>,
@@ -27,14 +27,13 @@ pub(crate) struct Outcome {
     pub(crate) files: Files,
 }
 
-/// Whose tools run.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Tools {
     Debians,
     Ours,
 }
 
-/// Our tools in the oracle's root, for as long as this lives.
+/// Our tools, installed in the oracle's chroot until this is dropped.
 pub(crate) struct Stage {
     root: PathBuf,
     folder: tempfile::TempDir,
@@ -53,7 +52,7 @@ impl Stage {
         stage
     }
 
-    /// Runs a command by `sh` in a folder of that name with these files.
+    /// Runs a command with `sh` in a fresh folder `name` that holds these files.
     pub(crate) fn run(&self, name: &str, files: &Files, tools: Tools, command: &str) -> Outcome {
         let folder = self.folder.path().join(name);
         if folder.exists() {

@@ -1,18 +1,19 @@
-//! What is said of examples, by name.
+//! Parser of `documented/table`, which has notes on examples by name.
 
-/// What is said of one example.
+/// Notes on one example.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
     pub(crate) name: String,
-    /// The commands to play instead of those that are printed.
+    /// Commands to run instead of the documented ones.
     pub(crate) played: Vec<String>,
-    /// Why it is not played.
+    /// Reason why the example is skipped.
     pub(crate) left_out: Option<String>,
-    /// Why ours differs.
+    /// Reason why our result differs.
     pub(crate) differs: Option<String>,
 }
 
-/// An example's name stands at the beginning of a line; below it, indented: `$ COMMAND`, `left out: CAUSE`, `differs: CAUSE`.
+/// Parses the table. An entry is an example's name at the start of a line, followed by indented lines: `$ COMMAND`,
+/// `left out: CAUSE`, `differs: CAUSE`.
 pub(crate) fn entries(table: &str) -> Vec<Entry> {
     let mut entries: Vec<Entry> = Vec::new();
     for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {

@@ -1,10 +1,10 @@
-//! The level `history`, on what a daemon has on record.
+//! The crm shell's `history` level, on the events of a fake daemon.
 
 use std::process::Command;
 
 use crate::daemon::FakeDaemon;
 
-/// What a call printed on both ways, and whether it succeeded.
+/// Returns whether the command succeeded, and its stdout followed by its stderr.
 fn crm(daemon: &FakeDaemon, words: &[&str]) -> (bool, String) {
     let output = Command::new("timeout")
         .args(["60", env!("CARGO_BIN_EXE_hafen"), "crm", "history"])
@@ -88,7 +88,7 @@ fn a_transition_is_decided_again() {
     assert!(refused(&["transition", "7"]).contains("no transition 7 is on record"));
     assert!(refused(&["transition", "host2/2"]).contains("no transition host2/2"));
     assert!(refused(&["transition", "x"]).contains("'x' is not a transition"));
-    // The file of this number is that of another transition.
+    // The saved input with this number belongs to another transition.
     assert!(refused(&["transition", "1"]).contains("not kept any more"));
 }
 

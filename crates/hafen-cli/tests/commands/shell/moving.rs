@@ -1,11 +1,11 @@
-//! Moving: what is said of the constraint, `--once` as far as it is decided beforehand, and the reminders.
+//! Moving resources: the message about the constraint, the checks before a move with `--once`, and the reminders in the status.
 
 use std::fs;
 use std::process::{Command, Stdio};
 
 use crate::common::Cluster;
 
-/// Three hosts; `d` and both members of `g` run on node1, and stick with 100 each.
+/// Returns a cluster of three hosts. `d` and both members of `g` run on node1, each with a stickiness of 100.
 fn running(constraints: &str) -> Cluster {
     let record = |id: &str, operation: &str, rc: u32| {
         format!(
@@ -40,7 +40,7 @@ fn location(id: &str, resource: &str, host: &str, score: &str) -> String {
     format!(r#"<rsc_location id="{id}" rsc="{resource}" node="{host}" score="{score}"/>"#)
 }
 
-/// What is refused, with nothing changed; what it says on standard error.
+/// Runs a command that must fail without changing the CIB, and returns its stderr.
 fn refused(cluster: &Cluster, words: &str) -> String {
     let before = cluster.cib();
     let said = cluster.crm(words);
@@ -120,14 +120,14 @@ fn once_is_refused_where_the_policy_moves_it_back() {
         ),
         "{told}"
     );
-    // The ledger: both scores, and what they are made of.
+    // The message shows both hosts' scores and their components.
     for part in
         ["Scores of d:", "node1", "200", "location constraint home", "node2", "100", "resource-stickiness"]
     {
         assert!(told.contains(part), "{part}: {told}");
     }
     assert!(!told.contains("moves to node1"), "nothing was moved: {told}");
-    // A group sticks with all its members.
+    // A group's stickiness is the sum of its members'.
     let home = location("home", "g", "node1", "300");
     let told = refused(&running(&home), "resource move g node2 --once");
     assert!(told.contains("g was not moved and still runs on node1") && told.contains("home"), "{told}");
@@ -151,7 +151,7 @@ fn once_is_refused_where_it_never_gets_there() {
 
 #[test]
 fn once_needs_a_host_and_a_cluster() {
-    // What is weaker than the stickiness does not call it back.
+    // A preference weaker than the stickiness does not move the resource back.
     let cluster = running(&location("home", "d", "node1", "50"));
     let told = refused(&cluster, "resource move d node2 --once");
     assert!(told.contains("nothing is changed") && told.contains("behind a file"), "{told}");
@@ -163,7 +163,7 @@ fn once_needs_a_host_and_a_cluster() {
     assert!(refused(&cluster, "resource move d node2 --timeout 5m").contains("goes with it alone"));
 }
 
-/// What the shell prints at a terminal.
+/// Returns the shell's output at a terminal.
 fn at_terminal(cluster: &Cluster, words: &str) -> String {
     let command = format!("{} crm {words}", env!("CARGO_BIN_EXE_hafen"));
     let mut script = Command::new("script");
@@ -184,7 +184,7 @@ fn status_reminds_of_what_is_left_and_says_how_to_clear_it() {
     cluster.done("resource move d node2");
     cluster.done("resource ban g node3 --until 2h");
     let shown = at_terminal(&cluster, "status");
-    // Scripts read what does not go to a terminal.
+    // Scripts parse output that is not sent to a terminal, so it has no reminder.
     assert!(!cluster.done("status").contains("Left over"));
     let cib = cluster.cib();
     let end = cib.split_once("end=\"").and_then(|(_, rest)| rest.split_once('"')).expect("an end").0;
@@ -195,7 +195,7 @@ fn status_reminds_of_what_is_left_and_says_how_to_clear_it() {
         )),
         "{shown}"
     );
-    // Programs read the other forms, and some read only a part.
+    // Programs parse the other formats, and some ask for only a part of the status.
     for words in ["status --output-as=xml", "status --output-as=html", "status --exclude=resources"] {
         assert!(!at_terminal(&cluster, words).contains("Left over"), "{words}");
     }

@@ -48,7 +48,7 @@ impl Host {
         host
     }
 
-    /// For actions that use up their time.
+    /// Sets a short timeout, for actions that run until it expires.
     pub(crate) fn hurried(&self) -> Self {
         self.with("CRM_meta_timeout", "600")
     }

@@ -154,7 +154,7 @@ fn wrong_parameters_fail_a_start_but_no_stop() {
     ] {
         let [a, _] = hosts();
         let wrong = a.with(name, value);
-        // Only a parameter that says which guest is meant keeps it down.
+        // Only an invalid parameter that identifies the VM prevents the start.
         let status = if ["xmfile", "name"].contains(&name) { 6 } else { 0 };
         wrong.says("start", status, name).gives("validate-all", 6).gives("stop", 0).gives("monitor", 7);
         a.gives("start", 0);

@@ -1,4 +1,4 @@
-//! Migrations: whole, refused and broken.
+//! Migrations that complete, are refused or are interrupted.
 
 use hafen_protocol::handover::Found;
 

@@ -77,7 +77,7 @@ impl Http {
 }
 
 /// Starts mail servers in a host: port 25 without TLS, 465 with it, 587 with STARTTLS. Writes `cert.pem` into the folder, and
-/// returns all that clients say.
+/// returns a buffer of all that clients send.
 pub(crate) fn smtp(lab: &Lab, host: &str, folder: &Path) -> Arc<Mutex<String>> {
     let words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem -out cert.pem -subj /CN=mock \
                  -addext subjectAltName=IP:127.0.0.1";

@@ -93,7 +93,7 @@ pub(super) fn events(
     let last = last.map(|id| format!("last-event-id: {id}\r\n")).unwrap_or_default();
     // HTTP/1.0 has no chunks to decode.
     write!(stream, "GET /api/v1/cluster/live HTTP/1.0\r\ncookie: {session}\r\n{last}\r\n").expect("asked");
-    // Pulses never end: a missing event must not hang the test.
+    // Keep-alive messages never end, so limit the lines: a missing event must not hang the test.
     let mut lines = BufReader::new(stream).lines().map_while(Result::ok).take(500);
     std::iter::from_fn(move || {
         let id = lines.find_map(|line| line.strip_prefix("id: ")?.parse().ok())?;

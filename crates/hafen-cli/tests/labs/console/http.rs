@@ -1,10 +1,10 @@
-//! A client for HTTP as small as the tests need it.
+//! A minimal HTTP client for the tests.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// What a server answered.
+/// An HTTP response.
 #[derive(Debug, Default)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -13,14 +13,13 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// The value of a header.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
         lines.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| value)
     }
 }
 
-/// A request, and the headers beside those that every request has.
+/// Sends a request such as `GET /`, with `headers` in addition to the standard ones.
 pub(crate) fn ask(server: SocketAddr, request: &str, headers: &[(&str, &str)], body: &str) -> Answer {
     let mut stream = TcpStream::connect(server).expect("it listens");
     stream.set_read_timeout(Some(Duration::from_secs(90))).expect("a time limit");
@@ -30,7 +29,7 @@ pub(crate) fn ask(server: SocketAddr, request: &str, headers: &[(&str, &str)], b
         "{request} HTTP/1.1\r\nhost: {server}\r\nconnection: close\r\ncontent-length: {length}\r\n{more}\r\n"
     );
     let mut answer = Vec::new();
-    // A server that refuses what is too long does not read all of it.
+    // A server that refuses an oversized request does not read all of it.
     let _ = stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body.as_bytes()));
     let _ = stream.read_to_end(&mut answer);
     let text = String::from_utf8_lossy(&answer).into_owned();

@@ -1,4 +1,4 @@
-//! A stand-in for the daemon of a cluster with many machines.
+//! A fake daemon of a cluster with many VMs.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write};

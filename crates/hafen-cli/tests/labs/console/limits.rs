@@ -14,7 +14,7 @@ use super::http::ask;
 use super::{Console, JSON, eventually, hafen, operations, settled};
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
 
-/// `host1` is missing, so that no request confirms its fencing.
+/// Strings for random requests. `host1` is left out, so that no request confirms its fencing.
 const TEXTS: [&str; 10] = [
     "vm1",
     "2h",
@@ -102,7 +102,7 @@ fn random_requests_are_answered_and_no_fault_of_the_server() {
     let mut accepted = BTreeSet::new();
     for _ in 0..80 {
         for (method, path, operation) in operations(&mut || one_of(&mut dice, &IN_PATHS).to_owned()) {
-            // A stream has no end, and the session is needed.
+            // Skip the stream, which never ends, and the log-out, which would end the session.
             if path.ends_with("/live") || path.ends_with("/log-out") {
                 continue;
             }
@@ -126,12 +126,12 @@ fn random_requests_are_answered_and_no_fault_of_the_server() {
     assert!(accepted.len() >= 10, "too few requests got past the parser: {accepted:?}");
     let growth = console.memory_kib("RssAnon").saturating_sub(before);
     assert!(growth < GROWTH_KIB_MAXIMUM, "it grew by {growth} KiB");
-    // Nothing of that has cut power or changed the configuration.
+    // None of the requests has cut power or changed the configuration.
     let text = hafen(&lab, "config history");
     assert!(!text.contains("console at"), "{text}");
 }
 
-/// Sends the start of a request, then `drip` once a second. The answer; `None` if the connection stays open.
+/// Sends the start of a request, then `drip` once a second. Returns the response, or `None` if the connection stays open.
 fn send_slowly(console: &Console, start: &str, drip: &str) -> Option<String> {
     let mut stream = TcpStream::connect(console.address).expect("it listens");
     stream.set_read_timeout(Some(Duration::from_secs(1))).expect("a time limit");
@@ -209,7 +209,7 @@ fn exhaust(mut console: Console) {
     assert!(!console.process.wait().expect("it ends").success());
 }
 
-/// The console is stopped, choked, killed and runs out of memory while somebody looks: the daemon goes on as if there were none.
+/// The daemon is unaffected when a console in use is stopped, clogged by clients, killed or out of memory.
 #[test]
 fn the_cluster_does_not_notice_what_happens_to_the_console() {
     if !can_hold_a_lab() {
@@ -233,7 +233,7 @@ fn the_cluster_does_not_notice_what_happens_to_the_console() {
     let mut begin = [0; 2_000];
     first.read_exact(&mut begin).expect("a picture");
     assert!(String::from_utf8_lossy(&begin).contains("event: picture"));
-    // A hundred pages that do not read what they are told.
+    // A hundred clients that never read their event streams.
     let pages: Vec<TcpStream> = (0..100).map(|_| listen()).collect();
     let change = |value: u8| {
         shell(

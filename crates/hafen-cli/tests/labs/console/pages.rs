@@ -13,7 +13,7 @@ use super::{Console, PASSWORD, large, settled};
 use crate::stand::Stand;
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, shell, up};
 
-/// Whether there is what the tests of the pages need. Skips the test if not.
+/// Whether the browser tests' dependencies are installed. Skips the test if not.
 fn has_browser() -> bool {
     hafen_testing::require_file(ui().join("node_modules"))
 }
@@ -22,7 +22,7 @@ fn ui() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../ui")
 }
 
-/// Uses the pages as people do.
+/// Runs a file of browser tests against the console. `more` is an extra environment variable.
 fn browse(tests: &str, console: &Console, more: (&str, &Path)) {
     let mut node = Command::new("node");
     node.args(["--test-reporter=spec", tests]).current_dir(ui()).env("HAFEN", EXECUTABLE).env(more.0, more.1);
@@ -31,7 +31,7 @@ fn browse(tests: &str, console: &Console, more: (&str, &Path)) {
     assert!(node.status().expect("node").success(), "{tests}");
 }
 
-/// A machine that is dragged to another host is still in the same boot.
+/// Also checks that a VM dragged to another host migrates live, without a reboot.
 #[test]
 fn pages_in_a_browser() {
     if !can_hold_a_lab() || !has_browser() {
@@ -109,7 +109,7 @@ pub(crate) fn with_hosts(count: u32, tests: &str) {
     browse(tests, &Console::start(&lab, "host1"), ("HAFEN_LAB", lab.layout().root()));
 }
 
-/// Runs tests against two hosts with Corosync, libvirt and ifupdown. Only host1's libvirt knows the guest vm1.
+/// Runs tests against two hosts with Corosync, libvirt and ifupdown. Only host1's libvirt knows the VM vm1.
 pub(crate) fn with_real_hosts(tests: &str) {
     let Some(stand) = has_browser().then(|| Stand::cluster(2)).flatten() else { return };
     for n in 1..=2 {
@@ -126,21 +126,21 @@ pub(crate) fn with_real_hosts(tests: &str) {
     browse(tests, &Console::start(&stand.lab, "host1"), ("HAFEN_LAB", stand.lab.layout().root()));
 }
 
-/// Runs tests against three hosts with three guests. The console of host1 offers that of host2 when it is cut off.
+/// Runs tests against three hosts with three VMs. When host1's console is cut off, it offers that of host2.
 pub(crate) fn with_guests(tests: &str) {
     if !can_hold_a_lab() || !has_browser() {
         return;
     }
     let Some(guest) = guest() else { return };
     let place = Place::new();
-    // A host is not fenced while a test keeps its daemon down.
+    // The long timeout keeps a host from being fenced while a test keeps its daemon down.
     let spec = LabSpec { vms: 3, guest_dir: Some(guest), daemon_restart_timeout_ms: 600_000, ..hosts(3) };
     let (lab, _lease) = up(&place, spec);
     wait_for_guests(&lab);
     let root = lab.layout().root();
     let other = Console::start(&lab, "host2");
     let console = Console::of(&root.join("accounts"), |command| {
-        // Under another name, so that the browser keeps the two cookies apart.
+        // Use another host name, so that the browser keeps the two cookies apart.
         let other = format!("host2=http://localhost:{}/", other.address.port());
         command.args(["--other", &other, "--host", "host1", "--lab"]).arg(root)
     });

@@ -21,7 +21,7 @@ fn session(console: &Console, user: &str) -> String {
     answer.header("set-cookie").and_then(|cookie| cookie.split(';').next()).expect("a session").to_owned()
 }
 
-/// Plays a request. Of a stream or a WebSocket, the first message counts as the answer.
+/// Sends a request. For a stream or a WebSocket, the first message counts as the response.
 fn play(console: &Console, user: &str, cookie: &str, request: &str, body: &Value) -> Answer {
     let message = |status, body| Answer { status, body, ..Answer::default() };
     let answer = match request.rsplit('/').next() {

@@ -13,7 +13,7 @@ fn oracle(file: &str) -> Option<PathBuf> {
     hafen_testing::require_oracle(file).map(|root| root.join(file))
 }
 
-/// Gives the hosts an agent, and the functions that it shares with others.
+/// Installs an agent for the lab's hosts, with the shared OCF shell functions. `change` edits the text of the agent's files.
 fn install(lab: &Lab, provider: &str, files: &[PathBuf], change: impl Fn(&str) -> String) {
     use std::os::unix::fs::PermissionsExt as _;
     let (agents, shared) =
@@ -39,7 +39,7 @@ fn hafen(lab: &Lab, host: &str, line: &str) -> String {
     shell(lab, host, &format!("{EXECUTABLE} {line} 2>&1; echo \"[$?]\""))
 }
 
-/// What a command prints in the end, within a minute.
+/// Repeats a command for about a minute until `is_it` accepts its output, and returns that.
 fn until(lab: &Lab, host: &str, line: &str, is_it: impl Fn(&str) -> bool) -> String {
     let mut last = String::new();
     for _ in 0..240 {
@@ -60,7 +60,8 @@ const DUMMY: &str = r#"<primitive id="d" class="ocf" provider="pacemaker" type="
 <nvpair id="d-s" name="state" value="/run/d.state"/><nvpair id="d-f" name="fake" value="one"/></instance_attributes><operations>
 <op id="d-o" name="monitor" interval="1s" on-fail="standby"/></operations></primitive>"#;
 
-/// What the agent can take while it runs is reloaded, anything else restarts it; a failure with on-fail=standby empties the host.
+/// Changing a reloadable parameter reloads the resource, and any other change restarts it. A failure with on-fail=standby drains
+/// the host.
 #[test]
 fn debians_dummy_is_reloaded_and_its_failure_obeyed() {
     let Some(dummy) = oracle("usr/lib/ocf/resource.d/pacemaker/Dummy") else {
@@ -99,7 +100,7 @@ fn debians_dummy_is_reloaded_and_its_failure_obeyed() {
     until(&lab, host, "crm_resource -W -r d", |told| told.contains(other));
     let shown = hafen(&lab, host, "crm_mon -1");
     assert!(shown.contains(&format!("Node {host}: standby (on-fail)")), "{shown}");
-    // What is taken out of the configuration is stopped with the parameters that it had.
+    // A deleted resource is stopped with the parameters that it had.
     hafen(&lab, host, "crm_resource --wait -T 60s");
     assert_eq!(shell(&lab, other, "ls /run/*.state"), "/run/other.state");
     assert_eq!(hafen(&lab, host, "cibadmin -D -o resources -X '<primitive id=\"d\"/>'"), "[0]");
@@ -120,8 +121,8 @@ fn drbd(state: &Path) -> String {
     )
 }
 
-/// Debian's agent for DRBD, unchanged but for the place of `/proc/drbd`, with recorded answers of the tools
-/// (`support/drbd/tool`): one host is promoted, by the score that the agent gives, and the other one when that host is lost.
+/// Runs Debian's DRBD agent, unchanged except for the path of `/proc/drbd`, with recorded output of the DRBD tools
+/// (`support/drbd/tool`). One host is promoted by the agent's score, and the other when the first is lost.
 #[test]
 fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
     let folder = "opt/drbd-utils/usr/lib/ocf/resource.d/linbit";
@@ -152,7 +153,7 @@ fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
     let promoted = if told.contains("host1 Promoted") { "host1" } else { "host2" };
     let other = if promoted == "host1" { "host2" } else { "host1" };
     let calls = |host: &str| fs::read_to_string(state.join(format!("{host}.calls"))).unwrap_or_default();
-    // Who is to be promoted counts as promoted already, as with Pacemaker.
+    // As in Pacemaker, an instance that is about to be promoted is already shown as promoted, so wait.
     hafen(&lab, "host3", "crm_resource --wait -T 60s");
     let promotions = |host: &str| calls(host).contains(" primary data");
     let all = || {

@@ -1,4 +1,4 @@
-//! The crm shell and a cluster that fails under it.
+//! The crm shell on a running cluster, including a coordinator that dies during a commit.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -9,11 +9,11 @@ use hafen_lab::Lab;
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
 
-/// Resources of the configuration that is committed.
+/// Number of resources in the committed configuration.
 const RESOURCES: usize = 300;
 const WAIT: Duration = Duration::from_secs(60);
 
-/// Waits until all hosts belong to a cluster, and tells its coordinator.
+/// Waits until all hosts are online with quorum, and returns the coordinator.
 fn coordinator(lab: &Lab) -> String {
     let deadline = Instant::now() + WAIT;
     loop {
@@ -31,7 +31,7 @@ fn coordinator(lab: &Lab) -> String {
     }
 }
 
-/// The values that the resources have.
+/// Returns the number of `fake` parameters in the CIB, and their distinct values.
 fn values(lab: &Lab) -> (usize, BTreeSet<String>) {
     let xml = lab.client("host1", WAIT).and_then(|mut client| Ok(client.cib(false)?)).expect("the CIB");
     let cib = hafen_cib::Cib::parse(&xml).expect("a CIB");
@@ -41,7 +41,7 @@ fn values(lab: &Lab) -> (usize, BTreeSet<String>) {
     (values.len(), values.into_iter().collect())
 }
 
-/// A commit of the shell at host1, which begins.
+/// Starts a commit on host1 that sets `fake` of all resources to `value`.
 fn commit(lab: &Lab, value: usize) -> std::process::Child {
     let mut text = String::from("configure\nproperty maintenance-mode=true\n");
     for number in 0..RESOURCES {
@@ -62,7 +62,7 @@ fn commit(lab: &Lab, value: usize) -> std::process::Child {
     child
 }
 
-/// A commit while the coordinator's daemon is killed counts whole or not at all, and once it is said to be made it stays.
+/// A commit is atomic even if the coordinator's daemon is killed, and an acknowledged commit is never lost.
 #[test]
 fn a_commit_is_whole_or_not_made_whoever_dies() {
     if !can_hold_a_lab() {
@@ -79,7 +79,7 @@ fn a_commit_is_whole_or_not_made_whoever_dies() {
         let victim = coordinator(&lab);
         let child = commit(&lab, value);
         std::thread::sleep(Duration::from_millis(delay_ms));
-        // One that was killed the last time may not be back yet.
+        // The daemon that was killed in the last round may not be back yet.
         let deadline = Instant::now() + WAIT;
         while lab.kill_processes(&victim, &["daemon"]).expect("a process list") == 0 {
             assert!(Instant::now() < deadline, "{victim} has no daemon");
@@ -105,7 +105,7 @@ fn a_commit_is_whole_or_not_made_whoever_dies() {
     assert_eq!(values(&lab).1, BTreeSet::from(["9".to_owned()]));
 }
 
-/// The names of old versions that the shell has put into a running cluster are translated there.
+/// Legacy names that the shell has put into a running cluster are translated there.
 #[test]
 fn old_names_are_translated_in_a_running_cluster() {
     if !can_hold_a_lab() {

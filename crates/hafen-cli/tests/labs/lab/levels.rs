@@ -1,11 +1,11 @@
-//! The shell's levels on a cluster that runs.
+//! The crm shell's levels on a running cluster.
 
 use std::process::Command;
 use std::time::Duration;
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};
 
-/// A copy is made of the cluster, changed, and committed; the cluster goes on from that. What hafen does, the levels reach.
+/// Creates a shadow copy of the cluster, changes it and commits it. Also checks that the levels reach hafen's own commands.
 #[test]
 fn a_copy_of_a_running_cluster_is_committed() {
     if !can_hold_a_lab() {
@@ -47,7 +47,7 @@ fn a_copy_of_a_running_cluster_is_committed() {
     done("-c try configure primitive d ocf:pacemaker:Dummy op monitor interval=10s");
     done("configure property batch-limit=4");
     assert!(!done("configure show").contains("primitive d "));
-    // The copy has the cluster's status: it can be told what would come of it.
+    // The copy includes the cluster's status, so its effect can be predicted.
     let status = done("-c try status");
     assert!(status.contains(both), "{status}");
     done("-w cib commit try");

@@ -1,12 +1,12 @@
-//! Users of a host cannot keep its daemon from others.
+//! Local users of a host cannot lock others out of its daemon.
 
 use std::time::Duration;
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
 
-/// One of the group `haclient`, by all that the kernel looks at.
+/// Command prefix that runs as a member of the group `haclient`, as far as the kernel is concerned.
 const MEMBER: &str = "setpriv --reuid daemon --regid daemon --groups haclient";
-/// One of no group that matters.
+/// Command prefix that runs as a user without any relevant group.
 const STRANGER: &str = "setpriv --reuid bin --regid bin --clear-groups";
 
 #[test]
@@ -26,7 +26,7 @@ fn locks_and_connections_are_not_taken_away() {
     });
     assert!(answers, "{}", sh(&format!("{EXECUTABLE} status 2>&1")));
 
-    // Whoever can open a file can lock it; whoever can write a folder can replace it.
+    // A user who can open a file can lock it, and one who can write to its folder can replace it.
     let locks = sh("find /run/hafen -name '*.lock'");
     assert!(locks.contains("/run/hafen/daemon.lock") && locks.contains(".journal.lock"), "{locks}");
     for lock in locks.lines() {
@@ -35,7 +35,7 @@ fn locks_and_connections_are_not_taken_away() {
     }
     assert_eq!(sh("find /run/hafen /var/lib/hafen ! -type l ! -type s -perm /022"), "");
 
-    // One user takes all connections that there are.
+    // One user tries to take all available connections.
     let told = sh(&format!(
         "for n in $(seq 130); do {MEMBER} {EXECUTABLE} events --follow >/dev/null 2>&1 & all=\"$all $!\"; done; \
          for n in $(seq 240); do {MEMBER} {EXECUTABLE} status >/run/told 2>&1 || break; sleep 0.25; done; \

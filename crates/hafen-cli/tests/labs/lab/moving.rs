@@ -1,11 +1,11 @@
-//! Moves that clean up behind themselves, and the history of a cluster, in a running one.
+//! Moves that remove their own constraint, and the crm shell's history, on a running cluster.
 
 use std::process::Command;
 use std::time::Duration;
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
 
-/// The shell of a host, with its exit status in the last line.
+/// Returns a function that runs `crm` on host1. The last line of its output is the exit status.
 fn crm<'l>(lab: &'l hafen_lab::Lab) -> impl Fn(&str) -> String + 'l {
     |line: &str| shell(lab, "host1", &format!("timeout 120 {EXECUTABLE} crm {line} 2>&1; echo \"[$?]\""))
 }
@@ -20,12 +20,12 @@ fn settled(crm: &dyn Fn(&str) -> String, wanted: &str) {
     assert!(is_so, "{wanted}: {told}\n{}", crm("status"));
 }
 
-/// `d` runs on host1, and does not mind where.
+/// Creates `d` and makes it run on host1, without a location constraint.
 fn prepared(lab: &hafen_lab::Lab, agent: &str) {
     let crm = crm(lab);
     let made = (0..120).any(|_| {
         std::thread::sleep(Duration::from_millis(250));
-        // The shell does not know the agents of a lab.
+        // Use force, because the shell does not know the lab's agents.
         let line =
             format!("-F configure primitive d {agent} op start timeout=20min meta resource-stickiness=100");
         crm(&line).ends_with("[0]")
@@ -53,7 +53,7 @@ fn once_leaves_nothing_behind() {
     assert!(moved.ends_with("d runs on host2; cli-prefer-d is removed.\n[0]"), "{moved}");
     assert!(crm("resource locate d").contains("on: host2"));
     assert!(!crm("configure show").contains("cli-prefer"), "{}", crm("configure show"));
-    // What the policy would undo is refused, with nothing changed.
+    // A move that the constraints would undo is refused, and changes nothing.
     assert!(crm("configure location home d 500: host2").ends_with("[0]"));
     let refused = crm("resource move d host3 --once");
     assert!(
@@ -62,11 +62,11 @@ fn once_leaves_nothing_behind() {
     );
     assert!(refused.ends_with("[1]") && crm("resource locate d").contains("on: host2"), "{refused}");
     assert!(!crm("configure show").contains("cli-prefer"));
-    // A move that stays is reminded of, but not where scripts look for what runs.
+    // A remaining move constraint gets a reminder, but not in the output that scripts parse.
     assert!(crm("resource move d host3 --until 2h").ends_with("[0]"));
     settled(&crm, "on: host3");
     assert!(!crm("status").contains("cli-prefer"), "{}", crm("status"));
-    // Lines end where the screen does.
+    // The output is wrapped at the screen width.
     let shown = shell(&lab, "host1", &format!("{EXECUTABLE} status"));
     let shown = shown.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
@@ -76,7 +76,7 @@ fn once_leaves_nothing_behind() {
     );
 }
 
-/// An agent that cannot start where there is `/run/broken`, and takes its time where there is `/run/slow`.
+/// Installs an agent whose start fails if `/run/broken` exists, and waits while `/run/slow` exists.
 fn install_agent(lab: &hafen_lab::Lab) {
     let script = "#!/bin/sh\ncase $1 in\nmeta-data) echo '<resource-agent name=\"here\"><version>1</version><parameters/>\
                   <actions/></resource-agent>';;\nmonitor) test -e /run/d || exit 7;;\nstart) test ! -e /run/broken || exit 1\n\
@@ -105,7 +105,7 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
     assert!(!crm("configure show").contains("cli-prefer"));
     let home = crm("resource move d host1 --once");
     assert!(home.ends_with("[0]") || home.contains("already exists"), "{home}");
-    // Ctrl-C ends the waiting alone.
+    // Ctrl-C ends only the wait, not the move.
     shell(&lab, "host3", "touch /run/slow");
     let script = format!(
         "{EXECUTABLE} crm resource move d host3 --once >/run/told 2>&1 & p=$!\n\
@@ -121,7 +121,7 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
     assert_eq!(crm("resource clear d"), "Removing constraint: cli-prefer-d\n[0]");
     let home = crm("resource move d host1 --once");
     assert!(home.ends_with("is removed.\n[0]"), "{home}");
-    // One that takes too long goes on.
+    // A move that exceeds its timeout continues.
     shell(&lab, "host3", "touch /run/slow");
     let late = crm("resource move d host3 --once --timeout 2s");
     assert!(late.contains("d does not run on host3 yet"), "{late}");
@@ -131,7 +131,6 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
     settled(&crm, "on: host3");
 }
 
-/// A few transitions, read from outside, where all hosts tell, and in a host, which tells what it has.
 #[test]
 fn a_move_that_has_to_wait_names_the_cause() {
     if !can_hold_a_lab() {
@@ -141,7 +140,7 @@ fn a_move_that_has_to_wait_names_the_cause() {
     let (lab, _lease) = up(&place, hosts(3));
     let crm = crm(&lab);
     prepared(&lab, "ocf:pacemaker:Dummy");
-    // With this policy a lost host may start anything.
+    // With this policy, a lost host may start any resource.
     assert!(crm("-F configure property no-quorum-policy=ignore").ends_with("[0]"));
     assert!(crm("-F resource param fencing set switch /nowhere").ends_with("[0]"));
     lab.power().off("host3").expect("off");
@@ -177,7 +176,7 @@ fn the_history_of_a_cluster_is_read() {
     assert!(info.contains("logs of host1, host2, host3") && !info.contains("Not told by"), "{info}");
     let listed = history(&["transitions"]);
     assert!(listed.lines().count() >= 2 && listed.contains(" steps, is complete ["), "{listed}");
-    // The move was planned when its constraint came; what was decided then is decided again.
+    // The move was planned when its constraint was added. Find that transition by replaying the saved inputs.
     let about = history(&["resource", "d"]);
     assert!(about.contains("stop d on host1 ended: as expected"), "{about}");
     assert!(about.contains("start d on host2 ended: as expected"), "{about}");

@@ -1,4 +1,4 @@
-//! Protection that is switched off in a running cluster.
+//! Tests the warnings about protection that is switched off in a running cluster.
 
 use std::time::Duration;
 

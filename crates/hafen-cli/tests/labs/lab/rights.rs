@@ -1,11 +1,11 @@
-//! Who may see and do what.
+//! Tests access control lists, and that secrets do not leak.
 
 use std::process::Command;
 use std::time::Duration;
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
 
-/// Access control lists count for who connects, as the kernel says who that is.
+/// Access control lists apply to the connecting user, as identified by the kernel.
 #[test]
 fn users_are_kept_to_their_rights() {
     if !can_hold_a_lab() {
@@ -68,13 +68,14 @@ fn users_are_kept_to_their_rights() {
             "{told}"
         );
     }
-    // Root asks with the rights of another; others have their own.
+    // With `-U`, root queries with another user's rights. Other users keep their own.
     assert!(!by("", "cibadmin -Q -U daemon").contains("geheim"));
     assert_eq!(by(daemon, "cibadmin -Q -U root"), by(daemon, "cibadmin -Q"));
     assert!(by("", "cibadmin -Q").contains("geheim"));
 }
 
-/// An agent that tells its password: it is in the CIB, which only root reads, and nowhere else that is told or reported.
+/// An agent prints its password. The password must stay in the CIB, which only root reads, and appear in no log, output or
+/// report.
 #[test]
 fn secrets_are_in_no_log_and_in_no_report() {
     if !can_hold_a_lab() {
@@ -106,7 +107,7 @@ fn secrets_are_in_no_log_and_in_no_report() {
     for line in ["events", "status", "crm_mon -1rfA", "explain s", "crm_verify -L -VV"] {
         assert!(!hafen(line).contains("Vogelbeere"), "{line}: {}", hafen(line));
     }
-    // What holds it is the state itself, for its owner alone.
+    // Only the state files contain the password, and only their owner can read them.
     let kept = "grep -rl Vogelbeere /run /tmp /var/log /var/lib/hafen /var/lib/pacemaker 2>/dev/null";
     for host in ["host1", "host2"] {
         let open = shell(&lab, host, &format!("for f in $({kept}); do stat -c '%a %n' $f; done"));
@@ -119,10 +120,10 @@ fn secrets_are_in_no_log_and_in_no_report() {
     reported(other, &|line| shell(&lab, coordinator, line));
 }
 
-/// The report of two hosts: what is in it, and that no secret is.
+/// Checks that `crm_report` collects the expected files from both hosts, and no secret.
 fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     let hafen = |line: &str| sh(&format!("{EXECUTABLE} {line} 2>&1; echo \"[$?]\""));
-    // The way to another host is a program's; this one comes back to this host.
+    // `crm_report` reaches other hosts through a remote shell. This fake one runs the command on the local host.
     let rsh = "printf '#!/bin/sh\\n[ \"$1 $2 $3\" = \"-l root OTHER\" ] || exit 9\\nexec sh -c \"EXE $4\"\\n' >/run/rsh; chmod 755 /run/rsh";
     sh(&rsh.replace("EXE", EXECUTABLE).replace("OTHER", other));
     sh("printf 'ERROR: password=Vogelbeere\\npin: Schlehe\\n' >/run/own.log");
@@ -149,7 +150,7 @@ fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     assert_eq!(sh("grep -rl -e Vogelbeere -e Schlehe /run/trouble"), "");
     assert_ne!(sh("grep -l 'name=\"passwd\" value=\"\\*\\*\\*\\*\\*\\*\"' /run/trouble/host2/cib.xml"), "");
     assert!(sh("cat /run/trouble/host1/analysis.txt").contains("ERROR: password=******"));
-    // Nobody at the other end: the report of this host is there, and what to do about the other.
+    // If the other host is unreachable, the report still covers this host and names the missing one.
     let told = hafen("crm_report -f 0:00 -d -e /bin/false /run/alone");
     assert!(told.contains(&format!("ERROR: cannot connect to {other}")) && told.ends_with("[0]"), "{told}");
     assert!(

@@ -1,4 +1,4 @@
-//! The full screen on a real pseudo-terminal.
+//! Tests the full-screen monitor on a real pseudo-terminal.
 
 use std::io::{Read, Write};
 use std::path::Path;
@@ -16,11 +16,11 @@ use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};
 const PATIENCE: Duration = Duration::from_secs(60);
 const COLUMNS: usize = 80;
 const LINES: usize = 24;
-/// What a program writes to have the terminal's other screen, and to give it back.
+/// Escape sequences that enter and leave the terminal's alternate screen.
 const ENTER: &str = "\u{1b}[?1049h";
 const LEAVE: &str = "\u{1b}[?1049l";
 
-/// A terminal: what was written to it, and what is to be seen of that.
+/// A pseudo-terminal, and the output that it has received so far.
 struct Terminal {
     script: Child,
     bytes: Receiver<Vec<u8>>,
@@ -35,7 +35,7 @@ impl Drop for Terminal {
 }
 
 impl Terminal {
-    /// Runs a shell's commands on a pseudo-terminal, which util-linux's `script` makes.
+    /// Runs shell commands on a pseudo-terminal created by util-linux's `script`.
     fn new(commands: &str, lab: &Path, variables: &[(&str, &str)]) -> Self {
         let commands = format!("stty cols {COLUMNS} rows {LINES}; {commands}");
         let mut command = Command::new("script");
@@ -60,7 +60,7 @@ impl Terminal {
         String::from_utf8_lossy(&self.written).into_owned()
     }
 
-    /// Waits until what was written, or what is seen of it, is as wanted.
+    /// Waits until `holds` accepts the raw output (first argument) and the rendered screen (second argument).
     fn until(&mut self, what: &str, holds: impl Fn(&str, &str) -> bool) {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -83,7 +83,7 @@ impl Terminal {
     }
 }
 
-/// What a terminal shows: as much of its language as the screen speaks.
+/// Renders terminal output as text. Supports only the escape sequences that the monitor needs.
 fn seen(text: &str) -> String {
     let mut grid = vec![vec![' '; COLUMNS]; LINES];
     let (mut line, mut column) = (0, 0);
@@ -121,7 +121,8 @@ fn seen(text: &str) -> String {
     grid.into_iter().map(|line| line.into_iter().collect::<String>().trim_end().to_owned() + "\n").collect()
 }
 
-/// A client of a daemon, once its cluster has quorum and all hosts are online. A lone host has a coordinator, too.
+/// Returns a client once the cluster has quorum and all hosts are online. A coordinator alone is not enough: a lone host has one
+/// too.
 fn answering(lab: &Lab) -> Client {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -144,7 +145,7 @@ fn dummy(id: &str) -> Edit {
     Edit::Create { section: "resources".to_owned(), xml }
 }
 
-/// Runs it, says how it ended, and how the terminal is then.
+/// Returns a shell line that runs `program`, then prints its exit status and the terminal's `icanon` mode.
 fn and_after(program: &str) -> String {
     format!("{program}; echo ended $?; stty -a | grep -o '[-]*icanon'; echo over")
 }
@@ -157,7 +158,7 @@ fn gave_the_terminal_back(terminal: &mut Terminal, status: i32) {
     assert!(after.contains("icanon") && !after.contains("-icanon"), "lines are edited again: {after:?}");
 }
 
-/// What a terminal shows of a cluster: a move and its preview, a host that is lost, and the terminal as it was before.
+/// The screen shows a move with its preview and the loss of a host. On exit, the terminal is restored.
 #[test]
 fn the_screen_shows_a_cluster_and_moves_what_runs_in_it() {
     if !can_hold_a_lab() {
@@ -217,7 +218,7 @@ fn the_screen_shows_a_cluster_and_moves_what_runs_in_it() {
     let word = format!("fencing of {to} (reboot) succeeded");
     terminal.until("the loss is told", |_, seen| seen.contains("Fencing history") && seen.contains(&word));
     terminal.press("f");
-    // The screen may have another host's than the coordinator's, which alone tells of plans. Results are told by all.
+    // The screen may be connected to another host than the coordinator, which alone logs plans. All hosts log results.
     terminal.until("events are told", |_, seen| {
         seen.contains("Events, newest first") && seen.contains("result first: ")
     });
@@ -246,7 +247,7 @@ fn a_signal_ends_the_screen_and_the_terminal_is_as_it_was() {
         kill_process(pid, signal).expect("signalled");
         gave_the_terminal_back(&mut terminal, 0);
     }
-    // A connection that breaks takes the terminal with it.
+    // A dropped connection closes the terminal, and the program must exit.
     let program = format!("echo $$ >{}; exec {EXECUTABLE} crm_mon", file.display());
     let mut terminal = Terminal::new(&program, place.layout().root(), &[]);
     terminal.until("it is shown", |_, seen| seen.contains("hosts online"));
@@ -260,7 +261,7 @@ fn a_signal_ends_the_screen_and_the_terminal_is_as_it_was() {
     }
 }
 
-/// What there is no screen for stays as it was: a file, a terminal that can do nothing, what the screen does not have.
+/// With a CIB file or an unreachable daemon, `crm_mon` prints plain text and does not enter the alternate screen.
 #[test]
 fn without_a_daemon_or_a_terminal_there_is_text() {
     let folder = tempfile::tempdir().expect("a folder");

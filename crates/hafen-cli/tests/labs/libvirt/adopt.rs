@@ -1,4 +1,4 @@
-//! `ocf:heartbeat:VirtualDomain` works, and `hafen vm adopt` takes its guest over while it runs.
+//! Tests that `ocf:heartbeat:VirtualDomain` works, and that `hafen vm adopt` takes over its VM while it runs.
 
 use super::channel::{check, has};
 use crate::stand::{Stand, until};
@@ -7,7 +7,7 @@ const OPTIONS: &str = "meta allow-migrate=true op monitor interval=10s timeout=3
     op migrate_to timeout=120s op migrate_from timeout=60s";
 const AGENT: &str = "/usr/lib/ocf/resource.d/hafen/libvirt";
 
-/// vm1 runs on host1, and a resource `after` needs it.
+/// Creates a cluster in which vm1 runs on host1, and the resource `after` is ordered after it.
 fn stand(resources: &str) -> Option<Stand> {
     let stand = Stand::cluster(2)?;
     let text = format!(
@@ -22,7 +22,7 @@ fn stand(resources: &str) -> Option<Stand> {
     Some(stand)
 }
 
-/// Where and since when everything but vm1 runs.
+/// Returns the hosts and the start time of every resource except vm1.
 fn others(stand: &Stand) -> Vec<(Vec<String>, u64)> {
     let all = stand.status("host1").resources.into_iter().filter(|one| one.agent.ends_with("Dummy"));
     all.map(|one| (one.hosts, one.since_ms.expect("it runs"))).collect()
@@ -58,7 +58,7 @@ pub(crate) fn a_running_guest() -> Option<()> {
         .replace("migrate_options=--unsafe shutdown_mode=acpi", "assume_shared_storage=true");
     assert_eq!(stand.run("host1", "hafen crm configure show").replace('"', ""), wanted);
     has(&stand.run("host1", adopt), "already");
-    // The last step of an adoption ends the maintenance, and the one before changes the agent.
+    // The last change of an adoption ends maintenance mode, and the one before it replaces the agent.
     stand.run("host1", "hafen config undo");
     stand.refuses("host1", "hafen config undo", 65, &["another agent would restart vm1"]);
     stand.run("host1", adopt);

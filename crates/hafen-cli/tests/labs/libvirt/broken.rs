@@ -1,4 +1,4 @@
-//! Every way to break a migration from host1 to host2.
+//! Breaks a migration from host1 to host2 in various ways.
 
 use hafen_lab::net::Link;
 use hafen_sys::Signal;
@@ -8,10 +8,10 @@ use crate::stand::{Stand, until};
 const AGENT: [&str; 2] = ["libvirt", "migrate_to"];
 const LIBVIRTD: [&str; 1] = ["libvirtd"];
 
-/// vm1 is on its way to host2, too slowly to arrive.
+/// Starts a migration of vm1 to host2 that is too slow to finish.
 fn in_transfer() -> Option<Stand> {
     let stand = Stand::with_guest("migration_speed=1")?;
-    // So that a busy machine reaches the hand-over before the source gives its target up.
+    // Extend the keepalive, so that even under load the migration reaches the hand-over before the source gives up on the target.
     stand.run("host1", "sed -i 's/^keepalive_count.*/keepalive_count = 9/' /etc/libvirt/qemu.conf");
     stand.run("host1", "lab-service restart libvirtd && virsh list && rm -f /run/hafen/libvirt/restarted");
     stand.run("host1", "hafen vm migrate vm1 host2");
@@ -25,7 +25,7 @@ fn speed_up(stand: &Stand) {
     stand.run("host1", "virsh migrate-setspeed vm1 1000 && (virsh migrate-setmaxdowntime vm1 5000 || :)");
 }
 
-/// All memory has arrived, and the request to finish waits for the target's libvirtd, which hangs.
+/// Stalls a migration in the hand-over: all memory has arrived, and the finish request waits for the target's hung libvirtd.
 fn in_hand_over() -> Option<Stand> {
     let stand = in_transfer()?;
     stand.signal("host2", &LIBVIRTD, Signal::STOP);
@@ -36,7 +36,7 @@ fn in_hand_over() -> Option<Stand> {
     Some(stand)
 }
 
-/// The guest never noticed, and the status says what failed.
+/// Asserts that the VM keeps running on host1 without a reboot, and that the status reports the failure.
 #[track_caller]
 fn stays(stand: &Stand, fencings: usize) {
     until("the failure is shown", || {
@@ -55,7 +55,7 @@ pub(crate) fn agent_killed_in_transfer() -> Option<()> {
     let stand = in_transfer()?;
     stand.signal("host1", &AGENT, Signal::KILL);
     stays(&stand, 0);
-    // A clean-up ends the pause before the next attempt.
+    // A cleanup ends the delay before the next attempt.
     stand.run("host1", "hafen crm resource cleanup vm1 && hafen vm migrate vm1 host2");
     assert_eq!(stand.status("host1").failures, Vec::<String>::new());
     until("memory is sent", || {
@@ -66,7 +66,7 @@ pub(crate) fn agent_killed_in_transfer() -> Option<()> {
     Some(())
 }
 
-/// Here libvirt alone runs the guest twice.
+/// In this case, libvirt on its own would run the VM twice.
 pub(crate) fn target_libvirtd_hangs() -> Option<()> {
     let stand = in_hand_over()?;
     until("the source gives up", || stand.state("host1").starts_with("running"));
@@ -114,7 +114,7 @@ pub(crate) fn source_power_in_transfer() -> Option<()> {
 
 pub(crate) fn source_libvirtd_killed_in_hand_over(target_dies: bool) -> Option<()> {
     let stand = in_hand_over()?;
-    // The cluster hears of it only when the target's copy is complete.
+    // Suspend the agent, so that the cluster gets its result only after the target's copy is complete.
     stand.signal("host1", &AGENT, Signal::STOP);
     stand.signal("host1", &LIBVIRTD, Signal::STOP);
     stand.signal("host2", &LIBVIRTD, Signal::CONT);

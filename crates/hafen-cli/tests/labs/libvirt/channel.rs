@@ -1,17 +1,17 @@
-//! The migration channel: who gets in, and what `hafen check` says of it.
+//! Tests which hosts the migration channel admits, and how `hafen check` reports on it.
 
 use hafen_sys::Signal;
 
 use crate::stand::{Stand, until};
 
-/// Whether libvirt's own client gets into the libvirtd of host1. It does not judge the server, so a refusal is host1's.
+/// Whether `virsh` can connect to host1's libvirtd. The client does not verify the server, so any refusal comes from host1.
 fn gets_in(stand: &Stand, from: &str, options: &str) -> bool {
     stand
         .said(from, &format!("virsh -c 'qemu+tls://10.77.0.1/system?no_verify=1{options}' list"))
         .ends_with("exit 0")
 }
 
-/// What `hafen check` prints, in one line.
+/// Returns the output of `hafen check` as one line.
 pub(crate) fn check(stand: &Stand) -> String {
     stand.said("host1", "hafen check --no-fencing").split_whitespace().collect::<Vec<_>>().join(" ")
 }

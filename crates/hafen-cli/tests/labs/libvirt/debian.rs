@@ -5,7 +5,7 @@ use std::fs;
 use crate::stand::{Stand, until};
 use crate::support::guest;
 
-/// As virt-install writes it. libvirt chooses the firmware, and keeps its variables in a folder of the host.
+/// Definition as virt-install writes it. libvirt chooses the firmware, and keeps the UEFI variables in a folder on the host.
 const DOMAIN: &str = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>384</memory>
     <os firmware='efi'><type arch='x86_64' machine='q35'>hvm</type><firmware><feature enabled='no' name='secure-boot'/></firmware></os>
     <features><acpi/><apic/></features><devices>
@@ -15,7 +15,7 @@ const DOMAIN: &str = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>38
     <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
     <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng></devices></domain>";
 
-/// The guest's lines about boots and shutdowns. It counts its boots on its disk.
+/// Returns the guest's serial lines about boots and shutdowns. The guest counts its boots on its disk.
 fn reports(stand: &Stand) -> Vec<String> {
     let serial = fs::read(stand.lab.layout().guest_serial("vm1")).unwrap_or_default();
     let serial = String::from_utf8_lossy(&serial);

@@ -1,4 +1,4 @@
-//! Other tools move the disks of running guests, and no VM starts from an outdated file.
+//! Other tools move the disks of running VMs. No VM may then start from an outdated file.
 
 use hafen_domain::Guest;
 use hafen_sys::Signal;
@@ -6,7 +6,7 @@ use hafen_sys::Signal;
 use crate::stand::{Stand, until};
 
 impl Stand {
-    /// Creates a guest that boots nothing. Returns its host and the other one.
+    /// Creates a VM without an operating system. Returns its host and the other host.
     pub(super) fn tiny(&self, name: &str, options: &str) -> [&'static str; 2] {
         self.run(
             "host1",
@@ -56,7 +56,7 @@ pub(crate) fn are_followed() -> Option<()> {
     assert_eq!(stand.stored(second).disks[0].format, "qcow2");
     stand.run(first, "virsh blockcommit vm1 vda --active --wait --pivot");
     stand.follows_to(second, "vm1-disk1.img");
-    // The overlay that is left is no reason to refuse a start.
+    // The leftover overlay must not block a start.
     stand.run(first, "virsh destroy vm1");
     stand.starts_from(first, "vm1-disk1.img");
     stand.run(first, &format!("hafen crm_resource --wait && virsh blockcopy vm1 vda {shared}/copy.img --format raw --wait --pivot"));
@@ -77,7 +77,7 @@ pub(crate) fn are_followed() -> Option<()> {
 pub(crate) fn storage_that_was_left_is_released() -> Option<()> {
     let stand = Stand::cluster(2)?;
     let shared = stand.shared();
-    // The agent looks for these programs, and needs neither for a bind mount.
+    // The `Filesystem` agent requires these programs, but uses neither for a bind mount.
     let tools =
         "for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
     for host in stand.hosts() {
@@ -191,7 +191,7 @@ pub(crate) fn a_drain_cancels_what_hinders_a_migration() -> Option<()> {
         stand.run("host1", &format!("hafen crm resource param vm{n} set shutdown_timeout 1"));
         stand.run("host1", &format!("hafen crm_resource --wait && {command}"));
     }
-    // Any other move leaves the job alone.
+    // A move that is not part of a drain does not cancel the job.
     stand.run("host1", "hafen node online host2 && hafen crm_resource --wait");
     stand.said("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
     stand.says("host1", "LC_ALL=C virsh domjobinfo vm2", "Backup");
@@ -227,7 +227,7 @@ pub(crate) fn a_header_that_a_guest_wrote_is_not_believed() -> Option<()> {
 
     overlay("old.img", "/missing");
     stand.refuses("host1", &create("old.img"), 65, &["old.img,format=raw"]);
-    // The overlay says that its backing file is raw.
+    // The overlay declares its backing file as raw.
     overlay("top.qcow2", "old.img");
     stand.says("host1", &format!("{} --dry-run", create("top.qcow2")), "old.img");
     stand.run("host1", &format!("rm {shared}/top.qcow2 && {}", create("old.img,format=raw")));

@@ -1,4 +1,4 @@
-//! `./dev bench vm`.
+//! Benchmarks for `./dev bench vm`.
 
 use std::fs;
 use std::thread;
@@ -9,14 +9,15 @@ use hafen_domain::Guest;
 
 use crate::stand::{Stand, until};
 
-/// Each is a migration there and back, in both ways.
+/// Number of rounds. Each migrates there and back, once with Hafen and once with `virsh`.
 const ROUNDS: usize = 5;
 const MONITORED: u32 = 30;
 const LISTED: u32 = 100;
 const WINDOW_SECONDS: u32 = 60;
 const DOWNTIME_MS: u32 = 100;
 
-/// The longest time between two heartbeats while something is done, in seconds. The guest's own clock stands still in a pause.
+/// Returns the longest gap between two heartbeats during `work`, in seconds. It is measured outside the VM, because the guest's
+/// clock stops during a pause.
 fn longest_gap(stand: &Stand, work: impl FnOnce()) -> f64 {
     let serial = stand.lab.layout().guest_serial("vm1");
     let (working, ended) = std::sync::mpsc::channel::<()>();
@@ -87,14 +88,15 @@ pub(crate) fn pause_and_recovery() -> Option<()> {
     Some(())
 }
 
-/// The share of a core, in percent, of Hafen's daemon, its executor with the agents, its hypervisor helper, and libvirtd.
+/// Returns the CPU use, in percent of a core, of Hafen's daemon, its executor with the agents, its hypervisor helper, and
+/// libvirtd.
 fn cpu_percent(stand: &Stand) -> [f64; 4] {
     let ticks = || {
         [&["hafen", "daemon"][..], &["hafen", "executor"], &["hafen", "hypervisor"], &["libvirtd"]].map(
             |words| {
                 let stat = fs::read_to_string(format!("/proc/{}/stat", stand.processes("host1", words)[0]))
                     .expect("read");
-                // User and system time, its own and that of its children, in hundredths of a second.
+                // User and system time of the process and its children, in hundredths of a second.
                 let times = stat.rsplit(") ").next().expect("fields").split(' ').skip(11).take(4);
                 times.map(|time| time.parse::<f64>().expect("a number")).sum::<f64>()
             },
@@ -106,7 +108,7 @@ fn cpu_percent(stand: &Stand) -> [f64; 4] {
     [0, 1, 2, 3].map(|part| (after[part] - before[part]) / f64::from(WINDOW_SECONDS))
 }
 
-/// Prints how much more CPU time host1 takes with so many VMs than without.
+/// Prints how much more CPU time host1 uses with `count` VMs than with none.
 fn cost_of_vms(count: u32, operations: &str, what: &str) -> Option<()> {
     let stand = Stand::cluster(2)?;
     until("the listing has begun", || !stand.processes("host1", &["hafen", "hypervisor"]).is_empty());
@@ -142,12 +144,12 @@ pub(crate) fn cost_of_monitors() -> Option<()> {
     cost_of_vms(MONITORED, "op monitor interval=10s timeout=30s", "each monitored every 10 s")
 }
 
-/// The search for copies that Hafen did not start.
+/// Measures the cost of searching for VM copies that Hafen did not start.
 pub(crate) fn cost_of_listing() -> Option<()> {
     cost_of_vms(LISTED, "", "listed every 5 s and not monitored")
 }
 
-/// From the end of `virsh blockcopy --pivot` until the other host has the new disk in the definition.
+/// Measures the time from the end of `virsh blockcopy --pivot` until the other host has the new disk in the stored definition.
 pub(crate) fn delay_of_following_a_disk() -> Option<()> {
     let stand = Stand::cluster(2)?;
     let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use crate::stand::{Stand, until};
 
-/// Two hosts may open the disk, as on a SAN.
+/// Lets two hosts open the disk, as on a SAN.
 fn shareable(xml: String) -> String {
     xml.replace("</disk>", "<shareable/></disk>")
 }
@@ -28,7 +28,7 @@ pub(super) fn is_found_and_paused() -> Option<()> {
     assert!(alarms.len() == 1 && !alarms[0].beginning_unknown && alarms[0].hosts.len() == 2, "{alarms:?}");
     assert!(stand.state("host1").starts_with("running"));
 
-    // A refresh must not take the paused copy for a second instance, and restart the rightful one.
+    // A refresh must not mistake the paused copy for a second instance and restart the legitimate one.
     let rightful = stand.processes("host1", &["qemu-system"]);
     stand.run("host1", "hafen crm resource refresh vm1 && hafen crm_resource --wait --timeout 60");
     assert_eq!(stand.processes("host1", &["qemu-system"]), rightful);
@@ -52,7 +52,7 @@ pub(super) fn is_only_reported_in_maintenance() -> Option<()> {
     assert!(stand.status("host1").alarms.is_empty(), "only one copy runs");
     stand.run("host1", &format!("virsh create {config}"));
     until("there is an alarm", || !stand.status("host1").alarms.is_empty());
-    // Two more listings.
+    // Wait for two more rounds of listing the VMs.
     std::thread::sleep(std::time::Duration::from_secs(11));
     assert!(stand.hosts().all(|host| stand.state(host).starts_with("running")));
     let refusal = stand.said("host2", "hafen alarm ack vm1");

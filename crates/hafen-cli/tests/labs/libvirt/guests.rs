@@ -1,4 +1,4 @@
-//! Guests whose definitions the cluster keeps, from `hafen vm create` or `import` to `delete`.
+//! Tests VMs whose definitions the cluster stores, from `hafen vm create` or `import` to `delete`.
 
 use std::fs;
 
@@ -7,7 +7,8 @@ use hafen_lab::heartbeat::History;
 use crate::stand::{Stand, until};
 
 impl Stand {
-    /// The command fails with this status, says each of these, and leaves the configuration and the shared folder as they were.
+    /// Asserts that the command exits with `status`, prints all `words`, and changes neither the configuration nor the shared
+    /// folder.
     #[track_caller]
     pub(super) fn refuses(&self, host: &str, command: &str, status: u8, words: &[&str]) {
         let state = || {
@@ -29,7 +30,7 @@ impl Stand {
         self.lab.layout().shared().display().to_string()
     }
 
-    /// The options with which a new machine boots the lab's guest.
+    /// Returns the options that make a new VM boot the lab's guest system.
     fn boots(&self, name: &str) -> String {
         let (guest, serial) = (self.lab.layout().guest(), self.lab.layout().guest_serial(name));
         let (guest, serial) = (guest.display(), serial.display());
@@ -48,7 +49,7 @@ impl Stand {
             .collect()
     }
 
-    /// How often a guest has booted, and how often it has shut down cleanly.
+    /// Returns the number of boots and the number of clean shutdowns of a VM.
     fn lives(&self, vm: &str) -> (usize, usize) {
         let mut history = History::read(self.lab.layout(), vm).expect("read");
         assert_eq!(history.doubles(), Vec::<String>::new(), "{vm}");
@@ -191,7 +192,7 @@ pub(crate) fn bad_input_changes_nothing() -> Option<()> {
     Some(())
 }
 
-/// A host with five machines of different kinds joins a cluster, a host is lost, the others are drained, and all shut down together.
+/// A host with five different VMs joins a cluster. Then each host is drained, one is lost, and all shut down together.
 pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
     let stand = Stand::bare(3)?;
     let shared = stand.shared();

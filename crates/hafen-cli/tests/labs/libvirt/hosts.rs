@@ -1,4 +1,4 @@
-//! What the cluster knows of guests and of the hosts that they fit, after the import.
+//! Tests how the cluster tracks the state of VMs, and which hosts can run them.
 
 use crate::stand::{Stand, until};
 
@@ -19,7 +19,7 @@ pub(crate) fn a_pause_is_shown_and_stops_fit_a_battery() -> Option<()> {
     stand.comes_to_say("hafen vm list", "paused", true);
     stand.run(first, "virsh resume vm1");
     stand.comes_to_say("hafen vm list", "paused", false);
-    // It ignores the power button, and its stop may take three minutes.
+    // The VM ignores the power button, and its stop timeout is three minutes.
     stand.says(first, "timeout 100 hafen shutdown --all --yes --keep-on --within 10s", "Each guest gets 5 s");
     assert!(stand.processes(first, &["guest=vm1,"]).is_empty());
     Some(())
@@ -62,7 +62,7 @@ pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
     until("the obstacle is known", || {
         stand.status("host1").hosts[0].attributes.values().any(|value| value.contains("sse2"))
     });
-    // The agent compares too, since the cluster's last check can be outdated.
+    // The agent also compares the CPUs, because the cluster's last check can be outdated.
     let call = format!(
         "OCF_RESOURCE_INSTANCE=vm1 OCF_RESKEY_config={config} OCF_RESKEY_CRM_meta_migrate_target=host2"
     );
@@ -91,7 +91,7 @@ pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<
         r#"[hosts]\nhost1 = 1\nhost2 = 2\n[card.eth1]\naddress = "10.77.1.{n}/24"\nmigration = true\n"#;
     stand.run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
     stand.run("host1", "hafen crm -F resource move vm1 host2");
-    // One connection to the first of QEMU's ports is for control.
+    // Expect three connections to QEMU's first migration port: one is for control.
     until("two streams run", || {
         stand.run("host2", "ss -Htn state established sport = :49152 | wc -l") == "3"
     });
@@ -110,7 +110,7 @@ pub(crate) fn a_drain_of_25_guests_over_a_slow_link_restarts_none() -> Option<()
                   >/tmp/vm.xml && virsh create /tmp/vm.xml || exit; done";
     stand.run("host1", &format!("{define}; hafen vm import --all && hafen crm_resource --wait"));
     stand.run("host1", "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 200ms");
-    // As on a host with 16 threads.
+    // Use the action limit of a host with 16 threads.
     stand.run("host1", "hafen crm configure property node-action-limit=32 && hafen node standby host1 --yes");
     let count = || stand.run("host2", "virsh list --name --state-running").lines().count();
     for arrived in (5..=25).step_by(5) {
@@ -193,7 +193,7 @@ pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
         stand.refuses("host1", &import(more, &devices), 65, &["web", words]);
     }
 
-    // The agent looks for these two programs, and needs neither for a bind mount.
+    // The `Filesystem` agent requires these two programs, but uses neither for a bind mount.
     let tools = "mkdir /var/lib/vms; for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
     stand.hosts().for_each(|host| drop(stand.run(host, tools)));
     let mount = format!(

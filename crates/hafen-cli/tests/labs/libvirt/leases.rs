@@ -1,11 +1,11 @@
-//! Leases refuse a second start of a guest, on a file and on a block device.
+//! Tests that leases prevent a second start of a VM, on a file and on a block device.
 
 use std::process::Command;
 
 use super::channel::{check, has, join};
 use crate::stand::Stand;
 
-/// A shareable disk gets a shared lease.
+/// Makes the disk exclusive, because a shareable disk would get a shared lease.
 fn exclusive(xml: String) -> String {
     xml.replace("<shareable/>", "")
 }
@@ -31,7 +31,8 @@ pub(crate) fn on_a_file() -> Option<()> {
     for (from, to) in [("host1", "host2"), ("host2", "host1")] {
         stand.run("host1", &format!("hafen vm migrate vm1 {to}"));
         stand.runs_on(to, 1);
-        // QEMU's own lock would refuse first. It does not reach a copy, as on a file system with local locks.
+        // QEMU's own lock would refuse the start first. Mount a copy over the disk to hide that lock, as on a file system with
+        // local locks.
         let disk = stand.lab.layout().guest_disk("vm1").display().to_string();
         stand.run(from, &format!("cp {disk} /tmp/copy && mount --bind /tmp/copy {disk}"));
         is_refused(&stand, from, &config);
@@ -50,7 +51,7 @@ pub(crate) fn on_a_file() -> Option<()> {
     stand.run("host1", "hafen vm migrate vm1 host2");
     stand.runs_on("host2", 1);
     crate::stand::until("it is no longer shown", || !is_shown());
-    // The new virtlockd knows the folder, although libvirtd was not restarted.
+    // The new virtlockd knows the lease folder, although libvirtd was not restarted.
     stand.run("host1", "hafen vm migrate vm1 host1");
     stand.runs_on("host1", 1);
     has(&stand.run("host1", "hafen vm setup --no-leases"), "host2: set up, no leases");
@@ -87,7 +88,7 @@ pub(crate) fn on_a_block_device_of_a_host_that_joined_later() -> Option<()> {
             host,
             &format!("mknod /dev/san b {} {}", rustix::fs::major(number), rustix::fs::minor(number)),
         );
-        // Without leases, nothing refuses the second copy.
+        // Without leases, the second copy starts.
         stand.run(host, &format!("virsh create --paused {config}"));
     }
     for host in stand.hosts() {

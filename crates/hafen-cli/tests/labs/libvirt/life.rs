@@ -1,4 +1,4 @@
-//! A guest's start, moves and stop, with libvirtd and without.
+//! Tests the start, migration and stop of a VM, with and without a working libvirtd.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub(crate) fn migrates_and_shuts_down() -> Option<()> {
     let stand = Stand::with_guest("migration_downtime=500")?;
     stand.run("host1", "hafen vm migrate vm1 host2");
     stand.runs_on("host2", 1);
-    // A guest that a user has paused stays paused.
+    // A VM that a user has paused stays paused after a migration.
     stand.run("host2", "virsh suspend vm1 && hafen vm migrate vm1 host1 && hafen crm_resource --wait");
     assert_eq!(stand.state("host1"), "paused (user)");
     stand.run("host1", "virsh resume vm1");
@@ -36,7 +36,7 @@ pub(crate) fn migrates_and_shuts_down() -> Option<()> {
     Some(())
 }
 
-/// libvirtd is restarted once; after that the guest is monitored and stopped without it.
+/// libvirtd is restarted once. After its second failure, the VM is monitored and stopped without it.
 pub(crate) fn without_libvirtd(signal: Signal) -> Option<()> {
     let stand = Stand::with_guest("")?;
     let first = stand.processes("host1", &["libvirtd"]);
@@ -51,7 +51,7 @@ pub(crate) fn without_libvirtd(signal: Signal) -> Option<()> {
     stand.run("host1", "hafen crm resource refresh vm1");
     stand.runs_on("host1", 1);
     stop(&stand, "host1");
-    // A libvirtd that hangs holds QEMU's only monitor.
+    // A hung libvirtd holds QEMU's only monitor connection, so the shutdown cannot be clean.
     assert_eq!(clean_shutdowns(&stand), usize::from(signal == Signal::KILL));
     Some(())
 }
@@ -70,7 +70,7 @@ pub(crate) fn crashes_and_ignores_the_button() -> Option<()> {
     Some(())
 }
 
-/// A cgroup of the first version, in which a frozen process survives SIGKILL like one that waits for lost storage.
+/// A cgroup v1 freezer. A frozen process survives SIGKILL, like one that waits for lost storage.
 struct Freezer(PathBuf);
 
 impl Drop for Freezer {
@@ -84,7 +84,7 @@ impl Drop for Freezer {
 }
 
 impl Freezer {
-    /// Freezes the threads of vm1's QEMU on host1 whose names are chosen.
+    /// Freezes the threads of vm1's QEMU on host1 whose names `is_chosen` accepts.
     fn of_vm1(stand: &Stand, is_chosen: impl Fn(&str) -> bool) -> Option<Self> {
         let folder = Path::new("/sys/fs/cgroup/freezer").join(format!("hafen-test-{}", std::process::id()));
         fs::create_dir(&folder)
@@ -102,7 +102,7 @@ impl Freezer {
         Some(freezer)
     }
 
-    /// With an idle thread frozen, QEMU works, but does not end. So does one whose large memory is being freed.
+    /// Freezes an idle thread, so that QEMU works but cannot exit. This imitates a QEMU whose large memory is still being freed.
     fn of_an_idle_thread(stand: &Stand) -> Option<Self> {
         Self::of_vm1(stand, |name| name == "vnc_worker")
     }
@@ -122,7 +122,7 @@ pub(crate) fn resumes_before_the_source_has_ended() -> Option<()> {
     let freezer = Freezer::of_an_idle_thread(&stand)?;
     stand.run("host1", "hafen vm migrate vm1 host2");
     until("it runs on the target", || stand.state("host2").starts_with("running"));
-    // libvirtd removes this file when the process has ended, or when it gives up.
+    // libvirtd removes this file when QEMU has exited, or when it stops waiting for that.
     stand.run("host1", "test -e /run/libvirt/qemu/vm1.xml");
     drop(freezer);
     stand.runs_on("host2", 1);

@@ -1,4 +1,4 @@
-//! Mistakes that an administrator makes beside the cluster, and what it tells of them.
+//! Tests how the cluster reports mistakes that an administrator makes outside of it.
 
 use crate::stand::{Stand, until};
 
@@ -92,7 +92,7 @@ pub(crate) fn two_vms_never_start_on_one_disk() -> Option<()> {
     stand.said(first, "hafen vm start vm2");
     stand.comes_to_say("hafen crm_mon -1", "vm2-disk1.img is also a disk of vm1", true);
 
-    // Of two that start together, one runs.
+    // If both VMs start at the same time, exactly one runs.
     settle("hafen crm configure property stop-all-resources=true");
     settle("hafen crm resource cleanup vm2");
     settle("hafen crm configure property stop-all-resources=false");

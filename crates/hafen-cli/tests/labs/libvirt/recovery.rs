@@ -1,4 +1,4 @@
-//! `./dev bench recovery`: the stages from a host's death to the start of its VMs.
+//! Benchmarks for `./dev bench recovery`: the stages from the loss of a host to the restart of its VMs.
 
 use std::fs;
 use std::time::Instant;
@@ -10,7 +10,7 @@ use hafen_protocol::client::Event;
 use crate::stand::{Stand, until};
 use crate::support::{Place, can_hold_a_lab, events, hosts, shell, up, wall_ms};
 
-/// A VM without a guest. It ignores the power button.
+/// A VM without an operating system. It ignores the power button.
 const EMPTY: &str =
     "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
 
@@ -33,7 +33,7 @@ fn print_stages(title: &str, began_ms: u64, stages: &[(&str, u64)]) {
 fn kill_host3(stand: &Stand, title: &str, vms: &[u32]) {
     let killed_ms = wall_ms();
     stand.lab.power().off("host3").expect("off");
-    // Asking the daemons would slow them down.
+    // Sleep first, because polling would slow the daemons down.
     std::thread::sleep(std::time::Duration::from_secs(8));
     let times = |kind: &str| -> Vec<u64> {
         let is_start = |event: &Event| {
@@ -103,14 +103,15 @@ fn full_figures_of_libvirt_vms() {
     assert!(is_busy(), "the recovery has waited for the migration or the stop");
 }
 
-/// When a recorder's agent last logged a word on a host whose name begins so, in milliseconds.
+/// Returns the time, in milliseconds, at which the recorder `name` last logged `word` on a host whose name begins with `host`.
 fn logged_ms(lab: &Lab, name: &str, word: &str, host: &str) -> Option<u64> {
     let log = fs::read_to_string(lab.layout().shared().join(name)).ok()?;
     let line = log.lines().rfind(|line| line.starts_with(&format!("{word} host={host}")))?;
     Some(line.split(' ').find_map(|field| field.strip_prefix("at="))?.parse::<u64>().ok()? / 1000)
 }
 
-/// The same failure under either cluster manager, measured from outside. `pacemaker` is a root folder that has it.
+/// Measures the recovery from a host failure from outside, under Hafen or Pacemaker. `pacemaker` is a root folder with Pacemaker
+/// installed, or `None` for Hafen.
 fn recover_recorders(pacemaker: Option<&str>, is_busy: bool) {
     let place = Place::new();
     let (lab, _lease) = up(&place, LabSpec { net: Some(NetSpec::default()), ..hosts(3) });

@@ -1,4 +1,4 @@
-//! Storage trouble that ends by itself, and that a restart would not cure.
+//! Tests temporary storage problems that a restart of the VM would not fix.
 
 use std::fs;
 
@@ -6,13 +6,13 @@ use crate::stand::{Stand, until};
 
 const DISK: &str = "/run/small/disk.img";
 
-/// Writes sector 32 of the first disk by the BIOS, and halts.
+/// Boot code that writes sector 32 of the first disk through the BIOS, and halts.
 const BOOT_CODE: [u8; 21] = [
     0x31, 0xc0, 0x8e, 0xc0, 0xb8, 0x01, 0x03, 0xb9, 0x20, 0x00, 0xba, 0x80, 0x00, 0xbb, 0x00, 0x7c, 0xcd,
     0x13, 0xf4, 0xeb, 0xfd,
 ];
 
-/// Puts a sparse disk with that code on a small file system of host1, and defines a VM for it.
+/// Puts a sparse disk with [`BOOT_CODE`] on a small file system of host1, and defines a VM for it.
 fn define(stand: &Stand, number: u32) -> String {
     let mut sector = [0; 512];
     sector[..BOOT_CODE.len()].copy_from_slice(&BOOT_CODE);
@@ -52,7 +52,7 @@ pub(crate) fn waits_for_space() -> Option<()> {
     Some(())
 }
 
-/// Another QEMU stands for an NFS server that keeps the locks of a dead host.
+/// Another QEMU imitates an NFS server that keeps the locks of a dead host.
 pub(crate) fn waits_for_a_lock() -> Option<()> {
     let stand = Stand::cluster(2)?;
     stand.run("host1", &format!("virsh create {}", define(&stand, 9)));

@@ -1,4 +1,4 @@
-//! A resource gets another agent while it runs.
+//! Tests replacing the agent of a running resource.
 
 use super::*;
 
@@ -16,7 +16,7 @@ fn a_refresh_finds_what_the_previous_agent_has_started() {
     );
 }
 
-/// Changes the agent between two commands.
+/// Runs `before`, changes the agent, and runs `after`.
 fn change_agent(before: &str, after: &str) {
     if !can_hold_a_lab() {
         return;

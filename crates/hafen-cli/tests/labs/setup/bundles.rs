@@ -1,4 +1,5 @@
-//! Bundles with real containers: podman, and its agent as Debian has it. A log that all containers share tells what was promoted where.
+//! Tests bundles with real containers, using podman and Debian's agent for it. A log that all containers share records where each
+//! promotion happened.
 
 use std::path::PathBuf;
 
@@ -7,7 +8,7 @@ use hafen_lab::Lab;
 use super::{bare, does, join_line, refuses, said, set_up, until};
 use crate::support::{Place, can_hold_a_lab, shell, up};
 
-/// A promotable web server. Like Galera's and Redis's agents it keeps attributes on the hosts, and in the cluster's options.
+/// Agent of a promotable web server. Like the Galera and Redis agents, it stores node attributes and cluster options.
 const AGENT: &str = r#"#!/bin/sh
 runs() { [ -s /run/db.pid ] && kill -0 "$(cat /run/db.pid)"; }
 case $1 in
@@ -21,7 +22,8 @@ case $1 in
 esac
 "#;
 
-/// Makes the image from BusyBox, the C library and the agent. It has no part of Hafen or Pacemaker. `$1` is the shared folder.
+/// Script that builds the image from BusyBox, the C library and the agent. The image contains no part of Hafen or Pacemaker. `$1`
+/// is the shared folder.
 const INSTALL: &str = r#"set -e
 mkdir -p /etc/containers /tmp/image/bin /tmp/image/tmp
 printf '[engine]\ncgroup_manager="cgroupfs"\nevents_logger="none"\nruntime="crun"\n[containers]\ncgroups="disabled"\ndefault_ulimits=[]\n' \
@@ -68,7 +70,7 @@ fn has_podman() -> bool {
 }
 
 impl<'l> Stand<'l> {
-    /// A cluster of the first hosts with a fence device, and the image on all machines.
+    /// Creates a cluster of the first `hosts` lab hosts with a fence device, and installs the image on the first `machines`.
     fn new(lab: &'l Lab, place: &Place, hosts: u32, machines: u32) -> Self {
         set_up(lab, hosts);
         let switch = place.layout().power_socket();
@@ -90,12 +92,13 @@ impl<'l> Stand<'l> {
         does(self.lab, "host1", &format!("hafen crm configure load update {}", file.display()));
     }
 
-    /// Waits until a command prints something.
+    /// Waits until `holds` accepts the output of a command.
     fn until(&self, at: &str, command: &str, holds: impl Fn(&str) -> bool) {
         until(command, || holds(&shell(self.lab, at, &format!("{{ {command}; }} 2>&1"))));
     }
 
-    /// Waits until one replica is promoted and the other one runs, and gives the hosts that were promoted so far.
+    /// Waits until there have been `count` promotions, one replica is promoted and the other one runs. Returns the host of each
+    /// promotion.
     fn promotions(&self, at: &str, count: usize) -> Vec<String> {
         let log = self.shared.join("promotions");
         self.until(at, &format!("wc -l <{}", log.display()), |lines| lines == count.to_string());
@@ -136,7 +139,7 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     let place = Place::new();
     let (lab, _lease) = up(&place, bare(3));
     let stand = Stand::new(&lab, &place, 3, 3);
-    // The agent then makes its changes on a masked copy of the configuration.
+    // With a secret in the configuration, the agent makes its changes on a masked copy.
     does(&lab, "host1", "hafen crm_attribute -t rsc_defaults -n password -v rowan");
     stand.configure(BUNDLE);
     let first = stand.promotions("host1", 1).remove(0);
@@ -152,7 +155,7 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
         does(&lab, &first, &format!("podman exec {} df -k /run/hafen-bundle", stand.containers(&first)));
     assert!(size.contains(" 1024 "), "it cannot fill the host's /run: {size}");
 
-    // The service dies, and nobody but the container's first process is there to reap it.
+    // The service dies, and only the container's init process can reap it.
     let container = stand.containers(&first);
     does(
         &lab,
@@ -173,7 +176,7 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     assert_ne!(stand.promotions(at, 4)[3], third);
     stand.both_answer(at);
 
-    // Deleted while it runs, it leaves nothing behind.
+    // A bundle that is deleted while it runs leaves nothing behind.
     does(&lab, at, "hafen cibadmin -D --xml-text '<bundle id=\"box\"/>'");
     stand.until(at, "hafen crm_resource --wait -T 5s; hafen status --json", |status| !status.contains("box"));
     for host in ["host1", "host2", "host3"].into_iter().filter(|host| *host != third) {
@@ -192,9 +195,9 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     let stand = Stand::new(&lab, &place, 2, 3);
     does(&lab, "host3", &join_line(&does(&lab, "host1", "hafen token --remote")));
     does(&lab, "host1", "hafen node online host3");
-    // A host without a runtime runs no container, whatever its agent would say.
+    // A host without a container runtime runs no container, whatever the agent would report.
     does(&lab, "host2", "rm /usr/bin/podman");
-    // The command is that of a configuration for Pacemaker.
+    // This `run-command` is typical of a configuration written for Pacemaker.
     let own_command = BUNDLE.replace("replicas=2", "replicas=2 run-command=/usr/sbin/pacemaker_remoted");
     stand.configure(&format!(
         "{own_command}location box-there box 100: host3\nlocation box-not box -inf: host2\n"
@@ -203,7 +206,7 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     stand.both_answer("host2");
     assert!(stand.containers("host3").starts_with("box-podman-"));
     assert!(!does(&lab, "host1", "hafen events").contains("stop box-podman"));
-    // As the agents of Redis and Galera read the status.
+    // The Redis and Galera agents read the status this way.
     assert!(
         does(&lab, "host1", "bash -c 'CIB_file=<(hafen cibadmin -Q) hafen crm_mon -1'").contains("Promoted")
     );
@@ -242,7 +245,7 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     assert_eq!(stand.containers("host1"), "plain-docker-0");
     assert!(!does(&lab, "host1", "hafen status").contains("start of plain"));
 
-    // An agent that the image lacks is named, and its container is left running.
+    // If the image lacks the agent, the failure is reported and the container keeps running.
     stand.configure("primitive other ocf:heartbeat:Dummy\nbundle bare podman image=localhost/small network control-port=3122 primitive other\nlocation bare-there bare inf: host1\n");
     stand.until("host1", "hafen crm_resource --wait -T 5s && hafen status", |status| {
         status.contains("start of other on bare-0 failed")

@@ -1,4 +1,4 @@
-//! What a cluster refuses, or has another host do, where an administrator would have to remember it.
+//! Tests safeguards against easy mistakes: the cluster refuses a harmful change, or has another host take over a task.
 
 use super::*;
 
@@ -75,7 +75,7 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     run("hafen crm_attribute -t op_defaults -n timeout -v 2.5m");
     refused("hafen check", "2.5m");
 
-    // The coordinator does not reach the receiver of the alert about that fencing.
+    // The coordinator cannot reach the receiver of the alert about that fencing.
     let coordinator = lab
         .client("host1", Duration::from_secs(60))
         .expect("a daemon")

@@ -1,4 +1,4 @@
-//! The keys that a removed host knew, and the CA for browsers.
+//! Tests the renewal of keys that a removed host knew, and the CA for browsers.
 
 use hafen_lab::Lab;
 
@@ -44,7 +44,7 @@ fn a_removal_renews_all_keys_and_keeps_the_ring() {
     refuses(&lab, "host3", "hafen files", &["of another authority"]);
     assert_eq!(ring(&lab), before);
 
-    // A host that starts from its files joins, so the ring really uses the new key.
+    // A host that restarts with the key from its files can join, which proves that the ring uses the new key.
     does(&lab, "host2", &format!("{STOP} && {START}"));
     settled_on(&lab, &["host1", "host2"]);
 
@@ -92,7 +92,7 @@ fn the_daemons_load_the_key_of_a_renewal_that_was_killed_before_the_reload() {
     assert!(does(&lab, "host1", "hafen pki renew").contains("Corosync has a new key"));
     assert!(!said(&lab, "host1", "hafen check").contains("pki renew"));
 
-    // A host that restarts before the reload has another key than the ring at first.
+    // A host that restarts before the reload initially has a different key than the ring.
     kill_before_the_reload(&lab, "host2");
     does(&lab, "host3", &format!("{STOP} && {START}"));
     settled(&lab, 3);
@@ -111,7 +111,7 @@ fn full_a_key_renewal_that_is_killed_anywhere_keeps_the_ring() {
     let whole_ms = began.elapsed().as_millis() as u64;
     for part in 1..20 {
         kill_and_complete(&lab, "host1", "hafen pki renew", &[whole_ms * part / 20]);
-        // A change that was only prepared keeps others waiting for a minute.
+        // A change that was only prepared blocks other changes for a minute. Backdate it.
         for host in ["host1", "host2", "host3"] {
             does(&lab, host, "touch -c -d '-2 minutes' /etc/corosync/corosync.conf?*");
         }

@@ -1,22 +1,23 @@
-//! Hosts that come and go while others are off, and commands that are killed: afterwards it is right what runs.
+//! Tests hosts that join and leave while others are off, and setup commands that are killed. Afterwards, the running Corosync and
+//! daemons must have the right configuration.
 
 use hafen_lab::Lab;
 
 use super::{bare, does, invited, join_line, refuses, said, set_up, settled, settled_on, until};
 use crate::support::{Place, can_hold_a_lab, shell, up};
 
-/// The hosts that Corosync runs with on a host, as their names.
+/// Returns the host names in the nodelist of the Corosync that runs on `host`.
 fn corosync_runs_with(lab: &Lab, host: &str) -> String {
     let names = "corosync-cmapctl -b nodelist.node. | sed -n 's/.*\\.name (str) = //p' | sort | tr '\\n' ' '";
     shell(lab, host, names)
 }
 
-/// The hosts that a daemon counts.
+/// Returns the hosts that the daemon on `host` counts for quorum.
 fn daemon_counts(lab: &Lab, host: &str) -> String {
     shell(lab, host, "hafen quorum | sed -n 's/^  \\(host[0-9]*\\) .*/\\1/p' | sort | tr '\\n' ' '")
 }
 
-/// Cuts the power, and has a human say that it is off: there is no fence device.
+/// Powers the hosts off, and confirms their fencing manually, because there is no fence device.
 fn off_for_good(lab: &Lab, at: &str, hosts: &[&str]) {
     for host in hosts {
         lab.power().off(host).expect("off");
@@ -42,12 +43,12 @@ pub(crate) fn dead_hosts_keep_the_living_from_nothing() {
     let place = Place::new();
     let (lab, _lease) = up(&place, bare(5));
     set_up(&lab, 3);
-    // One of three is dead: a fourth one joins all the same, and the quorum stays.
+    // With one of three hosts dead, a fourth can still join, and quorum is kept.
     off_for_good(&lab, "host1", &["host3"]);
     does(&lab, "host4", &invited(&lab, "host1"));
     settled_on(&lab, &["host1", "host2", "host4"]);
     assert!(shell(&lab, "host4", "corosync-quorumtool -s").contains("Total votes:      3"), "it has a vote");
-    // Back again, the dead one takes over what was changed, by itself.
+    // When the dead host returns, it picks up the changes automatically.
     lab.power().on("host3").expect("on");
     settled(&lab, 4);
     does(&lab, "host5", &invited(&lab, "host3"));
@@ -58,7 +59,7 @@ pub(crate) fn dead_hosts_keep_the_living_from_nothing() {
         assert_eq!(corosync_runs_with(&lab, host), "host1 host2 host3");
         assert_eq!(daemon_counts(&lab, host), "host1 host2 host3");
     }
-    // A removed host learns that it is one.
+    // A removed host learns of its removal.
     lab.power().on("host4").expect("on");
     until("host4 knows that it was removed", || shell(&lab, "host4", "hafen status").contains("was removed"));
     let check = said(&lab, "host4", "hafen check 2>/dev/null");
@@ -96,7 +97,7 @@ fn the_last_of_three_goes_on_by_an_operators_word() {
     does(&lab, "host3", "hafen remove host1 host2");
     assert_eq!(corosync_runs_with(&lab, "host3"), "host3");
     settled_on(&lab, &["host3"]);
-    // Switched on again, the two have the old majority. Each of them can leave, and come back as a new host.
+    // Powered on again, the two hosts form a majority of the old nodelist. Each can leave, and join again as a new host.
     for host in ["host1", "host2"] {
         lab.power().on(host).expect("on");
     }
@@ -136,7 +137,7 @@ fn a_host_that_missed_a_join_forms_a_majority_with_the_new_host() {
     assert_eq!(corosync_runs_with(&lab, "host1"), "host1 host2 host3");
 }
 
-/// host3 has no Corosync here, so host1 gets the new corosync.conf and still meets nobody.
+/// Corosync is stopped on host3, so host1 gets the new corosync.conf but still finds no peer.
 #[test]
 fn full_a_host_that_missed_a_join_does_not_proceed_on_its_old_list() {
     if !can_hold_a_lab() {
@@ -157,7 +158,7 @@ fn full_a_host_that_missed_a_join_does_not_proceed_on_its_old_list() {
     until("host1 has quorum", || shell(&lab, "host1", "hafen status").contains(", quorate"));
 }
 
-/// The third host is in the list of hosts, and does not run yet.
+/// The third host is in the nodelist, but does not run yet.
 #[test]
 fn a_host_may_be_lost_while_another_joins() {
     if !can_hold_a_lab() {
@@ -182,7 +183,7 @@ fn a_host_may_be_lost_while_another_joins() {
         status.contains("host2     unclean")
     });
     does(&lab, "host1", "hafen fence confirm host2 --yes-host host2");
-    // What is changed before it is there, it takes over. The change that took it in may still wait for host2.
+    // host3 picks up changes made before its join completes. The change that added it may still be waiting for host2, so retry.
     until("the timings are changed", || {
         said(&lab, "host1", "hafen quorum tune --detection 4700 --apply").ends_with("exit 0")
     });
@@ -193,7 +194,7 @@ fn a_host_may_be_lost_while_another_joins() {
     assert!(shell(&lab, "host1", "corosync-quorumtool -s").contains("Total votes:      3"));
 }
 
-/// Types a command at a terminal, with an answer to what it asks.
+/// Runs a command on a terminal, and answers its prompt.
 fn typed(lab: &Lab, host: &str, command: &str, answer: &str) -> String {
     shell(lab, host, &format!("echo {answer} | script -qfec '{command}' /dev/null"))
 }
@@ -207,7 +208,7 @@ fn who_sits_at_the_terminal_is_asked_and_told() {
     let (lab, _lease) = up(&place, bare(2));
     set_up(&lab, 2);
     let switch = place.layout().power_socket().display().to_string();
-    // A device counts once it answers.
+    // A fence device is added only if it responds.
     let wrong = "hafen fence add fence_hafen_lab switch=/run/nowhere.sock";
     refuses(&lab, "host1", wrong, &["does not answer", "Nothing was changed", "--force"]);
     assert!(!shell(&lab, "host1", "hafen config show").contains("nowhere"));
@@ -224,7 +225,7 @@ fn who_sits_at_the_terminal_is_asked_and_told() {
     assert!(typed(&lab, host, "hafen leave", "y").contains("has left the cluster 'web'"));
     let status = said_by_status(&lab, host);
     assert!(status.contains("This host is in no cluster"), "{status}");
-    // As it is while the services are stopped and the files still there.
+    // Imitate a `leave` that has stopped the services but not yet removed the files.
     shell(&lab, host, "mkdir -p /run/hafen; touch /run/hafen/leaving");
     let status = said_by_status(&lab, host);
     assert!(status.contains("`hafen leave` has not ended") && status.contains("run it again"), "{status}");
@@ -234,7 +235,7 @@ fn said_by_status(lab: &Lab, host: &str) -> String {
     said(lab, host, "hafen status")
 }
 
-/// When commands are killed, in milliseconds after their start.
+/// Delays after which commands are killed, in milliseconds.
 const MOMENTS_MS: [u32; 10] = [20, 40, 60, 80, 110, 150, 200, 300, 500, 900];
 
 fn killed(lab: &Lab, host: &str, command: &str, ms: u32) {
@@ -242,7 +243,7 @@ fn killed(lab: &Lab, host: &str, command: &str, ms: u32) {
     shell(lab, host, &format!("timeout -s KILL {seconds} {command} >/dev/null 2>&1"));
 }
 
-/// The first two hosts run without the third one.
+/// Asserts that Corosync and the daemons on host1 and host2 run without host3.
 fn is_gone(lab: &Lab, ms: u32) {
     for host in ["host1", "host2"] {
         assert_eq!(corosync_runs_with(lab, host), "host1 host2", "killed after {ms} ms: {host}");
@@ -285,7 +286,7 @@ pub(crate) fn a_leave_that_was_killed_is_completed_in_what_runs() {
     }
 }
 
-/// After a command was killed: its host runs, or says which command to run again.
+/// Asserts that after a killed command, the host either runs or its status gives the next step.
 fn knows_what_to_do(lab: &Lab, host: &str, ms: u32) {
     let status = said(lab, host, "hafen status");
     let known = ["Cluster ", "run it again", "in no cluster", "no daemon answers"];
@@ -404,7 +405,7 @@ fn files_are_looked_at_before_they_leave() {
     let version = "corosync-cmapctl -g totem.config_version";
     assert_eq!(shell(&lab, "host3", version), shell(&lab, "host1", version));
     assert!(does(&lab, "host1", "hafen files").contains(&format!("same      {conf}")));
-    // A new file is known to all hosts at once.
+    // All hosts know about an added file immediately.
     shell(&lab, "host1", "echo x >/etc/drbd.conf");
     does(&lab, "host1", "hafen files add /etc/drbd.conf");
     assert!(said(&lab, "host1", "hafen files diff").contains("-x"));
@@ -440,7 +441,7 @@ fn what_is_asked_for_is_used_or_named() {
     }
     let place = Place::new();
     let (lab, _lease) = up(&place, bare(3));
-    // Interrupted with one link, then begun with two.
+    // `init` is interrupted with one link, then run again with two.
     for ms in ["0.04", "0.1", "0.3"] {
         shell(&lab, "host1", &format!("timeout -s KILL {ms} hafen init --bind 10.77.0.0/24 >/dev/null 2>&1"));
     }

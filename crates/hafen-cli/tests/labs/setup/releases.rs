@@ -1,4 +1,4 @@
-//! Hosts of the previous release and of this one in one cluster. `./dev full releases` builds that release.
+//! Tests a cluster that mixes hosts of the previous release and of this one. `./dev full releases` builds the previous release.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ fn crm(lab: &Lab, host: &str, command: &str) {
     does(lab, host, &format!("hafen crm -F {command}"));
 }
 
-/// The first and last heartbeat and the host of each run of the recorder, by the run's name.
+/// Returns the first heartbeat, the last heartbeat and the host of each run of the recorder, keyed by the run's name.
 fn runs(lab: &Lab) -> BTreeMap<String, (u64, u64, String)> {
     let mut runs = BTreeMap::new();
     let log = fs::read_to_string(lab.layout().shared().join("r.log")).unwrap_or_default();
@@ -34,7 +34,8 @@ fn move_around(lab: &Lab) {
     for (at, to) in [("host1", "host2"), ("host2", "host1"), ("host3", "host3")] {
         crm(lab, at, &format!("resource move r {to}"));
         runs_on(lab, to);
-        // A coordinator of the previous release waits out the timeout of a monitor that a refresh cancels in its first run.
+        // Settle first. If a refresh cancels a monitor during its first run, a coordinator of the previous release waits for the
+        // monitor's timeout.
         settled(lab, 3);
         crm(lab, to, "resource refresh r");
         settled(lab, 3);
@@ -72,7 +73,7 @@ fn full_hosts_are_upgraded_one_by_one() {
     );
     move_around(&lab);
 
-    // The executor stays that of the previous release.
+    // The executor keeps running the previous release.
     for host in ["host3", "host1"] {
         let before = runs(&lab).len();
         does(&lab, host, &format!("umount --lazy {program} && lab-service restart hafen"));
@@ -81,7 +82,7 @@ fn full_hosts_are_upgraded_one_by_one() {
         move_around(&lab);
     }
 
-    // The last old host is lost with the resource, and boots the new release.
+    // The last old host is lost while it runs the resource, and reboots into the new release.
     crm(&lab, "host1", "configure location first r 200: host2");
     crm(&lab, "host1", "resource clear r");
     runs_on(&lab, "host2");

@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes with real processes. A log that all machines share tells what started where.
+//! Tests remote nodes and guest nodes with real processes. A log that all lab hosts share records what started where.
 
 use hafen_lab::Lab;
 use serde_json::Value;
@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{bare, does, join_line, refuses, said, set_up, until};
 use crate::support::{Place, can_hold_a_lab, shell, up};
 
-/// A service that notes in the lab's folder when it starts. Its state is gone with the node's power.
+/// Agent of a service that logs each start in the lab's folder. Its state is lost when the node loses power.
 const SERVICE: &str = r#"#!/bin/sh
 state=/run/$OCF_RESOURCE_INSTANCE.runs
 case $1 in
@@ -17,7 +17,7 @@ case $1 in
 esac
 "#;
 
-/// A "virtual machine": the lab's machine host3.
+/// Agent of a fake VM, which powers the lab's host3 on and off.
 const MACHINE: &str = r#"#!/bin/sh
 power() { printf 'action=%s\nplug=host3\nswitch=SWITCH\n' $1 | hafen ocf fence_hafen_lab ''; }
 case $1 in
@@ -34,7 +34,7 @@ struct Stand<'l> {
 }
 
 impl<'l> Stand<'l> {
-    /// A cluster of the first hosts with a fence device, and the agents on all machines.
+    /// Creates a cluster of the first `hosts` lab hosts with a fence device. Installs the agents on those and on the next one.
     fn new(lab: &'l Lab, place: &Place, hosts: u32) -> Self {
         set_up(lab, hosts);
         let switch = place.layout().power_socket();
@@ -61,7 +61,8 @@ impl<'l> Stand<'l> {
         serde_json::from_str(&shell(self.lab, at, "hafen status --json 2>/dev/null")).unwrap_or_default()
     }
 
-    /// Waits until the cluster is settled, with the node in a state and `web` at a place.
+    /// Waits until the cluster is settled, the remote node is in `state`, and `web` accepts the node on which the resource `web`
+    /// runs.
     fn until(&self, at: &str, state: &str, web: impl Fn(&str) -> bool) -> Value {
         let mut status = Value::Null;
         let waited = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
@@ -77,7 +78,7 @@ impl<'l> Stand<'l> {
         status
     }
 
-    /// What a host is told that was connected earlier, and has an operation left.
+    /// Sends a start from an earlier session, like a formerly connected host with a leftover operation. Returns the output.
     fn start_in_another_session(&self) -> String {
         let certificate = shell(self.lab, "host1", "crm_attribute -N host4 -n hafen-remote -G -q");
         let order = serde_json::json!({
@@ -143,7 +144,7 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
 
     assert!(stand.start_in_another_session().contains("another host has connected to it"));
 
-    // None of this disturbs the service: its daemon is killed, the certificates are renewed, the connected host dies.
+    // The service survives all of this: the remote daemon is killed, the certificates are renewed, and the connected host dies.
     does(&lab, "host4", "pkill -KILL -f '^/usr/bin/hafen remote$'");
     does(&lab, "host1", "hafen pki renew");
     let holder = status["remote_nodes"][0]["host"].as_str().expect("a host");
@@ -155,7 +156,7 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     stand.until(at, "online", on_node);
     assert_eq!(stand.starts(), ["host4 a b"]);
 
-    // Cut off, it goes on running the service: that starts elsewhere only after the fencing.
+    // The isolated node keeps running the service, so the service starts elsewhere only after fencing.
     does(&lab, at, "crm_attribute -n stonith-action -v off");
     does(&lab, "host4", "ip -o link | cut -d: -f2 | cut -d@ -f1 | grep eth | xargs -I{} ip link set {} down");
     until("it starts elsewhere", || stand.starts().len() == 2);
@@ -163,7 +164,7 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     let on_host = |place: &str| !place.is_empty() && place != "host4";
     stand.until(at, "offline", on_host);
 
-    // It comes back by itself, and leaves in good order.
+    // The node reconnects automatically, and then leaves cleanly.
     lab.power().on("host4").expect("on");
     stand.until(at, "online", on_node);
     does(&lab, "host4", "hafen leave");

@@ -14,7 +14,7 @@ clone dbs db meta promotable=true
 colocation r1-with-db inf: r1 dbs:Promoted
 order db-first Mandatory: dbs:promote r1:start";
 
-/// The events of all hosts since a time that show an effect on a resource or a host.
+/// Returns the events of all hosts since `since_ms` that show an effect on a resource or a host.
 fn effects(lab: &Lab, since_ms: u64) -> Vec<String> {
     let hosts = ["host1", "host2", "host3"].into_iter();
     let events = hosts.flat_map(|host| crate::support::events(lab, host, since_ms));

@@ -1,4 +1,4 @@
-//! The switch-over and the way back, with a real Pacemaker.
+//! Tests the switch-over from a real Pacemaker, and its cancellation.
 
 use hafen_lab::Lab;
 
@@ -38,7 +38,7 @@ fn start_pacemaker(lab: &Lab) {
     until("the resource runs", || !actions(lab).is_empty());
 }
 
-/// Each start and stop of the resource.
+/// Returns the logged starts and stops of the resource.
 fn actions(lab: &Lab) -> Vec<String> {
     let log = std::fs::read_to_string(lab.layout().shared().join("a")).unwrap_or_default();
     let lines = log.lines().filter(|line| line.starts_with("start ") || line.starts_with("stop "));

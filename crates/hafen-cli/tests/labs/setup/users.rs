@@ -1,11 +1,11 @@
-//! Ready roles, secrets and the web console's own account, with real users on hosts that have their own `/etc`.
+//! Tests predefined roles, secrets and the web console's own account, with real users on hosts that have their own `/etc`.
 
 use hafen_lab::Lab;
 
 use super::{bare, does, refuses, said, set_up, settled, until};
 use crate::support::{Place, can_hold_a_lab, up};
 
-/// Adds accounts to a lab's host. It stops where `/etc` is the machine's.
+/// Adds accounts to a lab host. Fails unless `/etc` is an overlay, so that the test machine's own accounts are never changed.
 fn add_accounts(lab: &Lab, host: &str, names: &str) {
     let script = format!(
         "set -e; findmnt -t overlay /etc; groupadd -f haclient; \
@@ -91,7 +91,7 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
     assert!(run("hafen crm configure show web").contains("rowan2"), "a mask stands for the present value");
     assert!(said(&lab, "host1", &by("ann", "hafen status")).contains("ann may not read everything"));
 
-    // A tag covers its later members, and a deleted resource takes its role along.
+    // A role for a tag covers members added later. Deleting a resource also deletes its role.
     run("hafen crm configure tag prod web && hafen user add ann --role operator --tag prod");
     refuses(&lab, "host1", &by("ann", "hafen crm resource stop db"), &["may not"]);
     run("echo 'tag prod web db' | hafen crm configure load update -");

@@ -1,4 +1,4 @@
-//! What the tests of labs share.
+//! Helpers shared by the lab tests.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,22 +10,23 @@ use hafen_lab::{Lab, LabSpec, Layout, Lease};
 /// The executable that the lab runs.
 pub(crate) const EXECUTABLE: &str = env!("CARGO_BIN_EXE_hafen");
 
-/// For `cargo test`, which has no limit of its own for labs. Under nextest, each test is a process.
+/// Serializes labs under `cargo test`, which has no separate limit for them. Under nextest, each test is its own process.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-/// Whether this machine can hold a lab. Skips the test if not.
+/// Whether a lab can run here. Skips the test if not.
 pub(crate) fn can_hold_a_lab() -> bool {
     hafen_testing::require_root()
 }
 
-/// The folder of the guests' kernel, as `./dev test` names it. Skips the test if there is none.
+/// Returns the folder with the guest kernel, which `./dev test` passes in `HAFEN_GUEST`. Skips the test if there is none.
 pub(crate) fn guest() -> Option<PathBuf> {
     let folder = PathBuf::from(std::env::var_os("HAFEN_GUEST").unwrap_or_default());
     let reason = "HAFEN_GUEST names no guest's kernel: ./dev test makes one";
     hafen_testing::require(folder.join("kernel").exists(), reason).then_some(folder)
 }
 
-/// A lab's folder of its own, and the turn to use it. A lab is not put below `/tmp`, so that its disks are real ones.
+/// A temporary folder for a lab, and the lock that serializes labs. The folder is not below `/tmp`, so that the lab's disks are
+/// on real storage.
 pub(crate) struct Place {
     _turn: MutexGuard<'static, ()>,
     folder: tempfile::TempDir,
@@ -44,9 +45,9 @@ impl Place {
     }
 }
 
-/// `HAFEN_PROGRAM` names another executable than that of the tests, such as a release build.
+/// Starts a lab. `HAFEN_PROGRAM` selects another executable than the test build, such as a release build.
 pub(crate) fn up(place: &Place, spec: LabSpec) -> (Lab, Lease) {
-    // One trial boot for all labs, which copy its verdict with the guest.
+    // Probe KVM with one trial boot for all labs. They copy the result along with the guest folder.
     if let Some(guest) = spec.guest_dir.as_ref().filter(|_| spec.vms > 0) {
         hafen_ocf::accel::kvm_works("qemu-system-x86_64", Some(&guest.join("kernel")), guest);
     }
@@ -58,7 +59,7 @@ pub(crate) fn hosts(count: u32) -> LabSpec {
     LabSpec::with_hosts(count).expect("a spec")
 }
 
-/// The output of a shell command in a host.
+/// Runs a shell command on a host, and returns its stdout.
 pub(crate) fn shell(lab: &Lab, host: &str, script: &str) -> String {
     let mut command = Command::new("sh");
     command.args(["-c", script]).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -78,7 +79,7 @@ pub(crate) fn events(lab: &Lab, host: &str, since_ms: u64) -> Vec<hafen_protocol
     all.filter(|event| event.wall_ms >= since_ms).collect()
 }
 
-/// Plays a scenario in a lab of its own.
+/// Runs a scenario in its own lab.
 pub(crate) fn scenario(name: &str, spec: LabSpec) {
     let place = Place::new();
     let (lab, _lease) = up(&place, spec);

@@ -16,7 +16,7 @@ fn start(id: &str, agent: &str, rc: i32) -> String {
 /// The host `a`, and the node `far`, which alone may run `web`.
 struct Scene {
     status: StatusReport,
-    /// The connection, or the machine.
+    /// The connection resource, or the VM.
     resource: String,
     on_host: String,
     on_node: String,
@@ -85,7 +85,7 @@ impl Scene {
 #[test]
 fn a_resource_on_a_healthy_node_is_no_problem() {
     assert_eq!(Scene::connected("online", "").rows(), []);
-    // An earlier try has failed.
+    // An earlier attempt has failed.
     assert_eq!(Scene::connected("online", "").failed("start").rows(), []);
 }
 

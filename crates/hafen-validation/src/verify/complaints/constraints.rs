@@ -1,4 +1,4 @@
-//! What is complained of in constraints.
+//! The scheduler's complaints about constraints.
 
 use hafen_cib::values::parse_boolean;
 use hafen_cib::xml::Element;
@@ -6,7 +6,7 @@ use hafen_cib::xml::Element;
 use super::Complaints;
 use super::resources::Instance;
 
-/// What a constraint says that has no effect.
+/// Reports the invalid, ignored and deprecated settings of a constraint.
 pub(super) fn check(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     let id = element.id().unwrap_or_default();
     if let ("rsc_colocation", Some(value)) = (element.name(), element.attribute("influence"))
@@ -67,7 +67,7 @@ fn order(element: Element<'_>, found: &mut Complaints) {
     }
 }
 
-/// What names no resource, or too many.
+/// Reports references to unknown resources, and colocations of two tags or templates.
 fn names(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     let id = element.id().unwrap_or_default();
     let ends: &[&str] = match element.name() {
@@ -92,7 +92,7 @@ fn names(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     members(element, all, found);
 }
 
-/// The first name in the sets of a constraint that names no resource.
+/// Reports the first member of a constraint's sets that is not a known resource.
 fn members(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     let sets = element.children_named("resource_set");
     let mut members =
@@ -118,8 +118,8 @@ fn members(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
 
 const NAME_MEND: &str = "name the clone or bundle around it, or a resource that there is";
 
-/// What is inside of a clone or bundle has no name of its own in constraints, but one for each instance; and one in
-/// histories, where there are any of it.
+/// Whether a constraint may refer to `name`. A resource inside a clone or bundle is known only by its instances' names, unless
+/// the history has an entry under its plain name.
 fn is_known(element: Element<'_>, name: &str, all: &[Instance<'_>]) -> bool {
     let document = element.document();
     let is_history = |entry: Element<'_>| entry.name() == "lrm_resource" && entry.id() == Some(name);
@@ -138,7 +138,7 @@ fn unknown(element: Element<'_>, name: &str, found: &mut Complaints) {
     }
 }
 
-/// Whether a resource is made from a template.
+/// Whether any resource uses the template.
 fn is_used(element: Element<'_>, template: &str) -> bool {
     let mut all = element.document().root().descendants();
     all.any(|primitive| primitive.attribute("template") == Some(template))

@@ -1,4 +1,4 @@
-//! What is complained of in operations.
+//! The scheduler's complaints about operations.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use hafen_scheduler::readable;
 use super::Complaints;
 use super::resources::Instance;
 
-/// What is looked at before the others.
+/// Operations that are checked before the others.
 const FIRST: [&str; 2] = ["monitor", "stop"];
-/// Operations that are done once.
+/// Operations that cannot be recurring.
 const ONCE: [&str; 6] = ["start", "stop", "promote", "demote", "migrate_to", "migrate_from"];
 
 pub(super) fn check(cib: &Cib, instances: &[Instance<'_>], fencing: bool, found: &mut Complaints) {
@@ -41,7 +41,7 @@ fn place(operation: Operation<'_>) -> usize {
     FIRST.iter().position(|name| *name == operation.name()).unwrap_or(FIRST.len())
 }
 
-/// Operations that are told apart by nothing.
+/// Reports recurring operations with the same name and interval.
 fn duplicates(instance: &Instance<'_>, found: &mut Complaints) {
     let mut alike: BTreeMap<(&str, u64), Vec<Element<'_>>> = BTreeMap::new();
     let blocks = instance.resource.element().children_named("operations");
@@ -59,7 +59,7 @@ fn duplicates(instance: &Instance<'_>, found: &mut Complaints) {
             second.id().unwrap_or_default(),
             first.id().unwrap_or_default()
         );
-        // Each of them is looked for in turn, and for each role.
+        // Repeat the message, as the scheduler looks up each of the operations, once for each role.
         let times = operations.len() * if instance.is_promotable { 2 } else { 1 };
         for _ in 0..times {
             found.weaken((second, "give it an interval of its own"), text.clone());
@@ -75,7 +75,7 @@ fn on_fail(instance: &Instance<'_>, operation: Operation<'_>, fencing: bool, fou
         return found.add(true, Some((operation.element(), "set its interval to 0")), text);
     }
     let stays_off = instance.option("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"));
-    // What stops is looked at where there is something to stop.
+    // A stop is checked only if the resource is active.
     let is_planned = match name {
         "monitor" => recurs && !stays_off,
         "start" => !stays_off,
@@ -112,7 +112,7 @@ fn is_of_promoted(operation: Operation<'_>) -> bool {
     ["promoted", "master"].contains(&role.to_ascii_lowercase().as_str())
 }
 
-/// A failure that blocks a resource is not forgotten after a time.
+/// Warns that `failure-timeout` is ignored for a failure with `on-fail=block`.
 pub(super) fn failure_timeouts(cib: &Cib, instances: &[Instance<'_>], found: &mut Complaints) {
     for instance in instances.iter().filter(|instance| instance.is_primitive) {
         let option = instance.option("failure-timeout");
@@ -141,7 +141,7 @@ pub(super) fn failure_timeouts(cib: &Cib, instances: &[Instance<'_>], found: &mu
     }
 }
 
-/// Whether an operation of it failed on a node whose failure blocks it.
+/// Whether an operation with `on-fail=block` has failed for the resource on this node.
 fn is_blocked(state: Element<'_>, instance: &Instance<'_>) -> bool {
     let id = instance.resource.id();
     let histories = state.descendants().filter(|element| element.name() == "lrm_resource");

@@ -1,4 +1,4 @@
-//! What is complained of in resources, for each instance that the scheduler makes of them.
+//! The scheduler's complaints about resources, reported for each of their instances.
 
 use std::collections::BTreeMap;
 
@@ -15,29 +15,29 @@ use super::Complaints;
 
 const ROLES: [&str; 6] = ["Stopped", "Started", "Promoted", "Unpromoted", "Master", "Slave"];
 const ACTIVE: [&str; 5] = ["block", "stop_only", "stop_start", "stop_unexpected", "default"];
-/// Options with numbers: the name, what holds where it is none, and the word before the name.
+/// Numeric options: the name, the default for an invalid value, and the text before the name in the message.
 const NUMBERS: [(&str, &str, &str); 3] = [
     ("priority", "0", ""),
     ("resource-stickiness", "0", ""),
     ("migration-threshold", "INFINITY", "meta-attribute "),
 ];
 
-/// A resource as the scheduler has it: instances of clones one by one.
+/// A resource as the scheduler sees it, with each clone instance separate.
 pub(super) struct Instance<'a> {
-    /// Its name, with the number of its instance.
+    /// The resource's ID, with the instance number.
     pub name: String,
     pub resource: Resource<'a>,
     pub is_primitive: bool,
-    /// On how many hosts it is active.
+    /// Number of hosts on which the instance is active.
     pub hosts: usize,
-    /// The clone around it, or that it is.
+    /// The enclosing clone, or the resource itself if it is a clone.
     pub clone: Option<Resource<'a>>,
     pub is_promotable: bool,
-    /// The number of its instance.
+    /// The instance number, or 0 outside clones and bundles.
     pub number: usize,
 }
 
-/// All instances, in the order of the configuration; what is around others is before them.
+/// Returns all instances in configuration order, parents before their children.
 pub(super) fn instances<'a>(cib: &'a Cib, all: &[Whereabouts]) -> Vec<Instance<'a>> {
     let mut found = Vec::new();
     let tops: BTreeMap<&str, usize> = all
@@ -53,7 +53,7 @@ pub(super) fn instances<'a>(cib: &'a Cib, all: &[Whereabouts]) -> Vec<Instance<'
             continue;
         }
         let Some(&from) = tops.get(top.id()) else {
-            // The scheduler leaves it alone: a connection to a remote node.
+            // The scheduler skips this resource: it is a connection to a remote node.
             found.push(part(top.id().to_owned(), top, top.element().name() == "primitive", 0));
             continue;
         };
@@ -85,7 +85,8 @@ fn part<'a>(name: String, resource: Resource<'a>, is_primitive: bool, number: us
     Instance { name, resource, is_primitive, hosts: 0, clone: None, is_promotable, number }
 }
 
-/// What a bundle is made of: a clone of what is in it, and for each copy a container and the connection to it.
+/// Adds a bundle's implicit resources: a clone of its primitive, and for each replica a container, its address and the connection
+/// to it.
 fn bundle<'a>(bundle: Resource<'a>, found: &mut Vec<Instance<'a>>) {
     let id = bundle.id();
     found.push(part(id.to_owned(), bundle, false, 0));
@@ -119,12 +120,12 @@ impl<'a> Instance<'a> {
         self.resource.configured_meta(name, NO_RULES)
     }
 
-    /// Where an option is set that holds for it.
+    /// Returns the `nvpair` that sets an option for this instance, or else the resource's element.
     fn place(&self, name: &str) -> Element<'a> {
         self.sets().find(|pair| pair.attribute("name") == Some(name)).unwrap_or(self.resource.element())
     }
 
-    /// The pairs of its meta attributes, of what is around it, and of the defaults.
+    /// Returns the meta attribute pairs of the resource, its parents, their templates and the defaults.
     fn sets(&self) -> impl Iterator<Item = Element<'a>> + use<'a> {
         let around = std::iter::successors(Some(self.resource), |resource| resource.parent());
         let owners = around.flat_map(|resource| [Some(resource.element()), resource.template()]).flatten();
@@ -148,7 +149,7 @@ pub(super) fn check(instances: &[Instance<'_>], fencing: bool, found: &mut Compl
     }
 }
 
-/// The value that means: as if nothing were set.
+/// Warns of the deprecated value `#default`, which means that the option is unset.
 fn marks(instance: &Instance<'_>, found: &mut Complaints) {
     let names: BTreeSet<&str> = instance.sets().filter_map(|pair| pair.attribute("name")).collect();
     for name in names.into_iter().filter(|name| instance.option(name) == Some("#default")) {
@@ -196,7 +197,7 @@ fn requires(instance: &Instance<'_>, fencing: bool, found: &mut Complaints) {
     }
 }
 
-/// Only what can be promoted has roles for that.
+/// Checks `target-role`. The promoted and unpromoted roles are valid only for promotable clones.
 fn role(instance: &Instance<'_>, found: &mut Complaints) {
     let Some(value) = instance.option("target-role").filter(|value| *value != "#default") else { return };
     let (name, place) = (&instance.name, instance.place("target-role"));
@@ -219,7 +220,7 @@ fn role(instance: &Instance<'_>, found: &mut Complaints) {
     }
 }
 
-/// What is active is looked at once more.
+/// Checks the role of active resources a second time.
 pub(super) fn roles_of_active(instances: &[Instance<'_>], found: &mut Complaints) {
     for instance in instances.iter().filter(|instance| instance.is_primitive && instance.hosts > 0) {
         role(instance, found);
@@ -251,7 +252,7 @@ fn numbers(instance: &Instance<'_>, found: &mut Complaints) {
     }
 }
 
-/// Names of old that a promotable clone still takes, with those of today.
+/// Deprecated options that a promotable clone still accepts, with their replacements.
 const COUNTS: [(&str, &str); 2] = [("master-max", "promoted-max"), ("master-node-max", "promoted-node-max")];
 
 fn old_counts(instance: &Instance<'_>, found: &mut Complaints) {
@@ -271,7 +272,7 @@ fn old_counts(instance: &Instance<'_>, found: &mut Complaints) {
     }
 }
 
-/// Groups have their members in order and together, always.
+/// Warns of the deprecated options that turn off a group's ordering or colocation.
 fn group(instance: &Instance<'_>, found: &mut Complaints) {
     if instance.resource.element().name() != "group" {
         return;
@@ -291,7 +292,7 @@ fn group(instance: &Instance<'_>, found: &mut Complaints) {
     }
 }
 
-/// Agents that cannot tell instances apart on a node.
+/// Warns of `globally-unique` for agent classes that cannot distinguish instances on one node.
 fn unique(instance: &Instance<'_>, found: &mut Complaints) {
     let (Some(clone), class) = (instance.clone, instance.resource.class()) else { return };
     if !instance.is_primitive || matches!(class, "ocf" | "stonith" | "") {
@@ -299,7 +300,7 @@ fn unique(instance: &Instance<'_>, found: &mut Complaints) {
     }
     let says = clone.configured_meta("globally-unique", NO_RULES).and_then(parse_boolean);
     let several = || clone.meta("clone-node-max").and_then(Score::parse) > Score::parse("1");
-    // What is not said but follows is forgotten with the first instance.
+    // If `globally-unique` is only implied by `clone-node-max`, just the first instance is reported.
     if says.unwrap_or_else(|| instance.number == 0 && several()) {
         let text = format!(
             "Ignoring globally-unique for {} because {class} resources such as {} can be used only as anonymous clones",
@@ -310,7 +311,7 @@ fn unique(instance: &Instance<'_>, found: &mut Complaints) {
     }
 }
 
-/// What is active on several hosts, as the scheduler's log has it.
+/// Returns the scheduler's log line for each resource that is active on several hosts.
 pub(super) fn active_twice(instances: &[Instance<'_>]) -> Vec<String> {
     let told = |instance: &Instance<'_>| {
         let meant = match instance.option("multiple-active") {
@@ -328,7 +329,8 @@ pub(super) fn active_twice(instances: &[Instance<'_>]) -> Vec<String> {
     active.filter(|instance| !is_on_its_way(instance)).map(told).collect()
 }
 
-/// Whether it left a host and has not arrived at the other yet: it is then on both.
+/// Whether a migration is half done: `migrate_to` has succeeded, and there is no `migrate_from`. The resource is then on both
+/// hosts.
 fn is_on_its_way(instance: &Instance<'_>) -> bool {
     let root = instance.resource.element().document().root();
     let histories = root
