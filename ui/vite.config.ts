@@ -10,7 +10,7 @@ const LICENCES = `/*!
 export default defineConfig({
   plugins: [svelte()],
   build: {
-    outDir: '../crates/hafen-console/pages',
+    outDir: '../crates/admin/web-console/pages',
     emptyOutDir: true,
     assetsInlineLimit: 0,
     modulePreload: false,

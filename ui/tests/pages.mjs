@@ -1,4 +1,4 @@
-// What the tests of the pages share. `crates/hafen-cli/tests/labs/console/pages.rs` starts a lab and its console for them, and looks at the guests.
+// What the tests of the pages share. `crates/admin/cli/tests/labs/console/pages.rs` starts a lab and its console for them, and looks at the guests.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -22,7 +22,7 @@ function texts(...paths: string[]): string[] {
 }
 
 test('each command that a finding of hafen check names has a button', () => {
-  const named = texts('hafen-setup/src/check').filter((text) => text.includes('`hafen '));
+  const named = texts('host/setup/src/check').filter((text) => text.includes('`hafen '));
   expect(named.length).toBeGreaterThan(20);
   // These run on a host that is not in the cluster, need a choice of folder, or point to the checks themselves.
   const others = /`hafen (init|join|check|vm setup --leases)/;
@@ -38,7 +38,7 @@ test('a fix is a proposal where the configuration changes, and a page where the 
 });
 
 test('no message about a machine names an option of the command line', () => {
-  const all = texts('hafen-operations/src/guests', 'hafen-domain/src');
+  const all = texts('admin/operations/src/guests', 'core/vm-definition/src');
   const flagged = all.filter((text) => / --[a-z]/.test(text));
   expect(flagged.length).toBeGreaterThan(8);
   expect(flagged.map(inForm).filter((text) => / --[a-z]/.test(text))).toEqual([]);

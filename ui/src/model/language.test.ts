@@ -19,7 +19,7 @@ import {
 import { inWords, sentenceOf, wordsOf } from './sentences';
 import { written } from './tray';
 
-const CASES = '../crates/hafen-crm/cases';
+const CASES = '../crates/core/crm-language/cases';
 /** All that the crm shell shows in its own tests. */
 const shown = readdirSync(CASES)
   .map((name) => `${CASES}/${name}/shown`)

@@ -7,50 +7,50 @@ use crate::common::sources;
 
 /// A crate may depend only on crates before it.
 const ORDER: [&str; 30] = [
-    "hafen-testing",
+    "hafen-test-support",
     "hafen-cib",
     "hafen-scheduler",
-    "hafen-reports",
+    "hafen-pacemaker-formats",
     "hafen-differential",
-    "hafen-vm",
-    "hafen-domain",
-    "hafen-crm",
-    "hafen-site",
+    "hafen-vm-config",
+    "hafen-vm-definition",
+    "hafen-crm-language",
+    "hafen-site-config",
     "hafen-ownership",
     "hafen-protocol",
     "hafen-node",
-    "hafen-engine",
+    "hafen-executor-core",
     "hafen-dispatch",
     "hafen-simulation",
     "hafen-sys",
     "hafen-client",
     "hafen-operations",
     "hafen-setup",
-    "hafen-agents",
+    "hafen-agent-runner",
     "hafen-executor",
     "hafen-bus",
     "hafen-daemon",
     "hafen-lab",
-    "hafen-screen",
-    "hafen-ocf",
+    "hafen-tui",
+    "hafen-resource-agents",
     "hafen-validation",
-    "hafen-applets",
-    "hafen-console",
+    "hafen-pacemaker-tools",
+    "hafen-web-console",
     "hafen-cli",
 ];
 
 const PURE: [&str; 12] = [
     "hafen-cib",
     "hafen-scheduler",
-    "hafen-reports",
-    "hafen-vm",
-    "hafen-domain",
-    "hafen-crm",
-    "hafen-site",
+    "hafen-pacemaker-formats",
+    "hafen-vm-config",
+    "hafen-vm-definition",
+    "hafen-crm-language",
+    "hafen-site-config",
     "hafen-ownership",
     "hafen-protocol",
     "hafen-node",
-    "hafen-engine",
+    "hafen-executor-core",
     "hafen-dispatch",
 ];
 
@@ -138,11 +138,11 @@ fn an_edit_rebuilds_no_unrelated_crate() {
     let metadata = metadata();
     for (name, unrelated) in [
         ("hafen-operations", "hafen-node"),
-        ("hafen-applets", "hafen-node"),
-        ("hafen-applets", "hafen-lab"),
-        ("hafen-console", "hafen-node"),
-        ("hafen-console", "hafen-applets"),
-        ("hafen-cli", "hafen-testing"),
+        ("hafen-pacemaker-tools", "hafen-node"),
+        ("hafen-pacemaker-tools", "hafen-lab"),
+        ("hafen-web-console", "hafen-node"),
+        ("hafen-web-console", "hafen-pacemaker-tools"),
+        ("hafen-cli", "hafen-test-support"),
     ] {
         assert!(metadata.members.contains(name) && metadata.members.contains(unrelated));
         assert!(!reachable(&metadata, name).contains(unrelated), "{name} reaches {unrelated}");
@@ -195,7 +195,7 @@ fn front_ends_change_a_cluster_by_operations_only() {
     let words: Vec<&str> =
         requests.iter().map(String::as_str).chain(["client.change(", "client().change("]).collect();
     lack(
-        &["hafen-applets", "hafen-cli", "hafen-console", "hafen-screen", "hafen-validation"],
+        &["hafen-pacemaker-tools", "hafen-cli", "hafen-web-console", "hafen-tui", "hafen-validation"],
         &words,
         "this belongs into hafen-operations",
     );
@@ -206,11 +206,12 @@ fn the_crm_shell_changes_nothing_by_command_lines_of_tools() {
     let tools = ["cibadmin", "crm_attribute", "crm_failcount", "crm_node", "crm_resource", "stonith_admin"];
     let words = tools.map(|tool| format!("{tool}::run"));
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    lack(&["hafen-applets/crm"], &words, "call what the tool itself calls");
+    lack(&["hafen-pacemaker-tools/crm"], &words, "call what the tool itself calls");
 }
 
 #[test]
 fn processes_of_a_host_have_one_way_to_log() {
-    let processes = ["hafen-agents", "hafen-bus", "hafen-console", "hafen-daemon", "hafen-executor"];
+    let processes =
+        ["hafen-agent-runner", "hafen-bus", "hafen-web-console", "hafen-daemon", "hafen-executor"];
     lack(&processes, &["println!("], "say it with tracing: the journal then knows how urgent it is");
 }

@@ -26,7 +26,7 @@ fn no_leftover_markers() {
 #[test]
 fn unsafe_lives_in_one_crate() {
     for (name, text) in sources() {
-        let allowed = name.starts_with("crates/hafen-sys/") || name.starts_with("xtask/");
+        let allowed = name.starts_with("crates/host/sys/") || name.starts_with("xtask/");
         for (number, line) in text.lines().enumerate() {
             let code = line.split("//").next().unwrap_or("");
             let uses =
@@ -84,9 +84,9 @@ fn a_crate_has_few_test_binaries() {
             binaries.entry(package.to_owned()).or_default().push(path.to_owned());
         }
     }
-    assert!(binaries.contains_key("crates/hafen-node"));
+    assert!(binaries.contains_key("crates/core/node"));
     for (package, roots) in binaries {
-        let allowed = if package == "crates/hafen-cli" { 2 } else { 1 };
+        let allowed = if package == "crates/admin/cli" { 2 } else { 1 };
         assert!(roots.len() <= allowed, "{package} has the test binaries {roots:?}: add a module instead");
     }
 }
@@ -108,11 +108,12 @@ fn every_test_file_is_a_module() {
 /// A test that decides by itself to skip is counted as passed.
 #[test]
 fn tests_skip_in_one_way() {
-    let is_exempt = |name: &str| name.starts_with("crates/hafen-testing/") || name.starts_with("xtask/");
+    let is_exempt =
+        |name: &str| name.starts_with("crates/testing/test-support/") || name.starts_with("xtask/");
     for (name, text) in sources().into_iter().filter(|(name, _)| !is_exempt(name)) {
         let text = text.to_lowercase();
         for sign in ["\"ci\")", "(\"skipped:", "../../shared"] {
-            assert!(!text.contains(sign), "{name}: `{sign}`: use hafen_testing");
+            assert!(!text.contains(sign), "{name}: `{sign}`: use hafen_test_support");
         }
     }
 }

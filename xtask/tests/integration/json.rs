@@ -15,9 +15,9 @@ fn every_field_that_programs_read_is_documented() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("a workspace");
     let manual = std::fs::read_to_string(root.join("JSON.md")).expect("the manual");
     for file in [
-        "crates/hafen-protocol/src/client/event.rs",
-        "crates/hafen-protocol/src/client/report.rs",
-        "crates/hafen-operations/src/problems.rs",
+        "crates/core/protocol/src/client/event.rs",
+        "crates/core/protocol/src/client/report.rs",
+        "crates/admin/operations/src/problems.rs",
     ] {
         let fields = fields(&root.join(file));
         assert!(fields.len() > 10, "{file} has moved");

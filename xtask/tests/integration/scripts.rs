@@ -101,11 +101,15 @@ fn a_check_runs_what_the_changed_files_can_affect() {
         bash(folder.path(), &format!(". .ci/check; select_checks <<<'{file}'; {print}")).1
     };
     let cases: [(&str, &[&str], &str); 7] = [
-        ("crates/hafen-node/src/node.rs", &["storms=true", "rdeps(hafen-node)", "^net::"], "console"),
-        ("crates/hafen-cib/src/lib.rs", &["storms=true", "rdeps(hafen-cib)"], "pages=true"),
-        ("crates/hafen-console/src/lib.rs", &["storms=false", "rdeps(hafen-console)", "^console::"], "net::"),
-        ("crates/hafen-node/tests/cluster/loss.rs", &["storms=false", "package(hafen-node)"], "rdeps"),
-        ("crates/hafen-cli/tests/labs/setup/remote.rs", &["^setup::"], "rdeps"),
+        ("crates/core/node/src/node.rs", &["storms=true", "rdeps(hafen-node)", "^net::"], "console"),
+        ("crates/core/cib/src/lib.rs", &["storms=true", "rdeps(hafen-cib)"], "pages=true"),
+        (
+            "crates/admin/web-console/src/lib.rs",
+            &["storms=false", "rdeps(hafen-web-console)", "^console::"],
+            "net::",
+        ),
+        ("crates/core/node/tests/cluster/loss.rs", &["storms=false", "package(hafen-node)"], "rdeps"),
+        ("crates/admin/cli/tests/labs/setup/remote.rs", &["^setup::"], "rdeps"),
         ("ui/src/main.ts", &["pages=true", "^console::"], "storms=true"),
         ("machines/lab/a file.py", &["scripts=true"], "rdeps"),
     ];

@@ -1,0 +1,132 @@
+//! `hafen storage`.
+
+use std::process::ExitCode;
+
+use hafen_operations::{Cluster, Failure, Forget};
+use hafen_setup::SetupError;
+use hafen_setup::site::{drbd, space, volumes};
+use hafen_site_config::{Site, Space, pools};
+use hafen_vm_definition::Guest;
+use serde::Serialize;
+
+use super::editing::agree;
+use super::setup::this_host;
+use crate::arguments::{Connection, StorageCommand};
+use crate::exit::WrongInput;
+use crate::target;
+
+#[derive(Serialize)]
+struct Row<'a> {
+    name: &'a str,
+    r#type: &'a str,
+    path: String,
+    #[serde(flatten)]
+    space: Option<Space>,
+    vms: Vec<String>,
+    warning: Option<String>,
+}
+
+pub(super) fn run(command: StorageCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+    match command {
+        StorageCommand::List { json } => list(json, connection),
+        StorageCommand::Unlock { vm } => unlock(&vm, connection).map(|()| ExitCode::SUCCESS),
+        StorageCommand::Resolve { name, keep, assent } => {
+            let name = name
+                .trim_start_matches("/dev/hafen/")
+                .trim_start_matches("/dev/mapper/")
+                .replacen('/', ".", 1);
+            agree(
+                assent.yes,
+                &format!("Keep the copy of {name} on {keep}, and lose what only the other host has written?"),
+            )?;
+            outln!("{}", drbd::resolve(&this_host()?, &name, &keep)?);
+            Ok(ExitCode::SUCCESS)
+        }
+    }
+}
+
+fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
+    let mut cluster = Cluster::of_daemon(target::connect(connection)?);
+    let (cib, status) = (cluster.cib(false)?, cluster.running()?.status()?);
+    let report = status
+        .resources
+        .iter()
+        .find(|one| one.id == vm)
+        .ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
+    if !report.hosts.is_empty() || report.state == "starting" {
+        return Err(SetupError::state(
+            format!("{vm} may be active, and needs its volumes"),
+            "See `hafen status`",
+        )
+        .into());
+    }
+    if let Some(lost) = status.hosts.iter().find(|host| host.state == "unclean") {
+        let what = format!("{} is lost, and keeps its locks until it is fenced", lost.name);
+        return Err(SetupError::state(what, "See `hafen status`").into());
+    }
+    let guest = Guest::stored(&cib, vm).and_then(Result::ok);
+    let disks: Vec<String> =
+        guest.into_iter().flat_map(|guest| guest.disks).map(|disk| disk.source).collect();
+    let mut failures = volumes::unlock(&this_host()?, vm, &disks)?;
+    failures
+        .retain(|(name, _)| status.hosts.iter().any(|host| host.name == *name && host.state != "offline"));
+    if let Some((name, error)) = failures.first() {
+        let fix = format!("If its storage hangs, use `hafen fence now {name}`");
+        return Err(SetupError::state(format!("{name} keeps the volumes of {vm}: {error}"), fix).into());
+    }
+    cluster.forget(Some(vm), &Forget::default())?;
+    outln!("No host holds the volumes of {vm} any more, and its failures are forgotten.");
+    Ok(())
+}
+
+fn list(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let mut cluster = Cluster::of_daemon(target::connect(connection)?);
+    let (cib, told) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
+    let (site, may_measure) =
+        (Site::stored(&cib).map_err(WrongInput)?.unwrap_or_default(), this_host().is_ok());
+    let rows = site.pools.iter().map(|(name, pool)| {
+        // Fall back to the reported space: a host in standby has no active pools to measure.
+        let space = may_measure.then(|| space(pool).ok()).flatten().or(told.get(name).copied());
+        let warning = space.and_then(|space| space.warning(name, pool)).map(|(what, _)| what);
+        Row {
+            name,
+            r#type: pool.word(),
+            path: pool.folder(),
+            space,
+            vms: pools::users(&cib, &pool.folder()),
+            warning,
+        }
+    });
+    let rows: Vec<Row<'_>> = rows.collect();
+    if json {
+        outln!("{}", serde_json::to_string_pretty(&rows)?);
+    } else if rows.is_empty() {
+        outln!("There are no pools. Add a section [pool.NAME] to the site file.");
+    } else {
+        print(&rows);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn print(rows: &[Row<'_>]) {
+    let cells = |row: &Row<'_>| {
+        let sizes = row.space.map(|space| {
+            [
+                Space::words(space.size_mib),
+                Space::words(space.free_mib),
+                format!("{} %", space.used_percent()),
+            ]
+        });
+        let [size, free, used] = sizes.unwrap_or_else(|| ["-"; 3].map(str::to_owned));
+        [row.name.to_owned(), row.r#type.to_owned(), size, free, used, row.path.clone(), row.vms.join(", ")]
+    };
+    let heads = ["POOL", "TYPE", "SIZE", "FREE", "USED", "PATH", "VMS"].map(str::to_owned);
+    let table: Vec<[String; 7]> = [heads].into_iter().chain(rows.iter().map(cells)).collect();
+    for line in &table {
+        let padded = line.iter().enumerate().map(|(at, cell)| {
+            format!("{cell:<0$}", table.iter().map(|line| line[at].len()).max().unwrap_or(0))
+        });
+        outln!("{}", padded.collect::<Vec<_>>().join("  ").trim_end());
+    }
+    rows.iter().filter_map(|row| row.warning.as_ref()).for_each(|what| outln!("WARNING: {what}."));
+}

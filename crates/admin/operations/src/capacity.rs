@@ -1,0 +1,203 @@
+//! Capacity and balance of a cluster, and the sizes that they are computed from.
+
+use std::thread;
+use std::time::Duration;
+
+use hafen_cib::{Cib, Element};
+use hafen_client::{Client, Waiting};
+use hafen_scheduler::balance::{Balance, Shift, balance};
+use hafen_scheduler::capacity::{self, CASES_MAXIMUM, CPU, Capacity, HostLoad, MEMORY, Shortfall};
+use hafen_vm_config::{free_id, virtual_machines};
+use hafen_vm_definition::Guest;
+
+use crate::cluster::now;
+use crate::guests::{Hosts, fill_host};
+use crate::hypervisor::{Facts, Question, Session};
+use crate::{Cluster, Failure, Passing, Wish, reconfigured};
+
+/// Limit of shortfalls that get advice, since each takes several plans.
+const ADVISED_MAXIMUM: usize = 8;
+/// Lifetime of a move's constraint, in case the command is killed.
+const MOVE_SECONDS: u64 = 1800;
+
+/// The result of `hafen capacity`.
+#[derive(Debug, Clone)]
+pub struct CapacityReport {
+    /// The hosts that may run resources.
+    pub hosts: Vec<HostLoad>,
+    /// The number of hosts assumed lost.
+    pub hosts_lost: usize,
+    /// The smallest sets of lost hosts that cause a shortfall, each with advice.
+    pub shortfalls: Vec<(Shortfall, Vec<String>)>,
+    /// VMs whose size is not known.
+    pub unsized_vms: Vec<String>,
+    /// The number of hosts that would be left, and the number of all hosts.
+    pub votes: (usize, usize),
+}
+
+impl CapacityReport {
+    /// Whether at least half of the hosts would be left. With exactly half, quorum depends on Corosync's settings too.
+    #[must_use]
+    pub fn keeps_quorum(&self) -> bool {
+        2 * self.votes.0 >= self.votes.1
+    }
+
+    /// Whether all VMs survive any such loss.
+    #[must_use]
+    pub fn holds(&self) -> bool {
+        self.shortfalls.is_empty() && self.unsized_vms.is_empty() && self.keeps_quorum()
+    }
+}
+
+/// Sets a value of a resource or a host.
+pub(crate) fn set_value(
+    cib: &mut Cib,
+    owner: hafen_cib::NodeId,
+    kind: &str,
+    name: &str,
+    value: impl ToString,
+) {
+    let element = cib.document().element(owner);
+    let prefix = if element.name() == "node" { "nodes-" } else { "" };
+    let known = element
+        .children_named(kind)
+        .filter(|set| set.child("rule").is_none())
+        .find_map(Element::id)
+        .map(str::to_owned);
+    let set = known.unwrap_or_else(|| {
+        free_id(cib.document(), &format!("{prefix}{}-{kind}", element.id().unwrap_or_default()))
+    });
+    cib.set_pair(owner, kind, &set, name, &value.to_string());
+}
+
+/// Refuses a change of the configuration that `capacity-policy` forbids.
+pub(crate) fn admit(client: &mut Client, before: &Cib, after: &Cib) -> Result<(), Failure> {
+    if after.property("capacity-policy") != Some("refuse") || !capacity::concerns(before, after) {
+        return Ok(());
+    }
+    let live = Cib::parse(&client.cib(true)?).map_err(|error| Failure::Unreadable(error.to_string()))?;
+    capacity::broken_by(&live, &reconfigured(&live, after), now())
+        .map_or(Ok(()), |one| Err(Failure::NoCapacity(one.to_string())))
+}
+
+impl Cluster {
+    /// Fills in the utilization of a host with a hypervisor.
+    pub fn measure_host(&mut self, host: &str) -> Result<(), Failure> {
+        let facts: Facts = Session::open(self.running()?, host)?.ask(&Question::Facts)?;
+        if facts.hypervisors.is_empty() {
+            return Ok(());
+        }
+        self.change_unasked(|cib| {
+            fill_host(cib, host, &facts);
+            Ok(())
+        })
+    }
+
+    /// Returns the CIB with its status and all sizes that can be determined, and the VMs that remain without a size.
+    fn sized(&mut self) -> Result<(Cib, Vec<String>), Failure> {
+        let mut cib = self.cib(true)?;
+        hafen_cib::upgrade::upgrade(&mut cib);
+        let mut missing = virtual_machines(&cib);
+        missing.retain(|vm| {
+            vm.should_run && cib.resource(&vm.id).is_some_and(|one| one.utilization().is_empty())
+        });
+        // If the cluster places by utilization, it lacks these sizes too. A copy that had them would be planned differently.
+        let may_fill = cib.property("placement-strategy") == Some("default") && self.client().is_some();
+        let mut hosts = Hosts::default();
+        if may_fill {
+            hosts = Hosts::survey(self, &cib)?;
+            hosts.all.iter().for_each(|host| fill_host(&mut cib, host.name(), &host.facts));
+            if let Some(why) = hosts.silent.first() {
+                return Err(Failure::Silent(format!("the size of a host is not known: {why}")));
+            }
+        }
+        let mut unsized_vms = Vec::new();
+        for vm in missing {
+            let guest = Guest::stored(&cib, &vm.id)
+                .and_then(Result::ok)
+                .or_else(|| hosts.file_of(&cib, &vm).cloned());
+            let sizes = guest.map(|guest| (guest.sizes.memory_mib, guest.sizes.cpus));
+            let sizes =
+                sizes.or(vm.definition.map(|one| (one.memory_mib, one.cpus.into()))).filter(|_| may_fill);
+            let Some(node) = cib.resource(&vm.id).map(|one| one.element().node()) else { continue };
+            let (memory_mib, cpus) = sizes.unwrap_or_default();
+            set_value(&mut cib, node, "utilization", MEMORY, memory_mib);
+            set_value(&mut cib, node, "utilization", CPU, cpus);
+            unsized_vms.extend(sizes.is_none().then_some(vm.id));
+        }
+        Ok((cib, unsized_vms))
+    }
+
+    /// Plans the loss of every set of up to `hosts_lost` hosts. The default is `capacity-hosts-lost`.
+    pub fn capacity(&mut self, hosts_lost: Option<usize>) -> Result<CapacityReport, Failure> {
+        let (cib, unsized_vms) = self.sized()?;
+        let (capacity, hosts_lost) =
+            (Capacity::of(&cib, now()), hosts_lost.unwrap_or(capacity::hosts_lost(&cib)));
+        let too_many = || {
+            Failure::Machine(format!(
+                "there are over {CASES_MAXIMUM} ways to lose {hosts_lost} hosts. Ask for fewer"
+            ))
+        };
+        let cases = capacity.cases(hosts_lost).ok_or_else(too_many)?;
+        let _waiting = Waiting::new(format!("{} plans", cases.len()));
+        let mut shortfalls: Vec<(Shortfall, Vec<String>)> = Vec::new();
+        for lost in &cases {
+            if !shortfalls.iter().any(|(known, _)| known.lost.iter().all(|host| lost.contains(host)))
+                && let Some(shortfall) = capacity.shortfall(lost)
+            {
+                let advice =
+                    if shortfalls.len() < ADVISED_MAXIMUM { capacity.advice(lost) } else { Vec::new() };
+                shortfalls.push((shortfall, advice));
+            }
+        }
+        let present = cib
+            .node_states()
+            // Remote nodes and guest nodes have no vote.
+            .filter(|state| state.attribute("remote_node") != Some("true"))
+            .filter(|state| !matches!(state.attribute("in_ccm"), None | Some("false" | "0")))
+            .count();
+        let all = cib.configured_nodes().filter(|node| node.node_type() == "member").count();
+        Ok(CapacityReport {
+            hosts: capacity.hosts,
+            hosts_lost,
+            shortfalls,
+            unsized_vms,
+            votes: (present.saturating_sub(hosts_lost), all),
+        })
+    }
+
+    /// Live migrations that would even out the hosts, and the VMs whose size is not known.
+    pub fn balance(&mut self) -> Result<(Balance, Vec<String>), Failure> {
+        let (cib, unsized_vms) = self.sized()?;
+        Ok((balance(&cib, now(), |shift| self.check_move(&shift.resource, &shift.to).is_ok()), unsized_vms))
+    }
+
+    /// Carries out one move from `balance` and waits for it. Leaves no constraint.
+    pub fn shift(&mut self, Shift { resource, to, .. }: &Shift) -> Result<(), Failure> {
+        let wish = Wish { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..Wish::default() };
+        let Some(moving) = self.move_to(resource, to, &wish)?.moving() else { return Ok(()) };
+        let passing = Passing::new(moving, &self.cib(false)?);
+        let status = self.quiet(&format!("{resource} to reach {to}"), MOVE_SECONDS)?;
+        self.change_unasked(|cib| Ok::<_, Failure>(passing.remove_from(cib)))?;
+        if status.resources.iter().any(|one| one.id == *resource && one.hosts == [to.as_str()]) {
+            return Ok(());
+        }
+        Err(Failure::Machine(format!("{resource} did not reach {to}. `hafen status` says why")))
+    }
+
+    /// Waits until the cluster has settled or lost quorum, for at most `seconds`, and returns the status.
+    pub(crate) fn quiet(
+        &mut self,
+        what: &str,
+        seconds: u64,
+    ) -> Result<hafen_protocol::client::StatusReport, Failure> {
+        let (_waiting, end) = (Waiting::new(what), now() + seconds);
+        loop {
+            let status = self.running()?.status()?;
+            if status.waiting_for.is_none() || !status.quorate || now() >= end {
+                return Ok(status);
+            }
+            thread::sleep(Duration::from_millis(250));
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Repeats the checks of an import for all VMs, since hosts, storage and running VMs change afterwards.
+//!
+//! The results steer the cluster's own decisions. Bans keep a failover off hosts where it would fail or use the wrong disk, and
+//! migration obstacles keep a running VM off a CPU with fewer features. A wrong ban keeps a VM down. So a host is banned only by
+//! comparison with a reference host that meets all needs, and a ban for something missing is lifted as soon as the host has it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::Cib;
+use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, Obstacle};
+use hafen_scheduler::preview;
+use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
+use hafen_vm_definition::{Guest, Hypervisor, Need};
+
+use super::Prepared;
+use super::resource::{Ban, is_banned};
+use super::storage::{leave, needed_by, old_storage};
+use super::ties::{Answers, Fit, Shortfall, needs_of};
+use crate::cluster::now;
+use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
+use crate::{Cluster, Failure, Transient, merged, reconfigured};
+
+/// The node attribute with the VM problems that the last check found, one sentence per line.
+pub const VM_TROUBLES: &str = "#vm-troubles";
+/// Limit of lines in [`VM_TROUBLES`].
+const TROUBLES_MAXIMUM: usize = 20;
+/// Limit of characters in the reason of an obstacle.
+const REASON_LETTERS_MAXIMUM: usize = 300;
+
+/// A VM to check, with its definition and where it runs.
+struct Subject {
+    vm: VirtualMachine,
+    definition: Guest,
+    /// Whether the cluster stores the definition. Only then does the VM get bans, since a file can differ between hosts.
+    is_stored: bool,
+    running: Option<(String, Found)>,
+}
+
+impl Subject {
+    fn live(&self) -> Option<&Guest> {
+        self.running.as_ref()?.1.live.as_ref()
+    }
+}
+
+impl Prepared {
+    fn subjects(&self) -> Vec<Subject> {
+        let subject = |vm: VirtualMachine| {
+            let stored = Guest::stored(&self.base, &vm.id).and_then(Result::ok);
+            let definition = stored.clone().or_else(|| self.hosts.file_of(&self.base, &vm).cloned())?;
+            // A migrating VM is on two hosts. It is checked later.
+            let running = self.hosts.running(&definition.name).ok()?;
+            Some(Subject { vm, definition, is_stored: stored.is_some(), running })
+        };
+        virtual_machines(&self.base)
+            .into_iter()
+            .filter(|vm| vm.agent != VmAgent::HafenQemu)
+            .filter_map(subject)
+            .collect()
+    }
+
+    /// Compares the hosts with the one that runs a VM, or else with the allowed host that most others match.
+    fn reference(&self, subject: &Subject, answers: &Answers) -> Option<Fit> {
+        let (id, needs) = (&subject.vm.id, &subject.definition.needs);
+        let configured = self.base.configured_nodes().map(|node| node.uname().to_owned());
+        let homes: Vec<String> = match &subject.running {
+            Some((host, _)) => vec![host.clone()],
+            None => configured.filter(|host| !is_banned(&self.base, id, host)).collect(),
+        };
+        let mut best: Option<Fit> = None;
+        for home in homes {
+            let fit = answers.fit(&self.base, needs, std::slice::from_ref(&home));
+            let fit = fit.filter(|fit| fit.home == home && !fit.unfit().contains(home.as_str()));
+            best = best.into_iter().chain(fit).min_by_key(|fit| fit.unfit().len());
+            if best.as_ref().is_some_and(|fit| fit.unfit().is_empty()) {
+                break;
+            }
+        }
+        best
+    }
+
+    fn update_bans(&mut self, subject: &Subject, answers: &Answers) {
+        let (id, definition) = (&subject.vm.id, &subject.definition);
+        let reference = self.reference(subject, answers);
+        let has_reference = reference.is_some();
+        let Some(fit) = reference.or_else(|| answers.fit(&self.base, &definition.needs, &[])) else { return };
+        let lacking = fit.unfit_by(|how| matches!(how, Shortfall::Lacks(_)));
+        let differing = fit.unfit_by(|how| matches!(how, Shortfall::Differs(_)));
+        for host in &self.hosts.all {
+            let name = host.name();
+            let lacks = lacking.contains(name) || !host.facts.hypervisors.contains(&definition.hypervisor);
+            let differs = has_reference && differing.contains(name);
+            if !lacks {
+                self.work.delete_id(&Ban::Lacking.id(id, name));
+            }
+            let is_checked = !fit.partly_checked.contains(name) && !fit.unconfirmed.contains(name);
+            if has_reference && !lacks && !differs && is_checked {
+                self.work.delete_id(&Ban::Unfit.id(id, name));
+            } else if has_reference && (lacks || differs) && !is_banned(&self.work, id, name) {
+                if differs { Ban::Unfit } else { Ban::Lacking }.add(&mut self.work, id, name);
+            }
+        }
+    }
+
+    /// Explains why no other host could take over a running VM. A passed-through device is not reported, since the VM's owner
+    /// chose that restriction.
+    fn why_tied(&self, subject: &Subject, answers: &Answers) -> Option<String> {
+        let (home, _) = subject.running.as_ref()?;
+        let fit =
+            self.reference(subject, answers).filter(|fit| fit.unfit().len() + 1 == self.hosts.all.len())?;
+        let is_chosen = fit.ties.keys().any(|(need, _)| matches!(need, Need::Device(_)));
+        let ((need, how), hosts) =
+            fit.ties.iter().find(|((need, _), _)| !need.is_for_migration() && !is_chosen)?;
+        let (id, hosts) = (&subject.vm.id, hosts.join(", "));
+        Some(format!(
+            "{id} cannot fail over from {home}: on {hosts}, {} {}. {}",
+            need.subject(),
+            how.text(),
+            need.fix()
+        ))
+    }
+
+    /// Removes a VM's dependencies on storage that an edit has dropped, once the running VM cannot use it any more.
+    fn release_old_storage(&self, subject: &Subject, answers: &Answers, work: &mut Cib) -> Option<()> {
+        let (id, definition) = (&subject.vm.id, &subject.definition);
+        let old = Some(old_storage(&self.base, id)).filter(|old| !old.is_empty())?;
+        let (homes, live) = match &subject.running {
+            Some((host, found)) => (vec![host.clone()], Some(found.live.as_ref()?)),
+            None => self.hosts.must_be_complete().ok().map(|()| (self.homes(id, &[]), None))?,
+        };
+        let fit = answers.fit(&self.base, &needs_of(definition, live), &homes)?;
+        // The backing files of a file that was not examined could be anywhere.
+        let is_unknown = |need: &Need| matches!(need, Need::Path(..)) && !fit.offers.contains_key(need);
+        if fit.partly_checked.contains(&fit.home)
+            || live.is_some_and(|live| live.needs.iter().any(is_unknown))
+        {
+            return None;
+        }
+        let in_use = live.map(|live| needed_by(&self.base, live, &fit)).unwrap_or_default();
+        let needed = needed_by(&self.base, definition, &fit);
+        leave(work, id, old.difference(&needed), |storage| in_use.contains(storage));
+        Some(())
+    }
+
+    fn obstacles(&self, subject: &Subject, answers: &Answers) -> Vec<Obstacle> {
+        let Some((home, found)) = subject.running.as_ref().filter(|_| subject.vm.allow_migrate) else {
+            return Vec::new();
+        };
+        let live = subject.live().unwrap_or(&subject.definition);
+        let Some(fit) = answers.fit(&self.base, &live.needs, std::slice::from_ref(home)) else {
+            return Vec::new();
+        };
+        let obstacle = |hosts: &[String], reason: String| Obstacle {
+            resource: subject.vm.id.clone(),
+            hosts: hosts.to_vec(),
+            reason: reason.chars().take(REASON_LETTERS_MAXIMUM).collect(),
+        };
+        if let Some(why) = self.why_immovable(live, &fit) {
+            let others =
+                self.base.configured_nodes().map(|node| node.uname().to_owned()).filter(|host| host != home);
+            return vec![obstacle(&others.collect::<Vec<_>>(), why)];
+        }
+        let mut all = Vec::from_iter(found.busy.clone().map(|why| obstacle(&[], why)));
+        for ((need, how), hosts) in fit.ties.iter().filter(|(_, hosts)| !hosts.contains(home)) {
+            let reason = format!("on {}, {} {}", hosts.join(", "), need.subject(), how.text());
+            if need.is_for_migration() || matches!(need, Need::Cpu(..)) && how.text() == INCOMPATIBLE_CPU {
+                all.push(obstacle(hosts, reason));
+            } else if !subject.definition.needs.contains(need) && hosts.len() + 1 == self.hosts.all.len() {
+                // Such as a CD that was inserted from a local folder. Ejecting it is better than a restart.
+                all.push(obstacle(&[], reason));
+            }
+        }
+        all
+    }
+}
+
+impl Cluster {
+    /// Checks all VMs on all hosts that reply, and updates their constraints, their migration obstacles and the sizes. Returns
+    /// whether a host is banned for lacking something, which can change at any time.
+    pub fn recheck_guests(&mut self) -> Result<bool, Failure> {
+        let mut change = self.prepare()?;
+        let subjects = change.subjects();
+        let mut obstacles: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut troubles = change.hosts.conflicts(&change.base)?;
+        let mut released = change.base.clone();
+        for hypervisor in [Hypervisor::Kvm, Hypervisor::LibvirtXen, Hypervisor::Xl] {
+            let own: Vec<&Subject> =
+                subjects.iter().filter(|one| one.definition.hypervisor == hypervisor).collect();
+            if own.is_empty() {
+                continue;
+            }
+            let needs: BTreeSet<Need> =
+                own.iter().flat_map(|one| needs_of(&one.definition, one.live())).collect();
+            let answers = change.hosts.answers(hypervisor, &needs)?;
+            for subject in own {
+                if let Some((host, _)) = &subject.running {
+                    obstacles
+                        .entry(host)
+                        .or_default()
+                        .extend(change.obstacles(subject, &answers).iter().map(Obstacle::line));
+                }
+                troubles.extend(change.why_tied(subject, &answers));
+                if subject.is_stored {
+                    change.update_bans(subject, &answers);
+                    change.release_old_storage(subject, &answers, &mut released);
+                }
+            }
+        }
+        self.publish_findings(&change, &obstacles, &troubles)?;
+        self.commit_if_harmless(&change.base, &change.work)?;
+        self.commit_if_harmless(&change.base, &released)?;
+        let has_lacking =
+            subjects.iter().any(|one| {
+                change.hosts.all.iter().any(|host| {
+                    change.work.document().by_id(&Ban::Lacking.id(&one.vm.id, host.name())).is_some()
+                })
+            });
+        let stored: Vec<_> = subjects
+            .iter()
+            .filter(|one| one.is_stored)
+            .map(|one| (one.vm.id.as_str(), &one.definition))
+            .collect();
+        change.work = change.base.clone();
+        change.update_sizes(&stored);
+        self.commit_if_harmless(&change.base, &change.work)?;
+        Ok(has_lacking)
+    }
+
+    /// Sets the attributes of the hosts that were checked. The first of them gets [`VM_TROUBLES`].
+    fn publish_findings(
+        &mut self,
+        change: &Prepared,
+        obstacles: &BTreeMap<&str, Vec<String>>,
+        troubles: &[String],
+    ) -> Result<(), Failure> {
+        let one_line = |text: &String| text.replace(char::is_control, " ");
+        let mut troubles: Vec<String> = troubles.iter().take(TROUBLES_MAXIMUM).map(one_line).collect();
+        let hosts = self.running()?.status()?.hosts;
+        for host in hosts.iter().filter(|host| change.hosts.all.iter().any(|one| one.name() == host.name)) {
+            let own = obstacles.get(host.name.as_str()).cloned().unwrap_or_default();
+            for (name, lines) in [(MIGRATION_OBSTACLES, own), (VM_TROUBLES, std::mem::take(&mut troubles))] {
+                let value = Some(lines.join("\n")).filter(|text| !text.is_empty());
+                if value.as_ref() != host.attributes.get(name) {
+                    let (host, value) = (Some(host.name.as_str()), value.as_deref());
+                    self.set_transient(&Transient { host, name, value, ..Transient::default() })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Commits the changes from `base` to `work`, unless they would interrupt a resource.
+    pub(super) fn commit_if_harmless(&mut self, base: &Cib, work: &Cib) -> Result<(), Failure> {
+        if base == work {
+            return Ok(());
+        }
+        let (live, mut changed) = (self.cib(true)?, self.cib(false)?);
+        merged(base, work, &mut changed).map_err(Failure::Conflicts)?;
+        if preview(&live, &reconfigured(&live, &changed), now()).interrupts() {
+            return Ok(());
+        }
+        self.record(|cib| merged(base, work, cib).map_err(Failure::Conflicts))
+    }
+}

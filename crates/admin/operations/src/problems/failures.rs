@@ -1,0 +1,114 @@
+//! Problems for the failed operations on record.
+
+use std::collections::BTreeMap;
+
+use hafen_protocol::client::FailedOperation;
+use hafen_scheduler::{execution_status, exit_status, readable};
+use hafen_vm_config::Pause;
+
+use super::{Act, Problem, Urgency, names, remotes};
+use crate::{Condition, Picture};
+
+pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
+    let status = &picture.status;
+    let is_own = |failure: &&FailedOperation| {
+        !status.remote_nodes.iter().any(|node| remotes::is_part_of(node, failure))
+    };
+    // The monitor of a VM that is paused for lack of space also fails. The pause has its own row.
+    let is_paused = |failure: &FailedOperation| {
+        failure.interval_ms > 0
+            && status
+                .resources
+                .iter()
+                .any(|one| one.id == failure.resource && one.paused == Some(Pause::IoError))
+    };
+    for failures in
+        alike(status.failed_operations.iter().filter(is_own).filter(|failure| !is_paused(failure)))
+    {
+        all.extend(of_failures(picture, &failures, moment));
+    }
+}
+
+/// Groups failures that differ only in their host, in order of first occurrence.
+fn alike<'f>(failures: impl Iterator<Item = &'f FailedOperation>) -> Vec<Vec<&'f FailedOperation>> {
+    fn kind(one: &FailedOperation) -> (&str, &str, u64, i32, i32, &str) {
+        (&one.resource, &one.task, one.interval_ms, one.rc, one.op_status, &one.reason)
+    }
+    let mut places = BTreeMap::new();
+    let mut groups: Vec<Vec<&FailedOperation>> = Vec::new();
+    for failure in failures {
+        let place = *places.entry(kind(failure)).or_insert(groups.len());
+        match groups.get_mut(place) {
+            Some(group) => group.push(failure),
+            None => groups.push(vec![failure]),
+        }
+    }
+    groups
+}
+
+/// Returns the problem for one group of equal failures.
+fn of_failures(
+    picture: &Picture,
+    failures: &[&FailedOperation],
+    moment: &dyn Fn(u64) -> String,
+) -> Option<Problem> {
+    let first = failures.first()?;
+    let mut its = picture.resources.iter().enumerate().filter(|(_, one)| one.history == first.resource);
+    let known = its.next();
+    // A failure counts as broken while it still affects the resource. Once that has recovered, it is only a leftover.
+    let is_broken = known.into_iter().chain(its).any(|(at, one)| {
+        let is_meant = |failure: &&FailedOperation| one.hosts.is_empty() || one.hosts.contains(&failure.host);
+        picture.conditions.get(at) == Some(&Condition::Wrong) && failures.iter().any(is_meant)
+    });
+    let mut details = Vec::new();
+    for failure in failures {
+        let place = if failures.len() > 1 { format!("{}: ", failure.host) } else { String::new() };
+        let when = moment(failure.at.saturating_mul(1000));
+        let wrote = if failure.output.is_empty() { "; no output" } else { "; output:" };
+        details.push(format!("{place}{when}, after {}{wrote}", readable(failure.took_ms)));
+        details.extend(failure.output.lines().map(|line| format!("| {line}")));
+    }
+    let idle = picture.idle().map(|(resource, _)| resource).filter(|one| one.history == first.resource);
+    let holds_up: Vec<String> = idle.map(|one| one.id.clone()).collect();
+    let hosts: Vec<&str> = failures.iter().map(|failure| failure.host.as_str()).collect();
+    let (urgency, condition) = match is_broken || first.task == "stop" || !holds_up.is_empty() {
+        true => (Urgency::Stuck, Condition::Wrong),
+        false => (Urgency::Leftover, Condition::Warn),
+    };
+    let (what, how) = words_on(first, &names(&hosts));
+    let name = known.map(|(_, one)| one.name.clone());
+    let cleans = name.as_ref().unwrap_or(&first.resource);
+    let waits =
+        picture.waits_for(cleans).map(|what| format!(". {cleans} waits for {what}")).unwrap_or_default();
+    let how = how + &waits;
+    Some(Problem {
+        fix: format!("`hafen crm resource cleanup {cleans}` once it is mended"),
+        act: name.clone().map(|resource| Act::CleanUp { resource }),
+        since_ms: failures.iter().map(|failure| failure.at.saturating_mul(1000)).min(),
+        details,
+        holds_up,
+        resource: name,
+        ..Problem::new(urgency, condition, "failure", format!("{what} failed"), how)
+    })
+}
+
+/// Describes a failed operation in one line: the operation, its host, its result and the reason.
+#[must_use]
+pub fn failure_words(failure: &FailedOperation) -> String {
+    let (what, how) = words_on(failure, &failure.host);
+    format!("{what}: {how}")
+}
+
+fn words_on(failure: &FailedOperation, hosts: &str) -> (String, String) {
+    let task = match (failure.task.as_str(), failure.interval_ms) {
+        ("monitor", 0) => "probe",
+        ("asyncmon", _) => "external check",
+        (task, _) => task,
+    };
+    let how = match failure.op_status {
+        0 => format!("{} ({})", exit_status(failure.rc), failure.rc),
+        status => execution_status(status).to_owned(),
+    };
+    let reason = if failure.reason.is_empty() { String::new() } else { format!(": {}", failure.reason) };
+    (format!("{task} of {} on {hosts}", failure.resource), format!("{how}{reason}"))
+}

@@ -1,0 +1,110 @@
+//! Problems for resources that do not run as they should, if no other problem explains that.
+
+use hafen_protocol::client::ResourceReport;
+use hafen_scheduler::Whereabouts;
+use hafen_vm_config::Pause;
+
+use super::{Act, Problem, Urgency, names};
+use crate::picture::is_fence_device;
+use crate::{Condition, Picture};
+
+/// Limit of stopped resources that get a row each. More share one row.
+const APART_MAXIMUM: usize = 3;
+
+pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
+    let wrong = picture.resources.iter().zip(&picture.conditions);
+    let wrong =
+        wrong.filter(|(resource, condition)| resource.is_primitive && **condition == Condition::Wrong);
+    for (resource, _) in wrong.filter(|(resource, _)| !resource.hosts.is_empty()) {
+        all.extend(of_active(picture, resource));
+    }
+    all.extend(picture.status.resources.iter().filter_map(paused));
+    let held: Vec<String> = all.iter().flat_map(|problem| problem.holds_up.clone()).collect();
+    let idle: Vec<&Whereabouts> = picture
+        .idle()
+        .map(|(resource, _)| resource)
+        .filter(|resource| !held.contains(&resource.id))
+        .collect();
+    // If no host may run anything, that is the cause.
+    if let Some(cause) =
+        all.iter_mut().find(|problem| problem.kind == "not-protected" && nothing_may_run(picture))
+    {
+        cause.holds_up.extend(idle.into_iter().map(|resource| resource.id.clone()));
+        return;
+    }
+    let waiting = &picture.status.waiting_for;
+    let (urgency, condition, kind) = match waiting {
+        Some(_) => (Urgency::Mending, Condition::Busy, "waits"),
+        None => (Urgency::Stuck, Condition::Wrong, "not-running"),
+    };
+    let why = waiting.as_ref().map(|what| format!("the cluster waits for {what}")).unwrap_or_default();
+    if idle.len() > APART_MAXIMUM {
+        let ids: Vec<&str> = idle.iter().map(|resource| resource.id.as_str()).collect();
+        let cause = format!("{} resources do not run", ids.len());
+        let fix = match waiting {
+            Some(_) => String::new(),
+            None => format!("`hafen explain {}` tells why", ids.first().unwrap_or(&"ID")),
+        };
+        let holds_up = ids.iter().map(|id| (*id).to_owned()).collect();
+        all.push(Problem { fix, holds_up, ..Problem::new(urgency, condition, kind, cause, why) });
+        return;
+    }
+    all.extend(idle.into_iter().map(|resource| {
+        let (id, name) = (&resource.id, resource.name.clone());
+        let fix = if waiting.is_some() { String::new() } else { format!("`hafen explain {name}` tells why") };
+        let why = picture.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
+        let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why);
+        Problem { fix, resource: Some(name), ..problem }
+    }));
+}
+
+/// Returns the problem for a paused VM. The cluster does not restart it, since that would lose its memory and fix nothing.
+fn paused(vm: &ResourceReport) -> Option<Problem> {
+    let (pause, id, host) = (vm.paused?, &vm.id, vm.hosts.first()?);
+    let (urgency, condition, fix) = match pause {
+        Pause::IoError => (
+            Urgency::Human,
+            Condition::Wrong,
+            "Free some space or enlarge the pool. The VM then continues by itself".to_owned(),
+        ),
+        _ => (
+            Urgency::Risk,
+            Condition::Warn,
+            format!("Resume it on {host} with `virsh resume` or `xl unpause`"),
+        ),
+    };
+    let problem =
+        Problem::new(urgency, condition, "paused", format!("{id} is paused on {host} {}", pause.cause()), "");
+    Some(Problem { fix, host: Some(host.clone()), resource: Some(id.clone()), ..problem })
+}
+
+fn nothing_may_run(picture: &Picture) -> bool {
+    let mut states = picture.status.hosts.iter().map(|host| host.state.as_str());
+    states.clone().any(|state| state == "standby") && !states.any(|state| state == "online")
+}
+
+/// Returns the problem of a resource that runs, or may run. `None` if the row of a lost node or of a recorded failure covers it.
+fn of_active(picture: &Picture, resource: &Whereabouts) -> Option<Problem> {
+    let (id, name, hosts) = (&resource.id, &resource.name, names(&resource.hosts));
+    let clean_up = format!("`hafen crm resource cleanup {name}`");
+    let (kind, cause, why, fix) = if resource.marks.contains(&"blocked") {
+        let why = "the cluster leaves it alone until it is cleaned up";
+        ("blocked", format!("{id} is blocked on {hosts}"), why, format!("See to it there, then {clean_up}"))
+    } else if resource.has_failed {
+        let mut lost = picture.status.remote_nodes.iter().filter(|node| node.state == "unclean");
+        if picture.failures_of(resource).next().is_some()
+            || lost.any(|node| node.name == *id || resource.hosts.contains(&node.name))
+        {
+            return None;
+        }
+        ("failed", format!("{id} has failed on {hosts}"), "", clean_up)
+    } else if resource.hosts.len() > 1 && !is_fence_device(resource) {
+        let cause = format!("{id} runs on {} hosts at once: {hosts}", resource.hosts.len());
+        ("runs-twice", cause, "", String::new())
+    } else {
+        return None;
+    };
+    let act = (kind != "runs-twice").then(|| Act::CleanUp { resource: name.clone() });
+    let problem = Problem::new(Urgency::Stuck, Condition::Wrong, kind, cause, why);
+    Some(Problem { resource: Some(name.clone()), fix, act, ..problem })
+}

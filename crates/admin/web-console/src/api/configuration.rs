@@ -1,0 +1,244 @@
+//! Routes for the configuration editors: objects as crm text, metadata of agents and options, and completion.
+
+use std::sync::{Arc, LazyLock};
+
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use hafen_agent_runner::{AgentClass, AgentName};
+use hafen_cib::Cib;
+use hafen_cib::catalogue::{self, Described};
+use hafen_cib::metadata::Parameter;
+use hafen_cib::options::{self, CLUSTER_OPTIONS, OWN_OPTIONS, OptionType};
+use hafen_cib::secrets::is_secret;
+use hafen_crm_language::Filter;
+use hafen_operations::hiding;
+use hafen_validation::{Installed, editors};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::proposals::{Proposed, considered};
+use crate::access::User;
+use crate::answers::Refused;
+use crate::server::Console;
+
+/// Limit of completion candidates in a reply.
+const CANDIDATES_MAXIMUM: usize = 50;
+
+/// The configuration, with secrets as `******`. In an edited text that means: as it is.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Configuration {
+    version: String,
+    /// In the crm language.
+    text: String,
+}
+
+/// What an agent says about itself.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Agent {
+    about: String,
+    help: String,
+    parameters: Vec<Field>,
+    actions: Vec<ActionView>,
+}
+
+/// A parameter or an option.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub(crate) struct Field {
+    name: String,
+    /// `string`, `integer`, `boolean`, `time`, `select`, …
+    kind: String,
+    default: Option<String>,
+    choices: Vec<String>,
+    about: String,
+    help: String,
+    is_required: bool,
+    is_secret: bool,
+    is_deprecated: bool,
+    /// The cluster sets it itself.
+    is_internal: bool,
+}
+
+/// An operation of an agent, with the times that it advises.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ActionView {
+    name: String,
+    role: Option<String>,
+    timeout_ms: Option<u64>,
+    interval_ms: Option<u64>,
+}
+
+/// The installed agents, and the options that belong to no agent.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Vocabulary {
+    agents: Vec<String>,
+    cluster: Vec<Field>,
+    /// The meta attributes of a resource.
+    resource: Vec<Field>,
+}
+
+/// A text up to the cursor.
+#[derive(Debug, Deserialize, ToSchema)]
+pub(crate) struct Typed {
+    text: String,
+}
+
+/// What can stand at the cursor.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Completion {
+    /// The end of the text that a word takes the place of.
+    begun: String,
+    words: Vec<Candidate>,
+}
+
+/// A word, and what it means.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Candidate {
+    text: String,
+    about: String,
+}
+
+/// Formats the objects with these ids in the crm language, with secrets masked. Without ids, formats all objects.
+pub(crate) fn shown(cib: &Cib, ids: impl IntoIterator<Item = String>) -> String {
+    hafen_crm_language::show(cib, &hiding(Filter::of_ids(ids), cib, is_secret))
+}
+
+/// The configuration as it would be with these changes.
+#[utoipa::path(post, path = "/api/v1/configuration", request_body = Proposed,
+    responses((status = 200, body = Configuration), (status = 409, body = Refused), (status = 422, body = Refused)))]
+pub(crate) async fn configuration(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(proposed): Json<Proposed>,
+) -> Result<Json<Configuration>, Refused> {
+    let found = console.work(&user, move |cluster| {
+        if proposed.is_empty() {
+            let cib = cluster.cib(false)?;
+            return Ok(Configuration { version: cib.version().to_string(), text: shown(&cib, []) });
+        }
+        let considered = considered(cluster, &proposed)?;
+        Ok(Configuration {
+            version: considered.before.version().to_string(),
+            text: shown(&considered.after, []),
+        })
+    });
+    found.await.map(Json)
+}
+
+/// The words that can follow a text, as the crm shell offers them.
+#[utoipa::path(post, path = "/api/v1/configuration/complete", request_body = Typed, responses((status = 200, body = Completion)))]
+pub(crate) async fn complete(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(Typed { text }): Json<Typed>,
+) -> Result<Json<Completion>, Refused> {
+    let found = console.work(&user, move |cluster| {
+        static INSTALLED: LazyLock<Installed> = LazyLock::new(Installed::look);
+        let found = hafen_crm_language::complete(&text, &cluster.cib(false)?, &*INSTALLED);
+        let words = found
+            .candidates
+            .into_iter()
+            .take(CANDIDATES_MAXIMUM)
+            .map(|one| Candidate { text: one.text, about: one.about });
+        Ok(Completion {
+            begun: text.get(found.span.start..).unwrap_or_default().to_owned(),
+            words: words.collect(),
+        })
+    });
+    found.await.map(Json)
+}
+
+fn of_option(option: &Described) -> Field {
+    Field {
+        name: option.name.to_owned(),
+        kind: option.values.word().to_owned(),
+        default: option.default.map(str::to_owned),
+        choices: option.values.choices().iter().map(ToString::to_string).collect(),
+        about: option.about.to_owned(),
+        is_deprecated: option.deprecated,
+        is_internal: option.generated,
+        ..Field::default()
+    }
+}
+
+fn of_own_option(&(name, about): &(&str, &str)) -> Option<Field> {
+    let option = options::find(CLUSTER_OPTIONS, name)?;
+    let (kind, choices) = match option.values {
+        OptionType::Select(choices) => ("select", choices),
+        OptionType::Duration => ("duration", &[][..]),
+        OptionType::Integer => ("integer", &[][..]),
+        _ => ("string", &[][..]),
+    };
+    Some(Field {
+        name: name.to_owned(),
+        kind: kind.to_owned(),
+        default: option.default.map(str::to_owned),
+        choices: choices.iter().map(ToString::to_string).collect(),
+        about: about.to_owned(),
+        is_internal: name == hafen_site_config::PROPERTY,
+        ..Field::default()
+    })
+}
+
+fn of_parameter(parameter: Parameter) -> Field {
+    let default = parameter.default.filter(|default| !default.is_empty());
+    Field {
+        is_required: parameter.required && default.is_none() && !parameter.deprecated,
+        is_secret: is_secret(&parameter.name),
+        is_deprecated: parameter.deprecated,
+        is_internal: false,
+        name: parameter.name,
+        kind: parameter.content_type,
+        default,
+        choices: parameter.options,
+        about: parameter.short_description,
+        help: parameter.long_description,
+    }
+}
+
+/// The agents of this host, and the options of the cluster and of resources.
+#[utoipa::path(get, path = "/api/v1/agents", responses((status = 200, body = Vocabulary)))]
+pub(crate) async fn vocabulary(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<Vocabulary>, Refused> {
+    let agents = console.block(&user, |_| Ok(editors::agents().into_iter().collect())).await?;
+    let [cluster, resource] = [catalogue::CLUSTER, catalogue::PRIMITIVE].map(|all| all.iter().map(of_option));
+    let (cluster, resource) =
+        (cluster.chain(OWN_OPTIONS.iter().filter_map(of_own_option)).collect(), resource.collect());
+    Ok(Json(Vocabulary { agents, cluster, resource }))
+}
+
+/// The metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices.
+#[utoipa::path(get, path = "/api/v1/agents/{name}", params(("name" = String, Path)),
+    responses((status = 200, body = Agent), (status = 404, body = Refused)))]
+pub(crate) async fn agent(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(name): Path<String>,
+) -> Result<Json<Agent>, Refused> {
+    let unknown = |why: String| Refused::new(StatusCode::NOT_FOUND, "not-found", why);
+    let name = name.parse::<AgentName>().map_err(|error| unknown(error.to_string()))?;
+    let of_devices = if name.class == AgentClass::Stonith { catalogue::FENCING } else { &[] };
+    let metadata = console.block(&user, move |_| editors::describe(&name).map_err(unknown)).await?;
+    let mut parameters: Vec<Field> = Vec::new();
+    for field in metadata.parameters.into_iter().map(of_parameter).chain(of_devices.iter().map(of_option)) {
+        // Some agents list a parameter twice.
+        if parameters.iter().all(|known| known.name != field.name) {
+            parameters.push(field);
+        }
+    }
+    let actions = metadata.actions.into_iter().filter(|action| action.depth == 0);
+    let actions = actions.map(|one| ActionView {
+        name: one.name,
+        role: one.role,
+        timeout_ms: one.timeout_ms,
+        interval_ms: one.interval_ms,
+    });
+    Ok(Json(Agent {
+        about: metadata.short_description,
+        help: metadata.long_description,
+        parameters,
+        actions: actions.collect(),
+    }))
+}

@@ -1,0 +1,424 @@
+//! Routes that create, import, change and delete VMs. These write disks and call hypervisors, so they run as jobs and not as
+//! proposals.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use hafen_operations::{
+    Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Resize, Storage, pool_spaces,
+};
+use hafen_site_config::{Kind, Site};
+use hafen_vm_config::parse_mib;
+use hafen_vm_definition::{Guest, Need, Recipe, Sizes};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::proposals::NextFailure;
+use crate::access::User;
+use crate::answers::Refused;
+use crate::jobs::Job;
+use crate::outcome::{Outcome, fingerprint};
+use crate::server::{ANSWER_TIMEOUT, Console};
+
+/// What is to be done. Sizes are texts such as `4G`; a number alone is in MiB.
+#[derive(Debug, Clone, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case", tag = "change")]
+pub(crate) enum Wish {
+    Create(Box<NewMachine>),
+    /// The guests of these names and this definition; without either, all that are no resources yet.
+    Import {
+        names: Vec<String>,
+        definition: Option<String>,
+    },
+    Resize {
+        vm: String,
+        memory: Option<String>,
+        max_memory: Option<String>,
+        cpus: Option<u64>,
+    },
+    /// Enlarges a disk.
+    Grow {
+        vm: String,
+        disk: String,
+        size: String,
+    },
+    /// `was` is the `digest` of the definition that was edited.
+    Edit {
+        vm: String,
+        definition: String,
+        was: String,
+    },
+    /// Takes the hardware that it runs with into its definition.
+    Accept {
+        vm: String,
+    },
+    Clone {
+        vm: String,
+        name: String,
+    },
+    Delete {
+        vm: String,
+        with_disks: bool,
+    },
+}
+
+/// A new machine.
+#[derive(Debug, Clone, Deserialize, ToSchema)]
+pub(crate) struct NewMachine {
+    name: String,
+    memory: String,
+    max_memory: Option<String>,
+    cpus: u64,
+    disks: Vec<NewDisk>,
+    /// For new disks that are in no pool.
+    folder: Option<String>,
+    iso: Option<String>,
+    bridges: Vec<String>,
+    kernel: Option<String>,
+    initrd: Option<String>,
+    append: Option<String>,
+    priority: Option<i32>,
+    is_stopped: bool,
+}
+
+/// A disk that exists has a `path`. A new one has a `size`.
+#[derive(Debug, Clone, Deserialize, ToSchema)]
+pub(crate) struct NewDisk {
+    path: Option<String>,
+    size: Option<String>,
+    pool: Option<String>,
+}
+
+/// A wish to look at or to carry out.
+#[derive(Debug, Clone, Deserialize, ToSchema)]
+pub(crate) struct Wished {
+    wish: Wish,
+    /// Keep the machine off the hosts that lack something for it.
+    #[serde(default)]
+    restrict: bool,
+    /// That of the preview. It is needed to carry the wish out.
+    seen: Option<String>,
+    /// The machine's name, typed. It is needed to delete it.
+    typed: Option<String>,
+}
+
+/// What a wish leads to.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub(crate) struct GuestPreview {
+    /// What will be done; empty if there is nothing to do.
+    steps: Vec<String>,
+    /// The guests that it is about.
+    names: Vec<String>,
+    /// The guests that an import leaves out, with the reasons.
+    refused: Vec<String>,
+    outcome: Option<Outcome>,
+    next_failure: Option<NextFailure>,
+    seen: String,
+}
+
+/// What a new machine can have.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Supplies {
+    pools: Vec<PoolView>,
+    /// Those of the site file.
+    bridges: BTreeSet<String>,
+    /// The cluster's `vm-folder`.
+    folder: Option<String>,
+}
+
+/// A pool of the site file.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct PoolView {
+    name: String,
+    kind: &'static str,
+    path: String,
+    size_mib: Option<u64>,
+    free_mib: Option<u64>,
+    /// The machines with disks in it.
+    machines: Vec<String>,
+}
+
+/// What a machine starts from.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Definition {
+    text: String,
+    digest: String,
+    memory_mib: u64,
+    max_memory_mib: u64,
+    cpus: u64,
+    /// Its own disks: the name in the guest, and the path.
+    disks: Vec<DiskView>,
+    /// The bridges and libvirt networks of its cards.
+    networks: Vec<String>,
+}
+
+/// A disk of a machine.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct DiskView {
+    name: String,
+    path: String,
+}
+
+/// A prepared request: a change of VMs, or the deletion of a VM (its name, and the files to delete with it).
+enum Ready {
+    Change(Box<Prepared>),
+    Deletion(String, Vec<String>),
+}
+
+fn size(what: &str, text: &str) -> Result<u64, Failure> {
+    parse_mib(text).map_err(|why| Failure::Machine(format!("{what}: {why}")))
+}
+
+fn optional_size(what: &str, text: Option<&String>) -> Result<Option<u64>, Failure> {
+    text.map(|text| size(what, text)).transpose()
+}
+
+fn absolute(path: Option<&String>) -> Result<Option<String>, Failure> {
+    match path {
+        Some(path) if !path.starts_with('/') => {
+            Err(Failure::Machine(format!("{path}: a path on the hosts begins with /")))
+        }
+        path => Ok(path.cloned()),
+    }
+}
+
+impl NewMachine {
+    fn guest(&self) -> Result<NewGuest, Failure> {
+        let disk = |disk: &NewDisk| {
+            if let Some(path) = absolute(disk.path.as_ref())? {
+                return DiskWish::existing(&path).map_err(Failure::Machine);
+            }
+            let mib = size("Disk", disk.size.as_deref().unwrap_or_default())?;
+            Ok(disk.pool.clone().map_or(DiskWish::New(mib), |pool| DiskWish::InPool(pool, mib)))
+        };
+        let memory_mib = size("Memory", &self.memory)?;
+        let max_memory_mib = optional_size("Maximum memory", self.max_memory.as_ref())?.unwrap_or(memory_mib);
+        Ok(NewGuest {
+            disks: self.disks.iter().map(disk).collect::<Result<_, Failure>>()?,
+            storage: Storage { folder: absolute(self.folder.as_ref())?, is_thin: false },
+            hypervisor: None,
+            priority: self.priority,
+            is_stopped: self.is_stopped,
+            recipe: Recipe {
+                name: self.name.clone(),
+                sizes: Sizes { memory_mib, max_memory_mib, cpus: self.cpus },
+                iso: absolute(self.iso.as_ref())?,
+                bridges: self.bridges.clone(),
+                kernel: absolute(self.kernel.as_ref())?,
+                initrd: absolute(self.initrd.as_ref())?,
+                append: self.append.clone(),
+                serial: None,
+                discards: false,
+            },
+        })
+    }
+}
+
+fn prepare(cluster: &mut Cluster, Wished { wish, restrict, .. }: &Wished) -> Result<Ready, Failure> {
+    let (restrict, parsed) = (*restrict, |text: &String| Guest::parse(text).map_err(Failure::Machine));
+    let change = match wish {
+        Wish::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
+        Wish::Import { names, definition } => {
+            let given =
+                definition.as_ref().map(parsed).transpose()?.map(|guest| Import::Given(Box::new(guest)));
+            let wanted: Vec<Import> = names.iter().cloned().map(Import::Named).chain(given).collect();
+            cluster.prepare_import(if wanted.is_empty() { &[Import::All] } else { &wanted }, restrict)
+        }
+        Wish::Resize { vm, memory, max_memory, cpus } => {
+            let (memory_mib, max_memory_mib) = (
+                optional_size("Memory", memory.as_ref())?,
+                optional_size("Maximum memory", max_memory.as_ref())?,
+            );
+            cluster.prepare_resize(vm, Resize { memory_mib, max_memory_mib, cpus: *cpus }, restrict)
+        }
+        Wish::Grow { vm, disk, size: text } => cluster.prepare_growth(vm, Some(disk), size("Disk", text)?),
+        Wish::Edit { vm, definition, was } => {
+            let old = cluster.definition(vm)?;
+            if fingerprint(&old.text) != *was {
+                return Err(Failure::Machine(format!(
+                    "somebody else has changed {vm} meanwhile. Copy your text, and load this page again"
+                )));
+            }
+            cluster.prepare_edit(vm, &old, parsed(definition)?, restrict)
+        }
+        Wish::Accept { vm } => cluster.prepare_accept(vm, restrict),
+        Wish::Clone { vm, name } => cluster.prepare_clone(vm, name, &Storage::default(), restrict),
+        Wish::Delete { vm, with_disks } => {
+            hafen_vm_config::virtual_machine(&cluster.cib(false)?, vm)
+                .ok_or_else(|| Failure::NoSuchResource(vm.clone()))?;
+            return Ok(Ready::Deletion(
+                vm.clone(),
+                if *with_disks { cluster.deletable_files(vm)? } else { Vec::new() },
+            ));
+        }
+    };
+    change.map(Box::new).map(Ready::Change)
+}
+
+fn preview(ready: &Ready) -> GuestPreview {
+    let mut preview = match ready {
+        Ready::Change(change) if change.is_empty() => {
+            GuestPreview { refused: change.refused.clone(), ..GuestPreview::default() }
+        }
+        Ready::Change(change) => GuestPreview {
+            steps: change.lines.clone(),
+            names: change.names(),
+            refused: change.refused.clone(),
+            outcome: Some(Outcome::of(&change.considered(), &[])),
+            ..GuestPreview::default()
+        },
+        Ready::Deletion(vm, files) => {
+            let first = format!(
+                "Shut {vm} down, and delete it with its constraints.{}",
+                if files.is_empty() { " Its disks are kept." } else { "" }
+            );
+            let files = files.iter().map(|file| format!("Delete {file}. That cannot be undone."));
+            GuestPreview { steps: [first].into_iter().chain(files).collect(), ..GuestPreview::default() }
+        }
+    };
+    preview.seen = fingerprint(&(&preview.steps, preview.outcome.as_ref().map(|outcome| &outcome.seen)));
+    preview
+}
+
+/// Asks all hosts about a wish. Nothing is changed.
+#[utoipa::path(post, path = "/api/v1/guests/consider", operation_id = "consider_guest", request_body = Wished,
+    responses((status = 200, body = GuestPreview), (status = 422, body = Refused)))]
+pub(crate) async fn consider(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(wished): Json<Wished>,
+) -> Result<Json<GuestPreview>, Refused> {
+    let found = console.work(&user, move |cluster| {
+        let ready = prepare(cluster, &wished)?;
+        let next_failure = match &ready {
+            Ready::Change(change) if change.considered().before != change.considered().after => {
+                Some(NextFailure::of(change.considered())?)
+            }
+            _ => None,
+        };
+        Ok(GuestPreview { next_failure, ..preview(&ready) })
+    });
+    found.await.map(Json)
+}
+
+/// Begins to carry a wish out, if it still leads to what was `seen`.
+#[utoipa::path(post, path = "/api/v1/guests/apply", operation_id = "apply_guest", request_body = Wished,
+    responses((status = 200, body = Job), (status = 409, body = Refused), (status = 422, body = Refused)))]
+pub(crate) async fn apply(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(wished): Json<Wished>,
+) -> Result<Json<Job>, Refused> {
+    if let Wish::Delete { vm, .. } = &wished.wish {
+        super::hosts::typed(vm, wished.typed.as_deref().unwrap_or_default())?;
+    }
+    let (own, who) = (Arc::clone(&console), user.clone());
+    let begun = console.work(&user, move |cluster| {
+        let ready = prepare(cluster, &wished)?;
+        let GuestPreview { steps, seen, .. } = preview(&ready);
+        if wished.seen != Some(seen) || steps.is_empty() {
+            return Err(Refused::look_again());
+        }
+        let mut cluster = Cluster::of_daemon(own.connect(&who.name, ANSWER_TIMEOUT).map_err(Failure::from)?)
+            .by(who.origin());
+        own.jobs().begin(&who.name.clone(), move || {
+            who.note(format_args!("begins: {}", steps.join(" ")));
+            let done = match ready {
+                Ready::Change(change) => cluster.carry_out_prepared(*change),
+                Ready::Deletion(vm, files) => cluster.delete_machine(&vm, &files).map(|()| Vec::new()),
+            };
+            done.map_err(|failure| failure.to_string())
+                .inspect_err(|why| who.note(format_args!("failed: {why}")))
+        })
+    });
+    begun.await.map(Json)
+}
+
+/// How far a job of this user is.
+#[utoipa::path(get, path = "/api/v1/jobs/{number}", params(("number" = u64, Path)),
+    responses((status = 200, body = Job), (status = 404, body = Refused)))]
+pub(crate) async fn job(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(number): Path<u64>,
+) -> Result<Json<Job>, Refused> {
+    let text = "The console does not know how that has ended: it was restarted. Look at the board";
+    console
+        .jobs()
+        .get(&user.name, number)
+        .map(Json)
+        .ok_or_else(|| Refused::new(StatusCode::NOT_FOUND, "not-found", text))
+}
+
+/// The pools and bridges of the site file.
+#[utoipa::path(get, path = "/api/v1/supplies", responses((status = 200, body = Supplies)))]
+pub(crate) async fn supplies(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<Supplies>, Refused> {
+    let found = console.work(&user, |cluster| {
+        let (cib, spaces) =
+            (cluster.cib(false)?, pool_spaces(&cluster.running()?.status().map_err(Failure::from)?));
+        let site = Site::stored(&cib).ok().flatten().unwrap_or_default();
+        let pools = site.pools.iter().map(|(name, pool)| PoolView {
+            name: name.clone(),
+            kind: pool.word(),
+            path: pool.folder(),
+            size_mib: spaces.get(name).map(|space| space.size_mib),
+            free_mib: spaces.get(name).map(|space| space.free_mib),
+            machines: hafen_site_config::pools::users(&cib, &pool.folder()),
+        });
+        let bridges =
+            site.hosts.values().flatten().filter(|(_, one)| matches!(one.kind, Kind::Bridge { .. }));
+        Ok(Supplies {
+            pools: pools.collect(),
+            bridges: bridges.map(|(name, _)| name.clone()).collect(),
+            folder: cib.property("vm-folder").map(str::to_owned),
+        })
+    });
+    found.await.map(Json)
+}
+
+/// The definition that the cluster keeps of a machine.
+#[utoipa::path(get, path = "/api/v1/resources/{id}/definition", params(("id" = String, Path)),
+    responses((status = 200, body = Definition), (status = 404, body = Refused), (status = 422, body = Refused)))]
+pub(crate) async fn definition(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(id): Path<String>,
+) -> Result<Json<Definition>, Refused> {
+    let guest = console.work(&user, move |cluster| Ok(cluster.definition(&id)?)).await?;
+    let disks = guest.disks.iter().filter(|disk| disk.is_exclusive());
+    let network = |need: &Need| {
+        if let Need::Bridge(name) | Need::Network(name) = need { Some(name.clone()) } else { None }
+    };
+    Ok(Json(Definition {
+        disks: disks.map(|disk| DiskView { name: disk.target.clone(), path: disk.source.clone() }).collect(),
+        networks: guest.needs.iter().filter_map(network).collect(),
+        digest: fingerprint(&guest.text),
+        memory_mib: guest.sizes.memory_mib,
+        max_memory_mib: guest.sizes.max_memory_mib,
+        cpus: guest.sizes.cpus,
+        text: guest.text,
+    }))
+}
+
+/// How large a disk is.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct DiskSize {
+    mib: u64,
+}
+
+/// Asks a host for the size of a machine's disk.
+#[utoipa::path(get, path = "/api/v1/resources/{id}/disks/{disk}", params(("id" = String, Path), ("disk" = String, Path)),
+    responses((status = 200, body = DiskSize), (status = 422, body = Refused)))]
+pub(crate) async fn disk(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path((id, disk)): Path<(String, String)>,
+) -> Result<Json<DiskSize>, Refused> {
+    console.work(&user, move |cluster| Ok(DiskSize { mib: cluster.disk_size(&id, &disk)? })).await.map(Json)
+}

@@ -1,0 +1,255 @@
+//! Routes that preview and apply proposed changes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use hafen_cib::acl;
+use hafen_operations::{Cluster, Considered, Failure, Obstacle, PROPOSALS_MAXIMUM, Proposal, Stranded};
+use hafen_vm_config::virtual_machines;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::access::User;
+use crate::answers::Refused;
+use crate::guard::said;
+use crate::outcome::{Outcome, fingerprint};
+use crate::server::Console;
+
+/// Deadline for starting to apply changes. After it, the client is no longer waiting for the reply.
+const APPLIED_WITHIN: Duration = Duration::from_secs(45);
+/// Limit of attempts to apply changes when concurrent changes are committed first.
+const ATTEMPTS: u32 = 20;
+
+/// Changes to look at or to make.
+#[derive(Debug, Clone, Deserialize, ToSchema)]
+pub(crate) struct Proposed {
+    /// Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
+    /// `standby`, `maintenance`, `remove`, `translate`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
+    /// language, and the ids of the objects that it `replaces`.
+    #[schema(value_type = Vec<Object>)]
+    proposals: Vec<Proposal>,
+    /// The version of the configuration that they were thought of with.
+    #[serde(default)]
+    since: Option<String>,
+    /// The ids of objects that somebody else has changed, too, and for which these changes count.
+    #[serde(default)]
+    settled: Vec<String>,
+    /// The outcome that was seen. It is needed to apply them.
+    #[serde(default)]
+    seen: Option<String>,
+    /// How many resources will be stopped, in the words of who applies it; needed where it is more than one.
+    #[serde(default)]
+    stops: Option<usize>,
+    /// Apply them although the outcome has `errors`.
+    #[serde(default)]
+    force: bool,
+}
+
+impl Proposed {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.proposals.is_empty()
+    }
+}
+
+/// What the loss of a host would leave without a place.
+#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub(crate) struct StrandedView {
+    host: String,
+    resources: Vec<String>,
+}
+
+/// What the next failure would mean.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct NextFailure {
+    now: Vec<StrandedView>,
+    /// With the changes.
+    then: Vec<StrandedView>,
+}
+
+impl NextFailure {
+    pub(crate) fn of(considered: Considered) -> Result<Self, Failure> {
+        let view = |all: Vec<Stranded>| {
+            all.into_iter().map(|one| StrandedView { host: one.host, resources: one.resources }).collect()
+        };
+        let after = (considered.before != considered.after).then(|| considered.lasting());
+        let now = Cluster::of_draft(considered.before).stranded()?;
+        let then = after.map_or_else(|| Ok(now.clone()), |after| Cluster::of_draft(after).stranded())?;
+        Ok(Self { now: view(now), then: view(then) })
+    }
+}
+
+/// What was made.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Applied {
+    /// The version of the configuration that it led to, to undo it; nothing where that did not change.
+    version: Option<String>,
+    outcome: Outcome,
+    /// What could not be done beside the change of the configuration.
+    left: Option<String>,
+}
+
+pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<Considered, Refused> {
+    if proposed.proposals.len() > PROPOSALS_MAXIMUM {
+        let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
+        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, "too-many", text));
+    }
+    cluster.consider(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(|obstacle| {
+        match obstacle {
+            Obstacle::Proposal(place, failure) => Refused { proposal: Some(place), ..Refused::from(failure) },
+            Obstacle::Failed(failure) => failure.into(),
+            Obstacle::Conflict(disputed) => {
+                let text = "The same was changed meanwhile";
+                let refused = Refused::new(StatusCode::CONFLICT, "conflict", text);
+                Refused { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
+            }
+        }
+    })
+}
+
+/// Returns an error for each VM that the changes give more memory than the largest host has.
+fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considered) -> Vec<String> {
+    let sizes = |cib| -> BTreeSet<(String, u64)> {
+        virtual_machines(cib).into_iter().filter_map(|vm| Some((vm.id, vm.definition?.memory_mib))).collect()
+    };
+    let changed = &sizes(after) - &sizes(before);
+    let status = (!changed.is_empty()).then(|| cluster.running().ok()?.status().ok()).flatten();
+    let sizes =
+        status.and_then(|status| status.hosts.iter().map(|host| host.memory_mib).collect::<Option<Vec<_>>>());
+    let Some(largest) = sizes.into_iter().flatten().max() else { return Vec::new() };
+    let over = changed.into_iter().filter(|(_, mib)| *mib > largest);
+    over.map(|(vm, mib)| format!("{vm} would have {mib} MiB of memory, and the largest host has {largest}"))
+        .collect()
+}
+
+/// Builds the preview for the user `name`, including checks of VM memory, fencing after maintenance mode, and ACLs.
+fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
+    let mut outcome = Outcome::of(considered, &proposed.proposals);
+    let mut errors = too_large(cluster, considered);
+    errors.extend(hafen_operations::fencings_after_maintenance(
+        &considered.before,
+        &considered.after,
+        || Some(considered.preview.clone()),
+    ));
+    if [&considered.before, &considered.after].iter().any(|cib| cib.property_boolean("enable-acl")) {
+        let groups = said("id", &["-Gnz", "--", name]).split_terminator('\0').map(str::to_owned).collect();
+        let user = acl::User { name: name.to_owned(), groups };
+        outcome.denied = considered.denied_to(&user);
+        if considered.locks_out(&user) {
+            errors.push(format!(
+                "{name}, you could not take this back. First give yourself a role that may change everything"
+            ));
+        }
+    }
+    if !errors.is_empty() {
+        outcome.errors.extend(errors);
+        outcome.seen = fingerprint(&(&outcome.seen, &outcome.errors));
+    }
+    outcome
+}
+
+/// What changes would lead to together.
+#[utoipa::path(post, path = "/api/v1/proposals/consider", request_body = Proposed,
+    responses((status = 200, body = Outcome), (status = 409, body = Refused), (status = 422, body = Refused)))]
+pub(crate) async fn consider(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(proposed): Json<Proposed>,
+) -> Result<Json<Outcome>, Refused> {
+    let name = user.name.clone();
+    let outcome = console.work(&user, move |cluster| {
+        let considered = considered(cluster, &proposed)?;
+        Ok(outcome_for(cluster, &name, &considered, &proposed))
+    });
+    outcome.await.map(Json)
+}
+
+/// What the next failure of a host would mean, now and with the changes.
+#[utoipa::path(post, path = "/api/v1/proposals/next-failure", request_body = Proposed,
+    responses((status = 200, body = NextFailure), (status = 409, body = Refused), (status = 422, body = Refused)))]
+pub(crate) async fn next_failure(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(proposed): Json<Proposed>,
+) -> Result<Json<NextFailure>, Refused> {
+    console.work(&user, move |cluster| Ok(NextFailure::of(considered(cluster, &proposed)?)?)).await.map(Json)
+}
+
+/// Makes changes, all or none. `seen` says which outcome they were agreed to with; where they would lead to another one now, nothing is made.
+#[utoipa::path(post, path = "/api/v1/proposals/apply", request_body = Proposed,
+    responses((status = 200, body = Applied), (status = 409, body = Refused), (status = 422, body = Refused)))]
+pub(crate) async fn apply(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(proposed): Json<Proposed>,
+) -> Result<Json<Applied>, Refused> {
+    let began = Instant::now();
+    let (own, who) = (Arc::clone(&console), user.clone());
+    let applied = console.work(&user, move |cluster| {
+        for _ in 0..ATTEMPTS {
+            let considered = considered(cluster, &proposed)?;
+            let outcome = agreed(&proposed, outcome_for(cluster, &who.name, &considered, &proposed))?;
+            if began.elapsed() > APPLIED_WITHIN {
+                let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
+                return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, "too-slow", text));
+            }
+            let made = match cluster.carry_out(&proposed.proposals, &considered) {
+                // Another change came first. Retry, and check that the outcome is still the confirmed one.
+                Err(Failure::Outdated) => continue,
+                made => made.map_err(|failure| match (Refused::from(failure), outcome.denied.clone()) {
+                    (refused, Some(message)) if refused.kind == "permission" => Refused { message, ..refused },
+                    (refused, _) => refused,
+                })?,
+            };
+            // The change is applied. Log it and follow it up, even if the browser has stopped waiting.
+            let words: Vec<String> = proposed.proposals.iter().map(Proposal::words).collect();
+            who.note(format_args!("applied: {}", words.join("; ")));
+            own.see_through(&who, considered.passing);
+            return Ok(Applied {
+                version: made.version,
+                outcome,
+                left: told(&made.left),
+            });
+        }
+        Err(Failure::Overtaken.into())
+    });
+    applied.await.map(Json)
+}
+
+/// Joins the failures into one line. `None` if there are none.
+fn told(failures: &[Failure]) -> Option<String> {
+    let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
+    (!texts.is_empty()).then(|| texts.join("; "))
+}
+
+/// Returns the outcome if the request confirms it: `seen` must match, errors need `force`, and stopping more than one resource
+/// needs their number in `stops`.
+fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
+    let refused = |kind, text: &str, outcome| {
+        Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::new(StatusCode::CONFLICT, kind, text) })
+    };
+    if proposed.seen.is_none() {
+        return refused(
+            "outcome",
+            "`seen` is missing: repeat the request with that of this outcome",
+            outcome,
+        );
+    }
+    if proposed.seen.as_deref() != Some(&outcome.seen) {
+        return Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::look_again() });
+    }
+    if !outcome.errors.is_empty() && !proposed.force {
+        return refused(
+            "errors",
+            "This configuration has errors: correct them, or apply it with force",
+            outcome,
+        );
+    }
+    if outcome.stopped > 1 && proposed.stops != Some(outcome.stopped) {
+        return refused("stops", "This stops more than one resource: say how many", outcome);
+    }
+    Ok(outcome)
+}

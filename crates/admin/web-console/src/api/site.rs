@@ -1,0 +1,204 @@
+//! Routes for the hosts' networks and storage, and for the site file. The local daemon has the work done as root.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use hafen_operations::{Cluster, Failure, Inquiry, Printed, SiteOrder};
+use hafen_setup::site::Overview;
+use hafen_site_config::{Facts, Site};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::checks::Finding;
+use crate::access::User;
+use crate::answers::Refused;
+use crate::outcome::fingerprint;
+use crate::server::Console;
+
+/// What the hosts have.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct SiteView {
+    hosts: Vec<SiteHost>,
+    /// Drift from the stored site file, and risks.
+    findings: Vec<Finding>,
+}
+
+/// One host's part.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct SiteHost {
+    name: String,
+    interfaces: Vec<InterfaceView>,
+    luns: Vec<LunView>,
+}
+
+/// A card, bond, VLAN or bridge.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct InterfaceView {
+    name: String,
+    /// As the kernel says it; empty for a card.
+    kind: String,
+    is_up: bool,
+    has_carrier: bool,
+    /// The bond or bridge that it is a port of.
+    master: Option<String>,
+    mtu: u32,
+    addresses: Vec<String>,
+}
+
+/// A disk of a SAN.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct LunView {
+    /// Its multipath device, or else its WWID.
+    name: String,
+    mib: u64,
+    paths: usize,
+    working_paths: usize,
+}
+
+/// A site file.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct SiteFile {
+    text: String,
+    /// If not, the text describes what the hosts have.
+    is_stored: bool,
+}
+
+/// A site file to plan or apply.
+#[derive(Debug, Deserialize, ToSchema)]
+pub(crate) struct SiteWish {
+    text: String,
+    /// The LUNs whose content may be destroyed.
+    #[serde(default)]
+    erase: Vec<String>,
+    /// Whether lines that were written by hand may be lost.
+    #[serde(default)]
+    overwrite: bool,
+    /// That of the plan. It is needed to apply.
+    seen: Option<String>,
+}
+
+/// What `hafen site plan` or `apply` prints.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct SiteOutput {
+    text: String,
+    /// None while it runs.
+    succeeded: Option<bool>,
+    seen: String,
+}
+
+impl From<Printed> for SiteOutput {
+    fn from(Printed { text, succeeded }: Printed) -> Self {
+        Self { seen: fingerprint(&text), text, succeeded }
+    }
+}
+
+impl SiteWish {
+    fn order(self, origin: &str) -> SiteOrder {
+        SiteOrder { text: self.text, erase: self.erase, overwrite: self.overwrite, origin: origin.to_owned() }
+    }
+}
+
+/// Sends a request to the host that this console runs on.
+pub(crate) fn here<T: DeserializeOwned>(cluster: &mut Cluster, inquiry: Inquiry) -> Result<T, Failure> {
+    let host = cluster.running()?.status()?.host;
+    cluster.inquire(&host, inquiry)
+}
+
+fn host(facts: Facts) -> SiteHost {
+    // Omit the interfaces of VMs, which come and go.
+    let is_of_guest =
+        |name: &str| ["vnet", "vif", "tap", "macvtap"].iter().any(|start| name.starts_with(start));
+    let links = facts
+        .links
+        .into_iter()
+        .filter(|(name, link)| name != "lo" && !(is_of_guest(name) && link.addresses.is_empty()));
+    let interfaces = links.map(|(name, link)| InterfaceView {
+        addresses: link.addresses.iter().chain(&link.leased).map(ToString::to_string).collect(),
+        name,
+        kind: link.kind,
+        is_up: link.is_up,
+        has_carrier: link.has_carrier,
+        master: link.master,
+        mtu: link.mtu,
+    });
+    let luns = facts.disks.into_iter().filter(|(_, disk)| disk.target.is_some() || disk.map.is_some());
+    let luns = luns.map(|(wwid, disk)| LunView {
+        working_paths: disk.live_paths(),
+        paths: disk.paths.len(),
+        mib: disk.mib,
+        name: disk.map.unwrap_or(wwid),
+    });
+    SiteHost { name: facts.host, interfaces: interfaces.collect(), luns: luns.collect() }
+}
+
+/// The interfaces and LUNs of all hosts, and their drift.
+#[utoipa::path(get, path = "/api/v1/site", responses((status = 200, body = SiteView), (status = 403, body = Refused)))]
+pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteView>, Refused> {
+    let mut found: Overview = console.work(&user, |cluster| Ok(here(cluster, Inquiry::Site)?)).await?;
+    found.hosts.sort_by(|one, other| one.host.cmp(&other.host));
+    let findings =
+        found.findings.into_iter().map(|(is_error, what, fix)| Finding::of_site(is_error, what, fix));
+    Ok(Json(SiteView { hosts: found.hosts.into_iter().map(host).collect(), findings: findings.collect() }))
+}
+
+/// The stored site file. If there is none, one is made from what the hosts have.
+#[utoipa::path(get, path = "/api/v1/site/file", responses((status = 200, body = SiteFile), (status = 403, body = Refused)))]
+pub(crate) async fn file(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteFile>, Refused> {
+    let found = console.work(&user, |cluster| {
+        if let Some(site) = Site::stored(&cluster.cib(false)?).map_err(Failure::Unreadable)? {
+            return Ok(SiteFile { text: site.text, is_stored: true });
+        }
+        match here(cluster, Inquiry::SiteInit)? {
+            Printed { text, succeeded: Some(true) } => Ok(SiteFile { text, is_stored: false }),
+            Printed { text, .. } => Err(Failure::Silent(text).into()),
+        }
+    });
+    found.await.map(Json)
+}
+
+/// What a site file would change, or its mistakes.
+#[utoipa::path(post, path = "/api/v1/site/plan", operation_id = "plan_site", request_body = SiteWish, responses((status = 200, body = SiteOutput), (status = 403, body = Refused)))]
+pub(crate) async fn plan(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(wish): Json<SiteWish>,
+) -> Result<Json<SiteOutput>, Refused> {
+    let printed: Printed =
+        console.work(&user, |cluster| Ok(here(cluster, Inquiry::SitePlan(wish.order("")))?)).await?;
+    Ok(Json(printed.into()))
+}
+
+/// Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console.
+#[utoipa::path(post, path = "/api/v1/site/apply", operation_id = "apply_site", request_body = SiteWish,
+    responses((status = 200, body = SiteOutput), (status = 409, body = Refused)))]
+pub(crate) async fn apply(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Json(mut wish): Json<SiteWish>,
+) -> Result<Json<SiteOutput>, Refused> {
+    let who = user.clone();
+    let begun = console.work(&user, move |cluster| {
+        let (seen, order) = (wish.seen.take(), wish.order(cluster.origin()));
+        let plan = SiteOutput::from(here::<Printed>(cluster, Inquiry::SitePlan(order.clone()))?);
+        if seen != Some(plan.seen) || plan.succeeded != Some(true) {
+            return Err(Refused::look_again());
+        }
+        let erased: String = order.erase.iter().map(|lun| format!(", erasing {lun}")).collect();
+        who.note(format_args!("applies the site file{erased}"));
+        Ok(here::<()>(cluster, Inquiry::SiteApply(order))?)
+    });
+    begun.await.map(|()| Json(Printed::default().into()))
+}
+
+/// The output of the last apply that this console has begun; `null` if there was none.
+#[utoipa::path(get, path = "/api/v1/site/apply", responses((status = 200, body = Option<SiteOutput>), (status = 403, body = Refused)))]
+pub(crate) async fn progress(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<Option<SiteOutput>>, Refused> {
+    let printed: Option<Printed> =
+        console.work(&user, |cluster| Ok(here(cluster, Inquiry::SiteProgress)?)).await?;
+    Ok(Json(printed.map(Into::into)))
+}

@@ -1,0 +1,466 @@
+//! `resource move` and `resource ban`: create location constraints, and report how long they hold. With `--once`, the shell waits
+//! for the move and then removes the constraints.
+
+mod effect;
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use hafen_cib::Cib;
+use hafen_cib::values::parse_duration_ms;
+use hafen_operations::{Move, Passing};
+use hafen_protocol::client::StatusReport;
+use hafen_scheduler::explain::Explanation;
+use hafen_scheduler::settle::{has_arrived, leaves};
+use hafen_scheduler::{Moving, Settling, leftovers, settle};
+use jiff::civil::DateTime;
+use jiff::{Span, Timestamp, tz::TimeZone};
+
+use effect::{hosts_of, no_effect, not_moved};
+
+use super::shell::{Outcome, Shell};
+use crate::crm_resource::moves::{end_of, move_text};
+use crate::guard;
+use crate::interrupt::{self, Interrupt};
+use crate::output::{self, CrmExit, Failed};
+use crate::source::Source;
+
+/// Client name in the change history.
+const APPLET: &str = "crm_resource";
+/// Default timeout of a move with `--once`.
+const WAIT_MAXIMUM: Duration = Duration::from_secs(3600);
+/// Polling interval.
+const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Limit of polls that find the cluster idle and the resource not on the target. Beyond it, the move has failed.
+const IDLE_LOOKS: u32 = 8;
+/// Limit of consecutive polls that cannot reach the daemon.
+const ABSENT_LOOKS: u32 = 120;
+/// Limit of progress messages.
+const WORDS_MAXIMUM: u32 = 40;
+
+/// Parsed arguments of `move` or `ban`. Host and lifetime may come in either order: a lifetime is an ISO 8601 duration.
+struct Wish<'w> {
+    id: &'w str,
+    host: Option<&'w str>,
+    lifetime: Option<String>,
+    timeout: Option<Duration>,
+    once: bool,
+    force: bool,
+}
+
+fn wish(words: &[String], now: u64) -> Option<Wish<'_>> {
+    let (id, rest) = words.split_first()?;
+    let mut wish = Wish { id, host: None, lifetime: None, timeout: None, once: false, force: false };
+    let mut rest = rest.iter();
+    while let Some(word) = rest.next() {
+        match word.as_str() {
+            "force" | "--force" => wish.force = true,
+            // Hafen's extensions to crmsh's syntax.
+            "--once" => wish.once = true,
+            "--until" => wish.lifetime = Some(until(rest.next()?, now)),
+            "--timeout" => {
+                let milliseconds = parse_duration_ms(rest.next()?).filter(|milliseconds| *milliseconds > 0);
+                wish.timeout = Some(Duration::from_millis(milliseconds?));
+            }
+            word if is_lifetime(word) && wish.lifetime.is_none() => wish.lifetime = Some(word.to_owned()),
+            word if wish.host.is_none() && !word.starts_with('-') => wish.host = Some(word),
+            _ => return None,
+        }
+    }
+    Some(wish)
+}
+
+/// Whether a word is an ISO 8601 duration (`PT2H`, `P1D`).
+fn is_lifetime(word: &str) -> bool {
+    let rest = word.strip_prefix('P').unwrap_or("");
+    rest.chars().any(|char| char.is_ascii_digit())
+        && rest.chars().all(|char| char.is_ascii_digit() || "YMWDTHS".contains(char))
+}
+
+/// Converts the value of `--until` to the ISO 8601 duration that `crm_resource` takes. The value is a duration (`2h`, `1h30m`,
+/// `P1D`) or a date, in UTC unless it has an offset. Anything else is returned unchanged, and rejected by that tool.
+fn until(word: &str, now: u64) -> String {
+    if let Ok(span) = word.parse::<Span>() {
+        return span.to_string();
+    }
+    let date = || word.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok();
+    let end = word.parse::<Timestamp>().ok().or_else(|| date().map(|date| date.timestamp()));
+    let now = i64::try_from(now).unwrap_or(i64::MAX);
+    match end.map(|end| end.as_second().saturating_sub(now)) {
+        Some(seconds) if seconds > 0 => format!("PT{seconds}S"),
+        _ => word.to_owned(),
+    }
+}
+
+impl Wish<'_> {
+    /// Plans the constraints for the request, given the resource's current location.
+    fn planned(&self, shell: &Shell, is_ban: bool) -> Result<Move, ExitCode> {
+        let is_forced = self.force || shell.settings.force;
+        let until = self.lifetime.as_deref().map(end_of).transpose();
+        let until = until.map_err(|failed| shell.report_failure(&failed))?;
+        let wish =
+            hafen_operations::Wish { promoted: false, until, keeps: is_forced, bans_present: is_forced };
+        let mut source = shell.source()?;
+        let cluster = source.cluster(APPLET);
+        let planned = match self.host.filter(|_| !is_ban) {
+            Some(host) => cluster.planned_move(self.id, host, &wish),
+            None => cluster.planned_ban(self.id, self.host, &wish),
+        };
+        planned.map_err(|failure| shell.report_failure(&failure.into()))
+    }
+
+    /// Creates the planned constraints.
+    fn make(&self, shell: &Shell, planned: &Move) -> Outcome {
+        let _acting = guard::acting_on([self.id], self.force || shell.settings.force);
+        let made = shell.source()?.cluster(APPLET).make_move(planned);
+        made.map_err(|failure| shell.report_failure(&failure.into()))?;
+        out!("{}", move_text(planned));
+        Ok(())
+    }
+}
+
+/// Reads the current CIB with its status, upgraded to the newest schema.
+fn present(shell: &Shell) -> Result<Cib, ExitCode> {
+    let mut cib = shell.read(true)?;
+    hafen_cib::upgrade::upgrade(&mut cib);
+    Ok(cib)
+}
+
+pub(super) fn move_(shell: &mut Shell, words: &[String]) -> Outcome {
+    let Some(wish) = wish(words, output::now()) else {
+        return shell
+            .fail("it is `move ID [HOST] [LIFETIME] [--until TIME] [--once [--timeout TIME]] [force]`");
+    };
+    match (wish.once, wish.timeout) {
+        (true, _) => once(shell, &wish),
+        (false, Some(_)) => shell.fail("`--timeout` says how long `--once` waits, and goes with it alone"),
+        (false, None) => constrain(shell, &wish, false),
+    }
+}
+
+pub(super) fn ban(shell: &mut Shell, words: &[String]) -> Outcome {
+    let wish = wish(words, output::now()).filter(|wish| !wish.once && wish.timeout.is_none());
+    let Some(wish) = wish else { return shell.fail("it is `ban ID [HOST] [LIFETIME] [--until TIME]`") };
+    constrain(shell, &wish, true)
+}
+
+/// Creates the constraints, and prints them with their lifetime and the command that removes them.
+fn constrain(shell: &Shell, wish: &Wish<'_>, is_ban: bool) -> Outcome {
+    let planned = wish.planned(shell, is_ban)?;
+    let no_effect = planned.moving().and_then(|moving| {
+        let mut with = present(shell).ok()?;
+        planned.put(&mut with);
+        no_effect(shell, &with, &moving)
+    });
+    wish.make(shell, &planned)?;
+    let ids = planned.ids();
+    let cib = present(shell)?;
+    outln!("{}", if ids.len() == 1 { "This created a constraint:" } else { "This created constraints:" });
+    out!("{}", in_crm(&cib, &ids));
+    let until = leftovers(&cib).into_iter().find(|one| ids.contains(&one.id)).and_then(|one| one.until);
+    let (it, them) = if ids.len() == 1 { ("It holds", "it") } else { ("They hold", "them") };
+    let clear = format!("`hafen crm resource clear {}`", planned.resource);
+    match until {
+        Some(until) => outln!("{it} until {until}; {clear} removes {them} at any time."),
+        None => outln!("{it} until you remove {them}: {clear}"),
+    }
+    if let Some(why) = no_effect {
+        outln!("The move has no effect now: {why}");
+    }
+    Ok(())
+}
+
+/// Formats constraints as indented crm statements.
+fn in_crm(cib: &Cib, ids: &[String]) -> String {
+    let filter = hafen_crm_language::Filter::parse(ids.iter().map(String::as_str));
+    let text = filter.map(|filter| hafen_crm_language::show(cib, &filter)).unwrap_or_default();
+    text.lines().map(|line| format!("  {line}\n")).collect()
+}
+
+/// Moves a resource with a temporary constraint, removed on arrival. Refuses if the resource would not arrive or not stay.
+fn once(shell: &Shell, wish: &Wish<'_>) -> Outcome {
+    let Some(host) = wish.host else { return shell.fail("`--once` needs the host to move to") };
+    let planned = wish.planned(shell, false)?;
+    let Some(moving) = planned.moving() else { return shell.fail("`--once` needs the host to move to") };
+    let cib = present(shell)?;
+    let mut with = cib.clone();
+    planned.put(&mut with);
+    let settling = settle(&with, output::now(), &moving);
+    let id = &moving.resource;
+    let expected = match settling {
+        Err(unknown) => return shell.fail(&unknown.to_string()),
+        Ok(Settling::Stays(parts)) => parts,
+        Ok(Settling::NeverThere(why)) => {
+            let text =
+                format!("{}: it would not get to {host}, whatever prefers it there", not_moved(&cib, id));
+            return refused(shell, &text, &why.to_text());
+        }
+        Ok(Settling::Leaves(why)) => {
+            let text = format!(
+                "{}: it would {} at once. To keep it on {host} for two hours: `hafen crm resource move {id} {host} --until 2h`",
+                not_moved(&cib, id),
+                turns_back(&why, &hosts_of(&cib, id), host)
+            );
+            return refused(shell, &text, &why.scores_to_text());
+        }
+    };
+    let mut source = shell.source()?;
+    if source.daemon().is_none() {
+        return shell.fail(
+            "nothing is changed: `--once` waits until the resource has moved, and behind a file there is no cluster that \
+             moves it",
+        );
+    }
+    let limit = wish.timeout.unwrap_or(WAIT_MAXIMUM);
+    Once { shell, moving, expected, source, deadline: Instant::now() + limit }.run(wish, &planned)
+}
+
+/// Fails with `text`, and prints the scores that explain the refusal.
+fn refused(shell: &Shell, text: &str, why: &str) -> Outcome {
+    let outcome = shell.fail(text);
+    eprint!("{why}");
+    outcome
+}
+
+/// Describes what the resource would do on the target once the move's constraint is removed.
+fn turns_back(why: &Explanation, from: &[String], host: &str) -> String {
+    let places: Vec<&String> = why.parts.iter().filter_map(|part| part.planned_on.as_ref()).collect();
+    match places.iter().find(|place| place.as_str() != host) {
+        Some(place) if from.contains(place) => "go back there".to_owned(),
+        Some(place) => format!("move on from {host} to {place}"),
+        None => format!("not stay on {host}"),
+    }
+}
+
+/// Outcome of waiting for a move.
+enum End {
+    /// The resource runs on the target.
+    Arrived,
+    /// The cluster is idle, and the resource does not run on the target.
+    Elsewhere,
+    /// The timeout expired.
+    TooLong,
+    /// The user pressed Ctrl-C.
+    Interrupted,
+    /// The daemon is unreachable. Holds the error text.
+    Alone(String),
+}
+
+/// A move with `--once` in progress.
+struct Once<'s> {
+    shell: &'s Shell,
+    moving: Moving,
+    /// The resources that must run on the target for the move to be complete.
+    expected: BTreeSet<String>,
+    source: Source,
+    deadline: Instant,
+}
+
+impl Once<'_> {
+    fn run(&mut self, wish: &Wish<'_>, planned: &Move) -> Outcome {
+        // Catch Ctrl-C from here on, so that a constraint is never left behind without a message.
+        let interrupt = Interrupt::new();
+        wish.make(self.shell, planned)?;
+        let placed = Passing::new(self.moving.clone(), &self.present()?);
+        let Moving { resource: id, host, .. } = self.moving.clone();
+        outln!("{} is placed for the move alone; {id} moves to {host} ...", self.names());
+        let end = self.wait(&interrupt);
+        let left = format!("{} stays: `hafen crm resource clear {id}` removes it", self.names());
+        match end {
+            End::Arrived => self.arrived(&placed, &interrupt),
+            End::Elsewhere => {
+                // If the constraint stayed, it would move the resource unexpectedly later, for example after a cleanup.
+                let is_gone = self.take_away(&placed)?;
+                let gone = if is_gone { "is removed" } else { "was changed by somebody else, and stays" };
+                self.shell.fail(&format!(
+                    "{id} did not come to run on {host}{}; {} {gone}",
+                    self.whereabouts()?,
+                    self.names()
+                ))
+            }
+            // Keep the constraint: the resource may be moving, and would turn back without it.
+            End::TooLong => {
+                self.shell.fail(&format!("{id} does not run on {host} yet, and this waits no longer; {left}"))
+            }
+            End::Alone(why) => self.shell.fail(&format!("{why}; {left}")),
+            End::Interrupted => {
+                let _ = self.shell.fail(&format!("interrupted: {id} goes on moving to {host}; {left}"));
+                Err(ExitCode::from(interrupt::EXIT))
+            }
+        }
+    }
+
+    /// Reads the current CIB. On failure, reports the constraints that remain.
+    fn present(&self) -> Result<Cib, ExitCode> {
+        present(self.shell).inspect_err(|_| self.say_what_stays())
+    }
+
+    fn say_what_stays(&self) {
+        eprintln!("{} stays: `hafen crm resource clear {}` removes it", self.names(), self.moving.resource);
+    }
+
+    fn names(&self) -> String {
+        self.moving.constraints.join(" and ")
+    }
+
+    /// Fetches the CIB and the cluster status.
+    fn look(&mut self) -> Result<(Cib, StatusReport), Failed> {
+        let mut cib = self.source.cib(true)?;
+        hafen_cib::upgrade::upgrade(&mut cib);
+        let client = self.source.daemon().ok_or_else(|| Failed::silent(CrmExit::Disconnected))?;
+        let status = client.status().map_err(|error| output::failed_request("controller", &error))?;
+        Ok((cib, status))
+    }
+
+    /// Waits until the resource has arrived and the cluster has settled, or until the move has failed.
+    fn wait(&mut self, interrupt: &Interrupt) -> End {
+        let (mut idle, mut absent, mut words) = (0, 0, 0);
+        let mut told = String::new();
+        loop {
+            match self.look() {
+                Ok((cib, status)) => {
+                    absent = 0;
+                    let is_there = has_arrived(&cib, output::now(), &self.moving, &self.expected);
+                    let is_late = Instant::now() >= self.deadline;
+                    match status.waiting_for {
+                        None if is_there => return End::Arrived,
+                        None => idle += 1,
+                        Some(_) if is_there && is_late => return End::Arrived,
+                        Some(what) => {
+                            idle = 0;
+                            if what != told && words < WORDS_MAXIMUM {
+                                outln!("  {what}");
+                                words += 1;
+                            }
+                            told = what;
+                        }
+                    }
+                    if idle > IDLE_LOOKS {
+                        return End::Elsewhere;
+                    }
+                    if is_late {
+                        return End::TooLong;
+                    }
+                }
+                // The daemon may have been restarted, so reconnect.
+                Err(failed) => {
+                    absent += 1;
+                    if absent > ABSENT_LOOKS || Instant::now() >= self.deadline {
+                        return End::Alone(
+                            failed.text.unwrap_or_else(|| "the daemon does not answer".to_owned()),
+                        );
+                    }
+                    if let Ok(source) = Source::open() {
+                        self.source = source;
+                    }
+                }
+            }
+            if interrupt.pause(LOOK_INTERVAL) {
+                return End::Interrupted;
+            }
+        }
+    }
+
+    /// Removes the constraints. Returns `false` if they stay because they were changed in the meantime.
+    fn take_away(&mut self, placed: &Passing) -> Result<bool, ExitCode> {
+        let taken = self.source.change_unguarded("crm", |cib| Ok(placed.remove_from(cib)));
+        taken.map_err(|failed| {
+            self.say_what_stays();
+            self.shell.report_failure(&failed)
+        })
+    }
+
+    /// Finishes a move after arrival. Checks again that the resource would stay, because the cluster may have changed since the
+    /// first check.
+    fn arrived(&mut self, placed: &Passing, interrupt: &Interrupt) -> Outcome {
+        let Moving { resource: id, host, .. } = self.moving.clone();
+        let cib = self.present()?;
+        if let Ok(Some(why)) = leaves(&cib, output::now(), &self.moving) {
+            let text = format!(
+                "{id} runs on {host}, but would not stay there after other changes. The constraint {} is kept: remove it with \
+                 `hafen crm resource clear {id}`",
+                self.names()
+            );
+            return refused(self.shell, &text, &why.to_text());
+        }
+        if !self.take_away(placed)? {
+            return self.shell.fail(&format!(
+                "{id} runs on {host}; somebody else has changed {} meanwhile, so it stays: `hafen crm resource clear {id}` removes it",
+                self.names()
+            ));
+        }
+        match self.wait(interrupt) {
+            End::Elsewhere => self.shell.fail(&format!(
+                "{} is removed, and {id} left {host} again{}: `hafen explain {id}` says why",
+                self.names(),
+                self.whereabouts()?
+            )),
+            End::Arrived | End::TooLong | End::Interrupted | End::Alone(_) => {
+                outln!("{id} runs on {host}; {} is removed.", self.names());
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns the end of a sentence that gives the resource's location and the commands that show what happened.
+    fn whereabouts(&self) -> Result<String, ExitCode> {
+        let hosts = hosts_of(&present(self.shell)?, &self.moving.resource);
+        let place = if hosts.is_empty() {
+            "runs nowhere".to_owned()
+        } else {
+            format!("runs on {}", hosts.join(", "))
+        };
+        Ok(format!(
+            ", it {place} (`hafen crm status` and `hafen crm history resource {}` tell what happened)",
+            self.moving.resource
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// 2026-11-22 16:44:58 UTC
+    const NOW: u64 = 1_795_365_898;
+
+    fn words(text: &str) -> Vec<String> {
+        text.split(' ').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn a_host_and_a_lifetime_are_told_apart() {
+        for (text, host, lifetime) in [
+            ("vm1", None, None),
+            ("vm1 host2", Some("host2"), None),
+            ("vm1 host2 PT2H", Some("host2"), Some("PT2H")),
+            ("vm1 PT5M", None, Some("PT5M")),
+            ("vm1 Peter", Some("Peter"), None),
+            ("vm1 host2 --until 90m", Some("host2"), Some("PT90M")),
+            ("vm1 --until 1h30m host2", Some("host2"), Some("PT1H30M")),
+            ("vm1 host2 --until 2d", Some("host2"), Some("P2D")),
+            ("vm1 host2 --until 2026-11-22T17:44:58", Some("host2"), Some("PT3600S")),
+            ("vm1 host2 --until 2026-11-22T19:44:58+02:00", Some("host2"), Some("PT3600S")),
+            ("vm1 host2 --until yesterday", Some("host2"), Some("yesterday")),
+        ] {
+            let words = words(text);
+            let wish = wish(&words, NOW).expect(text);
+            assert_eq!((wish.host, wish.lifetime.as_deref()), (host, lifetime), "{text}");
+            assert!(!wish.once && !wish.force);
+        }
+        for text in
+            ["vm1 a b", "vm1 a --until", "vm1 a --onces", "vm1 a --once --timeout", "vm1 a --timeout soon"]
+        {
+            assert!(wish(&words(text), NOW).is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn once_may_have_a_timeout() {
+        let words = words("vm1 --once host2 --timeout 5m force");
+        let wish = wish(&words, NOW).expect("all of it is known");
+        assert!(wish.once && wish.force);
+        assert_eq!((wish.host, wish.timeout), (Some("host2"), Some(Duration::from_secs(300))));
+    }
+}

@@ -1,0 +1,280 @@
+//! Pure: the daemon's decisions between its node and its executor. `hafen-daemon` does the I/O, and the simulation runs this code
+//! too.
+//!
+//! [`Dispatcher`] passes the node's orders on and brings the results back. It takes a fencing through its steps, checks the fence
+//! devices, and reports whether the watchdog may be fed. A result is acknowledged to the executor only when the node asks for
+//! that, so a restart of the daemon does not lose it.
+
+mod agents;
+mod convert;
+mod fences;
+mod fencing;
+mod link;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use hafen_executor_core::wire;
+use hafen_node::{Input, Node};
+use hafen_protocol::Now;
+use hafen_protocol::client::{FailuresOf, FenceCheck, Request};
+use hafen_protocol::message::Execute;
+
+pub use convert::{to_operation, to_order, to_result};
+pub use link::{LinkEvent, Session};
+
+/// Interval of the daemon's reports to the executor, which also serve as its heartbeat.
+const REPORT_INTERVAL_MS: u64 = 5_000;
+/// The pause before an operation that the executor refused is sent again.
+const REFUSED_PAUSE_MS: u64 = 1_000;
+/// The dispatcher's own requests to the node are numbered from here, far above those of clients.
+const FIRST_REQUEST: u64 = 1 << 62;
+
+/// An output of the dispatcher for the daemon.
+#[derive(Debug)]
+pub enum Output {
+    /// Pass this input to the node.
+    Node(Input),
+    /// Add to the event log.
+    Event {
+        kind: &'static str,
+        /// The resource or host.
+        subject: String,
+        text: String,
+        cause: String,
+    },
+    /// The checks of fence devices that [`Dispatcher::drill`] began for this request have ended.
+    Drilled(u64, Vec<FenceCheck>),
+}
+
+/// The state between one daemon and its executor. After each call, take [`Self::poll_output`] and [`Self::poll_request`].
+#[derive(Debug)]
+pub struct Dispatcher {
+    host: String,
+    now: Now,
+    connection: Option<u64>,
+    requests: VecDeque<wire::Request>,
+    outputs: VecDeque<Output>,
+    /// The [`wire::Request::Report`]. Until the node has decided, the previous daemon's report stays in effect.
+    report: Option<wire::Request>,
+    report_due_ms: u64,
+    /// Orders that were sent to the executor, by transition key. They are kept in case it refuses them.
+    ordered: BTreeMap<String, Execute>,
+    /// Refused orders, each with the time of its retry.
+    refused: Vec<(u64, Execute)>,
+    /// Sequence numbers of the results that the executor still keeps.
+    unacknowledged: Vec<u64>,
+    last_request: u64,
+    agents: agents::Agents,
+    fences: fences::Fences,
+}
+
+impl Dispatcher {
+    /// A dispatcher that is not connected yet.
+    pub fn new(host: String, now: Now) -> Self {
+        Self {
+            host,
+            now,
+            connection: None,
+            requests: VecDeque::new(),
+            outputs: VecDeque::new(),
+            report: None,
+            report_due_ms: now.monotonic_ms,
+            ordered: BTreeMap::new(),
+            refused: Vec::new(),
+            unacknowledged: Vec::new(),
+            last_request: FIRST_REQUEST,
+            agents: agents::Agents::default(),
+            fences: fences::Fences::default(),
+        }
+    }
+
+    /// Whether there is an executor to run agents.
+    pub fn is_connected(&self) -> bool {
+        self.connection.is_some()
+    }
+
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// Returns the next request for the executor, with the id of its connection.
+    pub fn poll_request(&mut self) -> Option<(u64, wire::Request)> {
+        self.connection.zip(self.requests.pop_front())
+    }
+
+    /// Whether [`Self::poll_request`] has one.
+    pub fn has_requests(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
+    /// When to call [`Self::handle_timeout`], on the monotonic clock.
+    pub fn poll_timeout(&self, node: &Node) -> u64 {
+        let refused = self.refused.iter().map(|(due_ms, _)| *due_ms);
+        refused.chain(self.fences_due_ms(node)).fold(self.report_due_ms, u64::min)
+    }
+
+    /// Sends the periodic report, continues waiting fencings, and retries refused orders.
+    pub fn handle_timeout(&mut self, node: &Node, now: Now) {
+        self.now = now;
+        if now.monotonic_ms >= self.report_due_ms {
+            self.report_due_ms = now.monotonic_ms + REPORT_INTERVAL_MS;
+            self.send_report();
+        }
+        self.fences_timeout(node);
+        let due: Vec<_> = self.refused.extract_if(.., |(due_ms, _)| *due_ms <= now.monotonic_ms).collect();
+        due.into_iter().for_each(|(_, order)| self.execute(order));
+    }
+
+    /// Carries out an output of the node, or returns it if it does not concern the executor.
+    pub fn handle_output(&mut self, now: Now, output: hafen_node::Output) -> Option<hafen_node::Output> {
+        use hafen_node::Output::{AcknowledgeResults, Cancel, Fence, Run, Watchdog};
+        self.now = now;
+        match output {
+            Run(order) => self.execute(order.into_inner()),
+            Cancel { resource, task, interval_ms } => {
+                let goes_on = |order: &Execute| {
+                    (order.interval_ms, &order.task) != (interval_ms, &task)
+                        || order.executor_name() != resource
+                };
+                self.ordered.retain(|_, order| goes_on(order));
+                self.refused.retain(|(_, order)| goes_on(order));
+                self.send(wire::Request::CancelRecurring { resource, task, interval_ms });
+            }
+            AcknowledgeResults { through } => {
+                let done: Vec<u64> = self.unacknowledged.extract_if(.., |one| *one <= through).collect();
+                done.into_iter().for_each(|sequence| self.send(wire::Request::Acknowledge { sequence }));
+            }
+            Fence(start) => self.fence(*start),
+            Watchdog { feed, timeout_ms, limit_ms } => self.set_report(feed, timeout_ms, Some(limit_ms)),
+            other => return Some(other),
+        }
+        None
+    }
+
+    /// Handles an event of the connection to the executor.
+    pub fn handle_link(&mut self, node: &Node, now: Now, event: LinkEvent) {
+        self.now = now;
+        match event {
+            LinkEvent::Connected { connection, accepted, mut results, abandoned, recovered } => {
+                self.connection = Some(connection);
+                abandoned.into_iter().for_each(|sequence| self.send(wire::Request::Acknowledge { sequence }));
+                self.unacknowledged = results.iter().map(|result| result.sequence).collect();
+                self.ordered =
+                    accepted.iter().map(|order| (order.transition_key.clone(), order.clone())).collect();
+                self.refused.clear();
+                results.iter_mut().for_each(|result| self.agents.complete(result));
+                self.feed(Input::ExecutorConnected { accepted, results, recovered });
+                self.send_report();
+            }
+            LinkEvent::Lost { reason } => {
+                self.connection = None;
+                self.requests.clear();
+                self.agents.forget_waiting();
+                self.event("executor", "", "the executor is lost".to_owned(), &reason);
+                self.feed(Input::ExecutorLost);
+                self.fences_lost_executor();
+            }
+            LinkEvent::Ended(result) => {
+                if result.order.interval_ms == 0 {
+                    self.ordered.remove(&result.order.transition_key);
+                }
+                self.unacknowledged.push(result.sequence);
+                self.hold_until_agent_known(*result);
+            }
+            LinkEvent::FenceEnded(result) => self.fence_step_ended(&result),
+            LinkEvent::Described { request_id, metadata } => {
+                if !self.resource_agent_described(request_id, &metadata) {
+                    self.agent_described(request_id, &metadata);
+                }
+            }
+            LinkEvent::Starts { refused } => self.starts_reported(node, refused),
+            LinkEvent::Refused { id, transition_key, reason } => {
+                self.event("refused", &id, "the executor did not accept an operation".to_owned(), &reason);
+                let again = self.ordered.remove(&transition_key);
+                self.refused.extend(again.map(|order| (now.monotonic_ms + REFUSED_PAUSE_MS, order)));
+                self.fence_step_refused(&id, &reason);
+            }
+        }
+    }
+
+    /// Disarms the watchdog when the daemon exits, if no other host relies on it any more. Returns whether it requested that.
+    pub fn release_watchdog(&mut self, node: &Node) -> bool {
+        let is_armed =
+            matches!(self.report, Some(wire::Request::Report { watchdog_timeout_ms: Some(1..), .. }));
+        let releases = is_armed && node.may_disarm_watchdog();
+        if releases {
+            self.set_report(true, 0, None);
+        }
+        releases
+    }
+
+    fn set_report(&mut self, allow_watchdog: bool, timeout_ms: u64, watchdog_limit_ms: Option<u64>) {
+        let watchdog_timeout_ms = Some(timeout_ms);
+        self.report = Some(wire::Request::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms });
+        self.send_report();
+    }
+
+    /// Queues the report ahead of all other requests, and drops an older one from the queue.
+    fn send_report(&mut self) {
+        if let Some(report) = self.report.clone().filter(|_| self.is_connected()) {
+            self.requests.retain(|request| !matches!(request, wire::Request::Report { .. }));
+            self.requests.push_front(report);
+        }
+    }
+
+    /// Queues a request, or drops it without a connection. The node repeats its orders when the executor is back.
+    fn send(&mut self, request: wire::Request) {
+        if self.is_connected() {
+            self.requests.push_back(request);
+        }
+    }
+
+    fn feed(&mut self, input: Input) {
+        self.outputs.push_back(Output::Node(input));
+    }
+
+    fn event(&mut self, kind: &'static str, subject: &str, text: String, cause: &str) {
+        self.outputs.push_back(Output::Event {
+            kind,
+            subject: subject.to_owned(),
+            text,
+            cause: cause.to_owned(),
+        });
+    }
+
+    fn next_request(&mut self) -> u64 {
+        self.last_request += 1;
+        self.last_request
+    }
+
+    fn execute(&mut self, order: Execute) {
+        if !self.is_connected() {
+            return;
+        }
+        match to_operation(&order) {
+            Ok(operation) => {
+                self.ordered.insert(order.transition_key.clone(), order);
+                self.send(wire::Request::Execute(operation));
+            }
+            Err(detail) => {
+                self.event(
+                    "refused",
+                    &order.resource,
+                    format!("{} cannot be run: {detail}", order.operation_key),
+                    "",
+                );
+            }
+        }
+    }
+
+    /// Passes on whether starts are refused. Once they are allowed again, clears the failures that the refusal caused.
+    fn starts_reported(&mut self, node: &Node, refused: Option<String>) {
+        let over = if refused.is_none() { node.resources_refused_here() } else { Vec::new() };
+        self.feed(Input::Starts { refused });
+        for resource in over {
+            let (request, host) = (self.next_request(), Some(self.host.clone()));
+            let body = Request::Cleanup { resource, host, failures: Some(FailuresOf::All) };
+            self.feed(Input::Client { request, body });
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! A VM of libvirt or xl whose definition is stored in the cluster's configuration.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+
+use hafen_cib::{Cib, Document, NodeId};
+use hafen_vm_config::{
+    DEFINITION, DEFINITION_BYTES_MAXIMUM, DomainId, XlConfig, append_operations, append_set, format_mib,
+    free_id, pack, unpack,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{Disk, DiskLog, Identities, Need, Role, domain, xl};
+
+/// The minimum timeout of a Xen migration, and the lowest speed that the timeout allows for. Xen reports no progress.
+const XEN_MIGRATION_SECONDS: u64 = 1200;
+const XEN_MIGRATION_MIB_PER_SECOND: u64 = 20;
+
+/// The toolstack that runs a VM.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Hypervisor {
+    /// libvirt with QEMU.
+    #[default]
+    Kvm,
+    /// libvirt with Xen.
+    LibvirtXen,
+    /// Xen's own tool.
+    Xl,
+}
+
+impl Hypervisor {
+    /// The name for use in messages.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Kvm => "libvirt with QEMU",
+            Self::LibvirtXen => "libvirt with Xen",
+            Self::Xl => "Xen",
+        }
+    }
+}
+
+/// The memory and CPUs of a VM.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Sizes {
+    pub memory_mib: u64,
+    /// The limit up to which memory can grow while the VM runs.
+    pub max_memory_mib: u64,
+    pub cpus: u64,
+}
+
+impl Sizes {
+    /// Refuses sizes with which no VM can run.
+    pub fn check(self) -> Result<(), String> {
+        let [memory, maximum] = [self.memory_mib, self.max_memory_mib].map(format_mib);
+        match () {
+            () if self.memory_mib < 16 => {
+                Err(format!("{memory} of memory are too little. Give a unit, as in 4G"))
+            }
+            () if self.memory_mib > self.max_memory_mib => {
+                Err(format!("the memory, {memory}, is above its maximum, {maximum}. Raise --max-memory"))
+            }
+            () if !(1..=1024).contains(&self.cpus) => Err("a VM has 1 to 1024 CPUs".to_owned()),
+            () => Ok(()),
+        }
+    }
+}
+
+/// A VM's definition in the hypervisor's own format, and the values that the cluster parses from it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Guest {
+    /// libvirt's XML or xl's configuration.
+    pub text: String,
+    pub hypervisor: Hypervisor,
+    /// The domain's name.
+    pub name: String,
+    /// In lower case, without dashes.
+    pub uuid: Option<String>,
+    pub sizes: Sizes,
+    /// Its disks and CDs.
+    pub disks: Vec<Disk>,
+    /// The file of its UEFI variables.
+    pub nvram: Option<String>,
+    /// The MAC addresses that are set, in lower case.
+    pub macs: Vec<String>,
+    /// Its requirements of a host.
+    pub needs: BTreeSet<Need>,
+    /// Its other needs, which are not checked on the hosts.
+    pub unchecked: BTreeSet<String>,
+    /// Its exclusive resources on a host, such as a port. Any two VMs can meet on a host, so no two may have the same.
+    pub claims: BTreeSet<String>,
+    /// The records about changes of its disks.
+    pub disk_log: DiskLog,
+    /// Why it can never migrate live.
+    pub immovable: Option<String>,
+    /// Descriptions of its other hot-pluggable devices.
+    pub(crate) devices: BTreeSet<String>,
+}
+
+impl TryFrom<String> for Guest {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text)
+    }
+}
+
+impl From<Guest> for String {
+    fn from(guest: Guest) -> Self {
+        guest.text
+    }
+}
+
+impl From<Guest> for DomainId {
+    fn from(guest: Guest) -> Self {
+        Self { name: guest.name, uuid: guest.uuid }
+    }
+}
+
+fn too_large() -> String {
+    format!("the definition is larger than {} KiB", DEFINITION_BYTES_MAXIMUM >> 10)
+}
+
+/// Limit of what is read or unpacked. Another encoding takes more bytes for the same definition.
+const SOURCE_BYTES_MAXIMUM: usize = 4 * DEFINITION_BYTES_MAXIMUM;
+
+fn read_bounded(source: impl Read) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    source.take(SOURCE_BYTES_MAXIMUM as u64).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    if bytes.len() == SOURCE_BYTES_MAXIMUM { Err(too_large()) } else { Ok(bytes) }
+}
+
+impl Guest {
+    /// Parses the content of a file, which may be compressed or in another encoding.
+    pub fn read(source: impl Read) -> Result<Self, String> {
+        match hafen_cib::text::plain_within(read_bounded(source)?, SOURCE_BYTES_MAXIMUM) {
+            Ok(text) => Self::parse(&String::from_utf8_lossy(&text)),
+            Err(hafen_cib::text::TextError::Large(_)) => Err(too_large()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Reads libvirt's XML or xl's configuration.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim_start_matches('\u{feff}').trim();
+        if text.len() > DEFINITION_BYTES_MAXIMUM {
+            return Err(too_large());
+        }
+        Self::of_running(text)
+    }
+
+    /// Reads the XML of a running domain. It is not stored, so it may be larger than a definition.
+    pub fn of_running(text: &str) -> Result<Self, String> {
+        let text = text.replace("\r\n", "\n").replace('\r', "\n") + "\n";
+        let mut guest = if text.starts_with('<') { domain::read(&text)? } else { xl::read(&text)? };
+        if guest.name.trim() != guest.name
+            || guest.name.contains(|sign: char| sign.is_control() || "/\"\\".contains(sign))
+        {
+            return Err(format!(
+                "the name {:?} has a slash, a quote, a line break or spaces around it",
+                guest.name
+            ));
+        }
+        for disk in guest.disks.clone() {
+            match disk.role {
+                _ if !disk.is_local() => guest.skip(format!("the disk {}", disk.source)),
+                _ if disk.format == "fat" => guest.need_path(Role::Folder, &disk.source),
+                Role::File => guest.need_path(Role::Base, &disk.source),
+                role => guest.need_path(role, &disk.source),
+            }
+            if disk.is_local() && disk.is_qcow() {
+                guest.needs.insert(Need::Qcow(disk.source));
+            }
+        }
+        guest.uuid = guest.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());
+        Ok(Self { text, ..guest })
+    }
+
+    /// Returns the definition as the value of [`DEFINITION`].
+    pub fn packed(&self) -> String {
+        pack(&self.text)
+    }
+
+    /// Parses the value of [`DEFINITION`]. It holds plain text, so it is unpacked only once.
+    pub fn unpack(packed: &str) -> Result<Self, String> {
+        let bytes = unpack(packed).and_then(read_bounded);
+        bytes.and_then(|bytes| Self::parse(&String::from_utf8_lossy(&bytes))).map_err(|why| {
+            format!("the meta attribute {DEFINITION} is damaged ({why}). See `hafen config history`")
+        })
+    }
+
+    /// The definition of a resource, if the cluster keeps one.
+    pub fn stored(cib: &Cib, resource: &str) -> Option<Result<Self, String>> {
+        cib.resource(resource)?.meta(DEFINITION).map(Self::unpack)
+    }
+
+    /// Derives a valid resource id from the domain's name.
+    pub fn id(&self) -> String {
+        let id = self.name.replace(|sign: char| !sign.is_ascii_alphanumeric() && !"-_.".contains(sign), "_");
+        if id.starts_with(|first: char| first.is_ascii_alphabetic()) { id } else { format!("vm-{id}") }
+    }
+
+    /// Adds a resource for this VM, without the definition.
+    pub fn add_to(&self, cib: &mut Cib, meta: &[(&str, &str)]) -> NodeId {
+        let (id, resources) = (self.id(), cib.section_or_new("resources"));
+        let document = cib.document_mut();
+        let agent = if self.hypervisor == Hypervisor::Xl { "xen" } else { "libvirt" };
+        let primitive = document.append_new(resources, "primitive").with("id", &id).with("class", "ocf");
+        let primitive = primitive.with("provider", "hafen").with("type", agent).node();
+        let mut parameters = vec![("name", self.name.as_str())];
+        parameters.extend((self.hypervisor == Hypervisor::LibvirtXen).then_some(("uri", "xen:///system")));
+        for (kind, pairs) in [("instance_attributes", &parameters[..]), ("meta_attributes", meta)] {
+            append_set(document, primitive, kind, &free_id(document, &format!("{id}-{kind}")), pairs);
+        }
+        let migration = self.migration_timeout();
+        let operations = [
+            ("start", "0s", "180s"),
+            ("stop", "0s", "180s"),
+            ("monitor", "10s", "60s"),
+            ("migrate_to", "0s", migration.as_str()),
+            ("migrate_from", "0s", "120s"),
+        ];
+        append_operations(document, primitive, &id, &operations);
+        primitive
+    }
+
+    /// The timeout for `migrate_to`. For QEMU it is only an upper bound: the agent ends a migration that makes no progress.
+    pub fn migration_timeout(&self) -> String {
+        match self.hypervisor {
+            Hypervisor::Kvm => "24h".to_owned(),
+            _ => format!(
+                "{}s",
+                XEN_MIGRATION_SECONDS.max(self.sizes.max_memory_mib / XEN_MIGRATION_MIB_PER_SECOND)
+            ),
+        }
+    }
+
+    /// Whether this is a Xen HVM guest that starts below its maximum memory. Without a balloon driver, Xen crashes it once it
+    /// uses more.
+    pub fn needs_balloon_driver(&self) -> bool {
+        let is_hvm = || match self.hypervisor {
+            Hypervisor::Kvm => false,
+            Hypervisor::LibvirtXen => Document::parse(&self.text).is_ok_and(|domain| {
+                domain
+                    .root()
+                    .child("os")
+                    .and_then(|os| os.child("type"))
+                    .is_some_and(|kind| kind.text().trim() == "hvm")
+            }),
+            Hypervisor::Xl => {
+                let config = XlConfig::parse(&self.text);
+                config.value("type").or(config.value("builder")) == Some("hvm")
+            }
+        };
+        self.sizes.memory_mib < self.sizes.max_memory_mib && is_hvm()
+    }
+
+    /// Returns this definition with other sizes.
+    pub fn resized(&self, sizes: Sizes) -> Result<Self, String> {
+        sizes.check()?;
+        Self::parse(&match self.hypervisor {
+            Hypervisor::Xl => xl::resized(self, sizes),
+            _ => domain::resized(self, sizes)?,
+        })
+    }
+
+    /// Returns a copy with its own name, UUID and MAC addresses. `files` pairs each old path with its replacement.
+    pub fn cloned(
+        &self,
+        name: &str,
+        files: &[(String, String)],
+        identities: Identities,
+    ) -> Result<Self, String> {
+        Self::parse(&match self.hypervisor {
+            Hypervisor::Xl => xl::cloned(self, name, files, identities),
+            _ => domain::cloned(self, name, files, identities)?,
+        })
+    }
+
+    fn parts(&self) -> BTreeSet<String> {
+        let disks = self.disks.iter().map(|disk| format!("the disk {} ({})", disk.target, disk.source));
+        disks.chain(self.devices.iter().cloned()).collect()
+    }
+
+    /// Describes what a running VM would lose and gain if it started from this definition: `lose the disk vdb (/a.img)`.
+    pub fn against(&self, running: &Self) -> Option<String> {
+        let (defined, live) = (self.parts(), running.parts());
+        let mut changes: Vec<String> = live.difference(&defined).map(|part| format!("lose {part}")).collect();
+        changes.extend(defined.difference(&live).map(|part| format!("get {part}")));
+        let (then, now) = (self.sizes, running.sizes);
+        if then.cpus != now.cpus {
+            changes.push(format!("go from {} to {} CPUs", now.cpus, then.cpus));
+        }
+        if then.max_memory_mib != now.max_memory_mib {
+            let [now, then] = [now, then].map(|sizes| format_mib(sizes.max_memory_mib));
+            changes.push(format!("go from at most {now} to {then} of memory"));
+        }
+        (!changes.is_empty()).then(|| changes.join(", "))
+    }
+
+    /// Returns a disk, address or id that two VMs share but must not. `overlap` compares two sources that a host has under paths.
+    pub fn clash(&self, other: &Self, overlap: impl Fn(&str, &str) -> bool) -> Option<String> {
+        let is_same = |own: &Disk, theirs: &Disk| {
+            (own.is_exclusive() || theirs.is_exclusive()) && own.may_be(theirs, &overlap)
+        };
+        let disk = self.disks.iter().find(|own| other.disks.iter().any(|theirs| is_same(own, theirs)));
+        let mac = self.macs.iter().find(|mac| other.macs.contains(mac));
+        let found = [
+            self.uuid.as_ref().filter(|_| self.uuid == other.uuid).map(|uuid| format!("the UUID {uuid}")),
+            disk.map(|disk| format!("the disk {}", disk.source)),
+            self.nvram
+                .as_ref()
+                .filter(|_| self.nvram == other.nvram)
+                .map(|path| format!("the UEFI variables {path}")),
+            mac.map(|mac| format!("the MAC address {mac}")),
+            self.claims.intersection(&other.claims).next().cloned(),
+        ];
+        found.into_iter().flatten().next()
+    }
+}
+
+#[cfg(test)]
+mod tests;

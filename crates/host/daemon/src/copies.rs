@@ -1,0 +1,161 @@
+//! Runs the node's search for copies of resources that Hafen did not start: listings, pauses and repeated probes. It makes no
+//! decisions.
+//!
+//! The probes bypass the executor. That runs one operation per resource at a time, so a hung probe would delay a stop.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use hafen_agent_runner::{Agents, Invocation, OpStatus};
+use hafen_node::Node;
+use hafen_node::api::{CopyCommand, CopyResult};
+use hafen_operations::hypervisor::Question;
+use hafen_protocol::message::Execute;
+use hafen_sys::Signal;
+use hafen_vm_config::{Listing, VmAgent, WatchedVm};
+use serde::de::DeserializeOwned;
+use tokio::io::BufReader;
+use tokio::net::UnixStream;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::consoles::{hypervisor, receive, send};
+use crate::executor::equip_operation;
+
+/// A host without these has neither libvirt's QEMU driver nor Xen.
+const HYPERVISOR_FOLDERS: [&str; 2] = ["/run/libvirt/qemu", "/proc/xen/capabilities"];
+
+/// The event loop's handle of the search. The queues are bounded because the node has at most one listing, one probe, and one
+/// pause per foreign copy pending.
+pub(crate) struct CopySearch {
+    agents: Agents,
+    requests: mpsc::UnboundedSender<Question>,
+    sender: mpsc::UnboundedSender<CopyResult>,
+    pub(crate) results: mpsc::UnboundedReceiver<CopyResult>,
+    /// Digest of the configuration whose VMs were last sent to the helper.
+    digest: String,
+    /// Dropping it kills the probe.
+    probe: Option<oneshot::Sender<()>>,
+}
+
+impl CopySearch {
+    pub(crate) fn start(agents: Agents) -> Self {
+        let ((requests, queue), (sender, results)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        tokio::spawn(Helper::default().serve(queue, sender.clone()));
+        // Sending fails only after the event loop has ended, here and below.
+        let _ = sender.send(CopyResult::Ready);
+        Self { agents, requests, sender, results, digest: String::new(), probe: None }
+    }
+
+    pub(crate) fn run(&mut self, node: &Node, command: CopyCommand) {
+        match command {
+            CopyCommand::List(skip) => {
+                if self.digest != node.replica().digest() {
+                    node.replica().digest().clone_into(&mut self.digest);
+                    let _ = self.requests.send(Question::Watch(WatchedVm::all(node.replica().cib())));
+                }
+                let _ = self.requests.send(Question::List(skip));
+            }
+            CopyCommand::Pause(resource, instance) => {
+                drop(self.requests.send(Question::Pause(resource, instance)))
+            }
+            CopyCommand::Probe(order) => {
+                let ((cancel, cancelled), agents, sender) =
+                    (oneshot::channel(), self.agents.clone(), self.sender.clone());
+                self.probe = Some(cancel);
+                tokio::spawn(async move {
+                    sender.send(CopyResult::Probed(probe(&agents, &order, cancelled).await)).ok()
+                });
+            }
+            CopyCommand::CancelProbe => self.probe = None,
+        }
+    }
+}
+
+/// Runs a probe, and returns its exit status. `None` if it could not start, timed out or was killed.
+async fn probe(agents: &Agents, order: &Execute, cancelled: oneshot::Receiver<()>) -> Option<i32> {
+    let mut operation = hafen_dispatch::to_operation(order).ok()?;
+    equip_operation(&mut operation);
+    let invocation = Invocation {
+        agent: operation.agent,
+        resource: operation.resource,
+        task: operation.task,
+        parameters: operation.parameters,
+        meta: operation.meta,
+        timeout: Duration::from_millis(operation.timeout_ms),
+    };
+    let agent = agents.start(&invocation, None).ok()?;
+    let (group, mut end) = (agent.pid()?, Box::pin(agent.end()));
+    tokio::select! {
+        outcome = &mut end => (outcome.status == OpStatus::Done).then(|| outcome.rc.0.into()),
+        _ = cancelled => {
+            // The agent is not reaped yet, so its process group ID cannot have been reused.
+            let _ = hafen_sys::kill_group(group, Signal::KILL);
+            end.await;
+            None
+        }
+    }
+}
+
+/// The session with `hafen hypervisor`. The process is started when it is first needed, and again after it has ended.
+#[derive(Default)]
+struct Helper {
+    stream: Option<BufReader<UnixStream>>,
+    vms: Vec<WatchedVm>,
+    /// Whether the process has received the current `vms`.
+    is_current: bool,
+}
+
+impl Helper {
+    async fn serve(
+        mut self,
+        mut queue: mpsc::UnboundedReceiver<Question>,
+        results: mpsc::UnboundedSender<CopyResult>,
+    ) {
+        while let Some(request) = queue.recv().await {
+            let result = match request {
+                Question::Watch(vms) => {
+                    self.is_current &= vms == self.vms;
+                    self.vms = vms;
+                    continue;
+                }
+                Question::Pause(ref resource, _) => {
+                    CopyResult::Paused(resource.clone(), self.ask(&request).await)
+                }
+                _ if !self.may_have_domains() => CopyResult::Listed(Some(Listing::default())),
+                _ => {
+                    let listing = self.ask(&request).await;
+                    CopyResult::Listed(
+                        listing.inspect_err(|why| tracing::debug!("cannot list the VMs: {why}")).ok(),
+                    )
+                }
+            };
+            let _ = results.send(result);
+        }
+    }
+
+    fn may_have_domains(&self) -> bool {
+        self.vms.iter().any(|vm| vm.agent == VmAgent::HafenQemu.as_str())
+            || HYPERVISOR_FOLDERS.iter().any(|path| Path::new(path).exists())
+    }
+
+    /// Sends a request and waits for the reply, without a timeout. The helper has its own, and if it hangs in the kernel, no
+    /// further helpers must pile up.
+    async fn ask<T: DeserializeOwned>(&mut self, request: &Question) -> Result<T, String> {
+        self.exchange(request).await.unwrap_or_else(|error| Err(error.to_string()))
+    }
+
+    async fn exchange<T: DeserializeOwned>(&mut self, request: &Question) -> io::Result<Result<T, String>> {
+        self.is_current &= self.stream.is_some();
+        let mut stream = self.stream.take().map_or_else(|| hypervisor().map(BufReader::new), Ok)?;
+        if !self.is_current {
+            send(&mut stream, &Question::Watch(self.vms.clone())).await?;
+            receive::<Result<(), String>>(&mut stream).await?.map_err(io::Error::other)?;
+            self.is_current = true;
+        }
+        send(&mut stream, request).await?;
+        let answer = receive(&mut stream).await?;
+        self.stream = Some(stream);
+        Ok(answer)
+    }
+}

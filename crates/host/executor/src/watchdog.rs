@@ -1,0 +1,63 @@
+//! The watchdog: armed before anything starts, fed while the daemon allows it, and left armed by an executor that dies. With
+//! watchdog fencing, the other hosts take over this host's resources after a timeout, which is safe only if the host was reset by
+//! then.
+//!
+//! A separate thread drives the device, because a device, or the socket that replaces it, may hang. The pure [`Feeding`] decides,
+//! [`Keeper`] is the thread's handle, and [`Watchdog`] is the device's interface.
+
+use std::io;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+mod device;
+mod keeper;
+mod memory;
+mod socket;
+
+pub use hafen_executor_core::watchdog::{Done, Feeding, IDLE_TIMEOUT_MS, Order, Refusal, Wish};
+pub(crate) use keeper::Keeper;
+pub(crate) use memory::{Left, Memory};
+
+/// The watchdog that a host uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WatchdogConfig {
+    /// The kernel's device.
+    Device(PathBuf),
+    /// The socket of a lab's power switch, and the host's name there.
+    Socket(PathBuf, String),
+}
+
+/// The result of disarming a watchdog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disarmed {
+    /// The watchdog has stopped, and needs no more feeding.
+    Stopped,
+    /// The watchdog cannot be stopped until the host is off. It runs with this timeout in milliseconds, if known.
+    GoesOn(Option<u64>),
+}
+
+/// A device that resets the host when it is not fed.
+pub trait Watchdog: Send {
+    /// Starts the watchdog, or changes its timeout. Returns the effective timeout in milliseconds, if known. It may be longer
+    /// than requested.
+    ///
+    /// # Errors
+    /// The watchdog does not run. An unsuitable timeout is no error, because a running watchdog has to be fed.
+    fn arm(&mut self, wish: Wish) -> io::Result<Option<u64>>;
+    /// Restarts the watchdog's timer.
+    fn feed(&mut self) -> io::Result<()>;
+    /// Stops the watchdog, if that is possible.
+    fn disarm(&mut self) -> io::Result<Disarmed>;
+}
+
+impl WatchdogConfig {
+    /// Creates the watchdog's handle, without opening anything.
+    pub fn watchdog(&self) -> Box<dyn Watchdog> {
+        match self {
+            Self::Device(path) => Box::new(device::Device::at(path.clone())),
+            Self::Socket(path, host) => Box::new(socket::Socket::at(path.clone(), host.clone())),
+        }
+    }
+}

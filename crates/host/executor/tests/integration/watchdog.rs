@@ -1,0 +1,235 @@
+//! Tests the executor's watchdog handling against a socket that imitates a watchdog. No test opens the real watchdog device.
+
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::UnixListener;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use crate::common::{Host, PATIENCE};
+use hafen_agent_runner::OpStatus;
+use hafen_executor::client::connect;
+use hafen_executor::wire::{Event, Request};
+use hafen_sys::Signal;
+
+/// Behaviour of the fake watchdog.
+#[derive(Clone, Copy, Default)]
+struct Habits {
+    /// Whether every request fails.
+    refuses: bool,
+    /// If set, the watchdog uses this timeout instead of the requested one.
+    timeout_ms: Option<u64>,
+    /// Whether the watchdog keeps running after a disarm request.
+    nowayout: bool,
+}
+
+/// A fake watchdog that records its requests in order.
+#[derive(Clone, Default)]
+struct Switch(Arc<Mutex<Vec<String>>>);
+
+impl Switch {
+    /// Listens in the host's folder until the test ends.
+    fn listen(host: &Host, habits: Habits) -> Self {
+        let switch = Self::default();
+        let listener = UnixListener::bind(host.path().join("switch")).expect("a socket");
+        let asked = Arc::clone(&switch.0);
+        std::thread::spawn(move || {
+            for stream in listener.incoming() {
+                let Ok(mut stream) = stream else { return };
+                let mut line = String::new();
+                if BufReader::new(&stream).read_line(&mut line).is_err() {
+                    continue;
+                }
+                let request: serde_json::Value = serde_json::from_str(&line).expect("JSON");
+                assert_eq!(request["host"], "host2");
+                let word =
+                    request["request"].as_str().expect("a word").trim_start_matches("watchdog-").to_owned();
+                let timeout = request["timeout_ms"].as_u64().map(|ms| format!(" {ms}")).unwrap_or_default();
+                let answer = match (habits, word.as_str()) {
+                    (Habits { refuses: true, .. }, _) => {
+                        serde_json::json!({"result": "error", "detail": "out of order"})
+                    }
+                    (Habits { nowayout: true, .. }, "disarm") => {
+                        serde_json::json!({"result": "ok", "goes_on": true, "timeout_ms": 1_000})
+                    }
+                    (Habits { timeout_ms: Some(timeout_ms), .. }, "arm") => {
+                        serde_json::json!({"result": "ok", "timeout_ms": timeout_ms})
+                    }
+                    _ => serde_json::json!({"result": "ok"}),
+                };
+                asked.lock().expect("no panic").push(word + &timeout);
+                let _ = stream.write_all(format!("{answer}\n").as_bytes());
+            }
+        });
+        switch
+    }
+
+    fn asked(&self) -> Vec<String> {
+        self.0.lock().expect("no panic").clone()
+    }
+
+    fn count(&self, word: &str) -> usize {
+        self.asked().iter().filter(|asked| *asked == word).count()
+    }
+
+    /// Waits until the request `word` has been received more than `before` times.
+    async fn until(&self, word: &str, before: usize) {
+        let deadline = Instant::now() + PATIENCE;
+        while self.count(word) <= before {
+            assert!(Instant::now() < deadline, "not asked for {word}: {:?}", self.asked());
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    /// Waits until the watchdog has not been fed for a while.
+    async fn until_hungry(&self) {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let before = self.count("feed");
+            tokio::time::sleep(Duration::from_millis(1_200)).await;
+            if self.count("feed") == before {
+                return;
+            }
+            assert!(Instant::now() < deadline, "it is fed for ever: {:?}", self.asked());
+        }
+    }
+}
+
+fn report(allow_watchdog: bool, timeout_ms: Option<u64>) -> Request {
+    Request::Report { allow_watchdog, watchdog_timeout_ms: timeout_ms, watchdog_limit_ms: None }
+}
+
+#[tokio::test]
+async fn it_is_armed_before_the_first_start_and_fed_while_the_daemon_allows_it() {
+    let mut host = Host::new();
+    let switch = Switch::listen(&host, Habits::default());
+    host.start();
+    let mut daemon = host.connect().await;
+    daemon.send(report(true, None)).await;
+    daemon.send(report(true, Some(1_000))).await;
+    daemon.execute("r", "start", 0).await;
+    let result = daemon.result().await;
+    assert_eq!(switch.asked().first().map(String::as_str), Some("arm 1000"), "before the start has ended");
+    assert_eq!(result.end.rc.0, 0);
+    switch.until("feed", 0).await;
+    daemon.send(report(false, Some(1_000))).await;
+    switch.until_hungry().await;
+    assert_eq!(switch.count("disarm"), 0, "it is left to expire");
+    daemon.send(report(true, Some(1_000))).await;
+    let fed = switch.count("feed");
+    switch.until("feed", fed).await;
+    daemon.send(report(true, Some(0))).await;
+    switch.until("disarm", 0).await;
+}
+
+#[tokio::test]
+async fn without_a_word_of_the_daemon_it_is_not_fed_for_long() {
+    let mut host = Host::new();
+    let switch = Switch::listen(&host, Habits::default());
+    host.start();
+    let mut daemon = host.connect().await;
+    daemon.send(report(true, Some(1_000))).await;
+    switch.until("feed", 0).await;
+    drop(daemon);
+    switch.until_hungry().await;
+    assert_eq!((switch.count("disarm"), switch.count("arm 1000")), (0, 1));
+}
+
+#[tokio::test]
+async fn an_executor_that_is_killed_leaves_it_armed_and_the_next_one_goes_on() {
+    let mut host = Host::new();
+    let switch = Switch::listen(&host, Habits::default());
+    host.start();
+    let mut daemon = host.connect().await;
+    daemon.send(report(true, Some(1_000))).await;
+    switch.until("feed", 0).await;
+    host.kill();
+    let fed = switch.count("feed");
+    host.start();
+    let mut daemon = host.connect().await;
+    assert_eq!(
+        (switch.count("arm 1000"), switch.count("disarm")),
+        (2, 0),
+        "it is opened again before the daemon speaks"
+    );
+    daemon.send(report(true, None)).await;
+    switch.until("feed", fed).await;
+}
+
+#[tokio::test]
+async fn where_it_cannot_be_armed_nothing_starts_and_everything_else_goes_on() {
+    let mut host = Host::new();
+    let switch = Switch::listen(&host, Habits { refuses: true, ..Habits::default() });
+    host.start();
+    let mut daemon = host.connect().await;
+    daemon.send(report(true, Some(1_000))).await;
+    daemon.execute("r", "start", 0).await;
+    let refused = daemon.result().await;
+    assert_eq!((refused.end.op_status, host.count("r start")), (OpStatus::ErrorHard, 0), "{refused:?}");
+    let reason = refused.end.exit_reason.expect("a reason");
+    assert!(reason.contains("the watchdog is not armed") && reason.ends_with("out of order"), "{reason}");
+    assert_eq!(switch.asked().first().map(String::as_str), Some("arm 1000"));
+    daemon.execute("r", "stop", 0).await;
+    assert_eq!(daemon.result().await.end.rc.0, 0);
+    daemon.send(report(true, Some(0))).await;
+    daemon.execute("r", "start", 0).await;
+    assert_eq!(daemon.result().await.end.rc.0, 0, "nobody counts on it any more");
+}
+
+#[tokio::test]
+async fn one_that_resets_too_late_is_fed_and_nothing_starts_until_the_others_wait_longer() {
+    let mut host = Host::new();
+    let switch = Switch::listen(&host, Habits { timeout_ms: Some(30_000), ..Habits::default() });
+    host.start();
+    let mut daemon = host.connect().await;
+    let report = |limit_ms| Request::Report {
+        allow_watchdog: true,
+        watchdog_timeout_ms: Some(5_000),
+        watchdog_limit_ms: Some(limit_ms),
+    };
+    daemon.send(report(9_000)).await;
+    let Event::Starts { refused: Some(reason) } = daemon.event().await else { panic!("nothing is refused") };
+    assert!(reason.contains("only 30 s"), "{reason}");
+    daemon.execute("r", "start", 0).await;
+    assert_eq!(daemon.result().await.end.exit_reason, Some(reason));
+    switch.until("feed", 1).await;
+    daemon.send(report(39_000)).await;
+    loop {
+        if let Event::Starts { refused } = daemon.event().await {
+            assert_eq!(refused, None);
+            break;
+        }
+    }
+    daemon.execute("r", "start", 0).await;
+    assert_eq!(daemon.result().await.end.rc.0, 0);
+}
+
+#[tokio::test]
+async fn one_that_cannot_be_disarmed_is_fed_after_the_daemon_has_left_and_by_every_next_executor() {
+    let mut host = Host::new();
+    let switch = Switch::listen(&host, Habits { nowayout: true, ..Habits::default() });
+    host.start();
+    let mut daemon = host.connect().await;
+    daemon.send(report(true, Some(1_000))).await;
+    switch.until("feed", 0).await;
+    daemon.send(report(true, Some(0))).await;
+    switch.until("disarm", 0).await;
+    drop(daemon);
+    let fed = switch.count("feed");
+    // Wait longer than a daemon's report stays valid.
+    switch.until("feed", fed + 12).await;
+    let executor = host.executor.as_ref().expect("it runs").id();
+    hafen_sys::kill_process(executor, Signal::TERM).expect("told to end");
+    let fed = switch.count("feed");
+    switch.until("feed", fed + 3).await;
+    // The executor exits as soon as a daemon connects, which can then start its successor.
+    let (_, mut events, _) = connect(&host.path().join("socket")).await.expect("it still listens");
+    while events.receive().await.is_ok() {}
+    host.executor.take().expect("it runs").wait().expect("it ends");
+    for _ in 0..2 {
+        host.start();
+        let fed = switch.count("feed");
+        switch.until("feed", fed + 3).await;
+        host.kill();
+    }
+    assert_eq!(switch.count("disarm"), 1);
+}

@@ -1,0 +1,143 @@
+//! Queries that the VM agents send to the daemon before a start or a migration. If no daemon answers, the agents continue without
+//! that information.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use hafen_client::{Client, SOCKET_PATH};
+use hafen_operations::Cluster;
+use hafen_operations::hypervisor::Overlay;
+use hafen_protocol::client::StatusReport;
+use hafen_site_config::Site;
+use hafen_vm_config::virtual_machines;
+use hafen_vm_definition::{Disk, DiskLog, Guest, Role};
+
+use crate::hypervisor::{overlays, real};
+use crate::outcome::{AgentError, OcfCode};
+
+const DAEMON_TIMEOUT: Duration = Duration::from_secs(5);
+
+fn daemon() -> Option<Cluster> {
+    Client::connect(SOCKET_PATH.as_ref(), DAEMON_TIMEOUT).ok().map(Cluster::of_daemon)
+}
+
+pub(crate) fn configuration() -> Option<Cib> {
+    daemon()?.cib(false).ok()
+}
+
+/// Returns a host's address in the site file's migration network.
+pub(crate) fn migration_address(host: &str) -> Option<std::net::IpAddr> {
+    Site::stored(&configuration()?).ok()??.migration_addresses.remove(host)
+}
+
+pub(crate) fn status() -> Option<StatusReport> {
+    daemon()?.client()?.status().ok()
+}
+
+/// Whether this host is shutting down. A VM that does not migrate is then stopped.
+pub(crate) fn is_draining() -> bool {
+    status().is_some_and(|status| {
+        status.hosts.iter().any(|host| host.name == status.host && host.attributes.contains_key("shutdown"))
+    })
+}
+
+/// Refuses to migrate a VM that uses the host's CPU model to a host that lacks some of its features. The hypervisor would allow
+/// it, and the guest would crash when it uses one.
+pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
+    match daemon().and_then(|mut cluster| cluster.cpu_features_lacking_on(target).ok()) {
+        Some(lacking) if !lacking.is_empty() => Err(AgentError::generic(format!(
+            "the VM uses this host's CPU, and that of {target} lacks {}",
+            lacking.join(", ")
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the disks that the cluster's VMs write to, each with its VM's resource id.
+pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
+    let mut all = Vec::new();
+    for vm in virtual_machines(cib) {
+        let stored =
+            Guest::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
+        let format =
+            cib.resource(&vm.id).and_then(|one| one.instance_attribute("disk_format")).unwrap_or("raw");
+        let plain = vm
+            .definition
+            .iter()
+            .flat_map(|plain| &plain.disks)
+            .map(|file| Disk { format: format.to_owned(), ..Disk::raw("", file) });
+        let written = stored.chain(plain).filter(|disk| disk.role == Role::Disk);
+        all.extend(written.map(|disk| (vm.id.clone(), disk)));
+    }
+    all
+}
+
+/// Returns the entries of [`configured_disks`], each with the resolved path of its file.
+fn written_disks() -> Vec<(String, Disk, PathBuf)> {
+    let all = configured_disks(&configuration().unwrap_or_default()).into_iter();
+    all.filter_map(|(vm, disk)| real(&disk.source).ok().map(|file| (vm, disk, file))).collect()
+}
+
+/// Refuses a start if a disk's backing file is a disk of another VM, and was modified later than the disk.
+fn refuse_changed_bases(resource: &str, disks: &[Disk]) -> Result<(), AgentError> {
+    let changed: Vec<_> = disks
+        .iter()
+        .flat_map(|disk| overlays::newer_bases(disk).into_iter().map(|base| (&disk.source, base)))
+        .collect();
+    let written = if changed.is_empty() { Vec::new() } else { written_disks() };
+    for (disk, base) in changed {
+        if let Some((other, ..)) = written.iter().find(|(vm, _, file)| vm != resource && *file == base) {
+            let base = base.display();
+            let what = format!(
+                "{disk} is probably damaged: its backing file {base} is a disk of {other}, and has changed since"
+            );
+            return Err(AgentError::new(
+                OcfCode::Configured,
+                format!("{what}. Restore that file. If its content is the same, run `touch {disk}`"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a start from a disk that may be older than the guest's last writes.
+pub(crate) fn refuse_stale_disks(
+    resource: &str,
+    disks: &[Disk],
+    log: &DiskLog,
+    is_stored: bool,
+) -> Result<(), AgentError> {
+    let refuse = |what: String| {
+        let fix = match is_stored {
+            true => format!("Choose one with `hafen vm resolve {resource} --keep FILE`"),
+            false => "Name the right one in the VM's file or resource, and move the other away".to_owned(),
+        };
+        Err(AgentError::new(OcfCode::Configured, format!("{what}. {fix}")))
+    };
+    if let Some(job) = log.jobs.first() {
+        return refuse(format!(
+            "{} was being moved from {} to {} when the VM ended, so either may be outdated. {}",
+            job.target,
+            job.from,
+            job.to,
+            job.advice()
+        ));
+    }
+    refuse_changed_bases(resource, disks)?;
+    let mut found = overlays::newer(disks, log);
+    let written = if found.is_empty() { Vec::new() } else { written_disks() };
+    let owner =
+        |overlay: &Overlay| written.iter().find(|(.., file)| file.as_os_str() == overlay.file.as_str());
+    // A guest can write a header to its raw disk that names any file as its backing file.
+    found.retain(|overlay| owner(overlay).is_none_or(|(_, disk, _)| disk.format != "raw"));
+    if let Some((base, other)) = found.iter().find_map(|overlay| Some((&overlay.base, &owner(overlay)?.0))) {
+        let what = format!(
+            "{base} is a backing file of {other}, which this start would damage. Start a copy from `hafen vm clone`"
+        );
+        return Err(AgentError::new(OcfCode::Configured, what));
+    }
+    found.first().map_or(Ok(()), |overlay| {
+        refuse(format!("the disk {} has the newer overlay {}", overlay.base, overlay.file))
+    })
+}

@@ -1,0 +1,242 @@
+//! The actions `start`, `stop` and `monitor` of `ocf:hafen:libvirt`.
+//!
+//! libvirtd may hang and complete a request later, and a broken migration may leave a paused copy that is older than the disks.
+//! So `start` destroys a leftover copy instead of resuming it, and creates the domain paused before it resumes it. `stop`
+//! succeeds only when the VM is gone. Otherwise the VM could run twice, or from outdated memory.
+
+use std::thread;
+use std::time::Duration;
+
+use super::client::{Client, Domain};
+use super::guest::{Guest, Sight};
+use super::identity::{Definition, Identity};
+use super::parameters::Driver;
+use super::state::{Presence, State};
+use super::{disks, naming, qemu, xen};
+use crate::deadline::Deadline;
+use crate::operation::stored_definition;
+use crate::outcome::{AgentError, OcfCode};
+use crate::{cluster, image_locks, monitor_scripts, shared_disks};
+
+/// Interval at which the power button is pressed again, since a guest that is still booting misses it.
+const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
+/// The part of a stop's timeout that is reserved for powering a small VM off.
+const FORCE_RESERVE: Duration = Duration::from_secs(30);
+/// Minimum rate at which the kernel frees a killed process's memory, in bytes per second.
+const FREED_PER_SECOND: u64 = 4 << 30;
+/// The part of a stop's timeout that is reserved, at most, for reporting a failure.
+const REPORT_RESERVE: Duration = Duration::from_secs(5);
+/// Time to wait for a rebooting Xen VM. libvirt reports it as off between the end of one domain and the start of the next.
+const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
+const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
+    let stored = stored_definition(guest.parameters.config.as_os_str().is_empty())?;
+    let is_stored = stored.is_some();
+    let definition = match stored {
+        Some(text) => {
+            Definition::parse(text.into_bytes()).map_err(|why| AgentError::generic(why.to_string()))?
+        }
+        None => Definition::read(&guest.parameters.config)
+            .inspect_err(|_| naming::mark_reported(&guest.parameters))?,
+    };
+    guest.identity = definition.identity;
+    let mut sight = guest.look()?;
+    let is_there = sight.state == State::Running || guest.is_noted && sight.presence() == Presence::Owned;
+    if !is_there {
+        // A paused copy here may be older than its disks.
+        guest.destroy(&mut sight)?;
+        let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
+        if let Ok(defined) = hafen_vm_definition::Guest::of_running(&definition.xml) {
+            shared_disks::refuse_disks_in_use(&defined.disks, guest.deadline)?;
+            cluster::refuse_stale_disks(
+                &guest.parameters.resource,
+                &defined.disks,
+                &defined.disk_log,
+                is_stored,
+            )?;
+        }
+        // Create it paused: a hung libvirtd may complete the call after the cluster has started the VM elsewhere.
+        let xml = hafen_vm_definition::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
+        let domain = image_locks::when_unlocked(&guest.operation, guest.deadline, || {
+            create_paused(guest, &mut client, &xml)
+        })?;
+        if let Err(why) = disks::begin_baseline(&mut client, &domain) {
+            eprintln!("WARNING: cannot note the hardware of {}: {why}", domain.name);
+        }
+        guest.note(&domain);
+        client.disable_autostart(&domain)?;
+        // Clear any migration mark: the definition may have been saved during a migration.
+        client.set_metadata(&domain, None)?;
+        client.resume(&domain)?;
+    }
+    loop {
+        match monitor_scripts::run_for_start(&guest.parameters.monitor_scripts, guest.deadline) {
+            Err(_) if guest.deadline.left() > 2 * SCRIPT_INTERVAL => thread::sleep(SCRIPT_INTERVAL),
+            outcome => return outcome,
+        }
+    }
+}
+
+fn create_paused(guest: &Guest, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
+    let offset = qemu::log_length(&guest.identity);
+    client.until(guest.deadline).create_paused(xml).map_err(|error| {
+        let has_run = qemu::log_length(&guest.identity) != offset;
+        let logged = has_run.then(|| qemu::start_error(&guest.identity, offset, guest.deadline)).flatten();
+        AgentError::generic(logged.map_or_else(|| error.to_string(), |logged| format!("{logged} ({error})")))
+    })
+}
+
+/// Returns two times before a stop's timeout: when the VM is powered off, and when the agent gives up. A failed stop fences the
+/// host, so the time between them must be enough to end a process with this much memory.
+fn stop_reserves(timeout: Duration, resident_bytes: u64) -> (Duration, Duration) {
+    let force = FORCE_RESERVE + Duration::from_secs(resident_bytes / FREED_PER_SECOND);
+    (force.min(timeout / 2), REPORT_RESERVE.min(timeout / 10))
+}
+
+pub(super) fn stop(guest: &mut Guest) -> Result<(), AgentError> {
+    let timeout = guest.operation.timeout;
+    let left = guest.deadline.left() + (timeout - guest.operation.own_limit());
+    let (force, report) = stop_reserves(timeout, qemu::resident_bytes(&guest.identity));
+    let latest = Deadline::after(left.saturating_sub(force));
+    guest.deadline = Deadline::after(left.saturating_sub(report));
+    let mut sight = guest.look()?;
+    if sight.presence() == Presence::Owned {
+        disks::settle(guest);
+    }
+    let patience =
+        latest.at_most(guest.operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(timeout)));
+    if sight.state == State::Running
+        && !guest.parameters.force_stop
+        && !shut_down(guest, &mut sight, patience)
+    {
+        eprintln!("WARNING: {} did not shut down; powering it off", guest.identity.name);
+    }
+    guest.destroy(&mut sight)
+}
+
+/// Presses the power button until the guest has shut down. Returns whether it did so in time.
+fn shut_down(guest: &Guest, sight: &mut Sight, patience: Deadline) -> bool {
+    while !patience.has_passed() {
+        let round = patience.at_most(BUTTON_INTERVAL);
+        if let Ok((client, domain)) = sight.domain() {
+            // libvirt refuses the call while the guest is shutting down.
+            let _ = client.until(patience).shut_down(domain);
+            let ended = round.poll(|| match client.until(guest.soon()).state(domain) {
+                Ok(state) => state.is_none_or(|state| State::of(state) == State::Off).then_some(Ok(())),
+                Err(error) => Some(Err(error)),
+            });
+            match ended {
+                Some(Ok(())) => return true,
+                Some(Err(error)) => sight.libvirt = Err(error.to_string()),
+                None => {}
+            }
+            continue;
+        }
+        let is_down = match guest.parameters.driver {
+            Driver::Qemu => qemu::press_button(&guest.identity, round),
+            Driver::Xen => xen::press_button(&guest.identity, round),
+        };
+        match is_down {
+            Some(true) => return true,
+            Some(false) => thread::sleep(round.left()),
+            // libvirtd may be back, and hold QEMU's monitor again.
+            None => match guest.ask(round) {
+                Ok(again) if matches!(again.libvirt, Ok((_, Some(_)))) => *sight = again,
+                _ => return false,
+            },
+        }
+    }
+    false
+}
+
+/// Whether a Xen VM that libvirtd has reported as off gets a new domain. libvirtd reports that one only when it is built, which takes long for a large VM.
+/// Until then, Xen lists it as paused.
+fn is_rebooting(guest: &Guest) -> bool {
+    let wait = guest.deadline.at_most(XEN_REBOOT_WAIT);
+    let outcome = wait.poll(|| match guest.ask(guest.soon()).map(|again| again.state) {
+        Ok(State::Off) => {
+            matches!(xen::look(&guest.identity, guest.soon()), Ok(State::Paused)).then_some(true)
+        }
+        Ok(State::Broken(_)) | Err(_) => Some(false),
+        Ok(_) => Some(true),
+    });
+    outcome.unwrap_or(false)
+}
+
+pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentError> {
+    let degraded = |reason: String| AgentError::new(OcfCode::Degraded, reason);
+    // A VM that ran here counts as running until the opposite is known.
+    let mut sight =
+        guest.look().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
+    let is_in_doubt = sight.state == State::Off || sight.libvirt.is_err();
+    if is_in_doubt && guest.is_noted && guest.parameters.driver == Driver::Xen && is_rebooting(guest) {
+        return Ok(OcfCode::Success);
+    }
+    let presence = sight.presence();
+    if let Ok((client, domain)) = sight.domain() {
+        if is_probe && let Err(error) = client.until(guest.soon()).disable_autostart(domain) {
+            eprintln!("WARNING: cannot turn autostart off: {error}");
+        }
+        if presence == Presence::Owned && !guest.is_noted {
+            guest.note(domain);
+        }
+    }
+    match (presence, sight.state) {
+        (Presence::Absent | Presence::Incoming, _) => {
+            Identity::forget(&guest.parameters.resource);
+            return Ok(OcfCode::NotRunning);
+        }
+        (Presence::Arrived, _) => {
+            return Err(AgentError::generic("a broken migration left a paused copy here"));
+        }
+        (_, State::Broken(why)) => return Err(AgentError::generic(why)),
+        (_, State::PausedByIoError) => return Err(after_io_error(guest, &mut sight, is_probe)),
+        (_, State::Running) if !is_probe => {
+            monitor_scripts::run(&guest.parameters.monitor_scripts, guest.deadline)?
+        }
+        _ => {}
+    }
+    sight.libvirt.map(|_| OcfCode::Success).map_err(|why| degraded(format!("the VM runs, but {why}")))
+}
+
+/// Handles a VM that QEMU has paused for an I/O error.
+///
+/// A restart or another host does not help with full storage, and powering off would lose the unwritten data. So the monitor
+/// resumes the VM, and QEMU pauses it again until there is space. Any other error may affect only this host, and counts as a
+/// failure.
+fn after_io_error(guest: &Guest, sight: &mut Sight, is_probe: bool) -> AgentError {
+    let degraded = |reason| AgentError::new(OcfCode::Degraded, reason);
+    let resume_if_full = |(client, domain): (&mut Client, &Domain)| {
+        let (full, has_other) = client.until(guest.soon()).disk_errors(domain)?;
+        if has_other {
+            return Ok(AgentError::generic("it is paused by an I/O error: check its storage"));
+        }
+        if !is_probe && let Err(error) = client.resume(domain) {
+            eprintln!("WARNING: cannot resume {}: {error}", domain.name);
+        }
+        let disks = full.join(", ");
+        Ok(degraded(format!(
+            "the VM is paused because its storage is full ({disks}). It continues when there is space"
+        )))
+    };
+    let outcome: Result<_, AgentError> = sight.domain().and_then(resume_if_full);
+    outcome.unwrap_or_else(|error| {
+        degraded(format!("the VM is paused by an unknown I/O error: {}", error.reason))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stop_leaves_time_for_powering_off() {
+        let time_s = |timeout_s, gib: u64| {
+            let (force, report) = stop_reserves(Duration::from_secs(timeout_s), gib << 30);
+            (force - report).as_secs()
+        };
+        assert_eq!([20, 60, 180, 300, 3_600].map(|timeout_s| time_s(timeout_s, 2)), [8, 25, 25, 25, 25]);
+        assert_eq!([180, 600].map(|timeout_s| time_s(timeout_s, 256)), [85, 89]);
+    }
+}

@@ -1,0 +1,284 @@
+//! Live migration with libvirt, and the steps that recover a broken one (`hafen_protocol::handover`).
+//!
+//! During a migration both hosts have a copy of the VM, and after a failure libvirt by itself could run both. So the VM arrives
+//! paused, `migrate_to` succeeds only when the source's copy is gone, and only `migrate_from` resumes the target's. Each recovery
+//! step acts on its own host and reports what it finds there, and the cluster decides which copy continues. Two running copies
+//! would corrupt the disks.
+
+use std::net::IpAddr;
+use std::thread;
+use std::time::Duration;
+
+use hafen_protocol::handover::{Found, Step};
+use hafen_setup::Paths;
+use hafen_setup::corosync_conf::CorosyncConf;
+use hafen_vm_definition::{Disk, Need};
+
+use super::client::{self, Client, Domain, Route, XML_LIVE};
+use super::disks::{self, OwnedFiles};
+use super::guest::{Guest, Sight};
+use super::parameters::{Driver, Parameters};
+use super::state::{Mark, Presence, State};
+use super::transfer::{self, Ending};
+use super::wire::CallError;
+use super::{daemon, qemu};
+use crate::cluster;
+use crate::outcome::AgentError;
+
+/// The default number of connections for the memory. A single one is limited by the CPU core that encrypts it.
+const STREAMS: u32 = 4;
+/// First QEMU major version that gets several connections by default. An older one can crash, with its VM, when a migration with
+/// several encrypted connections breaks.
+const STREAMS_FROM_QEMU: u32 = 9;
+const ABORT_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Returns a host's first Corosync address, because its name need not resolve.
+fn address_of(host: &str) -> Option<String> {
+    let conf: CorosyncConf = std::fs::read_to_string(Paths::default().corosync_conf()).ok()?.parse().ok()?;
+    conf.node(host)?.addresses.into_values().next().map(in_uri)
+}
+
+fn in_uri(address: String) -> String {
+    if address.contains(':') { format!("[{address}]") } else { address }
+}
+
+/// Builds the destination and options of a migration. `network` is the target's address in the site file's migration network.
+fn route(parameters: &Parameters, target: &str, address: &str, network: Option<IpAddr>) -> Route {
+    let dedicated = parameters.migration_network_suffix.as_ref().map(|suffix| match target.split_once('.') {
+        Some((host, domain)) => format!("{host}{suffix}.{domain}"),
+        None => format!("{target}{suffix}"),
+    });
+    let network = network.map(|address| in_uri(address.to_string()));
+    let scheme = if parameters.driver == Driver::Qemu { "qemu" } else { "xen" };
+    let uri = match parameters.migrates_by_ssh {
+        // Use the host name, to match known_hosts.
+        true => format!("{scheme}+ssh://{}/system?no_tty=1", dedicated.as_deref().unwrap_or(target)),
+        false => format!("{scheme}+tls://{address}/system"),
+    };
+    // The memory goes through the encrypted connection between the daemons, unless QEMU can encrypt it itself.
+    let mut route = Route { uri, flags: client::MIGRATE_TUNNELLED, ..Route::default() };
+    if parameters.driver == Driver::Xen {
+        return route;
+    }
+    if !parameters.migrates_by_ssh {
+        route.flags = client::MIGRATE_TLS;
+        let data = format!("tcp://{}", dedicated.or(network).as_deref().unwrap_or(address));
+        route.parameters = vec![("migrate_uri", data), ("tls.destination", target.to_owned())];
+    }
+    route.flags |= client::MIGRATE_ABORT_ON_ERROR | client::MIGRATE_AUTO_CONVERGE;
+    if parameters.assume_shared_storage {
+        route.flags |= client::MIGRATE_UNSAFE;
+    }
+    Route { speed: Some(parameters.migration_speed_mib).filter(|speed| *speed > 0), ..route }
+}
+
+pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
+    let parameters = &guest.parameters;
+    let target =
+        guest.operation.migrate_target.as_deref().ok_or_else(|| AgentError::generic("no target is given"))?;
+    let mut route = route(
+        parameters,
+        target,
+        address_of(target).as_deref().unwrap_or(target),
+        cluster::migration_address(target),
+    );
+    let mut sight = guest.look()?;
+    let _protected = daemon::protect_migration().map_err(|error| AgentError::generic(error.to_string()))?;
+    let is_suspended = sight.state == State::Suspended;
+    let (client, domain) = sight.domain()?;
+    let running = client.until(guest.soon()).xml(domain, XML_LIVE)?;
+    let running = running.and_then(|xml| hafen_vm_definition::Guest::of_running(&xml).ok());
+    if running.as_ref().is_some_and(|running| running.needs.contains(&Need::HostCpu)) {
+        cluster::refuse_lesser_cpu(target)?;
+    }
+    if parameters.driver == Driver::Qemu && cluster::is_draining() {
+        cancel_hindrances(guest, client, domain, running.as_ref().map_or(&[], |running| &running.disks))?;
+    }
+    if client.until(guest.soon()).job(domain)?.is_some() {
+        return Err(AgentError::generic("libvirt is busy with another job on this VM, such as a backup"));
+    }
+    route.streams = streams(guest).filter(|_| route.flags & client::MIGRATE_TLS != 0);
+    client.until(guest.soon()).set_metadata(domain, Some(&Mark::xml(is_suspended)))?;
+    if parameters.migration_downtime_ms > 0 && parameters.driver == Driver::Qemu {
+        client.set_downtime(domain, parameters.migration_downtime_ms)?;
+    }
+    if transfer::run(guest, domain, route)? == Ending::SourceKilled {
+        return Ok(());
+    }
+    match client.until(guest.soon()).state(domain)?.map(State::of) {
+        None | Some(State::Off) => Ok(()),
+        Some(_) => Err(AgentError::generic("libvirt reports success, but the VM is still here")),
+    }
+}
+
+/// Cancels the jobs and removes the snapshot records that make libvirt refuse a migration. A drain would otherwise stop the VM,
+/// which ends them too. Waiting for a job would hold up the host's other VMs.
+fn cancel_hindrances(
+    guest: &Guest,
+    client: &mut Client,
+    domain: &Domain,
+    disks: &[Disk],
+) -> Result<(), CallError> {
+    if client.until(guest.soon()).job(domain)?.is_some() {
+        eprintln!(
+            "WARNING: this host shuts down, so libvirt's job on the VM, such as a backup, is cancelled"
+        );
+        // libvirt refuses this if the job has just ended.
+        let _ = client.abort_job(domain);
+        guest.soon().poll(|| client.job(domain).is_ok_and(|job| job.is_none()).then_some(()));
+    }
+    for disk in disks {
+        // The domain's XML does not show all kinds of block jobs. libvirt refuses this for a disk that has none.
+        if client.until(guest.soon()).abort_block_job(domain, &disk.target).is_ok() {
+            eprintln!("WARNING: this host shuts down, so the block job of {} is cancelled", disk.target);
+        }
+    }
+    disks::settle(guest);
+    for name in client.until(guest.soon()).forget_snapshots(domain)? {
+        eprintln!("WARNING: this host shuts down, so libvirt forgets the snapshot {name}. Its data stays");
+    }
+    Ok(())
+}
+
+/// Returns the number of connections for the memory, or `None` for a single one.
+fn streams(guest: &Guest) -> Option<u32> {
+    match guest.parameters.migration_streams {
+        0 => qemu::major_version(&guest.identity, guest.soon())
+            .filter(|major| *major >= STREAMS_FROM_QEMU)
+            .map(|_| STREAMS),
+        count => Some(count.into()).filter(|count| *count > 1),
+    }
+}
+
+/// Gives the VM's files back to QEMU's user. The other host may have failed after ending its copy and before restoring their
+/// owner.
+fn reclaim_disks(guest: &Guest) {
+    OwnedFiles::of(&guest.identity).into_iter().for_each(OwnedFiles::restore);
+}
+
+/// Resumes the copy that has arrived. The cluster orders this once it has on record that the source's copy is gone.
+pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
+    let mut sight = guest.look()?;
+    if sight.libvirt.is_err() && sight.presence() != Presence::Absent {
+        // This is the only copy, so wait for libvirtd until the deadline.
+        sight = guest.deadline.poll(|| guest.ask(guest.deadline).ok()).unwrap_or(sight);
+    }
+    let (presence, stays_paused) = (sight.presence(), sight.mark.is_some_and(|mark| mark.was_suspended));
+    let (client, domain) = sight.domain()?;
+    match presence {
+        Presence::Arrived => {
+            reclaim_disks(guest);
+            if !stays_paused {
+                client.resume(domain)?;
+            }
+        }
+        Presence::Owned => {}
+        _ => return Err(AgentError::generic("the VM has not arrived")),
+    }
+    guest.note(domain);
+    if let Err(error) = client.set_metadata(domain, None) {
+        eprintln!("WARNING: the VM is still marked as migrating: {error}");
+    }
+    Ok(())
+}
+
+/// Aborts the migration job and waits for its end. Until then libvirtd may resume or destroy the source's copy by itself.
+fn end_job(guest: &Guest) -> Result<Sight, AgentError> {
+    let mut sight = guest.look()?;
+    if sight.state == State::Off {
+        return Ok(sight);
+    }
+    let (client, domain) = sight.domain()?;
+    // Without the agent's mark, the job is not the cluster's migration.
+    while client.metadata(domain)?.is_some() && client.job(domain)?.is_some() {
+        if guest.deadline.left() < guest.operation.timeout / 4 {
+            return Err(AgentError::generic("libvirt does not end the migration job"));
+        }
+        // libvirt refuses this in the migration's last phase.
+        let _ = client.abort_job(domain);
+        thread::sleep(ABORT_INTERVAL);
+    }
+    Ok(guest.ask(guest.soon())?)
+}
+
+pub(super) fn step(guest: &Guest, step: Step) -> Result<Found, AgentError> {
+    if step.is_on_target() {
+        return on_target(guest, step);
+    }
+    let mut sight = end_job(guest)?;
+    match (sight.presence(), step) {
+        (Presence::Absent, _)
+            if guest.parameters.driver == Driver::Qemu && qemu::has_migrated(&guest.identity) =>
+        {
+            Ok(Found::Left)
+        }
+        (Presence::Absent | Presence::Incoming | Presence::Arrived, _) => Ok(Found::Absent),
+        (Presence::Outgoing, Step::Release) => guest.destroy(&mut sight).map(|()| Found::Left),
+        (presence, Step::Resume) => {
+            let (client, domain) = sight.domain()?;
+            reclaim_disks(guest);
+            if presence == Presence::Outgoing {
+                client.resume(domain)?;
+            }
+            client.set_metadata(domain, None)?;
+            Ok(Found::Running)
+        }
+        (Presence::Outgoing, _) => Ok(Found::Held),
+        (Presence::Owned, _) => Ok(Found::Running),
+    }
+}
+
+fn on_target(guest: &Guest, step: Step) -> Result<Found, AgentError> {
+    let mut sight = guest.look()?;
+    match (sight.presence(), step) {
+        // Only libvirtd knows whether the VM runs, and only it could resume the VM. Fail without it.
+        (Presence::Owned | Presence::Outgoing, _) => sight.domain().map(|_| Found::Running),
+        (Presence::Arrived, Step::Inspect) => sight.domain().map(|_| Found::Held),
+        (Presence::Absent, _) | (Presence::Incoming, Step::Inspect) => Ok(Found::Absent),
+        (Presence::Incoming | Presence::Arrived, _) => {
+            guest.destroy(&mut sight)?;
+            if sight.libvirt.is_err() {
+                // The migration is over, so this check may restart libvirtd.
+                guest.look()?;
+            }
+            Ok(Found::Absent)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_memory_is_encrypted_on_every_route() {
+        for driver in [Driver::Qemu, Driver::Xen] {
+            for migrates_by_ssh in [false, true] {
+                let route = route(
+                    &Parameters { driver, migrates_by_ssh, ..Parameters::default() },
+                    "b",
+                    "10.0.0.2",
+                    None,
+                );
+                assert_ne!(route.flags & (client::MIGRATE_TLS | client::MIGRATE_TUNNELLED), 0, "{route:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_memory_goes_over_the_migration_network() {
+        let route = route(&Parameters::default(), "b", "10.0.0.2", "fd05::2".parse().ok());
+        assert_eq!((&*route.uri, &*route.parameters[0].1), ("qemu+tls://10.0.0.2/system", "tcp://[fd05::2]"));
+    }
+
+    #[test]
+    fn the_suffix_goes_before_the_domain() {
+        let parameters =
+            Parameters { migration_network_suffix: Some("-fast".into()), ..Parameters::default() };
+        let route = route(&parameters, "b.example", "[fd00::2]", "10.0.5.2".parse().ok());
+        assert_eq!(
+            (&*route.uri, &*route.parameters[0].1),
+            ("qemu+tls://[fd00::2]/system", "tcp://b-fast.example")
+        );
+    }
+}

@@ -1,0 +1,81 @@
+//! Activates and releases a VM's pool volumes around the actions of its agent.
+//!
+//! A volume must be active on one host while the VM runs, and on two during a migration, which no resource can express. So the
+//! agent activates the volumes exclusively before a start, and shares them with the target before `migrate_to`. It makes them
+//! exclusive again when the migration has ended, and releases them after a stop. Only a failure before the action fails it: a
+//! stop that failed for hung storage would get the host fenced.
+
+use std::path::Path;
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use hafen_protocol::handover::{Found, Step};
+use hafen_setup::SetupError;
+use hafen_setup::site::volumes::{self, POOLS_DIR};
+use hafen_vm_config::DEFINITION;
+use hafen_vm_definition::Guest;
+
+use crate::deadline::Deadline;
+use crate::hypervisor::definition;
+use crate::operation::Operation;
+use crate::outcome::AgentError;
+
+/// Timeout for changing the locks after an action. Hung storage must not make a stop fail.
+const AFTERWARDS: Duration = Duration::from_secs(20);
+
+/// Returns the volumes in a VM's definition, and those that were activated for it.
+fn of(resource: &str, file_parameter: &str) -> Vec<String> {
+    let variable = |name: &str| std::env::var(format!("{}{name}", crate::PARAMETER)).ok();
+    let sent = variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| Guest::unpack(&packed).ok());
+    let stored = || Guest::stored(&crate::cluster::configuration()?, resource)?.ok();
+    let guest =
+        sent.or_else(stored).or_else(|| definition(variable(file_parameter)?.as_ref())).unwrap_or_default();
+    volumes::with_noted(
+        resource,
+        &guest.disks.iter().filter_map(|disk| volumes::named(&disk.source)).collect::<Vec<_>>(),
+    )
+}
+
+/// Runs an agent's action, with the volume changes before and after it. `file_parameter` is the parameter that has the path of
+/// the VM's definition file.
+pub(crate) fn around(
+    action: &str,
+    file_parameter: &str,
+    act: fn(&str) -> Result<i32, AgentError>,
+) -> Result<i32, AgentError> {
+    let step = Step::named(action);
+    let matters = ["start", "stop", "migrate_to", "migrate_from"].contains(&action)
+        || matches!(step, Some(Step::Discard | Step::Resume));
+    if !matters || !Path::new(POOLS_DIR).exists() {
+        return act(action);
+    }
+    let operation = Operation::from_variables(|name| std::env::var(name).ok());
+    let (resource, deadline) =
+        (std::env::var("OCF_RESOURCE_INSTANCE").unwrap_or_default(), Deadline::after(operation.own_limit()));
+    let before = |work: &dyn Fn(&[String]) -> Result<(), SetupError>| match &of(&resource, file_parameter)[..]
+    {
+        [] => Ok(()),
+        all => work(all).map_err(|error| AgentError::generic(format!("cannot activate its disks: {error}"))),
+    };
+    match (action, &operation.migrate_target) {
+        ("start", _) => before(&|all| volumes::own(&resource, all))?,
+        ("migrate_to", Some(target)) => before(&|all| volumes::share(&resource, all, target))?,
+        _ => {}
+    }
+    let status = act(action)?;
+    let afterwards = match (action, step, Found::of_status(status)) {
+        ("stop", ..) | (_, Some(Step::Discard), Some(Found::Absent)) => volumes::release,
+        ("migrate_from", ..) | (_, Some(Step::Resume), Some(Found::Running)) => volumes::own,
+        _ => return Ok(status),
+    };
+    let (all, (done, outcome)) = (of(&resource, file_parameter), mpsc::channel());
+    if !all.is_empty() {
+        thread::spawn(move || done.send(afterwards(&resource, &all).map_err(|error| error.to_string())));
+        let outcome = outcome.recv_timeout(deadline.at_most(AFTERWARDS).left());
+        if let Err(why) = outcome.unwrap_or_else(|_| Err("the storage does not answer".to_owned())) {
+            eprintln!("WARNING: the locks of its disks stay as they were: {why}");
+        }
+    }
+    Ok(status)
+}

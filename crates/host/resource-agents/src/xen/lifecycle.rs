@@ -1,0 +1,170 @@
+//! The actions `start`, `stop` and `monitor` of `ocf:hafen:xen`.
+
+use std::time::Duration;
+
+use super::config::Config;
+use super::guest::{Guest, State, pause};
+use super::notes::Note;
+use super::parameters::{Parameters, parse_name};
+use super::transfer::Transfer;
+use super::xl::{self, Domain, Xl};
+use super::{sessions, sizing};
+use crate::deadline::Deadline;
+use crate::operation::Operation;
+use crate::outcome::{AgentError, OcfCode};
+use crate::{cluster, hypervisor, monitor_scripts, shared_disks};
+
+/// Interval at which the shutdown request is repeated, since a guest that is still booting misses it.
+const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
+/// The part of a stop's timeout that is reserved, at most, for destroying the domain.
+const DESTROY_RESERVE: Duration = Duration::from_secs(30);
+
+/// Checks that the VM could start on this host, and returns its configuration.
+pub(super) fn validate(
+    parameters: &Parameters,
+    stored: Option<String>,
+    xl: Xl,
+) -> Result<Config, AgentError> {
+    let missing = |reason: String| AgentError::new(OcfCode::NotInstalled, reason);
+    let config = stored
+        .map_or_else(|| Config::read(&parameters.xmfile, xl.deadline), |text| Ok(Config::stored(text)))
+        .map_err(|error| missing(format!("cannot read xmfile {}: {error}", parameters.xmfile.display())))?;
+    if let (None, Some(name)) = (&parameters.name, config.settings.value("name")) {
+        parse_name("xmfile: name", name)?;
+    }
+    if xl::is_no_xen_host() {
+        return Err(missing(
+            "this host does not run Xen. Install it, and choose it in the boot menu".to_owned(),
+        ));
+    }
+    Ok(config)
+}
+
+pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) -> Result<(), AgentError> {
+    Transfer::abort(guest)?;
+    guest.notes.forget_migration()?;
+    match guest.look()? {
+        Some((State::Running, _)) => guest.notes.remove(Note::Foreign)?,
+        _ => {
+            let defined = stored.as_deref().map_or_else(
+                || hypervisor::definition(&guest.parameters.xmfile),
+                |text| hafen_vm_definition::Guest::parse(text).ok(),
+            );
+            // `is_stored` is false below: only libvirt's definitions can record the user's choice between two files of a disk.
+            defined.map_or(Ok(()), |defined| {
+                shared_disks::refuse_disks_in_use(&defined.disks, guest.xl.deadline)?;
+                cluster::refuse_stale_disks(
+                    &guest.parameters.resource,
+                    &defined.disks,
+                    &defined.disk_log,
+                    false,
+                )
+            })?;
+            create(guest, config)?;
+        }
+    }
+    while let Err(error) =
+        monitor_scripts::run_for_start(&guest.parameters.monitor_scripts, guest.xl.deadline)
+    {
+        pause(guest.xl.deadline);
+        if guest.xl.deadline.has_passed() {
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+fn create(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
+    guest.destroy_all()?;
+    // A stop needs the name if the file is gone by then.
+    guest.notes.write(Note::Name, &guest.name)?;
+    let file = match &config.cleaned {
+        Some(content) => guest.notes.write(Note::Config, content).map(|()| guest.notes.path(Note::Config))?,
+        None => guest.parameters.xmfile.clone(),
+    };
+    sizing::share_memory(guest, 1);
+    guest.xl.run("create", &[&file.to_string_lossy(), &format!("name=\"{}\"", guest.name)])?;
+    sizing::share_memory(guest, 0);
+    match guest.look_past_reboot()? {
+        Some((State::Running, _)) => Ok(()),
+        _ => Err(guest.error("ended right after its start. See /var/log/xen and xl dmesg")),
+    }
+}
+
+pub(super) fn stop(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
+    let left = guest.xl.deadline.left();
+    let wanted = operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(operation.two_thirds()));
+    let patience = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));
+    if let Some(transfer) = Transfer::noted(guest.notes)
+        && !transfer.cut(patience)
+    {
+        transfer.kill();
+    }
+    shut_down(&Guest { name: guest.name.clone(), xl: Xl { deadline: patience }, ..*guest });
+    guest.destroy_all()?;
+    sizing::share_memory(guest, 0);
+    guest.notes.forget_migration()
+}
+
+/// Repeats the shutdown request until the guest has shut down or the deadline passes.
+fn shut_down(guest: &Guest<'_>) {
+    let patience = guest.xl.deadline;
+    let interval = SHUTDOWN_INTERVAL.min(patience.left() / 3);
+    let mut next = Deadline::after(Duration::ZERO);
+    while !patience.has_passed() {
+        match guest.look() {
+            Ok(Some((State::Running, domain))) if next.has_passed() => {
+                if let Err(error) = ask(guest, &domain) {
+                    eprintln!("WARNING: {error}");
+                }
+                next = Deadline::after(interval);
+            }
+            Ok(Some((State::Running, _))) | Err(_) => pause(patience),
+            // `xl` is removing the domain, or writing its core dump.
+            Ok(Some((State::Ended, _))) if guest.watchers().is_ok_and(|all| !all.is_empty()) => {
+                pause(patience)
+            }
+            Ok(_) => return,
+        }
+    }
+    eprintln!("WARNING: {} has not shut down in time and is destroyed", guest.name);
+}
+
+fn ask(guest: &Guest<'_>, domain: &Domain) -> Result<(), AgentError> {
+    if domain.is_paused() {
+        // Do not resume it for a clean shutdown: it may have been paused because it also runs elsewhere.
+        return guest.xl.on(domain, "destroy", &[]);
+    }
+    // Only HVM guests have a power button.
+    if guest.parameters.shutdown_acpi && guest.xl.on(domain, "trigger", &["power"]).is_ok() {
+        return Ok(());
+    }
+    guest.xl.run("shutdown", &["-F", &domain.id.to_string()]).map(drop)
+}
+
+pub(super) fn monitor(guest: &Guest<'_>, is_probe: bool) -> Result<OcfCode, AgentError> {
+    match guest.look_past_reboot()? {
+        None | Some((State::Incoming, _)) => Ok(OcfCode::NotRunning),
+        Some((State::Suspended, _)) => Ok(OcfCode::Success),
+        Some((State::Arrived, _)) => {
+            Err(guest.error("is paused and has never run here: a migration or a start did not finish"))
+        }
+        Some((State::Ended, _)) => {
+            Err(guest.error("has crashed or shut down, and Xen keeps its domain. See /var/log/xen"))
+        }
+        Some((State::Running, domain)) => {
+            if !domain.is_paused() {
+                // A foreign copy that runs again is adopted.
+                guest.notes.remove(Note::Foreign)?;
+            }
+            if is_probe {
+                sessions::leave(guest, &domain);
+            }
+            sizing::set_utilization(guest, &domain);
+            if !domain.is_paused() {
+                monitor_scripts::run(&guest.parameters.monitor_scripts, guest.xl.deadline)?;
+            }
+            Ok(OcfCode::Success)
+        }
+    }
+}
