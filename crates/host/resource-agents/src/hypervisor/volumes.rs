@@ -5,7 +5,7 @@ use std::path::Path;
 use hafen_operations::hypervisor::Offer;
 use hafen_setup::SetupError;
 use hafen_setup::site::drbd::pool::Volume;
-use hafen_setup::site::volumes::{Lock, change, is_pool, lvm, named, zero};
+use hafen_setup::site::volumes::{Lock, change, extend, is_pool, lvm, named, zero};
 use hafen_vm_config::format_mib;
 
 fn told<T>(outcome: Result<T, SetupError>) -> Result<T, String> {
@@ -17,12 +17,8 @@ fn run(words: &[&str]) -> Result<String, String> {
 }
 
 fn mib(tool: &str, field: &str, of: &str) -> Result<u64, String> {
-    bytes(tool, field, of).map(|bytes| bytes >> 20)
-}
-
-fn bytes(tool: &str, field: &str, of: &str) -> Result<u64, String> {
     let bytes = run(&[tool, "--noheadings", "--nosuffix", "--units", "b", "-o", field, of])?;
-    bytes.parse().map_err(|_| format!("{tool} printed '{bytes}' as a size"))
+    bytes.parse().map(|bytes: u64| bytes >> 20).map_err(|_| format!("{tool} printed '{bytes}' as a size"))
 }
 
 fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
@@ -101,7 +97,7 @@ impl NewVolume {
         ])?;
         let new = Self(volume.to_owned());
         let active = Active(Some(volume.to_owned()));
-        told(zero(volume, 0))?;
+        told(zero(volume))?;
         Ok((new, active))
     }
 }
@@ -130,9 +126,7 @@ pub(super) fn grow(volume: &str, to_mib: u64) -> Result<(), String> {
         if let Some(replicated) = Volume::of(volume) {
             return told(replicated.grow(to_mib));
         }
-        let old_end = bytes("lvs", "lv_size", volume)?;
-        run(&["lvextend", "--size", &format!("{to_mib}m"), volume])?;
-        told(zero(volume, old_end))?;
+        told(extend(volume, to_mib))?;
     }
     Ok(())
 }

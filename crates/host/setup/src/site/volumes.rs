@@ -4,6 +4,8 @@
 //! write to one disk. A live migration converts the lock to a shared one, and activates the volume on the target too. Afterwards
 //! the lock is exclusive again.
 
+mod extension;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -57,10 +59,15 @@ pub fn lvm(words: &[&str]) -> Result<String, SetupError> {
     services::output(Path::new("lvm"), words, TIMEOUT)
 }
 
-/// Zeroes an active volume from the byte offset `from`, so that its VM cannot read an earlier VM's data.
-pub fn zero(volume: &str, from: u64) -> Result<(), SetupError> {
-    let words = ["--zeroout", "--force", "--offset", &from.to_string(), &format!("/dev/{volume}")];
+/// Zeroes an active volume, so that its VM cannot read an earlier VM's data.
+pub fn zero(volume: &str) -> Result<(), SetupError> {
+    let words = ["--zeroout", "--force", &format!("/dev/{volume}")];
     services::output(Path::new("blkdiscard"), &words, WRITE_TIMEOUT).map(drop)
+}
+
+/// Extends the LVM volume `GROUP/NAME` with zeroes to at least `mib`.
+pub fn extend(volume: &str, mib: u64) -> Result<(), SetupError> {
+    extension::extend(volume, mib, &mut lvm, &mut zero)
 }
 
 /// Activates volumes with a lock, or with `None` deactivates them.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{Act, LOOK_INTERVAL, awaited, order, outdated, peer, run, split_mark, state, states};
 use crate::site::cluster;
 use crate::site::gather::{entries, name_of, text};
-use crate::site::volumes::{Lock, POOLS_DIR, is_name, lvm, zero};
+use crate::site::volumes::{Lock, POOLS_DIR, extend, is_name, lvm, zero};
 use crate::{Host, Paths, SetupError, disk, services};
 
 /// Contains a file for each volume in a live migration, with this host's role: `source` or `target`.
@@ -320,11 +320,6 @@ impl Volume {
     }
 }
 
-fn bytes_of(volume: &str) -> Result<u64, SetupError> {
-    let size = lvm(&["lvs", "--noheadings", "--nosuffix", "--units", "b", "-o", "lv_size", volume])?;
-    size.trim().parse().map_err(|_| SetupError::state(format!("lvs printed '{}' as a size", size.trim()), ""))
-}
-
 /// Creates, extends or deletes this host's copy of a volume.
 pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupError> {
     let volume =
@@ -332,7 +327,7 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupErro
     let pool = volume.pool().map_err(|error| SetupError::state(format!("{}: {error}", host.name), ""))?;
     let backing = pool.backing(&volume);
     // DRBD keeps its metadata at the end: 32 KiB per GiB, plus a small fixed part.
-    let size = |mib: u64| format!("{}m", mib + (mib >> 15) + 1);
+    let with_metadata = |mib: u64| mib + (mib >> 15) + 1;
     match *act {
         Act::Create(mib, minor) => {
             let secret = disk::read_text_optional(&secret_file(name))?;
@@ -345,25 +340,18 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupErro
                 "--wipesignatures",
                 "n",
                 "--size",
-                &size(mib),
+                &format!("{}m", with_metadata(mib)),
                 "--name",
                 name,
                 &pool.group,
             ])?;
-            let made = zero(&backing, 0)
+            let made = zero(&backing)
                 .and_then(|()| pool.write(&volume, minor, secret.as_deref()))
                 .and_then(|()| run(&["create-md", "--force", name]))
                 .and_then(|_| run(&["up", name]));
             made.map(drop).inspect_err(|_| drop(answer(host, name, &Act::Remove)))
         }
-        Act::Extend(mib) => {
-            let before = bytes_of(&backing)?;
-            if before >> 20 > mib + (mib >> 15) {
-                return Ok(());
-            }
-            lvm(&["lvextend", "--size", &size(mib), &backing])?;
-            zero(&backing, before)
-        }
+        Act::Extend(mib) => extend(&backing, with_metadata(mib)),
         _ => {
             if let Some(now) = states().get(name) {
                 if now.role == "Primary" {
