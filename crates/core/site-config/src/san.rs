@@ -184,7 +184,19 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
                 }
             },
         }
-        // The first host starts the first sync if its own copy has never held data, and the peer's is `Inconsistent`.
+        // The first host starts the first sync if its own copy has never held data, and the peer's is `Inconsistent`. Only the
+        // peer knows whether its copy has held data, which that sync would overwrite.
+        if replica
+            .is_some_and(|one| !one.is_new && one.disk == "Inconsistent" && one.peer_disk == "Inconsistent")
+        {
+            let what = format!("both copies of {name} are incomplete, and this one has held data");
+            findings.error(
+                line,
+                host,
+                what,
+                "Decide with `drbdadm primary --force` on the host whose copy is to be kept",
+            );
+        }
         match replica.filter(|one| one.is_new) {
             Some(one) if !one.is_connected() && site.san_hosts.first() == Some(host) => {
                 seed.reasons.push(format!("{name} does not reach its other copy yet"));

@@ -84,6 +84,23 @@ fn the_first_sync_begins_only_where_neither_copy_has_ever_had_data() {
 }
 
 #[test]
+fn a_new_copy_does_not_overwrite_an_incomplete_one_that_has_held_data() {
+    let site = read(SAN).expect("sound");
+    let mut hosts = with_disks(&Content::Empty);
+    apply(&plan(&site, &hosts), &mut hosts);
+    for (facts, is_new) in hosts.iter_mut().zip([true, false]) {
+        let (disk, connection, peer_disk) =
+            ("Inconsistent".into(), "Connected".into(), "Inconsistent".into());
+        facts
+            .replicas
+            .insert("vms".into(), Replica { is_new, disk, connection, peer_disk, ..Replica::default() });
+    }
+    let plan = plan(&site, &hosts);
+    assert!(plan.findings.has_errors());
+    assert!(format!("{:?}", plan.findings).contains("this one has held data"));
+}
+
+#[test]
 fn the_resources_follow_the_site_file_and_keep_what_was_set_by_hand() {
     let (site, mut cib) = (read(SAN).expect("sound"), cib());
     let shown = |cib: &Cib| hafen_crm_language::show(cib, &hafen_crm_language::Filter::default());
