@@ -4,11 +4,13 @@
 //! A *generation* is a snapshot `cib-N.snapshot` and the log of later changes, `log-N`. A snapshot is written under another name,
 //! synced and renamed, and the directory is synced, before anything in its generation counts as stored. The previous generation
 //! stays until the next one is complete. Appends that arrive during a sync share the next one. Recovery uses the newest readable
-//! snapshot and the intact part of the log.
+//! snapshot and the intact part of the log. After each sync, a mark is appended, by which recovery tells a torn end from data that
+//! the disk has destroyed.
 //!
 //! When the disk fails, the store emits nothing for [`RETRY_MS`]. It then writes a fresh snapshot of the current state, and
 //! retries until one succeeds.
 
+mod appending;
 mod format;
 mod records;
 mod recovery;
@@ -86,7 +88,12 @@ enum Health {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Meaning {
     Nothing,
-    Durable(Ticket),
+    /// Everything up to the ticket is on disk, in this many bytes of this generation's log.
+    Synced {
+        ticket: Ticket,
+        generation: u64,
+        bytes: usize,
+    },
     /// A generation is complete, with everything up to the ticket.
     Complete(u64, Ticket),
     Removed(String),
@@ -112,6 +119,8 @@ pub struct Store {
     chain: Chain,
     /// Encoded records that wait for the current sync to end.
     gathered: Vec<u8>,
+    /// Whether `gathered` has more than sync marks, which need no sync themselves.
+    needs_sync: bool,
     /// Names of files that may exist.
     files: BTreeSet<String>,
     queued: VecDeque<(StorageEffect, Meaning)>,
@@ -151,6 +160,7 @@ impl Store {
             log_bytes: 0,
             chain: Chain::of_generation(generation),
             gathered: Vec::new(),
+            needs_sync: false,
             files: files.keys().filter(|name| FileKind::of(name).is_some()).cloned().collect(),
             queued: VecDeque::new(),
             in_flight: VecDeque::new(),
@@ -177,7 +187,7 @@ impl Store {
     /// Stores the promise not to follow a lower term. `state` is the current state.
     pub fn append_promise<S: StoredState>(&mut self, term: u64, state: &S) -> Ticket {
         self.promised_term = self.promised_term.max(term);
-        self.append(&Record::Promise { term }, state)
+        self.append(&Record::Promise { term, synced: None }, state)
     }
 
     /// Stores a full state copy with its configured hosts. The promised term never decreases, and is raised to the copy's term.
@@ -310,43 +320,6 @@ impl Store {
         }
     }
 
-    fn append<S: StoredState>(&mut self, record: &Record, state: &S) -> Ticket {
-        let ticket = self.next_ticket();
-        if self.is_failed() {
-            return ticket;
-        }
-        let Some((bytes, chain)) = encode_record(record, self.chain) else {
-            self.begin_generation(state);
-            return ticket;
-        };
-        self.chain = chain;
-        self.log_records += 1;
-        self.log_bytes += bytes.len();
-        self.gathered.extend_from_slice(&bytes);
-        if self.log_records >= LOG_RECORDS_MAXIMUM
-            || self.log_bytes > LOG_BYTES_MAXIMUM.max(self.snapshot_bytes)
-        {
-            self.begin_generation(state);
-        }
-        ticket
-    }
-
-    /// Queues the batched records and a sync, which covers all writes so far.
-    fn flush(&mut self) {
-        let given = self.given;
-        self.flush_as(Meaning::Durable(given));
-    }
-
-    fn flush_as(&mut self, meaning: Meaning) {
-        if self.gathered.is_empty() {
-            return;
-        }
-        let file = log_name(self.generation);
-        let bytes = std::mem::take(&mut self.gathered);
-        self.put(StorageEffect::Append { file: file.clone(), bytes });
-        self.queued.push_back((StorageEffect::Sync { file }, meaning));
-    }
-
     /// Queues a snapshot of the state and an empty log. They make all writes so far durable.
     fn begin_generation<S: StoredState>(&mut self, state: &S) {
         // The batched records are already in the state. They still go to the old log, so that it leads to the new snapshot's
@@ -417,7 +390,8 @@ impl Store {
                 self.files.remove(&file);
                 None
             }
-            Meaning::Durable(ticket) => {
+            Meaning::Synced { ticket, generation, bytes } => {
+                self.mark_synced(generation, bytes);
                 self.durable = ticket;
                 Some(Progress::Durable(ticket))
             }
@@ -441,6 +415,7 @@ impl Store {
         self.kept = self.complete;
         self.queued.clear();
         self.gathered.clear();
+        self.needs_sync = false;
         for (_, meaning) in &mut self.in_flight {
             *meaning = Meaning::Nothing;
         }

@@ -48,7 +48,46 @@ pub(super) enum Record {
     /// A change of the configuration.
     Change(ChangeRecord),
     /// A promise not to follow a coordinator of a lower term.
-    Promise { term: u64 },
+    Promise {
+        term: u64,
+        /// A mark travels in a promise of term 0, which every release reads as no change.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        synced: Option<SyncMark>,
+    },
+}
+
+/// Proof that the beginning of a log was on disk. A crash damages only what was not synced, so damage before a mark comes from
+/// the disk, and has destroyed changes that this host may have acknowledged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SyncMark {
+    bytes: usize,
+    /// A checksum of its own, since the log's chain is broken when the mark is needed.
+    checksum: u64,
+}
+
+impl SyncMark {
+    pub(super) fn new(generation: u64, bytes: usize) -> SyncMark {
+        let Chain(digest) = Chain::of_generation(generation).next(bytes.to_string().as_bytes());
+        SyncMark { bytes, checksum: u64::from_le_bytes(array(&digest[..8])) }
+    }
+
+    /// Whether a valid mark after `offset` covers the byte there.
+    fn covers(generation: u64, log: &[u8], offset: usize) -> bool {
+        const KEY: &[u8] = br#""synced":"#;
+        let mut starts = (offset..log.len()).filter_map(|at| log[at..].strip_prefix(KEY));
+        starts.any(|text| {
+            let mark = SyncMark::deserialize(&mut serde_json::Deserializer::from_slice(text));
+            mark.is_ok_and(|mark| mark.bytes > offset && mark == SyncMark::new(generation, mark.bytes))
+        })
+    }
+}
+
+/// The end of a log that could not be read.
+#[derive(Debug)]
+pub(super) struct Unreadable {
+    pub(super) note: String,
+    /// Whether it had been synced, unlike the torn end that a crash leaves.
+    pub(super) was_synced: bool,
 }
 
 /// A configuration change in the log.
@@ -129,8 +168,8 @@ pub(super) fn encode_record(record: &Record, chain: Chain) -> Option<(Vec<u8>, C
     Some((bytes, next))
 }
 
-/// Parses a log up to its end or its first damaged record. Also returns a note on what was dropped, if anything.
-pub(super) fn decode_log(generation: u64, bytes: &[u8]) -> (Vec<Record>, Option<String>) {
+/// Parses a log up to its end or its first damaged record. Also returns what was dropped, if anything.
+pub(super) fn decode_log(generation: u64, bytes: &[u8]) -> (Vec<Record>, Option<Unreadable>) {
     let mut records = Vec::new();
     let mut chain = Chain::of_generation(generation);
     let mut rest = bytes;
@@ -143,7 +182,8 @@ pub(super) fn decode_log(generation: u64, bytes: &[u8]) -> (Vec<Record>, Option<
             }
             Err(what) => {
                 let note = format!("{} bytes after record {} left out: {what}", rest.len(), records.len());
-                return (records, Some(note));
+                let was_synced = SyncMark::covers(generation, bytes, bytes.len() - rest.len());
+                return (records, Some(Unreadable { note, was_synced }));
             }
         }
     }

@@ -6,7 +6,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::message::{Alarm, Lineage};
 
 use super::StoredState;
-use super::format::{ChangeRecord, Record, decode_log, decode_snapshot};
+use super::format::{ChangeRecord, Record, Unreadable, decode_log, decode_snapshot};
 use crate::api::StoredFiles;
 use crate::replica::FenceEntry;
 
@@ -27,8 +27,8 @@ pub struct Recovered<S> {
     pub fencings: Vec<FenceEntry>,
     /// The other hosts that were shut down cleanly.
     pub clean_hosts: BTreeSet<HostId>,
-    /// Whether a snapshot was unreadable, or a logged change did not apply. This host may then have lost changes that it had
-    /// acknowledged. A log record that is torn or has a wrong checksum does not set this.
+    /// Whether a snapshot or a synced part of a log was unreadable, or a logged change did not apply. This host may then have lost
+    /// changes that it had acknowledged. The torn end of a log does not set this.
     pub damaged: bool,
     /// Messages on what was skipped, and why.
     pub notes: Vec<String>,
@@ -142,8 +142,11 @@ fn replay<S: StoredState>(
     logs: &BTreeMap<u64, &Vec<u8>>,
 ) {
     for (&generation, bytes) in logs.range(generation..) {
-        let (records, note) = decode_log(generation, bytes);
-        recovered.notes.extend(note.map(|note| format!("log-{generation}: {note}")));
+        let (records, unreadable) = decode_log(generation, bytes);
+        if let Some(Unreadable { note, was_synced }) = unreadable {
+            recovered.damaged |= was_synced;
+            recovered.notes.push(format!("log-{generation}: {note}"));
+        }
         let mut records = records.into_iter();
         match records.next() {
             Some(Record::Base { lineage, promised_term, digest: base })
@@ -174,7 +177,7 @@ fn replay_one<S: StoredState>(
 ) -> Result<(), String> {
     match record {
         Record::Base { .. } => Err("a second beginning".into()),
-        Record::Promise { term } => {
+        Record::Promise { term, .. } => {
             recovered.promised_term = recovered.promised_term.max(term);
             Ok(())
         }

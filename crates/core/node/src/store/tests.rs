@@ -286,8 +286,30 @@ fn many_appends_share_one_sync() {
         host.store.completed(host.now, token, Ok(()));
         effects.push(effect);
     }
-    assert_eq!(effects.len(), 2, "an append and a sync: {effects:?}");
+    let (changes_and_sync, mark) = effects.split_at(2);
+    assert!(
+        matches!(changes_and_sync, [StorageEffect::Append { .. }, StorageEffect::Sync { .. }]),
+        "{effects:?}"
+    );
+    assert!(matches!(mark, [StorageEffect::Append { bytes, .. }] if bytes.len() < 120), "{effects:?}");
     assert!(host.store.is_durable());
+}
+
+#[test]
+fn a_flipped_bit_in_a_synced_change_is_not_taken_for_a_torn_end() {
+    let mut host = Host::new();
+    for _ in 0..3 {
+        drain(&mut host);
+        host.change();
+    }
+    drain(&mut host);
+    let files = host.disk.files();
+    for at in 0..files["log-1"].len() {
+        let mut files = files.clone();
+        files.get_mut("log-1").expect("a log")[at] ^= 4;
+        let (_, recovered) = Store::recover(&files, || Lines::parse("lines")).expect("recovers");
+        assert_eq!(recovered.damaged, recovered.state != host.last().0, "byte {at}: {:?}", recovered.notes);
+    }
 }
 
 #[test]
