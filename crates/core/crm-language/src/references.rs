@@ -57,7 +57,7 @@ pub(crate) fn lists_exist(cib: &Cib, statements: &[Statement]) -> Result<(), Vec
 }
 
 /// Moves the constraints on a resource to the new clone, group or bundle that it was put into. Constraints that the text defines
-/// are left as written.
+/// are left as written, and so are those between members of one new parent, which would refer to itself.
 pub(crate) fn follow_parents(cib: &mut Cib, adopted: &Adopted, statements: &[Statement]) {
     if adopted.is_empty() {
         return;
@@ -68,6 +68,7 @@ pub(crate) fn follow_parents(cib: &mut Cib, adopted: &Adopted, statements: &[Sta
     for constraint in
         constraints.children().filter(|constraint| !constraint.id().is_some_and(|id| said.contains(id)))
     {
+        let mut moved = Vec::new();
         for element in std::iter::once(constraint).chain(constraint.descendants()) {
             let names: &[&'static str] = if element.name() == "resource_ref" {
                 &["id"]
@@ -77,9 +78,13 @@ pub(crate) fn follow_parents(cib: &mut Cib, adopted: &Adopted, statements: &[Sta
             for name in names {
                 let Some(value) = element.attribute(name) else { continue };
                 if let Some(parent) = adopted.get(value) {
-                    changes.push((element.node(), name, parent.clone()));
+                    moved.push((element.node(), *name, parent.clone()));
                 }
             }
+        }
+        let parents: BTreeSet<&String> = moved.iter().map(|(.., parent)| parent).collect();
+        if parents.len() == moved.len() {
+            changes.append(&mut moved);
         }
     }
     for (node, name, parent) in changes {

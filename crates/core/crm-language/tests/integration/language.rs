@@ -189,3 +189,17 @@ fn words_and_names_of_old_texts_are_understood() {
     let mistakes = parse("clone resPing resPing\n").expect_err("the same name");
     assert!(mistakes[0].message.contains("the clone has the name of its resource"), "{mistakes:?}");
 }
+
+#[test]
+fn a_constraint_between_members_of_a_new_group_keeps_its_resources() {
+    let mut cib = Cib::new();
+    let before = "primitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\norder ab Mandatory: a b\norder bc Mandatory: b c\n";
+    for text in [before, "group g a b\n"] {
+        apply(&mut cib, &parse(text).expect("valid"), Mode::Update).expect("applied");
+    }
+    let shown = show(&cib, &Filter::default());
+    assert!(
+        shown.contains("order ab Mandatory: a b") && shown.contains("order bc Mandatory: g c"),
+        "{shown}"
+    );
+}
