@@ -15,8 +15,8 @@ fn every_field_that_programs_read_is_documented() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("a workspace");
     let manual = std::fs::read_to_string(root.join("JSON.md")).expect("the manual");
     for file in [
-        "crates/core/protocol/src/client/event.rs",
-        "crates/core/protocol/src/client/report.rs",
+        "crates/core/api/src/event.rs",
+        "crates/core/api/src/report.rs",
         "crates/admin/operations/src/problems.rs",
     ] {
         let fields = fields(&root.join(file));

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use hafen_api::{AttributeMode, Edit, Reply, Request};
 use hafen_lab::{Lab, LabSpec, Layout, NetSpec};
-use hafen_protocol::client::{AttributeMode, Edit, Reply, Request};
 
 /// How long each figure is measured.
 const SPAN: Duration = Duration::from_secs(10);

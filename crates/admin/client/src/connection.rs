@@ -5,9 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use hafen_protocol::client::{
-    ChangeRecord, ConsoleKind, Edit, Event, Numbered, Reply, Request, StatusReport,
-};
+use hafen_api::{ChangeRecord, ConsoleKind, Edit, Event, Numbered, Reply, Request, StatusReport};
 
 use crate::{ClientError, LINE_BYTES_MAXIMUM, Waiting};
 

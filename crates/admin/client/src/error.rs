@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use hafen_protocol::client::Failure;
+use hafen_api::Failure;
 
 /// An error of a request. Its message gives the cause, the location and the next step.
 #[derive(Debug, thiserror::Error)]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_protocol::client::{FenceCheck, FenceOutcome, FenceRecord, Reply, Request};
+use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, Reply, Request};
 
 use crate::{Client, ClientError, Waiting};
 

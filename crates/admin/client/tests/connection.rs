@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use hafen_api::{Event, Failure, Numbered, Reply, Request, StatusReport};
 use hafen_client::{Client, ClientError};
-use hafen_protocol::client::{Event, Failure, Numbered, Reply, Request, StatusReport};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
-use hafen_protocol::client::StatusReport;
 use hafen_vm_config::{Adoption, virtual_machine};
 
 use crate::{Cluster, Failure, Forget, Switch};

@@ -1,8 +1,7 @@
 //! Failover budgets: how long it takes until all resources of a lost host run again.
 
+use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_cib::Cib;
-use hafen_protocol::client::FenceOutcome;
-use hafen_protocol::message::ProofLevel;
 use hafen_scheduler::budget::{Budget, Part, PartKind, Timings, budget};
 use hafen_scheduler::{Whereabouts, whereabouts};
 

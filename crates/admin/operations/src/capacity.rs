@@ -186,11 +186,7 @@ impl Cluster {
     }
 
     /// Waits until the cluster has settled or lost quorum, for at most `seconds`, and returns the status.
-    pub(crate) fn quiet(
-        &mut self,
-        what: &str,
-        seconds: u64,
-    ) -> Result<hafen_protocol::client::StatusReport, Failure> {
+    pub(crate) fn quiet(&mut self, what: &str, seconds: u64) -> Result<hafen_api::StatusReport, Failure> {
         let (_waiting, end) = (Waiting::new(what), now() + seconds);
         loop {
             let status = self.running()?.status()?;

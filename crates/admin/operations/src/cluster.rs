@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hafen_api::Edit;
 use hafen_cib::acl::{self, User};
 use hafen_cib::text::{Packing, plain};
 use hafen_cib::{Cib, Patchset};
 use hafen_client::{Client, ClientError};
-use hafen_protocol::client::Edit;
 use hafen_scheduler::{Preview, preview};
 
 use crate::capacity::admit;
@@ -262,7 +262,7 @@ impl Cluster {
     /// them in a partition without quorum.
     pub fn edit(&mut self, edits: Vec<Edit>, without_quorum: bool) -> Result<(), Failure> {
         let edited = |cib: &Cib| {
-            let edited = hafen_protocol::client::edited(cib, &edits);
+            let edited = hafen_api::edited(cib, &edits);
             edited.map_err(|failure| Failure::Daemon(ClientError::Refused(failure)))
         };
         let Place::Daemon(client) = &mut self.place else {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::ChangeRecord;
 use hafen_cib::Cib;
 use hafen_cib::merge::{Conflict, touched};
-use hafen_protocol::client::ChangeRecord;
 use hafen_scheduler::playing::carried_out;
 use hafen_scheduler::{Preview, Whereabouts, whereabouts};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::{FailuresOf, Request};
 use hafen_cib::{Cib, Element};
-use hafen_protocol::client::{FailuresOf, Request};
 use hafen_scheduler::Whereabouts;
 
 use crate::{Cluster, Failure, Named, hosts};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hafen_protocol::client::{FenceCheck, FenceRecord, Reply, Request};
+use hafen_api::{FenceCheck, FenceRecord, Reply, Request};
 
 use crate::{Cluster, Failure};
 

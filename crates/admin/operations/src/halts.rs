@@ -168,7 +168,7 @@ fn again(stop: &Consequence, starts: &[Consequence]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hafen_protocol::client::StatusReport;
+    use hafen_api::StatusReport;
 
     use crate::{Considered, Obstacle, Picture, Proposal};
 

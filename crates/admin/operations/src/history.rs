@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::Duration;
 
+use hafen_api::ChangeRecord;
 use hafen_cib::merge::{Conflict, Touch, merge, touched};
 use hafen_cib::{Cib, Element, Patchset};
-use hafen_protocol::client::ChangeRecord;
 use hafen_vm_config::{DEFINITION, virtual_machine, virtual_machines};
 
 use crate::{Cluster, Failure, conforms};

@@ -1,8 +1,8 @@
 //! Operations on hosts: standby, maintenance mode, transient attributes and shutdown.
 
+use hafen_api::{AttributeMode, Edit, Request};
 use hafen_cib::values::parse_boolean;
 use hafen_cib::{Cib, Element};
-use hafen_protocol::client::{AttributeMode, Edit, Request};
 use hafen_scheduler::bundles;
 
 use crate::{Cluster, Failure};

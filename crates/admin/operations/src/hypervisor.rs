@@ -10,8 +10,8 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
+use hafen_api::ConsoleKind;
 use hafen_client::Client;
-use hafen_protocol::client::ConsoleKind;
 use hafen_vm_config::WatchedVm;
 use hafen_vm_definition::{Guest, Hypervisor, Identities, Need};
 use serde::de::DeserializeOwned;

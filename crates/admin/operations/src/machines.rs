@@ -1,6 +1,6 @@
 //! Adds VMs to a cluster.
 
-use hafen_protocol::client::Edit;
+use hafen_api::Edit;
 use hafen_vm_config::VmDefinition;
 
 use crate::{Cluster, Failure};

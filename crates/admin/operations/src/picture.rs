@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::{FailedOperation, FenceRecord, HostReport, RemoteReport, ResourceState, StatusReport};
 use hafen_cib::Cib;
-use hafen_protocol::client::{
-    FailedOperation, FenceRecord, HostReport, RemoteReport, ResourceState, StatusReport,
-};
 use hafen_scheduler::{Leftover, Whereabouts, leftovers, planned_on_return, whereabouts};
 
 use crate::cluster::now;

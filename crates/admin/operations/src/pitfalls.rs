@@ -1,7 +1,7 @@
 //! Dangers to VMs that a cluster tolerates: settings from guides for Pacemaker, and the state of its hosts.
 
+use hafen_api::HostReport;
 use hafen_cib::Cib;
-use hafen_protocol::client::HostReport;
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
 
 /// The node attribute in which a host reports local conditions that can let a resource run twice, one per line.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use hafen_api::StatusReport;
 use hafen_cib::Cib;
-use hafen_protocol::client::StatusReport;
 use hafen_site_config::{Pool, Site, Space};
 
 pub(crate) fn pools(cib: &Cib) -> BTreeMap<String, Pool> {

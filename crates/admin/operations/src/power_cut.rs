@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::StatusReport;
 use hafen_cib::views::Resource;
 use hafen_cib::{Cib, Element};
-use hafen_protocol::client::StatusReport;
 use hafen_scheduler::score;
 
 use crate::capacity::set_value;
@@ -146,7 +146,7 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::ResourceReport;
+    use hafen_api::ResourceReport;
 
     use super::*;
 

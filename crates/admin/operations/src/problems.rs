@@ -6,7 +6,7 @@ mod hosts;
 pub(crate) mod remotes;
 mod resources;
 
-use hafen_protocol::client::{Advice, GapExtent, ProtectionGap, StatusReport};
+use hafen_api::{Advice, GapExtent, ProtectionGap, StatusReport};
 use hafen_scheduler::Leftover;
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! Proposed changes, kept as data until they are applied.
 
+use hafen_api::ChangeRecord;
 use hafen_cib::Cib;
-use hafen_protocol::client::ChangeRecord;
 use hafen_vm_config::parse_until;
 use serde::{Deserialize, Serialize};
 

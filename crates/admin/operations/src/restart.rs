@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_client::{Client, ClientError};
-use hafen_protocol::client::StatusReport;
 use hafen_scheduler::{Action, ActionKind, Whereabouts, whereabouts};
 
 use crate::cluster::now;

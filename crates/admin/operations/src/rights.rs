@@ -21,8 +21,7 @@ pub fn refuse_beyond_role(before: &Cib, after: &Cib, consent: &dyn Consent) -> R
     {
         return Ok(());
     }
-    let refusal =
-        |denied| Failure::Daemon(ClientError::Refused(hafen_protocol::client::Failure::from(&denied)));
+    let refusal = |denied| Failure::Daemon(ClientError::Refused(hafen_api::Failure::from(&denied)));
     acl::allowed(before, &with_configuration(before, after), &user).map_err(refusal)
 }
 

@@ -303,8 +303,8 @@ fn entry_lines(screen: &Screen, at: usize, columns: usize) -> Vec<(String, Condi
 
 #[cfg(test)]
 mod tests {
+    use hafen_api::StatusReport;
     use hafen_cib::Cib;
-    use hafen_protocol::client::StatusReport;
     use ratatui::Terminal;
     use ratatui::backend::TestBackend;
     use ratatui::crossterm::event::{KeyCode, KeyEvent};

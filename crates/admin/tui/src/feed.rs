@@ -1,6 +1,6 @@
 //! The interface through which the screen reads and changes the cluster.
 
-use hafen_protocol::client::Event;
+use hafen_api::Event;
 
 use hafen_operations::Picture;
 

@@ -1,7 +1,7 @@
 //! Flattens the resource tree into rows. A row's text is formatted only when it is drawn.
 
+use hafen_api::ResourceState;
 use hafen_operations::{Condition, Picture, condition_of_host, failure_words, word_of_host};
-use hafen_protocol::client::ResourceState;
 use hafen_scheduler::Whereabouts;
 
 use crate::screen::View;

@@ -3,8 +3,8 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 
+use hafen_api::Event;
 use hafen_operations::{Act, Condition, Picture, Problem, problems};
-use hafen_protocol::client::Event;
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 

@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use axum::body::Bytes;
+use hafen_api::{Event, Request};
 use hafen_client::{Client, ClientError, Hangup};
 use hafen_operations::{Cluster, Failure};
-use hafen_protocol::client::{Event, Request};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::sync::broadcast;

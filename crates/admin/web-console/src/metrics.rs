@@ -9,7 +9,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use hafen_protocol::client::{ResourceState, StatusReport};
+use hafen_api::{ResourceState, StatusReport};
 use tokio::sync::Mutex;
 
 use crate::access::User;
@@ -146,7 +146,7 @@ fn text(status: Option<&StatusReport>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::{HostReport, ResourceReport, UNKNOWN};
+    use hafen_api::{HostReport, ResourceReport, UNKNOWN};
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::client::{Event, EventResult};
+use hafen_api::{Event, EventResult};
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -35,8 +35,8 @@ pub(crate) fn remote_nodes(picture: &Picture) -> Vec<RemoteView> {
 
 #[cfg(test)]
 mod tests {
+    use hafen_api::{HostReport, RemoteReport, StatusReport};
     use hafen_cib::Cib;
-    use hafen_protocol::client::{HostReport, RemoteReport, StatusReport};
 
     use super::*;
 

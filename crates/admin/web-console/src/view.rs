@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::{Advice, Event, FenceOutcome};
 use hafen_cib::Cib;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
-use hafen_protocol::client::{Advice, Event, FenceOutcome};
 use hafen_scheduler::capacity::{CPU, MEMORY};
 use hafen_scheduler::{Fate, Whereabouts, forecast};
 use hafen_vm_config::virtual_machines;
@@ -186,7 +186,7 @@ impl View {
                 continue;
             };
             let report = reports.get(&found.name).copied();
-            let told = |of: fn(&hafen_protocol::client::ResourceReport) -> Option<u64>| report.and_then(of);
+            let told = |of: fn(&hafen_api::ResourceReport) -> Option<u64>| report.and_then(of);
             let definition = machine.definition.as_ref();
             let view = MachineView {
                 condition,

@@ -2,11 +2,11 @@
 
 use std::process::ExitCode;
 
+use hafen_api::{AttributeMode, AttributeReport, Reply, Request};
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::xml::escaped_value;
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure, Transient};
-use hafen_protocol::client::{AttributeMode, AttributeReport, Reply, Request};
 use regex_lite::Regex;
 
 use super::options::{Given, Operand, Spec, flag, old, valued};

@@ -2,9 +2,9 @@
 
 use std::process::ExitCode;
 
+use hafen_api::FailuresOf;
 use hafen_cib::values::{Score, parse_duration_ms};
 use hafen_operations::Scope;
-use hafen_protocol::client::FailuresOf;
 use regex_lite::Regex;
 
 use super::crm_attribute::{self, Wanted};

@@ -8,10 +8,10 @@ use std::io::IsTerminal;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
+use hafen_api::{FenceOutcome, FenceRecord, UNKNOWN};
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_content;
 use hafen_pacemaker_formats::{MonitorView, Sections, leftovers_section};
-use hafen_protocol::client::{FenceOutcome, FenceRecord, UNKNOWN};
 use hafen_scheduler::{Options, left_alone};
 use hafen_tui::View;
 

@@ -2,10 +2,10 @@
 
 use std::process::ExitCode;
 
+use hafen_api::{HostReport, Reply, Request};
 use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
 use hafen_operations::Cluster;
-use hafen_protocol::client::{HostReport, Reply, Request};
 use hafen_setup::Paths;
 use hafen_setup::corosync_conf::CorosyncConf;
 

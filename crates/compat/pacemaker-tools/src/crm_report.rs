@@ -7,7 +7,7 @@ mod pack;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
-use hafen_protocol::client::StatusReport;
+use hafen_api::StatusReport;
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use regex_lite::Regex;

@@ -2,12 +2,12 @@
 
 use std::process::ExitCode;
 
+use hafen_api::StatusReport;
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, Element};
 use hafen_client::Client;
-use hafen_protocol::client::StatusReport;
 
 use super::options::{Given, Operand, OptionSpec, Spec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};

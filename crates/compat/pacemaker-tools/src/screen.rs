@@ -3,10 +3,10 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
+use hafen_api::{FailedOperation, FailuresOf};
 use hafen_cib::Cib;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, Forget, Named, Picture, Wish, failure_words, forgotten};
-use hafen_protocol::client::{FailedOperation, FailuresOf};
 use hafen_scheduler::explain::explain;
 use hafen_scheduler::preview;
 use hafen_tui::{Events, Feed};

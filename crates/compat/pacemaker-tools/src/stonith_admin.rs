@@ -6,11 +6,11 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_agent_runner::{AgentClass, AgentName, AgentPaths, Agents, FenceInvocation, OcfExitCode, OpStatus};
+use hafen_api::{FenceOutcome, FenceRecord};
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, Fence};
-use hafen_protocol::client::{FenceOutcome, FenceRecord};
 use hafen_validation::fence_metadata;
 
 use super::guard;

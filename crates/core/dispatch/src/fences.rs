@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::FenceCheck;
 use hafen_executor_core::wire::{self, FenceOperation};
 use hafen_node::{Input, Node};
-use hafen_protocol::client::FenceCheck;
 use hafen_protocol::message::FenceStart;
 
 use crate::fencing::agent::Kind;

@@ -15,12 +15,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use hafen_api::{FenceTry, ProofLevel};
 use hafen_executor_core::OpStatus;
 use hafen_executor_core::wire::{End, FenceAgentResult as AgentResult, FenceOperation};
 use hafen_protocol::Now;
-use hafen_protocol::message::{
-    FenceDevice, FenceReason, FenceResult, FenceStart, FenceTry, ProofLevel, RING_RETURNS_MS,
-};
+use hafen_protocol::message::{FenceDevice, FenceReason, FenceResult, FenceStart, RING_RETURNS_MS};
 
 use agent::{AgentFacts, Kind};
 use answer::{answer, beginning, said};

@@ -13,10 +13,10 @@ mod link;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use hafen_api::{FailuresOf, FenceCheck, Request};
 use hafen_executor_core::wire;
 use hafen_node::{Input, Node};
 use hafen_protocol::Now;
-use hafen_protocol::client::{FailuresOf, FenceCheck, Request};
 use hafen_protocol::message::Execute;
 
 pub use convert::{to_operation, to_order, to_result};

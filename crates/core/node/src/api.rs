@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hafen_api::{Event, Reply, Request};
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
 use hafen_ownership::Admitted;
-use hafen_protocol::client::{Event, Reply, Request};
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostUsage, OperationResult};
 use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
 

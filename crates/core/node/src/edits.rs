@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::{Edit, Failure, parse_fragment};
 use hafen_cib::Cib;
 use hafen_cib::checks::{self, Finding};
 use hafen_cib::secrets::MASK;
 use hafen_cib::views::Resource;
 use hafen_cib::xml::{Element, NodeId};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Failure, parse_fragment};
 use hafen_scheduler::second_starts;
 use hafen_vm_config::{DEFINITION, secrets};
 

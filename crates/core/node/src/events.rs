@@ -1,12 +1,10 @@
 //! Constructors for the entries of the event log, one for each kind of event. All fields and texts are built here. The node adds
 //! the time, the host and the causes.
 
+use hafen_api::{Event, EventResult, ProofLevel};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Event, EventResult};
 use hafen_protocol::handover::{Found, Step};
-use hafen_protocol::message::{
-    Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult, ProofLevel,
-};
+use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult};
 
 /// The kind of event for an order that contradicts what its plan knew.
 pub const ORDER_REFUSED: &str = "order-refused";

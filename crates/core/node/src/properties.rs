@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::ProofLevel;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_protocol::message::ProofLevel;
 use hafen_scheduler::bundles::{self, Inside, Replica};
 use hafen_scheduler::joined::{self, Connection};
 

@@ -18,10 +18,10 @@ pub(crate) mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hafen_api::{Alarm, ProofLevel};
 use hafen_cib::Cib;
 use hafen_protocol::message::{
-    Alarm, Change, Execute, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationResult,
-    ProofLevel,
+    Change, Execute, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationResult,
 };
 use hafen_protocol::remote::Closed;
 use hafen_protocol::{HostId, Incarnation, MemberId, View};

@@ -19,7 +19,8 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hafen_protocol::message::{Alarm, Lineage};
+use hafen_api::Alarm;
+use hafen_protocol::message::Lineage;
 use hafen_protocol::{HostId, Now};
 
 use crate::api::{StorageEffect, StorageError, StoredFiles};

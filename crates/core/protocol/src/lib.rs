@@ -6,7 +6,6 @@
 //! a process is distinguished from the loss of its host. Quorum arrives separately from the view, before or after it, and names
 //! the ring that it applies to.
 
-pub mod client;
 pub mod conformance;
 pub mod frame;
 pub mod handover;

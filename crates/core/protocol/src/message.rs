@@ -2,7 +2,7 @@
 //! change travels as its outcome (a patchset or a result), never as a command that each receiver executes again, since receivers
 //! could then reach different states.
 
-mod alarm;
+mod acknowledgement;
 mod attributes;
 mod change;
 mod fencing;
@@ -10,21 +10,21 @@ mod load;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::{Alarm, Failure, ProofLevel};
 use hafen_ownership::Claims;
 use serde::{Deserialize, Serialize};
 
-use crate::client::Failure;
 use crate::handover::BrokenMigration;
 use crate::remote::{Closed, RemoteStatus};
 use crate::sharing::CopyOnChange;
 use crate::view::{HostId, Incarnation, MemberId, ViewId};
 
-pub use alarm::{Acknowledgement, Alarm};
+pub use acknowledgement::Acknowledgement;
 pub use attributes::{AttributeUpdate, Damped, ValueUpdate};
 pub use change::{Change, ChangeAsked, HostChange, Requester, WantedChange};
 pub use fencing::{
-    FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceReason, FenceResult, FenceStart, FenceTry,
-    ProofLevel, RING_RETURNS_MS,
+    FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceReason, FenceResult, FenceStart,
+    RING_RETURNS_MS,
 };
 pub use load::{HostLoad, HostUsage, LoadLevel, MachineUsage};
 

@@ -1,9 +1,10 @@
 //! Remote nodes and guest nodes: they have no cluster stack, and a host calls them for each operation.
 
+use hafen_api::ProofLevel;
 use serde::{Deserialize, Serialize};
 
 use crate::HostId;
-use crate::message::{Execute, HostStatus, ProofLevel};
+use crate::message::{Execute, HostStatus};
 
 /// The port of `hafen remote`, unless the connection names another one.
 pub const PORT_DEFAULT: u16 = 3121;

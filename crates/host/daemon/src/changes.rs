@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
+use hafen_api::ChangeRecord;
 use hafen_cib::Patchset;
 use hafen_node::api::ConfigurationChanged;
-use hafen_protocol::client::ChangeRecord;
 
 use crate::private;
 

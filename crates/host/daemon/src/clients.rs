@@ -7,8 +7,8 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::sync::Arc;
 
+use hafen_api::{Failure, Numbered, Reply, Request};
 use hafen_cib::acl::User;
-use hafen_protocol::client::{Failure, Numbered, Reply, Request};
 use hafen_vm_config::secrets::{masked_cib, masked_patchset};
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};

@@ -12,9 +12,9 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hafen_api::{ConsoleKind, Failure, Request};
 use hafen_bus::streams::{BoxStream, ByteStream};
 use hafen_operations::hypervisor::Question;
-use hafen_protocol::client::{ConsoleKind, Failure, Request};
 use hafen_setup::peer::StreamConnector;
 use hafen_setup::{Host, Paths, SetupError};
 use serde::{Deserialize, Serialize};

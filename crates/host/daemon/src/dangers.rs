@@ -4,9 +4,9 @@
 use std::thread;
 use std::time::Duration;
 
+use hafen_api::StatusReport;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, HOST_DANGERS, Transient, VM_TROUBLES, dangers_of};
-use hafen_protocol::client::StatusReport;
 use hafen_setup::{Host, Paths, surroundings};
 
 const INTERVAL: Duration = Duration::from_secs(10);

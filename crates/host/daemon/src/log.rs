@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use hafen_api::{Event, Reply};
 use hafen_cib::Cib;
 use hafen_node::api::ConfigurationChanged;
 use hafen_node::status_xml::Absences;
-use hafen_protocol::client::{Event, Reply};
 
 use crate::times::Times;
 use crate::{changes, private};

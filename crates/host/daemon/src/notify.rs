@@ -10,10 +10,10 @@ mod worker;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
+use hafen_api::{Event, EventResult};
 use hafen_node::Node;
 use hafen_node::replica::{HostState, Replica};
 use hafen_operations::alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal, configured};
-use hafen_protocol::client::{Event, EventResult};
 
 pub use self::delivery::deliver;
 pub(crate) use self::delivery::deliver_for_peer;

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use hafen_protocol::client::{Advice, LinkReport, Reply, StatusReport};
+use hafen_api::{Advice, LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
 use hafen_setup::offer::{self, Outdated};
@@ -332,7 +332,7 @@ fn staying_out(mut report: StatusReport, reason: &str) -> StatusReport {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::{HostReport, ResourceReport};
+    use hafen_api::{HostReport, ResourceReport};
 
     use super::*;
 

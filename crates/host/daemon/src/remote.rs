@@ -9,9 +9,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use hafen_agent_runner::OcfExitCode;
+use hafen_api::{AttributeMode, Request};
 use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
-use hafen_protocol::client::{AttributeMode, Request};
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_setup::remote::{Answer, Call, Caller, RemotePort};
 use hafen_setup::{Paths, SetupError};

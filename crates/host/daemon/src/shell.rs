@@ -7,12 +7,12 @@ use std::fs::{self, File};
 use std::time::Duration;
 
 use hafen_agent_runner::Agents;
+use hafen_api::{Event, Reply, Request};
 use hafen_bus::{Bus, BusError};
 use hafen_cib::acl::User;
 use hafen_dispatch::{Dispatcher, LinkEvent};
 use hafen_node::api::{Input, Output};
 use hafen_node::{Identity, Node, Settings};
-use hafen_protocol::client::{Event, Reply, Request};
 use hafen_protocol::message::HostUsage;
 use hafen_protocol::{Delivery, HostId, Machine, MemberId};
 use tokio::signal::unix::{SignalKind, signal};

@@ -1,8 +1,8 @@
 //! The configuration is read-only while some hosts still run Pacemaker.
 
+use hafen_api::{Failure, Request};
 use hafen_node::Node;
 use hafen_node::replica::HostState;
-use hafen_protocol::client::{Failure, Request};
 use hafen_setup::Paths;
 use hafen_setup::switch_over::{MAINTENANCE, UNFINISHED};
 

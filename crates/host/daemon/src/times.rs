@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::client::{Event, EventResult};
+use hafen_api::{Event, EventResult};
 
 /// Limit of tracked resources.
 const RESOURCES_MAXIMUM: usize = 10_000;

@@ -4,11 +4,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_client::{Client, SOCKET_PATH};
 use hafen_operations::Cluster;
 use hafen_operations::hypervisor::Overlay;
-use hafen_protocol::client::StatusReport;
 use hafen_site_config::Site;
 use hafen_vm_config::virtual_machines;
 use hafen_vm_definition::{Disk, DiskLog, Guest, Role};

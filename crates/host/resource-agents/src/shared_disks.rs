@@ -9,9 +9,9 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use hafen_api::{ResourceReport, StatusReport};
 use hafen_cib::Cib;
 use hafen_operations::is_unfit;
-use hafen_protocol::client::{ResourceReport, StatusReport};
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::{Disk, Role};
 
@@ -103,7 +103,7 @@ fn verdict(cib: &Cib, status: &StatusReport, vm: &str, other: &str) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::HostReport;
+    use hafen_api::HostReport;
 
     use super::*;
 

@@ -11,9 +11,9 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::{Edit, StatusReport};
 use hafen_cib::{Cib, Document, Element};
 use hafen_client::{Client, Waiting};
-use hafen_protocol::client::{Edit, StatusReport};
 use hafen_scheduler::{explain, unmanaged_on};
 
 use crate::corosync_conf::{CorosyncConf, NodeEntry};

@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_protocol::client::StatusReport;
+use hafen_api::StatusReport;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

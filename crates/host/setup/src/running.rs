@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_client::{Client, Waiting};
-use hafen_protocol::client::StatusReport;
 use serde::{Deserialize, Serialize};
 
 use crate::SetupError;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use hafen_protocol::client::Event;
+use hafen_api::Event;
 
 use crate::scenario::world;
 use crate::{Lab, LabError};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use hafen_api::{Edit, Request};
 use hafen_protocol::MemberId;
-use hafen_protocol::client::{Edit, Request};
 
 use crate::configuration::{primitive, uname};
 use crate::dice::{Dice, bounds};

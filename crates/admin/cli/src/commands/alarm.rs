@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_protocol::client::StatusReport;
+use hafen_api::StatusReport;
 use jiff::Timestamp;
 
 use super::editing::{cluster, manner};
@@ -48,7 +48,7 @@ pub(super) fn utc(milliseconds: u64) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
-    use hafen_protocol::message::Alarm;
+    use hafen_api::Alarm;
 
     use super::*;
 

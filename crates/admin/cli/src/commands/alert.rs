@@ -3,11 +3,11 @@
 use std::io;
 use std::process::ExitCode;
 
+use hafen_api::{Edit, StatusReport};
 use hafen_operations::Cluster;
 use hafen_operations::alerts::{
     Configured, Ledger, Mail, Message, Smtp, Target, Tls, Transport, Webhook, configured,
 };
-use hafen_protocol::client::{Edit, StatusReport};
 use serde_json::json;
 
 use super::alarm::utc;

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
+use hafen_api::ProtectionGap;
 use hafen_operations::{Cluster, shortening};
-use hafen_protocol::client::ProtectionGap;
 use hafen_scheduler::budget::{Budget, Part, Path, Recovery};
 use hafen_setup::{Host, Paths};
 use serde_json::json;

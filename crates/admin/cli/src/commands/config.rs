@@ -5,12 +5,12 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use hafen_api::Edit;
 use hafen_cib::old_names::{Note, translate};
 use hafen_cib::upgrade::{Loss, losses, upgrade};
 use hafen_cib::{Cib, Document, Patchset};
 use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
 use hafen_pacemaker_tools::guard;
-use hafen_protocol::client::Edit;
 
 use super::alarm::utc;
 use super::editing::{cluster, guarded, manner, tell};

@@ -8,11 +8,11 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use hafen_api::Event;
 use hafen_lab::layout::FOLDER_DEFAULT;
 use hafen_lab::scenario::{Scenario, play};
 use hafen_lab::{Lab, Layout};
 use hafen_operations::Cluster;
-use hafen_protocol::client::Event;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{events, lab, status};

@@ -1,9 +1,9 @@
 //! Helpers for commands that change the cluster after a preview.
 
+use hafen_api::Edit;
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
 use hafen_pacemaker_tools::guard::{Asks, Manner, asked, at_terminal};
-use hafen_protocol::client::Edit;
 
 use crate::target;
 

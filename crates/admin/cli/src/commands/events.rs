@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use hafen_protocol::client::Event;
+use hafen_api::Event;
 use jiff::Timestamp;
 
 use crate::arguments::Connection;

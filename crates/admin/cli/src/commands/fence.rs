@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, HostReport, StatusReport};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Fence};
-use hafen_protocol::client::{FenceCheck, FenceOutcome, FenceRecord, HostReport, StatusReport};
 
 use super::editing::{cluster, manner};
 use super::text::{confirm, wrapped};

@@ -4,9 +4,8 @@ use std::fmt::Write;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use hafen_api::{Advice, HostReport, ProofLevel, StatusReport};
 use hafen_client::{Client, Waiting};
-use hafen_protocol::client::{Advice, HostReport, StatusReport};
-use hafen_protocol::message::ProofLevel;
 use hafen_setup::corosync_conf::CorosyncConf;
 use hafen_setup::{Host, Paths, SetupError};
 use serde_json::json;

@@ -4,11 +4,9 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use hafen_api::{GapExtent, HostReport, ProtectionGap, RemoteReport, ResourceReport, StatusReport};
 use hafen_operations::{Cluster, Overview, Picture, Problem, Urgency, problems};
 use hafen_pacemaker_tools::screen::{self, View};
-use hafen_protocol::client::{
-    GapExtent, HostReport, ProtectionGap, RemoteReport, ResourceReport, StatusReport,
-};
 
 use super::alarm::utc;
 use super::text::wrapped;
@@ -98,7 +96,7 @@ pub(super) fn render(picture: &Picture) -> String {
         _ => picture.headline().unwrap_or_default() + "\n",
     };
     let problems = problems(picture, &utc);
-    if report.advice.contains(&hafen_protocol::client::Advice::Leave) {
+    if report.advice.contains(&hafen_api::Advice::Leave) {
         return problems.iter().map(problem_lines).collect();
     }
     let (now, later): (Vec<&Problem>, Vec<&Problem>) =

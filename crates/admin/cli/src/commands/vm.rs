@@ -11,12 +11,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hafen_api::{Edit, ResourceState};
 use hafen_cib::Cib;
 use hafen_client::Client;
 use hafen_lab::{Lab, Layout, guests};
 use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Way, Wish};
 use hafen_pacemaker_tools::guard::Asks;
-use hafen_protocol::client::{Edit, ResourceState};
 use hafen_vm_config::{VmDefinition, parse_until, virtual_machine, virtual_machines};
 use hafen_vm_definition::Guest;
 

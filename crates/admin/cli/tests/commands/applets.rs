@@ -6,8 +6,8 @@ mod crm_mon;
 use std::process::{Command, Output};
 
 use crate::daemon::FakeDaemon;
+use hafen_api::{AttributeMode, Edit, Request};
 use hafen_cib::{Cib, Patchset};
-use hafen_protocol::client::{AttributeMode, Edit, Request};
 use hafen_test_support::{require_file, require_root};
 
 use crate::daemon;

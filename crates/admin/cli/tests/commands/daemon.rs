@@ -6,7 +6,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use hafen_protocol::client::{
+use hafen_api::{
     AttributeReport, Event, Failure, FenceCheck, FenceOutcome, FenceRecord, HostReport, Numbered, Reply,
     Request, ResourceReport, StatusReport, UNKNOWN,
 };

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 use crate::daemon::FakeDaemon;
-use hafen_protocol::client::Request;
+use hafen_api::Request;
 
 /// Returns a CIB in which host1 is in standby and host2 runs `d1` and `d2`.
 fn cib() -> String {

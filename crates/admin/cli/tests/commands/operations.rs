@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use crate::daemon::FakeDaemon;
+use hafen_api::{Edit, FailuresOf, Request};
 use hafen_cib::{Cib, PairIds};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{
     Attendant, Cause, Cluster, Failure, Fence, Forget, HostMode, Proposal, ResourceValue, Restart, Scope,
     Step, Switch, Transient, ValueOf, Wish,
 };
-use hafen_protocol::client::{Edit, FailuresOf, Request};
 use hafen_vm_config::VmDefinition;
 
 /// `vm1` runs on host1, and was moved there once.
@@ -140,7 +140,7 @@ fn made(daemon: &FakeDaemon) -> String {
     for request in daemon.changes() {
         let Request::Change { edits, origin, .. } = request else { panic!("{request:?}") };
         assert_eq!(origin, "somebody: a test");
-        cib = hafen_protocol::client::edited(&cib, &edits).expect("it fits");
+        cib = hafen_api::edited(&cib, &edits).expect("it fits");
     }
     configuration(&cib)
 }

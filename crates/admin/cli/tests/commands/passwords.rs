@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::daemon::{CIB, FakeDaemon};
-use hafen_protocol::client::{Edit, Request};
+use hafen_api::{Edit, Request};
 
 const HAFEN: &str = env!("CARGO_BIN_EXE_hafen");
 

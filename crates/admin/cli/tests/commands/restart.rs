@@ -6,8 +6,8 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
 
+use hafen_api::{Edit, Numbered, Reply, Request, ResourceReport, StatusReport};
 use hafen_cib::{Cib, Patchset};
-use hafen_protocol::client::{Edit, Numbered, Reply, Request, ResourceReport, StatusReport};
 use rustix::process::{Pid, Signal, kill_process};
 
 const CIB: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0"

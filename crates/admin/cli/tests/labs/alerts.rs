@@ -4,8 +4,8 @@ pub(crate) mod receivers;
 
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_lab::{Lab, Lease};
-use hafen_protocol::client::StatusReport;
 use serde_json::Value;
 
 use crate::support;
@@ -300,7 +300,7 @@ fn full_restarts_and_operators_cause_no_message() {
     cluster.settle();
     let mut client = cluster.lab.client("host3", PATIENCE).expect("it answers");
     // The daemon may end before it answers.
-    let _ = client.done(hafen_protocol::client::Request::Shutdown);
+    let _ = client.done(hafen_api::Request::Shutdown);
     pause();
     HOSTS.into_iter().for_each(|host| cluster.lab.power().off(host).expect("it is off"));
     HOSTS.into_iter().for_each(|host| cluster.boot(host));

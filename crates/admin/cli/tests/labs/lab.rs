@@ -152,9 +152,8 @@ fn alerts_are_told_once() {
     let alert = "<alert id=\"a\" path=\"/tmp/told/alert.sh\"><instance_attributes id=\"i\"><nvpair id=\"ia\" name=\"color\" \
                  value=\"blue\"/></instance_attributes><select><select_attributes/><select_nodes/></select>\
                  <recipient id=\"r\" value=\"me\"/></alert>";
-    let request =
-        hafen_protocol::client::Edit::Create { section: "alerts".to_owned(), xml: alert.to_owned() };
-    let change = |request: &hafen_protocol::client::Edit| {
+    let request = hafen_api::Edit::Create { section: "alerts".to_owned(), xml: alert.to_owned() };
+    let change = |request: &hafen_api::Edit| {
         let done = (0..60).any(|_| {
             std::thread::sleep(Duration::from_millis(500));
             let client = lab.client("host1", Duration::from_secs(30));
@@ -174,8 +173,7 @@ fn alerts_are_told_once() {
         shell(&lab, "host2", &copy);
         let alert = "<alert id=\"s\" path=\"/tmp/told/sample.sh\"><select><select_attributes/></select>\
                      <recipient id=\"sr\" value=\"/tmp/told/log\"/></alert>";
-        let request =
-            hafen_protocol::client::Edit::Create { section: "alerts".to_owned(), xml: alert.to_owned() };
+        let request = hafen_api::Edit::Create { section: "alerts".to_owned(), xml: alert.to_owned() };
         change(&request);
     }
     shell(&lab, "host2", &format!("{EXECUTABLE} crm_attribute -N host2 -l reboot -n pingd -v 100"));

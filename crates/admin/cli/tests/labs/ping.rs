@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use hafen_api::{Edit, Reply, Request, StatusReport};
 use hafen_client::Client;
 use hafen_lab::net::Link;
 use hafen_lab::{Lab, LabSpec, NetSpec};
-use hafen_protocol::client::{Edit, Reply, Request, StatusReport};
 
 use crate::support::{Place, can_hold_a_lab, hosts, shell, up};
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_lab::heartbeat::History;
 use hafen_lab::{Lab, LabSpec, Lease, NetSpec, guests};
-use hafen_protocol::client::StatusReport;
 use hafen_sys::{PidFd, Signal};
 
 use crate::support::{Place, can_hold_a_lab, guest, hosts, shell, up};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_protocol::client::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING};
+use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING};
 use hafen_scheduler::Whereabouts;
 
 use super::message::utc;

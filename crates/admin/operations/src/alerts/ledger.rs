@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hafen_protocol::client::StatusReport;
+use hafen_api::StatusReport;
 use serde::{Deserialize, Serialize};
 
 use super::{Message, Severity};

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::{HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
 use hafen_cib::Cib;
 use hafen_protocol::Now;
-use hafen_protocol::client::{HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
 
 use super::causes::START_GRACE_MS;
 use super::outbox::{AGE_MAXIMUM_MS, QUEUE_MAXIMUM};

@@ -1,7 +1,7 @@
 //! Reads and changes a VM's definition. No change restarts the VM.
 
+use hafen_api::ChangeRecord;
 use hafen_cib::Cib;
-use hafen_protocol::client::ChangeRecord;
 use hafen_scheduler::GUESTS_DIFFER;
 use hafen_vm_config::format_mib;
 use hafen_vm_definition::{Followed, Guest, Hypervisor, Sizes};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::client::FailedOperation;
+use hafen_api::FailedOperation;
 use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::Pause;
 

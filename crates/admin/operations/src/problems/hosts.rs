@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_protocol::client::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING};
+use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING};
 
 use super::{Act, Problem, Urgency, names};
 use crate::picture::condition_of_host;

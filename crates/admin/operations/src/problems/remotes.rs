@@ -1,6 +1,6 @@
 //! Remote nodes and guest nodes that are lost or offline. The failures of their connections are part of their rows.
 
-use hafen_protocol::client::{FailedOperation, FenceOutcome, HostReport, RemoteReport};
+use hafen_api::{FailedOperation, FenceOutcome, HostReport, RemoteReport};
 
 use super::hosts::{is_seen_to, lost};
 use super::{Problem, Urgency, failure_words};

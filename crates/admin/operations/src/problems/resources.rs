@@ -1,6 +1,6 @@
 //! Problems for resources that do not run as they should, if no other problem explains that.
 
-use hafen_protocol::client::ResourceReport;
+use hafen_api::ResourceReport;
 use hafen_scheduler::Whereabouts;
 use hafen_vm_config::Pause;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::{HostReport, TransitionReport};
 use hafen_operations::{Condition, Picture, condition_of_host, word_of_host};
-use hafen_protocol::client::{HostReport, TransitionReport};
 use ratatui::style::{Modifier, Style};
 
 use super::Paper;

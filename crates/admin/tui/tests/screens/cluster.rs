@@ -1,11 +1,11 @@
 //! Sample clusters for the screen tests.
 
-use hafen_cib::Cib;
-use hafen_operations::Picture;
-use hafen_protocol::client::{
+use hafen_api::{
     Event, FailedOperation, FenceOutcome, FenceRecord, HostReport, RemoteReport, StatusReport,
     TransitionReport,
 };
+use hafen_cib::Cib;
+use hafen_operations::Picture;
 
 /// The time of all samples: 2026-11-26 03:12:45 UTC.
 pub(crate) const NOW: u64 = 1_795_662_765;

@@ -1,8 +1,7 @@
 //! Key handling.
 
+use hafen_api::{Alarm, FenceOutcome};
 use hafen_operations::Act;
-use hafen_protocol::client::FenceOutcome;
-use hafen_protocol::message::Alarm;
 use hafen_tui::{Answer, Ask, Screen, View};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 

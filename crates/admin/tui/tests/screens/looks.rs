@@ -1,7 +1,7 @@
 //! Snapshot tests of the screens.
 
+use hafen_api::{FenceOutcome, GapExtent, ProtectionGap};
 use hafen_operations::Act;
-use hafen_protocol::client::{FenceOutcome, GapExtent, ProtectionGap};
 use hafen_tui::{Answer, Screen, View};
 use insta::assert_snapshot;
 

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_operations::{Cluster, ENDS_QUORUM, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
-use hafen_protocol::client::FenceOutcome;
-use hafen_protocol::message::ProofLevel;
 use hafen_scheduler::budget::Budget;
 use hafen_scheduler::capacity::{CPU, MEMORY};
 use hafen_setup::check::{Level, Line};

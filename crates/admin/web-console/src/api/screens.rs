@@ -9,9 +9,9 @@ use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use hafen_api::ConsoleKind;
 use hafen_client::ClientError;
 use hafen_operations::Failure;
-use hafen_protocol::client::ConsoleKind;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::access::{User, is_own, token};

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_operations::{Move, Passing};
-use hafen_protocol::client::StatusReport;
 use hafen_scheduler::explain::Explanation;
 use hafen_scheduler::settle::{has_arrived, leaves};
 use hafen_scheduler::{Moving, Settling, leftovers, settle};

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use hafen_api::FailuresOf;
 use hafen_cib::values::parse_duration_ms;
 use hafen_operations::{Cluster, Forget, ResourceValue, Restart, Scope, ValueOf};
-use hafen_protocol::client::FailuresOf;
 use hafen_validation::{Findings, tags};
 
 use super::shell::{Outcome, Shell, told};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use hafen_agent_runner::secrets::SECRETS_FOLDER;
-use hafen_protocol::client::Event;
+use hafen_api::Event;
 use regex_lite::Regex;
 
 use super::super::{output, source};

@@ -3,11 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::FailuresOf;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_client::{Client, ClientError, Waiting};
 use hafen_operations::{Failure, Forget};
-use hafen_protocol::client::FailuresOf;
 
 use super::super::options::Given;
 use super::super::output::{self, CrmExit, Failed, Printed};

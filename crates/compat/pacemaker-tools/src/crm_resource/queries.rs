@@ -1,11 +1,11 @@
 //! Queries of `crm_resource`: the location, state and configuration of resources.
 
+use hafen_api::UNKNOWN;
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::xml::{Document, Element, NodeId};
 use hafen_operations::resource_element;
 use hafen_pacemaker_formats::Told;
-use hafen_protocol::client::UNKNOWN;
 use hafen_scheduler::Whereabouts;
 
 use super::super::options::Given;

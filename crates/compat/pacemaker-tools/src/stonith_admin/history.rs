@@ -1,7 +1,7 @@
 //! Formats the fencing history as Pacemaker does.
 
+use hafen_api::{FenceOutcome, FenceRecord};
 use hafen_cib::xml::escaped_value;
-use hafen_protocol::client::{FenceOutcome, FenceRecord};
 use jiff::Timestamp;
 
 /// Returns the records to show, newest first: all of them, or only the last successful one. XML also includes pending ones, which

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::ProofLevel;
 use hafen_cib::metadata::AgentMetadata;
 use hafen_executor_core::name::FenceFamily;
 use hafen_executor_core::wire::FenceOperation;
 use hafen_node::fence_devices::WATCHDOG_AGENT;
-use hafen_protocol::message::{FenceDevice, ProofLevel};
+use hafen_protocol::message::FenceDevice;
 
 /// The kind of a fence device, which decides its steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::FenceCheck;
 use hafen_cib::metadata::AgentMetadata;
 use hafen_executor_core::wire::{End, FenceOperation};
 use hafen_node::fence_devices::{DeviceCheck, DeviceKnowledge};
-use hafen_protocol::client::FenceCheck;
 use hafen_protocol::message::StateVersion;
 
 use super::agent::AgentFacts;

@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::FenceCheck;
 use hafen_executor_core::OpStatus;
 use hafen_executor_core::wire::{End, FenceOperation};
 use hafen_node::fence_devices::{CheckKind, DeviceCheck};
-use hafen_protocol::client::FenceCheck;
 
 use super::agent::{self, AgentFacts, Kind};
 use super::{STATUS_OFF, STATUS_ON, beginning, said};

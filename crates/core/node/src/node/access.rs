@@ -3,10 +3,10 @@
 //! The member that receives a request checks it, because only that member knows the user. Its messages to the other members carry
 //! its own authority. Only configuration changes are checked by the coordinator, which makes them.
 
+use hafen_api::{AttributeReport, Failure, Reply, Request, StatusReport, UserRight};
 use hafen_cib::acl::{self, Access, Permissions, Rights, User};
 use hafen_cib::views::Resource;
 use hafen_cib::{Cib, Element};
-use hafen_protocol::client::{AttributeReport, Failure, Reply, Request, StatusReport, UserRight};
 
 use hafen_protocol::message::{Requester, WantedChange};
 

@@ -1,7 +1,7 @@
 //! Advice in the status. The texts for people are generated from the same data that programs get.
 
+use hafen_api::Advice;
 use hafen_protocol::HostId;
-use hafen_protocol::client::Advice;
 
 use super::Node;
 

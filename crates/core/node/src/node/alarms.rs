@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::{Alarm, Reply};
 use hafen_protocol::HostId;
-use hafen_protocol::client::Reply;
-use hafen_protocol::message::{Acknowledgement, Alarm, Message, Operator};
+use hafen_protocol::message::{Acknowledgement, Message, Operator};
 
 use super::Node;
 use super::replicated::InOrder;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::{AttributeMode, AttributeReport};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, AttributeReport};
 use hafen_protocol::message::{AttributeUpdate, Damped, HostStatus, Message, ValueUpdate};
 
 use super::Node;

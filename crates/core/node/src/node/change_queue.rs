@@ -5,11 +5,11 @@
 
 use std::collections::VecDeque;
 
+use hafen_api::{Edit, Failure};
 use hafen_cib::acl::{self, User};
 use hafen_cib::merge;
 use hafen_cib::{Cib, Patchset, Version};
 use hafen_protocol::MemberId;
-use hafen_protocol::client::{self, Edit, Failure};
 use hafen_protocol::message::{Change, ChangeAsked, Lineage, Message, Requester, WantedChange};
 
 use super::Node;
@@ -187,8 +187,8 @@ impl Node {
         let merged = restricted.is_none().then(|| self.merged(&before, &asking.edits)).flatten();
         let next = match (merged, restricted) {
             (Some(merged), _) => merged,
-            (None, Some(_)) => client::edited(&before, &client::without_digests(&asking.edits))?,
-            (None, None) => client::edited(&before, &asking.edits)?,
+            (None, Some(_)) => hafen_api::edited(&before, &hafen_api::without_digests(&asking.edits))?,
+            (None, None) => hafen_api::edited(&before, &asking.edits)?,
         };
         edits::refuse_second_starts(&next, &asking.edits, self.now.epoch_seconds())?;
         let mut next = super::without_status(next);

@@ -4,8 +4,8 @@
 //! disks, or a failure could undo a change that the client relies on. If a new view makes the outcome uncertain, the reply says
 //! so.
 
+use hafen_api::{Failure, Reply};
 use hafen_protocol::MemberId;
-use hafen_protocol::client::{Failure, Reply};
 use hafen_protocol::message::{ChangeAsked, Message, WantedChange};
 
 use super::Node;

@@ -4,9 +4,9 @@
 //! proves nothing about that host, and relying on it would start its resources twice. So the fact is stored in the configuration
 //! first: the other daemons may restart, and only a majority can rely on a watchdog.
 
+use hafen_api::{Edit, LEFT_RUNNING};
 use hafen_cib::Element;
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, LEFT_RUNNING};
 
 use super::Node;
 use crate::replica::{HostRecord, HostState};

@@ -5,7 +5,8 @@
 
 use std::collections::VecDeque;
 
-use hafen_protocol::message::{Change, Message, ProofLevel};
+use hafen_api::ProofLevel;
+use hafen_protocol::message::{Change, Message};
 use hafen_protocol::{HostId, MemberId};
 
 use super::Node;

@@ -7,7 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::message::{FenceReason, FenceResult, FenceStart, Message, ProofLevel, RING_RETURNS_MS};
+use hafen_api::ProofLevel;
+use hafen_protocol::message::{FenceReason, FenceResult, FenceStart, Message, RING_RETURNS_MS};
 use hafen_protocol::{HostId, Incarnation};
 use hafen_scheduler::FenceAction;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_devices};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_devices};
 use hafen_scheduler::date::Fields;
 
 use super::Node;

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::FailedOperation;
 use hafen_cib::Cib;
 use hafen_protocol::HostId;
-use hafen_protocol::client::FailedOperation;
 use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, Effect};

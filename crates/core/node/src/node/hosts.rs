@@ -7,10 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::Advice;
 use hafen_cib::{Patchset, Version};
 use hafen_ownership::{Act, Operation};
 use hafen_protocol::HostId;
-use hafen_protocol::client::Advice;
 use hafen_protocol::message::{Change, Execute, HostChange, Lineage, Message};
 
 use super::Node;
@@ -110,7 +110,7 @@ impl Node {
         if change.is_none() && watchdog.is_none() && disarmed.is_empty() {
             return;
         }
-        let Ok(mut next) = hafen_protocol::client::edited(base, &disarmed) else { return };
+        let Ok(mut next) = hafen_api::edited(base, &disarmed) else { return };
         match &change {
             Some(HostChange::Join { host, uname }) => edits::put_node(&mut next, *host, uname),
             Some(HostChange::Remove { host }) => {

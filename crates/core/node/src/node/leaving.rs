@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::LEFT_RUNNING;
 use hafen_ownership::{Claim, Role};
-use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
 use hafen_scheduler::{Action, ActionKind, Plan};

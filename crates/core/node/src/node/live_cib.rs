@@ -36,7 +36,7 @@ impl Node {
     }
 
     /// Returns the weakest proof of fencing that releases a host's resources (`fencing-proof-minimum`).
-    pub(super) fn proof_minimum(&self) -> hafen_protocol::message::ProofLevel {
+    pub(super) fn proof_minimum(&self) -> hafen_api::ProofLevel {
         self.replica.properties().proof_minimum
     }
 

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use hafen_api::LEFT_RUNNING;
 use hafen_ownership::Admitted;
 use hafen_protocol::CopyOnChange;
-use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, OperationResult};
 use serde::{Deserialize, Serialize};
 

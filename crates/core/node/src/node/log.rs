@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::client::Event;
+use hafen_api::Event;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, OperationResult};
 
 use super::Node;

@@ -4,8 +4,8 @@
 //! A confirmation counts as a proof of fencing, so a wrong or outdated one could start a VM twice. It therefore applies only to
 //! the incarnation of the host's daemon that was known when it was given, and is refused for a host that is visibly up.
 
-use hafen_protocol::client::{FenceOutcome, FenceRecord, Reply};
-use hafen_protocol::message::{FenceResult, FenceStart, Operator, ProofLevel};
+use hafen_api::{FenceOutcome, FenceRecord, ProofLevel, Reply};
+use hafen_protocol::message::{FenceResult, FenceStart, Operator};
 use hafen_protocol::{HostId, Incarnation, MemberId, Transmission};
 
 use super::Node;

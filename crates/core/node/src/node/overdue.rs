@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::LEFT_RUNNING;
 use hafen_protocol::HostId;
-use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::{Execute, FenceResult, Message};
 
 use super::Node;

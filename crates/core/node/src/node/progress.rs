@@ -1,6 +1,6 @@
 //! Reports the progress of the current transition, and the failed operations, for the status.
 
-use hafen_protocol::client::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
+use hafen_api::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
 use hafen_scheduler::{Action, ActionKind, TransitionKey};
 
 use super::Node;

@@ -1,8 +1,7 @@
 //! Reports remote nodes and guest nodes in the status.
 
+use hafen_api::{Advice, GapExtent, ProofLevel, ProtectionGap, RemoteReport};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Advice, GapExtent, ProtectionGap, RemoteReport};
-use hafen_protocol::message::ProofLevel;
 
 use super::Node;
 use super::advice::AdviceList;

@@ -1,12 +1,12 @@
 //! Builds the status report for clients.
 
-use hafen_cib::{Cib, Element};
-use hafen_protocol::HostId;
-use hafen_protocol::client::{
-    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, ProtectionGap, ResourceReport,
+use hafen_api::{
+    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, ProofLevel, ProtectionGap, ResourceReport,
     StatusReport, UNKNOWN,
 };
-use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION, ProofLevel};
+use hafen_cib::{Cib, Element};
+use hafen_protocol::HostId;
+use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION};
 use hafen_scheduler::{Extent, Gap, left_alone, leftovers, protection};
 use hafen_vm_config::VmAgent;
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use hafen_api::{Failure, FailuresOf, Reply, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Failure, FailuresOf, Reply, Request};
 use hafen_protocol::message::{AttributeUpdate, Message, Operator, WantedChange};
 
 use super::Node;

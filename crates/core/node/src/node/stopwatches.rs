@@ -9,9 +9,10 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use hafen_api::ProofLevel;
 use hafen_cib::Cib;
 use hafen_protocol::handover::BrokenMigration;
-use hafen_protocol::message::{FenceReason, FenceStart, HostStatus, ProofLevel};
+use hafen_protocol::message::{FenceReason, FenceStart, HostStatus};
 use hafen_protocol::{HostId, ViewId};
 use hafen_scheduler::FAILED_AT;
 

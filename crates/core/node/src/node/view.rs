@@ -4,8 +4,8 @@
 //! hello, the best state is elected, and lagging members get a copy as of the last hello. They queue later messages until the
 //! copy arrives. A member that cannot complete these steps leaves, because it would block the others.
 
+use hafen_api::Advice;
 use hafen_cib::{Cib, FEATURE_SET};
-use hafen_protocol::client::Advice;
 use hafen_protocol::message::{Envelope, Hello, Lineage, Message, PROTOCOL_VERSION};
 use hafen_protocol::transport::{StateCopy, StreamMessage};
 use hafen_protocol::{HostId, MemberId, Transmission, View};

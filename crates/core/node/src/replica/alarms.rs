@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::Alarm;
 use hafen_cib::Element;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_protocol::message::{Acknowledgement, Alarm, Hello, ResourceHistory};
+use hafen_protocol::message::{Acknowledgement, Hello, ResourceHistory};
 use hafen_protocol::{HostId, MemberId};
 
 use super::copies::{CopyReport, Since, promoted_since, running_since};

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::ProofLevel;
 use hafen_ownership::{Claim, Role};
-use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ProofLevel};
+use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 use hafen_protocol::{HostId, handover};
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,8 @@
 //! a remote node. Those may have started something since. A fencing whose result cannot arrive is recorded with an unknown
 //! outcome, and proves nothing.
 
-use hafen_protocol::message::{FenceResult, FenceStart, ProofLevel};
+use hafen_api::ProofLevel;
+use hafen_protocol::message::{FenceResult, FenceStart};
 use hafen_protocol::{HostId, Incarnation};
 
 use crate::events::Loss;

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_protocol::message::{FenceStart, Hello, ProofLevel};
+use hafen_api::ProofLevel;
+use hafen_protocol::message::{FenceStart, Hello};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
 use crate::events::Loss;

@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::ProofLevel;
 use hafen_ownership::Evidence;
-use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult, ProofLevel};
+use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult};
 use hafen_protocol::remote::{Closed, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
 

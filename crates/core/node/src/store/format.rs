@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::Alarm;
 use hafen_protocol::HostId;
-use hafen_protocol::message::{Alarm, HostChange, Lineage};
+use hafen_protocol::message::{HostChange, Lineage};
 use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
 

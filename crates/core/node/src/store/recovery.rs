@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::Alarm;
 use hafen_protocol::HostId;
-use hafen_protocol::message::{Alarm, Lineage};
+use hafen_protocol::message::Lineage;
 
 use super::StoredState;
 use super::format::{ChangeRecord, Record, Unreadable, decode_log, decode_snapshot};

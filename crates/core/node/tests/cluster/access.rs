@@ -1,11 +1,11 @@
 //! Tests users who are restricted by access control lists.
 
+use hafen_api::{AttributeMode, Edit, Reply, Request};
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
 use hafen_cib::acl::roles::{self, Grantee, Role};
 use hafen_node::api::Input;
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, Edit, Reply, Request};
 
 use crate::world::World;
 use crate::{property, settled};
@@ -192,7 +192,7 @@ fn a_request_that_changes_no_value_needs_the_right_to_the_attribute() {
     assert!(report.warnings.concat().contains("ok on host2 is delayed by 600 s"), "{report:?}");
 }
 
-const RIGHTS: &str = include_str!("../../../../core/protocol/tests/rights.txt");
+const RIGHTS: &str = include_str!("../../../../core/api/tests/rights.txt");
 
 /// A cluster whose users are named after the columns of [`RIGHTS`].
 fn with_ready_roles() -> World {

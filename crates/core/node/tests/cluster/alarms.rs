@@ -1,6 +1,6 @@
 //! Tests that a resource that ran on two hosts at once raises an alarm, which stays until a user acknowledges it.
 
-use hafen_protocol::client::{FenceOutcome, Reply, Request, StatusReport};
+use hafen_api::{FenceOutcome, Reply, Request, StatusReport};
 use hafen_protocol::message::{Message, Operator};
 use hafen_protocol::sequencer::Input;
 use hafen_protocol::{HostId, Transmission, Transport};
@@ -41,7 +41,7 @@ fn run_twice() -> World {
     world
 }
 
-fn alarm(status: &StatusReport) -> &hafen_protocol::message::Alarm {
+fn alarm(status: &StatusReport) -> &hafen_api::Alarm {
     let [alarm] = &status.alarms[..] else { panic!("{:?}", status.alarms) };
     alarm
 }

@@ -1,7 +1,7 @@
 //! Tests transient attributes, which behave as with attrd.
 
+use hafen_api::{AttributeMode, AttributeReport, Edit, Reply, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, AttributeReport, Edit, Reply, Request};
 
 use crate::world::World;
 use crate::{EMPTY, MACHINES, running_on, settled};

@@ -1,7 +1,7 @@
 //! Bundles: containers, their addresses, and the primitive inside.
 
+use hafen_api::Edit;
 use hafen_protocol::HostId;
-use hafen_protocol::client::Edit;
 
 use crate::joined::{REMOTE, change};
 use crate::world::World;
@@ -81,14 +81,7 @@ fn a_container_that_runs_twice_raises_the_alarm() {
     let mut world = with_replicas(1);
     let other = running_on(&world, "box-podman-0")[0] % 3 + 1;
     world.appears(other, "box-podman-0");
-    world.ask(
-        1,
-        hafen_protocol::client::Request::Cleanup {
-            resource: "box-podman-0".into(),
-            host: None,
-            failures: None,
-        },
-    );
+    world.ask(1, hafen_api::Request::Cleanup { resource: "box-podman-0".into(), host: None, failures: None });
     world.pass(30_000);
     assert_eq!(world.status(1).alarms.len(), 1, "{}", world.story());
     assert_eq!(running_on(&world, "box-podman-0").len(), 1);

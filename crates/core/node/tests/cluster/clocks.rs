@@ -1,7 +1,7 @@
 //! Tests that a jump of the wall clock changes no decision.
 
+use hafen_api::{Edit, Reply, Request};
 use hafen_node::api::Input;
-use hafen_protocol::client::{Edit, Reply, Request};
 use hafen_protocol::{Delivery, HostId};
 
 use crate::joined::{REMOTE, lose_node, with};

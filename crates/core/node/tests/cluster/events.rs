@@ -1,7 +1,7 @@
 //! Tests the structured fields of the event log.
 
+use hafen_api::{Event, EventResult};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Event, EventResult};
 
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};

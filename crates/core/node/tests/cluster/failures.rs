@@ -1,7 +1,7 @@
 //! Tests the reaction to a failure for every value of `on-fail`. The reference is a live Pacemaker 3.0 with the same agents.
 
+use hafen_api::{AttributeMode, Edit, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, Edit, Request};
 
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};
@@ -168,8 +168,7 @@ fn standby_empties_the_host() {
 fn fence_takes_the_host_down() {
     let (monitor, start, stop) = (after_a_monitor_fences(), after_a_start("fence"), after_a_stop("fence"));
     for (world, what) in [(monitor, "monitor"), (start, "start"), (stop, "stop")] {
-        let told =
-            |event: &&hafen_protocol::client::Event| event.kind == "fence-start" && event.host == "host2";
+        let told = |event: &&hafen_api::Event| event.kind == "fence-start" && event.host == "host2";
         let causes: Vec<&str> = world.events.iter().filter(told).map(|event| event.cause.as_str()).collect();
         assert_eq!(causes, [format!("{what} of r failed on it")], "{}", world.story());
         assert_eq!(running_on(&world, "other").len(), 1, "{what}: {}", world.story());

@@ -101,7 +101,7 @@ fn a_coordinator_that_hangs_is_succeeded_and_its_host_fenced() {
     assert_eq!((state(&world, 2, 1), state(&world, 3, 1)), (HostState::DaemonLost, HostState::DaemonLost));
     let request = world.ask(3, crate::property("cluster-name", "harbour"));
     world.until("an answer", |world| world.replies.contains_key(&request));
-    assert_eq!(world.replies[&request], hafen_protocol::client::Reply::Done { note: None });
+    assert_eq!(world.replies[&request], hafen_api::Reply::Done { note: None });
     world.until("it is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
     world.until("all run", |world| settled(world, 2) && both_run(world));
 }
@@ -172,7 +172,7 @@ fn a_host_that_met_only_a_daemon_that_hangs_changes_nothing_alone() {
     world.until("it is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
     let request = world.ask(1, crate::property("cluster-name", "harbour"));
     world.until("an answer", |world| world.replies.contains_key(&request));
-    assert_eq!(world.replies[&request], hafen_protocol::client::Reply::Done { note: None });
+    assert_eq!(world.replies[&request], hafen_api::Reply::Done { note: None });
     world.hang(1);
     world.events.clear();
     world.boot(HostId(2));

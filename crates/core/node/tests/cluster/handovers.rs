@@ -1,7 +1,7 @@
 //! Tests failing migrations of `ocf:hafen:libvirt`.
 
+use hafen_api::{Edit, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Request};
 use hafen_protocol::handover::Found;
 
 use crate::world::World;

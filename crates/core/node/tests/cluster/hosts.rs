@@ -1,6 +1,6 @@
 //! Hosts that join and hosts that are removed.
 
-use hafen_protocol::client::Request;
+use hafen_api::Request;
 use hafen_protocol::{Delivery, HostId, sequencer};
 
 use crate::world::World;

@@ -1,7 +1,7 @@
 //! Tests `no-quorum-policy=ignore`, under which a minority acts too. With fencing, still no resource runs twice.
 
+use hafen_api::Request;
 use hafen_protocol::HostId;
-use hafen_protocol::client::Request;
 use hafen_protocol::sequencer::Input;
 
 use crate::parts::part;

@@ -1,7 +1,7 @@
 //! Remote nodes and guest nodes that have joined.
 
+use hafen_api::{Edit, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Request};
 use hafen_protocol::sequencer::Input;
 
 use crate::recovery::fencings;

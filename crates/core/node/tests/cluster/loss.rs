@@ -1,9 +1,9 @@
 //! Hosts that lose their quorum, or their bus.
 
+use hafen_api::{Edit, Event, Request};
 use hafen_node::history::is_active;
 use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Event, Request};
 use hafen_protocol::sequencer::Input;
 
 use crate::world::World;

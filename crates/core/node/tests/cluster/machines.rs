@@ -1,8 +1,8 @@
 //! Order and pace of VM operations: after a power cut, in a drain, and when all hosts shut down.
 
+use hafen_api::{AttributeMode, Edit, Request};
 use hafen_node::api::{CopyResult, Input};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, Edit, Request};
 use hafen_scheduler::SHUTDOWN_ALL;
 use hafen_vm_config::{Listing, Pause};
 

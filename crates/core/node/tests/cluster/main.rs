@@ -35,9 +35,9 @@ mod unfenceable;
 mod waiting;
 mod world;
 
+use hafen_api::{Edit, Reply, Request};
 use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Reply, Request};
 use hafen_protocol::sequencer::Input;
 use world::World;
 

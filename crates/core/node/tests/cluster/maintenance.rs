@@ -1,7 +1,7 @@
 //! Maintenance at every level: which operations still run, which resources are left alone, and what happens when it ends.
 
+use hafen_api::{AttributeMode, Edit, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, Edit, Request};
 
 use crate::world::World;
 use crate::{all_synchronised, running_on, settled};

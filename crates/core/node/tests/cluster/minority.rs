@@ -1,6 +1,6 @@
 //! Hosts without quorum recover no more than `no-quorum-policy` allows, even if the scheduler's plan does more.
 
-use hafen_protocol::client::{Edit, Request};
+use hafen_api::{Edit, Request};
 use hafen_protocol::sequencer::Input;
 
 use crate::parts::part;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::{Edit, FenceOutcome, FenceRecord, GapExtent, ProofLevel, Reply, Request};
 use hafen_node::replica::HostState;
-use hafen_protocol::client::{Edit, FenceOutcome, FenceRecord, GapExtent, Reply, Request};
-use hafen_protocol::message::ProofLevel;
 use hafen_protocol::sequencer::Input;
 use hafen_protocol::{HostId, Machine as _};
 
@@ -134,7 +133,7 @@ fn who_goes_on_without_several_hosts_says_so_of_all_of_them() {
     world.pass(60_000);
     let first = world.status(1);
     assert!(first.waiting_for.as_ref().is_some_and(|text| text.contains("Look at its own network first")));
-    let named = |status: &hafen_protocol::client::StatusReport| {
+    let named = |status: &hafen_api::StatusReport| {
         let hosts = status.advice.iter().filter_map(|advice| advice.needs_off().map(str::to_string));
         hosts.collect::<Vec<String>>()
     };

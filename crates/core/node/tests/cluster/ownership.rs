@@ -1,7 +1,7 @@
 //! The ownership ledger in a cluster: erased history, failed probes and absent daemons must not cause a second start.
 
+use hafen_api::{Advice, Edit, Reply, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Advice, Edit, Reply, Request};
 
 use crate::world::World;
 use crate::{MACHINES, property, running_on, settled};

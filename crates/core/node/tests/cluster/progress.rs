@@ -1,6 +1,6 @@
 //! The status reports the progress of the current transition, and failed operations.
 
-use hafen_protocol::client::FailedOperation;
+use hafen_api::FailedOperation;
 
 use crate::world::World;
 use crate::{MACHINES, settled};

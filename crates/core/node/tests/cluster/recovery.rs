@@ -1,7 +1,7 @@
 //! Recovery waits for nothing unrelated, and nothing healthy is stopped, reset or fenced.
 
+use hafen_api::{Edit, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Request};
 
 use crate::world::World;
 use crate::{property, running_on, settled};

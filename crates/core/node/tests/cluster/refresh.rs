@@ -1,6 +1,6 @@
 //! Refreshing resources, which probes them again.
 
-use hafen_protocol::client::Request;
+use hafen_api::Request;
 
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};

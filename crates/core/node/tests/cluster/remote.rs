@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::{Edit, Reply, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Reply, Request};
 
 use crate::world::World;
 use crate::{MACHINES, property, running_on, settled};

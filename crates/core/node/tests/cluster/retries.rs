@@ -1,7 +1,7 @@
 //! A resource with `retry-pause` is started again after it has failed on all hosts.
 
+use hafen_api::{Edit, edited};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, edited};
 
 use crate::recovery::{change, cluster, count, set_role};
 use crate::world::World;

@@ -1,7 +1,7 @@
 //! The time that a starting cluster waits for a missing host.
 
+use hafen_api::Request;
 use hafen_protocol::HostId;
-use hafen_protocol::client::Request;
 
 use crate::recovery::{cluster, configuration, fencings};
 use crate::running_on;

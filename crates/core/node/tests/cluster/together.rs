@@ -1,7 +1,7 @@
 //! Concurrent requests to change the configuration.
 
+use hafen_api::{Edit, Reply, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Reply, Request};
 
 use crate::world::World;
 use crate::{EMPTY, all_synchronised, property, settled};

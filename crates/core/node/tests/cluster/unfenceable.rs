@@ -1,7 +1,7 @@
 //! A host that cannot be fenced, or a node entry that is not a host, does not block the rest of the cluster.
 
+use hafen_api::{Edit, Event, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Event, Request};
 
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};

@@ -1,7 +1,7 @@
 //! The status, previews and explanations name what a resource waits for, and agree with what the cluster does.
 
+use hafen_api::{Edit, Reply, Request, ResourceState, edited};
 use hafen_cib::Cib;
-use hafen_protocol::client::{Edit, Reply, Request, ResourceState, edited};
 use hafen_scheduler::{Preview, preview};
 
 use crate::recovery::{cluster, count, move_to, set_role, stop_slowly, with_unfenceable_host};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::Edit;
 use serde::{Deserialize, Serialize};
 
 use super::Lineage;
-use crate::client::Edit;
 use crate::view::{HostId, MemberId};
 
 /// A change of the configured hosts.

@@ -4,23 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::{FenceTry, ProofLevel};
 use serde::{Deserialize, Serialize};
 
 use crate::view::{HostId, Incarnation, MemberId};
-
-/// The strength of the evidence that a host is off. A later variant is stronger.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ProofLevel {
-    /// Nothing is proven (`ssh`, `null`).
-    None,
-    /// An operator has confirmed it.
-    Human,
-    /// The fence agent reported success.
-    AgentReported,
-    /// The device's status was read back, and showed the host as off.
-    OffVerified,
-}
 
 /// An order to fence a host.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -134,20 +121,6 @@ pub struct FenceResult {
     pub took_ms: u64,
     /// End time, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-}
-
-/// A device that was tried in a fencing, and its answer.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct FenceTry {
-    pub device: String,
-    /// The topology level, from 1.
-    pub level: u32,
-    /// The action (`off`, `status`, …).
-    pub action: String,
-    pub succeeded: bool,
-    /// The device's answer, cut to `FENCE_ANSWER_BYTES_MAXIMUM` bytes.
-    pub answer: String,
-    pub took_ms: u64,
 }
 
 /// Limit of bytes that are recorded of a device's answer.

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use hafen_api::{Failure, Request, UserRight};
 use hafen_cib::acl::User;
-use hafen_protocol::client::{Failure, Request, UserRight};
 use hafen_sys::tickets;
 
 use super::{GROUP, Surroundings};

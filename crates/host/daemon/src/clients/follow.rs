@@ -2,8 +2,8 @@
 
 use std::io;
 
+use hafen_api::{Event, Failure, Numbered, Reply, Request};
 use hafen_cib::acl::User;
-use hafen_protocol::client::{Event, Failure, Numbered, Reply, Request};
 use tokio::io::AsyncRead;
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::time::{Instant, sleep_until};

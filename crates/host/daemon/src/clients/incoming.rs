@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hafen_protocol::client::Failure;
+use hafen_api::Failure;
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -136,7 +136,7 @@ fn number_of(beginning: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::{Numbered, Request};
+    use hafen_api::{Numbered, Request};
     use tokio::io::AsyncWriteExt;
 
     use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use hafen_protocol::client::Failure;
+use hafen_api::Failure;
 
 /// Limit of concurrent connections.
 pub(crate) const CONNECTIONS_MAXIMUM: usize = 128;

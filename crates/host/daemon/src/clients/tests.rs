@@ -1,7 +1,7 @@
 use std::time::Duration;
 
+use hafen_api::{ConsoleKind, Event};
 use hafen_client::{Client, ClientError};
-use hafen_protocol::client::{ConsoleKind, Event};
 
 use super::quotas::CONNECTIONS_MAXIMUM;
 use super::*;

@@ -6,12 +6,12 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use std::{fs, thread};
 
+use hafen_api::{AttributeMode, Event, Request};
 use hafen_client::Client;
 use hafen_operations::alerts::{
     Configured, Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, Target, Transport,
 };
 use hafen_operations::{Cluster, Picture};
-use hafen_protocol::client::{AttributeMode, Event, Request};
 use hafen_setup::alerts::deliver_from;
 use hafen_setup::{Host, Paths};
 

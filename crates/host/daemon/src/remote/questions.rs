@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use hafen_protocol::client::{Failure, Numbered, Reply, Request};
+use hafen_api::{Failure, Numbered, Reply, Request};
 use hafen_setup::remote::{Answer, Caller};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};

@@ -1,7 +1,7 @@
 //! Connects the dispatcher to the node, the executor and clients. The bus is opened only once the executor is connected, because
 //! a member that cannot report its resources would block all others.
 
-use hafen_protocol::client::Failure;
+use hafen_api::Failure;
 
 use super::*;
 

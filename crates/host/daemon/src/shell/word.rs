@@ -3,7 +3,7 @@
 //! is also refused while the host list is known to be out of date.
 
 use super::*;
-use hafen_protocol::client::{Failure, FenceCheck};
+use hafen_api::{Failure, FenceCheck};
 
 /// An operator's confirmation that a host is off, while it waits to be checked.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::mpsc;
 use std::thread;
 
-use hafen_protocol::client::ConsoleKind;
+use hafen_api::ConsoleKind;
 use rustix::fs::{FlockOperation, OFlags, flock};
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 

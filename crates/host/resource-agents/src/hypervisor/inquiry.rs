@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
+use hafen_api::{Event, Reply, Request};
 use hafen_client::{Client, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_operations::Inquiry;
-use hafen_protocol::client::{Event, Reply, Request};
 use hafen_setup::site::{self, errand};
 use hafen_setup::{Host, Paths, check, detection};
 use serde::Serialize;

@@ -3,10 +3,10 @@
 use std::fs;
 use std::process::Command;
 
+use hafen_api::ConsoleKind;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Document, Element};
 use hafen_operations::hypervisor::{Found, identities};
-use hafen_protocol::client::ConsoleKind;
 use hafen_vm_definition::{Followed, Guest, Hardware, Hypervisor, Scope, keeping_tpm_state};
 
 use super::client::{Client, Domain, SOCKET, XML_DEFINED, XML_LIVE, XML_MIGRATABLE};

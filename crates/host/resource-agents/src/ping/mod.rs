@@ -13,8 +13,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use hafen_api::{AttributeMode, Request};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
-use hafen_protocol::client::{AttributeMode, Request};
 
 use crate::PARAMETER;
 use crate::deadline::Deadline;

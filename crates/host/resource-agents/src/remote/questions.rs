@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use hafen_api::{Edit, Failure, NodeRight, Reply, Request, without_digests};
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element, PatchError, Patchset, catalogue, options};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Failure, NodeRight, Reply, Request, without_digests};
 use hafen_scheduler::bundles;
 use hafen_vm_config::secrets::masked_cib;
 
@@ -186,7 +186,7 @@ mod tests {
     }
 
     fn set(host: Option<&str>, name: &str) -> Request {
-        let mode = hafen_protocol::client::AttributeMode::Value;
+        let mode = hafen_api::AttributeMode::Value;
         Request::SetAttribute {
             host: host.map(str::to_owned),
             name: name.into(),
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn every_request_is_played_by_a_remote_node_and_a_container() {
-        let rows = include_str!("../../../../core/protocol/tests/rights.txt")
+        let rows = include_str!("../../../../core/api/tests/rights.txt")
             .lines()
             .filter(|line| !line.starts_with('#'));
         for (who, json) in rows.filter_map(|line| line.split_once(' ')) {

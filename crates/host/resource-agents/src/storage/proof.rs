@@ -8,8 +8,8 @@ use std::io::Read;
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use hafen_api::Request;
 use hafen_client::{Client, SOCKET_PATH};
-use hafen_protocol::client::Request;
 use hafen_setup::disk;
 
 use crate::deadline::Deadline;

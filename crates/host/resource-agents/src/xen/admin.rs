@@ -5,8 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use hafen_api::ConsoleKind;
 use hafen_operations::hypervisor::{Facts, Found};
-use hafen_protocol::client::ConsoleKind;
 use hafen_setup::Paths;
 use hafen_setup::migration::xen_autostart::{self, MOVED_ASIDE};
 use hafen_vm_config::XlConfig;

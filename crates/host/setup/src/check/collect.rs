@@ -4,9 +4,9 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::{Reply, Request, failed_devices};
 use hafen_cib::Cib;
 use hafen_client::{Client, ClientError};
-use hafen_protocol::client::{Reply, Request, failed_devices};
 use hafen_site_config::{Findings, Site};
 
 use super::{Answer, DaemonView, Situation};
@@ -262,7 +262,7 @@ fn daemon(host: &Host, drill: bool, situation: &mut Situation, tell: &mut dyn Fn
     situation.daemon = Some(view);
 }
 
-fn ask_devices(socket: &std::path::Path) -> Result<Vec<hafen_protocol::client::FenceCheck>, String> {
+fn ask_devices(socket: &std::path::Path) -> Result<Vec<hafen_api::FenceCheck>, String> {
     let request = Request::FenceDrill { host: None, real: false };
     let reply: Result<Reply, ClientError> =
         Client::connect(socket, DRILL_TIMEOUT).and_then(|mut client| client.request(request));

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::FenceCheck;
 use hafen_cib::Cib;
 use hafen_cib::checks::{self, Severity};
 use hafen_cib::views::FencingDevice;
-use hafen_protocol::client::FenceCheck;
 
 use super::{DaemonView, Level, Lines, Situation, Topic};
 use crate::corosync_conf::CorosyncConf;

@@ -15,9 +15,9 @@ mod rights;
 
 use std::collections::BTreeMap;
 
+use hafen_api::{FailedDevice, FenceCheck};
 use hafen_cib::Cib;
 use hafen_cib::views::Resource;
-use hafen_protocol::client::{FailedDevice, FenceCheck};
 use hafen_scheduler::explain::names;
 use hafen_scheduler::{Extent, protection};
 use serde::{Deserialize, Serialize};

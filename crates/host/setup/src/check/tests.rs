@@ -1,6 +1,6 @@
 //! Tests of the findings that given situations produce.
 
-use hafen_protocol::client::FenceCheck;
+use hafen_api::FenceCheck;
 
 use super::*;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::{Edit, Request};
 use hafen_cib::{Cib, Document};
 use hafen_client::{Client, ClientError};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Request};
 use hafen_protocol::remote::{Link, PORT_DEFAULT};
 use hafen_scheduler::joined::{self, Connection, JOINED};
 

@@ -4,7 +4,7 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use hafen_protocol::client::{Failure, Reply, Request};
+use hafen_api::{Failure, Reply, Request};
 use hafen_protocol::remote::Link;
 use serde::Serialize;
 

@@ -12,7 +12,7 @@ mod port;
 
 use std::path::PathBuf;
 
-use hafen_protocol::client::Request;
+use hafen_api::Request;
 use hafen_protocol::message::Execute;
 use serde::{Deserialize, Serialize};
 

@@ -5,10 +5,10 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_client::{Client, Waiting};
 use hafen_operations::{Cluster, Failure, HostMode, Transient};
-use hafen_protocol::client::StatusReport;
 use hafen_scheduler::Idle;
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
 

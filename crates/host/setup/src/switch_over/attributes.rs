@@ -4,9 +4,9 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::{AttributeMode, Request};
 use hafen_cib::Cib;
 use hafen_client::{Client, ClientError, Waiting};
-use hafen_protocol::client::{AttributeMode, Request};
 
 use super::TIMEOUT;
 use crate::{Host, SetupError};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use hafen_protocol::client::{HostReport, StatusReport};
+use hafen_api::{HostReport, StatusReport};
 use hafen_setup::comeback::{self, Place};
 use hafen_setup::corosync_conf::CorosyncConf;
 use hafen_setup::offer::{self, Outdated, Sender};

@@ -421,7 +421,7 @@ impl Player<'_> {
     fn last_events(&self) -> Vec<String> {
         let events = world::events_since(self.lab, self.noted_ms);
         let skipped = events.len().saturating_sub(EVENTS_SHOWN);
-        let line = |event: &hafen_protocol::client::Event| {
+        let line = |event: &hafen_api::Event| {
             format!(
                 "{} {:<8} {:<12} {} {} [{}]",
                 event.wall_ms, event.host, event.kind, event.subject, event.text, event.cause

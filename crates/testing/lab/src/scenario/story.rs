@@ -1,6 +1,6 @@
 //! Checks that the event logs contain the expected events (the story) in order. Other events may come between them.
 
-use hafen_protocol::client::Event;
+use hafen_api::Event;
 
 /// Returns the index of the first expected event that is missing.
 pub(super) fn missing(story: &[(String, String)], events: &[Event]) -> Option<usize> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use hafen_protocol::client::{Event, StatusReport};
+use hafen_api::{Event, StatusReport};
 
 use crate::heartbeat::History;
 use crate::{Lab, LabError, guests};

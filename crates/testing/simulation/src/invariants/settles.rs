@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::{ResourceReport, StatusReport};
 use hafen_cib::Cib;
 use hafen_node::Node;
 use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
-use hafen_protocol::client::{ResourceReport, StatusReport};
 
 use crate::agents::Agents;
 use crate::configuration::uname;

@@ -1,8 +1,8 @@
 //! Runs the checks of the invariants at the moments when they must hold.
 
+use hafen_api::{Request, StatusReport};
 use hafen_node::Input;
 use hafen_node::membership::Phase;
-use hafen_protocol::client::{Request, StatusReport};
 use hafen_protocol::{HostId, MemberId, ViewId};
 
 use super::{World, requests};

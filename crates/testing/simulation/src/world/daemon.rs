@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::{Event, Reply};
 use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
-use hafen_protocol::client::{Event, Reply};
 use hafen_protocol::sequencer::Input as NetworkInput;
 use hafen_protocol::{HostId, Incarnation, Machine, MemberId, Transmission};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::Request;
 use hafen_node::Input;
-use hafen_protocol::client::Request;
 use hafen_protocol::sequencer::{Input as NetworkInput, PerMille, Span};
 use hafen_protocol::{HostId, MemberId};
 

@@ -1,8 +1,9 @@
 //! Checks each fencing, from the node's order to the dispatcher's result.
 
+use hafen_api::ProofLevel;
 use hafen_node::replica::HostState;
 use hafen_node::{Input, Output};
-use hafen_protocol::message::{FenceResult, FenceStart, ProofLevel};
+use hafen_protocol::message::{FenceResult, FenceStart};
 use hafen_protocol::{HostId, MemberId};
 
 use super::World;

@@ -1,7 +1,7 @@
 //! The events of the simulation's event queue.
 
+use hafen_api::Advice;
 use hafen_node::api::{CopyCommand, CopyResult};
-use hafen_protocol::client::Advice;
 use hafen_protocol::message::OperationResult;
 use hafen_protocol::view::{RingId, ViewId};
 use hafen_protocol::{HostId, Incarnation, MemberId};

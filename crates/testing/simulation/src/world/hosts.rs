@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::Request;
 use hafen_node::Input;
-use hafen_protocol::client::Request;
 use hafen_protocol::{Delivery, HostId, MemberId};
 
 use super::{Happening, World, requests};

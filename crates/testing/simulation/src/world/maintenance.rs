@@ -1,8 +1,8 @@
 //! Actions of an administrator: maintenance mode, in which hosts are stopped while their resources keep running, cleanups, and
 //! clock steps.
 
+use hafen_api::{Edit, FailuresOf, Request};
 use hafen_node::Input;
-use hafen_protocol::client::{Edit, FailuresOf, Request};
 use hafen_protocol::{HostId, MemberId};
 
 use super::{Happening, World, requests};

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_protocol::client::{Advice, FenceCheck, Request, StatusReport};
+use hafen_api::{Advice, FenceCheck, Request, StatusReport};
 use hafen_protocol::sequencer::Input as NetworkInput;
 use hafen_protocol::{HostId, MemberId, Transmission};
 
@@ -251,7 +251,7 @@ impl World {
     /// Checks that every resource with an alarm really ran twice. Skipped in runs with lying agents or a mutant.
     pub(super) fn check_alarms(&mut self, report: &StatusReport) {
         let lie = self.options.faults.iter().any(|fault| fault.kind == FaultKind::LyingAgents);
-        let untrue = |alarm: &&hafen_protocol::message::Alarm| !self.ran_twice.contains(&alarm.resource);
+        let untrue = |alarm: &&hafen_api::Alarm| !self.ran_twice.contains(&alarm.resource);
         if lie || self.mutant.is_some() {
             return;
         }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::StatusReport;
 use hafen_protocol::HostId;
-use hafen_protocol::client::StatusReport;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
 

@@ -1,7 +1,7 @@
 //! `hafen fence add`.
 
+use hafen_api::{Edit, StatusReport};
 use hafen_cib::Cib;
-use hafen_protocol::client::{Edit, StatusReport};
 use hafen_setup::corosync_conf::NodeEntry;
 use hafen_setup::fencing::{self, Device};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_api::Edit;
 use hafen_cib::views::{Constraint, FencingDevice};
 use hafen_cib::{Cib, Patchset};
-use hafen_protocol::client::Edit;
 
 use super::super::secret;
 use super::super::vm::change as make;

@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hafen_api::FenceCheck;
 use hafen_cib::Cib;
 use hafen_operations::Drilled;
-use hafen_protocol::client::FenceCheck;
 use hafen_scheduler::{Fate, Forecast, ResourceForecast, forecast};
 
 use super::super::text::{confirm_to, span, wrapped};

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_protocol::client::{FenceOutcome, FenceRecord};
-use hafen_protocol::message::ProofLevel;
+use hafen_api::{FenceOutcome, FenceRecord, ProofLevel};
 use jiff::Timestamp;
 
 use super::super::text::{span, wrapped};
@@ -156,7 +155,7 @@ pub(super) fn render(record: &FenceRecord, unclean: &BTreeSet<String>) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hafen_protocol::message::FenceTry;
+    use hafen_api::FenceTry;
 
     #[test]
     fn a_fencing_tells_who_why_which_device_its_answer_the_proof_and_how_long() {

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::thread;
 
-use hafen_protocol::client::ConsoleKind;
+use hafen_api::ConsoleKind;
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 
 use super::{configuration, known};

@@ -6,7 +6,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use hafen_protocol::client::{Event, HostReport, Numbered, Reply, Request, ResourceReport, StatusReport};
+use hafen_api::{Event, HostReport, Numbered, Reply, Request, ResourceReport, StatusReport};
 
 pub(crate) const HOSTS: u32 = 32;
 pub(crate) const MACHINES: u32 = 1_000;

@@ -6,9 +6,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
+use hafen_api::Edit;
 use hafen_client::Client;
 use hafen_lab::Lab;
-use hafen_protocol::client::Edit;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};

@@ -79,8 +79,7 @@ pub(super) fn is_found_without_its_file() -> Option<()> {
     );
     until("the second resource has settled", || {
         let status = stand.status("host1");
-        let runs_on_host1 =
-            |one: &hafen_protocol::client::ResourceReport| one.hosts == ["host1"] && one.id == "twin";
+        let runs_on_host1 = |one: &hafen_api::ResourceReport| one.hosts == ["host1"] && one.id == "twin";
         status.warnings.concat().contains("the same VM may be running")
             || status.resources.iter().any(runs_on_host1)
     });

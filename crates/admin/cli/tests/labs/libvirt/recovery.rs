@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Instant;
 
+use hafen_api::Event;
 use hafen_lab::power::power_events;
 use hafen_lab::{Lab, LabSpec, NetSpec};
-use hafen_protocol::client::Event;
 
 use crate::stand::{Stand, until};
 use crate::support::{Place, can_hold_a_lab, events, hosts, shell, up, wall_ms};

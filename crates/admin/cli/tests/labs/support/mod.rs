@@ -73,7 +73,7 @@ pub(crate) fn wall_ms() -> u64 {
 }
 
 /// A host's events since a time.
-pub(crate) fn events(lab: &Lab, host: &str, since_ms: u64) -> Vec<hafen_protocol::client::Event> {
+pub(crate) fn events(lab: &Lab, host: &str, since_ms: u64) -> Vec<hafen_api::Event> {
     let client = lab.client(host, std::time::Duration::from_secs(60)).expect("a daemon");
     let all = client.events(Some(0), false).expect("events").map(|event| event.expect("an event"));
     all.filter(|event| event.wall_ms >= since_ms).collect()

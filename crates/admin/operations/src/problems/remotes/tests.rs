@@ -1,5 +1,5 @@
+use hafen_api::{GapExtent, ProtectionGap, ResourceReport, StatusReport, UNKNOWN};
 use hafen_cib::Cib;
-use hafen_protocol::client::{GapExtent, ProtectionGap, ResourceReport, StatusReport, UNKNOWN};
 
 use super::*;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use hafen_api::{Event, EventResult};
 use hafen_cib::Cib;
-use hafen_protocol::client::{Event, EventResult};
 use hafen_scheduler::{Whereabouts, whereabouts};
 
 use crate::crm_node::own_host;

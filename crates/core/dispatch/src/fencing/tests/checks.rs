@@ -1,7 +1,7 @@
 //! Queries and drills of fence devices, which switch nothing.
 
+use hafen_api::FenceCheck;
 use hafen_node::fence_devices::{CheckKind, DeviceCheck, DeviceKnowledge};
-use hafen_protocol::client::FenceCheck;
 
 use super::*;
 use crate::fencing::drill::{Drills, Todo, failures};

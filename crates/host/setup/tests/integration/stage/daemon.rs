@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 
-use hafen_protocol::client::{HostReport, Numbered, Reply, Request, StatusReport};
+use hafen_api::{HostReport, Numbered, Reply, Request, StatusReport};
 use hafen_setup::Host;
 use hafen_setup::corosync_conf::CorosyncConf;
 

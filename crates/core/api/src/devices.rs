@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::message::FenceTry;
+use super::FenceTry;
 
 /// A fence device that failed in the last fencing that needed it.
 #[derive(Debug, Clone, PartialEq, Eq)]

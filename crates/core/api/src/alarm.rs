@@ -1,6 +1,6 @@
-//! Alarms about resources that ran twice, and their acknowledgement by an operator.
+//! Alarms about resources that ran twice.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -63,19 +63,4 @@ impl Alarm {
         let (resource, summary, span) = (&self.resource, self.summary(), self.span(moment));
         format!("{summary}, {span}: check its disks, then `hafen alarm ack {resource}`")
     }
-}
-
-/// An operator's acknowledgement, which removes alarms or finished fencings from the status.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Acknowledgement {
-    /// The resources whose alarms are acknowledged.
-    #[serde(default)]
-    pub alarms: BTreeSet<String>,
-    /// The names of the hosts whose finished fencings are erased.
-    #[serde(default)]
-    pub fencings: BTreeSet<String>,
-    /// The operator, for the record.
-    pub origin: String,
-    /// Time of the acknowledgement, in milliseconds since the Unix epoch.
-    pub wall_ms: u64,
 }

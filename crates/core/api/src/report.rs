@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Advice;
-use crate::message::Alarm;
+use super::{Advice, Alarm};
 
 /// The state of the cluster as one daemon sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
