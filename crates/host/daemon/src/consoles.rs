@@ -3,7 +3,7 @@
 //! Agents offer consoles as sockets in a folder (`hafen_resource_agents::consoles`). Between hosts, the data goes over the peer port, or in a
 //! lab over a socket in the hosts' shared folder. Only the daemon that the client connects to checks its rights.
 //!
-//! A session with a host's hypervisor takes the same path, and ends at a helper process (`hafen_resource_agents::hypervisor`).
+//! A session with a host's hypervisor takes the same path, and ends at a helper process (`hafen_host_service`).
 
 use std::io;
 use std::os::fd::OwnedFd;

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_sys::Deadline;
 use rustix::fs::FlockOperation;
 
-use crate::deadline::Deadline;
-use crate::outcome::{AgentError, OcfCode};
 use crate::qemu::parameters::Parameters;
 
 /// Timeout of the test boot. With a working KVM it takes less than two seconds.

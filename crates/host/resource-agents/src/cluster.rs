@@ -7,14 +7,14 @@ use std::time::Duration;
 use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_client::{Client, SOCKET_PATH};
+use hafen_hypervisor::files::real;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::overlays;
 use hafen_operations::Cluster;
 use hafen_operations::hypervisor::Overlay;
 use hafen_site_config::Site;
 use hafen_vm_config::virtual_machines;
 use hafen_vm_definition::{Disk, DiskLog, Guest, Role};
-
-use crate::hypervisor::{overlays, real};
-use crate::outcome::{AgentError, OcfCode};
 
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -46,7 +46,7 @@ pub(crate) struct Agent<'a> {
 }
 
 /// Escapes text for an XML element's content or an attribute's value.
-pub(crate) fn escaped(text: &str) -> String {
+fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

@@ -9,7 +9,8 @@ use std::io::{self, Read};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::deadline::Deadline;
+use hafen_sys::Deadline;
+
 use crate::power_wire::{self, Answer, Request};
 use crate::values::parse_time;
 

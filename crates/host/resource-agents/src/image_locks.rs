@@ -5,9 +5,10 @@
 use std::thread;
 use std::time::Duration;
 
-use crate::deadline::Deadline;
+use hafen_hypervisor::outcome::AgentError;
+use hafen_sys::Deadline;
+
 use crate::operation::Operation;
-use crate::outcome::AgentError;
 
 /// The pause between two tries.
 const INTERVAL: Duration = Duration::from_secs(3);

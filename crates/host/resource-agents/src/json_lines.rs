@@ -4,10 +4,9 @@ use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
+use hafen_sys::Deadline;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::deadline::Deadline;
 
 /// The longest line, in bytes.
 const LINE_BYTES_LIMIT: usize = 256 * 1024;

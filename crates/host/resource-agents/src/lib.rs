@@ -9,22 +9,16 @@
 pub mod accel;
 mod cluster;
 pub mod consoles;
-pub mod deadline;
 pub mod description;
 pub mod fence_lab;
-pub mod hypervisor;
-mod identify;
 mod image_locks;
 mod json_lines;
 mod libvirt;
 mod monitor_scripts;
 pub mod operation;
-mod outcome;
 pub mod ping;
 pub mod power_wire;
-mod program;
 pub mod qemu;
-pub mod qmp;
 mod remote;
 mod shared_disks;
 mod storage;
@@ -36,13 +30,14 @@ mod xen;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+
 pub use libvirt::quick::quick_check;
-pub use outcome::{AgentError, OcfCode};
 
 /// Prefix of the environment variable of a resource parameter.
 pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 /// The agents by name, as `hafen ocf NAME ACTION` takes them.
-pub const AGENTS: [&str; 17] = [
+pub const AGENTS: [&str; 15] = [
     "dlm",
     "o2cb",
     "target",
@@ -54,13 +49,14 @@ pub const AGENTS: [&str; 17] = [
     storage::proof::NAME,
     "libvirt",
     "qemu",
-    "qemu-receiver",
     "ping",
     "fence_hafen_lab",
-    "kvm-works",
     "systemd",
     "xen",
 ];
+
+/// The commands of `hafen ocf` that serve `ocf:hafen:qemu`. They are no agents, and get no link.
+const QEMU_COMMANDS: [&str; 2] = ["qemu-receiver", "kvm-works"];
 
 /// The agents that a resource can use, as `ocf:hafen:NAME`.
 pub const RESOURCE_AGENTS: [&str; 11] =
@@ -139,7 +135,11 @@ pub fn main(name: &str, action: &str) -> i32 {
         _ => {
             let unknown = AgentError::new(
                 OcfCode::NotInstalled,
-                format!("no agent '{name}': there are {}", AGENTS.join(", ")),
+                format!(
+                    "no agent '{name}': there are {}, and the commands {}",
+                    AGENTS.join(", "),
+                    QEMU_COMMANDS.join(", ")
+                ),
             );
             unknown.report()
         }

@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use crate::deadline::Deadline;
-use crate::outcome::{AgentError, OcfCode};
-use crate::program;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::program;
+use hafen_sys::Deadline;
 
 /// Runs the scripts for a monitor. A script that cannot be started proves nothing about the VM, so the result is only "degraded".
 pub(crate) fn run(scripts: &[String], deadline: Deadline) -> Result<(), AgentError> {

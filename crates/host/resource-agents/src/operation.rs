@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_vm_config::{DEFINITION, SHUTDOWN_LIMIT};
 use hafen_vm_definition::Guest;
-
-use crate::outcome::{AgentError, OcfCode};
 
 /// Returns the VM's definition that the cluster sends with a start, if it stores one.
 pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, AgentError> {

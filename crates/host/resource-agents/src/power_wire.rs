@@ -11,11 +11,11 @@
 use std::io;
 use std::path::Path;
 
+use hafen_hypervisor::qmp::connect;
+use hafen_sys::Deadline;
 use serde::{Deserialize, Serialize};
 
-use crate::deadline::Deadline;
 use crate::json_lines;
-use crate::qmp::connect;
 
 /// A request to the switch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,13 +5,13 @@ mod questions;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
 use hafen_setup::remote::{Answer, Call, Line};
 use hafen_setup::{Host, Paths};
 
 use crate::PARAMETER;
-use crate::outcome::{AgentError, OcfCode};
 
 /// Timeout of one connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use hafen_api::{ResourceReport, StatusReport};
 use hafen_cib::Cib;
+use hafen_hypervisor::images::footprint;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_operations::is_unfit;
+use hafen_sys::Deadline;
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::{Disk, Role};
 
 use crate::cluster;
-use crate::deadline::Deadline;
-use crate::hypervisor::footprint;
-use crate::outcome::{AgentError, OcfCode};
 
 /// Timeout for resolving the paths of other VMs. Their storage may hang, which must not keep this VM down.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);

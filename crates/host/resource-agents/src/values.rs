@@ -3,12 +3,7 @@
 use std::time::Duration;
 
 use hafen_cib::values::{has_fraction, parse_duration_ms};
-
-use crate::outcome::{AgentError, OcfCode};
-
-pub(crate) fn configured(name: &str, value: &str, wanted: &str) -> AgentError {
-    AgentError::new(OcfCode::Configured, format!("parameter {name}='{value}': must be {wanted}"))
-}
+use hafen_hypervisor::outcome::{AgentError, configured};
 
 pub(crate) fn parse_boolean(name: &str, value: &str) -> Result<bool, AgentError> {
     hafen_cib::values::parse_boolean(value).ok_or_else(|| configured(name, value, "true or false"))

@@ -10,16 +10,16 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use hafen_hypervisor::files::definition;
+use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{Found, Step};
 use hafen_setup::SetupError;
 use hafen_setup::site::volumes::{self, POOLS_DIR};
+use hafen_sys::Deadline;
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::Guest;
 
-use crate::deadline::Deadline;
-use crate::hypervisor::definition;
 use crate::operation::Operation;
-use crate::outcome::AgentError;
 
 /// Timeout for changing the locks after an action. Hung storage must not make a stop fail.
 const AFTERWARDS: Duration = Duration::from_secs(20);

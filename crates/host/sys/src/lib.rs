@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod corosync;
+mod deadline;
 mod descriptor;
 mod files;
 mod hooks;
@@ -19,6 +20,7 @@ pub mod tickets;
 mod watchdog;
 
 pub use corosync::corosync_library_failure;
+pub use deadline::Deadline;
 pub use descriptor::ReadableDescriptor;
 pub use files::{close_umask, closed_folder, lock_file, private_file, write_private};
 pub use hooks::{Announcement, CommandHooks};

@@ -4,6 +4,8 @@
 //! fails it under `CI=true`, and otherwise records it for the closing count of `./dev test`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "support for tests of shells")]
 
+pub mod qmp;
+
 use std::fmt::Display;
 use std::io::Write;
 use std::os::unix::fs::MetadataExt;

@@ -17,8 +17,6 @@ pub(super) const GUEST_VARIABLE: &str = "HAFEN_GUEST";
 /// Default folder of the guest kernel.
 const GUEST_DEFAULT: &str = "target/guest";
 
-/// Entries of the agent table that are helper programs, and get no link as an agent.
-const NO_AGENTS: [&str; 2] = ["qemu-receiver", "kvm-works"];
 /// Legacy tool names that get a link in an installation, if this executable implements them.
 const APPLETS: [&str; 8] = [
     "attrd_updater",
@@ -156,8 +154,7 @@ fn init(layout: &Layout, connection: &Connection) -> anyhow::Result<()> {
 
 /// Returns the paths at which an installation has links to this executable.
 fn links() -> Vec<String> {
-    let agents = hafen_resource_agents::AGENTS.iter().filter(|agent| !NO_AGENTS.contains(agent));
-    let agents = agents.map(|agent| match agent.starts_with("fence_") {
+    let agents = hafen_resource_agents::AGENTS.iter().map(|agent| match agent.starts_with("fence_") {
         true => format!("/usr/sbin/{agent}"),
         false => format!("/usr/lib/ocf/resource.d/hafen/{agent}"),
     });

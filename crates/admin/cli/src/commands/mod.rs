@@ -91,7 +91,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Remote { port, bundle } => process::remote(port, bundle),
         Command::RingCheck => setup::ring_check(),
         Command::Executor(options) => process::executor(options),
-        Command::Hypervisor => Ok(hafen_resource_agents::hypervisor::serve().map(|()| ExitCode::SUCCESS)?),
+        Command::Hypervisor => Ok(hafen_host_service::serve().map(|()| ExitCode::SUCCESS)?),
         Command::InstallApplets { folder, with_crm } => process::install_applets(&folder, with_crm),
         Command::Completion { shell } => manual::completion(shell),
         Command::ManPages { folder } => manual::man_pages(&folder),

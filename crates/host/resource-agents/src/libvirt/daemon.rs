@@ -6,14 +6,12 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::mpsc;
 
+use hafen_hypervisor::libvirt::identity::STATE_DIR;
+use hafen_hypervisor::libvirt::qemu;
 use hafen_setup::Paths;
 use hafen_setup::services::{Service, Services};
-use hafen_sys::{PidFd, Signal};
+use hafen_sys::{Deadline, PidFd, Signal};
 use rustix::time::{ClockId, clock_gettime};
-
-use super::identity::STATE_DIR;
-use super::qemu;
-use crate::deadline::Deadline;
 
 const PID_FILE: &str = "/run/libvirtd.pid";
 /// Minimum time between two restarts.

@@ -6,26 +6,21 @@
 use std::time::Duration;
 
 use hafen_cib::Document;
+use hafen_hypervisor::libvirt::client::{Client, Domain};
+use hafen_hypervisor::libvirt::disks::OwnedFiles;
+use hafen_hypervisor::libvirt::identity::Identity;
+use hafen_hypervisor::libvirt::state::{Mark, Presence, State};
+use hafen_hypervisor::libvirt::wire::CallError;
+use hafen_hypervisor::libvirt::{Driver, qemu, xen};
+use hafen_hypervisor::outcome::AgentError;
+use hafen_sys::Deadline;
 
-use super::client::{Client, Domain};
-use super::disks::OwnedFiles;
-use super::identity::Identity;
-use super::parameters::{Driver, Parameters};
-use super::state::{Mark, Presence, State};
-use super::wire::CallError;
-use super::{daemon, naming, qemu, xen};
-use crate::deadline::Deadline;
+use super::parameters::Parameters;
+use super::{daemon, naming};
 use crate::operation::Operation;
-use crate::outcome::AgentError;
 
 /// Timeout after which libvirtd counts as hung. A third of the operation's timeout applies if that is less.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
-
-impl From<CallError> for AgentError {
-    fn from(error: CallError) -> Self {
-        Self::generic(error.to_string())
-    }
-}
 
 /// The result of inspecting a VM.
 pub(super) struct Sight {

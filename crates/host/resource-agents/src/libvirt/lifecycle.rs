@@ -7,15 +7,17 @@
 use std::thread;
 use std::time::Duration;
 
-use super::client::{Client, Domain};
+use hafen_hypervisor::libvirt::client::{Client, Domain};
+use hafen_hypervisor::libvirt::identity::{Definition, Identity};
+use hafen_hypervisor::libvirt::state::{Presence, State};
+use hafen_hypervisor::libvirt::{Driver, disks, qemu, xen};
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_sys::Deadline;
+
 use super::guest::{Guest, Sight};
-use super::identity::{Definition, Identity};
-use super::parameters::Driver;
-use super::state::{Presence, State};
-use super::{disks, naming, qemu, xen};
-use crate::deadline::Deadline;
+use super::naming;
+use super::settle::settle_disks;
 use crate::operation::stored_definition;
-use crate::outcome::{AgentError, OcfCode};
 use crate::{cluster, image_locks, monitor_scripts, shared_disks};
 
 /// Interval at which the power button is pressed again, since a guest that is still booting misses it.
@@ -102,7 +104,7 @@ pub(super) fn stop(guest: &mut Guest) -> Result<(), AgentError> {
     guest.deadline = Deadline::after(left.saturating_sub(report));
     let mut sight = guest.look()?;
     if sight.presence() == Presence::Owned {
-        disks::settle(guest);
+        settle_disks(guest);
     }
     let patience =
         latest.at_most(guest.operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(timeout)));

@@ -9,21 +9,23 @@ use std::net::IpAddr;
 use std::thread;
 use std::time::Duration;
 
+use hafen_hypervisor::libvirt::client::{self, Client, Domain, Route, XML_LIVE};
+use hafen_hypervisor::libvirt::disks::OwnedFiles;
+use hafen_hypervisor::libvirt::state::{Mark, Presence, State};
+use hafen_hypervisor::libvirt::wire::CallError;
+use hafen_hypervisor::libvirt::{Driver, qemu};
+use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{Found, Step};
 use hafen_setup::Paths;
 use hafen_setup::corosync_conf::CorosyncConf;
 use hafen_vm_definition::{Disk, Need};
 
-use super::client::{self, Client, Domain, Route, XML_LIVE};
-use super::disks::{self, OwnedFiles};
+use super::daemon;
 use super::guest::{Guest, Sight};
-use super::parameters::{Driver, Parameters};
-use super::state::{Mark, Presence, State};
+use super::parameters::Parameters;
+use super::settle::settle_disks;
 use super::transfer::{self, Ending};
-use super::wire::CallError;
-use super::{daemon, qemu};
 use crate::cluster;
-use crate::outcome::AgentError;
 
 /// The default number of connections for the memory. A single one is limited by the CPU core that encrypts it.
 const STREAMS: u32 = 4;
@@ -133,7 +135,7 @@ fn cancel_hindrances(
             eprintln!("WARNING: this host shuts down, so the block job of {} is cancelled", disk.target);
         }
     }
-    disks::settle(guest);
+    settle_disks(guest);
     for name in client.until(guest.soon()).forget_snapshots(domain)? {
         eprintln!("WARNING: this host shuts down, so libvirt forgets the snapshot {name}. Its data stays");
     }

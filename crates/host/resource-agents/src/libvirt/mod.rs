@@ -1,30 +1,23 @@
 //! The agent `ocf:hafen:libvirt`.
 
-pub(crate) mod admin;
-mod client;
 mod daemon;
-pub(crate) mod disks;
-pub(crate) mod foreign;
 mod guest;
-mod identity;
 mod lifecycle;
 mod migration;
 mod naming;
 pub(crate) mod parameters;
-mod qemu;
 pub(crate) mod quick;
-mod state;
+mod settle;
 mod transfer;
-mod wire;
-mod xen;
 
+use hafen_hypervisor::identify;
+use hafen_hypervisor::libvirt::foreign;
+use hafen_hypervisor::libvirt::identity::Definition;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::handover::Step;
 
-use crate::identify;
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
 use guest::Guest;
-use identity::Definition;
 use parameters::Parameters;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.

@@ -6,13 +6,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::identity::{Definition, Identity, STATE_DIR, Uuid};
-use super::parameters::{Driver, Parameters};
-use super::qemu;
-use crate::deadline::Deadline;
-use crate::identify;
-use crate::outcome::{AgentError, OcfCode};
-use crate::xen::xl::Xl;
+use hafen_hypervisor::identify;
+use hafen_hypervisor::libvirt::identity::{Definition, Identity, STATE_DIR, Uuid};
+use hafen_hypervisor::libvirt::{Driver, qemu};
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::xen::xl::Xl;
+use hafen_sys::Deadline;
+
+use super::parameters::Parameters;
 
 /// Returns the resource's domain. If it cannot be identified, the error names the candidates.
 pub(super) fn find(parameters: &Parameters, deadline: Deadline) -> Result<Identity, AgentError> {

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use hafen_hypervisor::libvirt::{Driver, QEMU_URI};
+use hafen_hypervisor::outcome::{AgentError, configured};
+
 use crate::PARAMETER;
 use crate::description::{Agent, Description, parameter};
-use crate::outcome::AgentError;
-use crate::values::{configured, parse_boolean, parse_number, parse_time};
-
-const QEMU_URI: &str = "qemu:///system";
+use crate::values::{parse_boolean, parse_number, parse_time};
 
 const DESCRIPTIONS: [Description; 12] = [
     parameter!(
@@ -133,22 +133,6 @@ pub(crate) fn metadata() -> String {
         actions: &ACTIONS,
     }
     .to_xml()
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Driver {
-    #[default]
-    Qemu,
-    Xen,
-}
-
-impl Driver {
-    pub(super) fn uri(self) -> &'static str {
-        match self {
-            Self::Qemu => QEMU_URI,
-            Self::Xen => "xen:///system",
-        }
-    }
 }
 
 #[derive(Debug, Default)]

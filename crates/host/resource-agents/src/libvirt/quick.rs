@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::client::Client;
-use super::identity::Identity;
-use super::parameters::{Driver, Parameters};
-use super::state::State;
+use hafen_hypervisor::libvirt::Driver;
+use hafen_hypervisor::libvirt::client::Client;
+use hafen_hypervisor::libvirt::identity::Identity;
+use hafen_hypervisor::libvirt::state::State;
+use hafen_sys::Deadline;
+
+use super::parameters::Parameters;
 use crate::PARAMETER;
-use crate::deadline::Deadline;
 
 /// Timeout of the fast path. After it, the full agent runs.
 const LIMIT: Duration = Duration::from_millis(500);

@@ -5,12 +5,12 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::client::{self, Client, Domain, Job, Route};
+use hafen_hypervisor::libvirt::client::{self, Client, Domain, Job, Route};
+use hafen_hypervisor::libvirt::wire::CallError;
+use hafen_hypervisor::libvirt::{Driver, qemu};
+use hafen_hypervisor::outcome::AgentError;
+
 use super::guest::Guest;
-use super::parameters::Driver;
-use super::qemu;
-use super::wire::CallError;
-use crate::outcome::AgentError;
 
 /// A transfer that sends nothing for this long has failed.
 const STALL_LIMIT: Duration = Duration::from_secs(60);

@@ -10,9 +10,8 @@ use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use hafen_sys::Deadline;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
-
-use crate::deadline::Deadline;
 
 /// Bytes of an echo before its payload.
 const HEADER_BYTES: usize = 8;

@@ -15,11 +15,11 @@ use std::time::Duration;
 
 use hafen_api::{AttributeMode, Request};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_sys::Deadline;
 
 use crate::PARAMETER;
-use crate::deadline::Deadline;
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
 use icmp::Patience;
 use parameters::Parameters;
 

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+
 use crate::values::parse_time;
 
 /// Limit of the entries of `host_list`, which are all pinged at once.

@@ -3,9 +3,10 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use hafen_hypervisor::qemu::instance::Instance;
+use hafen_hypervisor::qemu::{path_value, value};
 use rustix::fs::{CWD, Mode, OFlags};
 
-use super::instance::Instance;
 use super::parameters::Parameters;
 
 /// The way in which a VM comes to run on this host.
@@ -14,20 +15,6 @@ pub enum Arrival {
     Boot,
     /// QEMU waits for a live migration, and keeps the VM paused until it is resumed explicitly.
     Migration,
-}
-
-/// Escapes text for an option's value. QEMU reads a doubled comma as a literal one.
-fn value(text: &str) -> String {
-    text.replace(',', ",,")
-}
-
-fn path_value(path: &Path) -> String {
-    value(&path.to_string_lossy())
-}
-
-/// Returns the argument that distinguishes this instance's QEMU from every other process on this host.
-pub fn mark(instance: &Instance) -> String {
-    format!("unix:{},server=on,wait=off", path_value(&instance.control_socket()))
 }
 
 /// Returns a disk's cache mode. `auto` bypasses the host's cache if the file system has direct I/O, and is `writethrough`
@@ -82,7 +69,7 @@ pub fn arguments(
     push(&mut arguments, &["-cpu", cpu, "-smp", &parameters.cpus.to_string()]);
     push(&mut arguments, &["-m", &format!("{}M", parameters.memory_mib)]);
     // One QMP socket for actions and one for monitors: QEMU serves only one client at a time on each.
-    push(&mut arguments, &["-qmp", &mark(instance)]);
+    push(&mut arguments, &["-qmp", &instance.mark()]);
     let monitor = path_value(&instance.monitor_socket());
     push(&mut arguments, &["-qmp", &format!("unix:{monitor},server=on,wait=off")]);
     let files = [("-kernel", &parameters.kernel), ("-initrd", &parameters.initrd)];
@@ -133,7 +120,7 @@ mod tests {
             found.map(|(_, value)| (*value).to_owned())
         };
         let parameters = Parameters::from_variables(variable).expect("sound");
-        let instance = Instance::of(&parameters);
+        let instance = parameters.instance();
         let words = arguments(&instance, &parameters, "tcg", arrival);
         words.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
     }

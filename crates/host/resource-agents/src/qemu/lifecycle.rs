@@ -4,19 +4,19 @@ use std::path::PathBuf;
 use std::process::Child;
 use std::time::Duration;
 
-use hafen_sys::ProcessIdentity;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::qemu::instance::{Instance, Note, Sight, has_ended};
+use hafen_hypervisor::qmp::{Qmp, QmpError};
+use hafen_sys::{Deadline, ProcessIdentity};
 use hafen_vm_config::Pause;
 use hafen_vm_definition::{Disk, DiskLog};
 use serde_json::Value;
 
 use super::command::Arrival;
-use super::instance::{Instance, Launch, Note, Sight, has_ended};
+use super::launch::Launch;
 use super::migration::{self, Settlement};
 use super::parameters::Parameters;
-use crate::deadline::Deadline;
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
-use crate::qmp::{Qmp, QmpError};
 use crate::{accel, cluster, image_locks, shared_disks};
 
 /// Upper bound of a monitor's default timeout for QEMU.
@@ -71,7 +71,7 @@ fn unreachable(process: ProcessIdentity, error: &QmpError) -> AgentError {
 pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let limit = parameters.qmp_timeout.unwrap_or_else(|| operation.two_thirds().min(QMP_LIMIT));
     let deadline = Deadline::after(limit.max(Duration::from_millis(100)));
-    let instance = Instance::of(parameters);
+    let instance = parameters.instance();
     match instance.look(&instance.monitor_socket(), deadline)? {
         Sight::Absent => Ok(OcfCode::NotRunning),
         Sight::Unreachable(process, error) => Err(unreachable(process, &error)),
@@ -145,7 +145,7 @@ fn settle_sent_away(
 pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     parameters.check_files()?;
     let deadline = Deadline::after(operation.own_limit());
-    let instance = Instance::of(parameters);
+    let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;
     match instance.look(&instance.control_socket(), deadline)? {
         Sight::Absent => {}
@@ -169,7 +169,7 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
     let accel = accel::choose(parameters)?;
     let launch = Launch { parameters: parameters.clone(), accel };
     image_locks::when_unlocked(operation, deadline, || {
-        await_running(&instance, instance.launch(&launch, Arrival::Boot)?, deadline)
+        await_running(&instance, launch.start(&instance, Arrival::Boot)?, deadline)
     })?;
     Ok(OcfCode::Success)
 }
@@ -238,7 +238,7 @@ fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> R
 /// Stops the VM: first with the power button, then by force.
 pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
-    let instance = Instance::of(parameters);
+    let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;
     let look_limit = deadline.at_most(STOP_QMP_LIMIT);
     let process = match instance.look(&instance.control_socket(), look_limit)? {

@@ -12,18 +12,18 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use hafen_sys::ProcessIdentity;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::qemu::instance::{Arriving, Fate, Instance, Note, Outgoing, Sight, has_ended};
+use hafen_hypervisor::qmp::{Qmp, QmpError, connect};
+use hafen_sys::{Deadline, ProcessIdentity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::instance::{Arriving, Fate, Instance, Launch, Note, Outgoing, Sight, has_ended};
+use super::launch::Launch;
 use super::lifecycle::{Meaning, meaning};
 use super::parameters::Parameters;
-use crate::deadline::Deadline;
 use crate::json_lines;
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
-use crate::qmp::{Qmp, QmpError, connect};
 
 /// Timeout of a request to the receiver.
 const RECEIVER_LIMIT: Duration = Duration::from_secs(15);
@@ -103,7 +103,7 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Resu
         return Err(AgentError::new(OcfCode::Arguments, "no node to migrate to was named"));
     };
     let receiver = parameters.receiver(target)?;
-    let instance = Instance::of(parameters);
+    let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;
     let (process, mut qmp) = match instance.look(&instance.control_socket(), deadline.at_most(QMP_LIMIT))? {
         Sight::Seen(process, run_state, qmp)
@@ -330,7 +330,7 @@ fn ask(receiver: &Path, request: &Request, deadline: Deadline) -> io::Result<Ans
 /// Confirms on the target that the VM has arrived and runs.
 pub(crate) fn migrate_from(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
-    let instance = Instance::of(parameters);
+    let instance = parameters.instance();
     let source = operation.migrate_source.as_deref().unwrap_or("another node");
     let _lock = instance.lock(deadline)?;
     match instance.look(&instance.control_socket(), deadline.at_most(QMP_LIMIT))? {

@@ -1,19 +1,20 @@
 //! The agent `ocf:hafen:qemu`.
 
 pub mod command;
-pub(crate) mod foreign;
-pub mod instance;
+mod launch;
 mod lifecycle;
 pub mod metadata;
 mod migration;
 pub mod parameters;
 pub mod receiver;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::qemu::instance::Note;
+
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
 use crate::values::parse_time;
 use crate::{PARAMETER, consoles};
-use instance::{Instance, Launch, Note};
+use launch::Launch;
 use parameters::Parameters;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.
@@ -66,7 +67,7 @@ fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<O
     if let ("start" | "migrate_from" | "stop", Ok(resource)) =
         (action, std::env::var("OCF_RESOURCE_INSTANCE"))
     {
-        let instance = Instance::of(parameters);
+        let instance = parameters.instance();
         let launched = instance.note::<Launch>(Note::Launch);
         let offered = launched.map(|launched| command::consoles(&instance, &launched.parameters));
         if let Err(error) = consoles::offer(&resource, &offered.unwrap_or_default()) {

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode, configured};
+use hafen_hypervisor::qemu::STATE_DIR;
+use hafen_hypervisor::qemu::instance::Instance;
 use serde::{Deserialize, Serialize};
 
 use crate::description::{Description, parameter};
-use crate::outcome::{AgentError, OcfCode};
-use crate::values::{configured, parse_boolean, parse_number, parse_time};
+use crate::values::{parse_boolean, parse_number, parse_time};
 
-/// The default state folder of running VMs.
-pub const STATE_DIR: &str = "/run/hafen/qemu";
 /// The environment variable that overrides the state folder, also for the receiver.
 pub const STATE_DIR_VARIABLE: &str = "HAFEN_QEMU_STATE_DIR";
 /// Limit of the length of an instance's folder: the longest path of a Unix socket, minus the longest socket name in it.
@@ -215,6 +215,10 @@ pub struct Parameters {
 }
 
 impl Parameters {
+    pub fn instance(&self) -> Instance {
+        Instance::in_state_dir(&self.state_dir, &self.name)
+    }
+
     /// Reads the parameters from environment variables. `variable` gets a full name, such as `OCF_RESKEY_memory`.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Result<Self, AgentError> {
         let text = |name: &str| -> Option<String> {

@@ -15,18 +15,20 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::qemu::STATE_DIR;
+use hafen_hypervisor::qemu::instance::{Arriving, Fate, Instance, Note, Sight};
+use hafen_hypervisor::qmp::{Qmp, QmpError};
+use hafen_sys::Deadline;
 use rustix::fs::FlockOperation;
 use serde_json::{Value, json};
 
 use super::command::Arrival;
-use super::instance::{Arriving, Fate, Instance, Launch, Note, Sight};
+use super::launch::Launch;
 use super::lifecycle::{Meaning, meaning};
 use super::migration::{Answer, Request};
-use super::parameters::{STATE_DIR, STATE_DIR_VARIABLE};
-use crate::deadline::Deadline;
+use super::parameters::STATE_DIR_VARIABLE;
 use crate::json_lines;
-use crate::outcome::{AgentError, OcfCode};
-use crate::qmp::{Qmp, QmpError};
 
 /// Limit of concurrent connections. Further ones are closed.
 const CONNECTIONS_LIMIT: usize = 64;
@@ -146,7 +148,7 @@ impl Receiver {
 
     fn serve_migration(&self, stream: &mut UnixStream, token: &str, mut launch: Launch) {
         launch.parameters.state_dir.clone_from(&self.state_dir);
-        let instance = Instance::of(&launch.parameters);
+        let instance = launch.parameters.instance();
         let uri = match self.prepare(&instance, token, &launch) {
             Ok(uri) => uri,
             Err(error) => return reply(stream, &Answer::Error { detail: error.reason }),
@@ -196,7 +198,7 @@ impl Receiver {
             }
         }
         instance.write_note(Note::Arrival, &Arriving { token: token.into(), fate: Fate::Waiting })?;
-        let mut child = instance.launch(launch, Arrival::Migration)?;
+        let mut child = launch.start(instance, Arrival::Migration)?;
         // QEMU outlives this thread, and possibly this process. Reap it if it exits first.
         thread::spawn(move || child.wait());
         let waiting = self.await_waiting(instance, token, deadline);
@@ -335,7 +337,7 @@ fn resume_committed(instance: &Instance) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::qmp::tests::scripted;
+    use hafen_test_support::qmp::scripted;
 
     #[test]
     fn a_vm_that_may_have_run_is_never_given_back_to_its_source() {

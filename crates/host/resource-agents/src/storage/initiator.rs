@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_setup::site::glance;
 
 use super::Tools;
-use crate::outcome::{AgentError, OcfCode};
 
 /// Folder with a marker file for each target for which the agent is started.
 const MARKS_DIR: &str = "/run/hafen/initiators";

@@ -15,16 +15,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::program;
 use hafen_setup::corosync_conf::CorosyncConf;
 use hafen_setup::site::volumes::{POOLS_DIR, is_name};
 use hafen_setup::{Paths, surroundings};
-use hafen_sys::{CommandHooks, PidFd, Signal};
+use hafen_sys::{CommandHooks, Deadline, PidFd, Signal};
 
-use crate::deadline::Deadline;
 use crate::description::{Agent, Description, parameter};
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
-use crate::program;
 
 const LOCKSPACES: &str = "/sys/kernel/dlm";
 /// The file that selects OCFS2's cluster stack.

@@ -10,10 +10,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_api::Request;
 use hafen_client::{Client, SOCKET_PATH};
+use hafen_hypervisor::program;
 use hafen_setup::disk;
-
-use crate::deadline::Deadline;
-use crate::program;
+use hafen_sys::Deadline;
 
 pub(crate) const NAME: &str = "fence_hafen_dlm";
 /// The path at which the package installs this program.

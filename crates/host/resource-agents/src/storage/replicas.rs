@@ -4,13 +4,13 @@
 //! `fence-peer`, which reports the peer as outdated only if the cluster lets this host continue. Otherwise the copies would
 //! diverge, and one side's writes would be lost.
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_setup::site::drbd::{self, pool::Pool};
 use hafen_setup::site::volumes::is_name;
 use hafen_setup::{Host, Paths, SetupError};
 use hafen_site_config::drbd::Mirror;
 
 use crate::description::{Description, parameter};
-use crate::outcome::{AgentError, OcfCode};
 
 /// The name under which DRBD calls its handlers.
 pub(crate) const HANDLER: &str = "drbd-handler";

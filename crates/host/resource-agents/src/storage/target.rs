@@ -10,12 +10,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_setup::disk::sha256_hex;
 use hafen_site_config::Portal;
 
 use super::Tools;
 use crate::description::{Description, parameter};
-use crate::outcome::{AgentError, OcfCode};
 
 const ROOT: &str = "/sys/kernel/config/target";
 

@@ -4,13 +4,13 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use zbus::export::futures_core::Stream;
 use zbus::proxy::CacheProperties;
 use zbus::zvariant::OwnedObjectPath;
 
 use super::unit::{full_name, metadata, resource_name};
 use super::{Answer, drop_in};
-use crate::{AgentError, OcfCode};
 
 /// Polling interval for a unit in a transitional state, such as `activating`.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);

@@ -9,7 +9,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::{AgentError, OcfCode};
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+
 use bus::Systemd;
 
 /// The environment variable with the unit's name. For class `ocf` it has the agent's type.

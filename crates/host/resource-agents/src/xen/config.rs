@@ -7,9 +7,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use hafen_sys::Deadline;
 use hafen_vm_config::XlConfig;
-
-use crate::deadline::Deadline;
 
 const SIZE_LIMIT_BYTES: u64 = 1 << 20;
 /// Timeout for reading the file, whose storage may hang.

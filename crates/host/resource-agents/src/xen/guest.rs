@@ -7,56 +7,21 @@
 use std::thread;
 use std::time::Duration;
 
-use super::notes::{Note, Notes};
-use super::parameters::Parameters;
-use super::watchers::{self, Watcher};
-use super::xl::{Domain, Xl};
-use crate::deadline::Deadline;
-use crate::outcome::AgentError;
+use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::xen::names::base_name;
+use hafen_hypervisor::xen::notes::{Note, Notes};
+use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::watchers::{self, Watcher};
+use hafen_hypervisor::xen::xl::{Domain, Xl};
+use hafen_sys::Deadline;
 
-/// The suffix that `xl` appends to the name of the target's copy until the source has given the VM up.
-const INCOMING: &str = "--incoming";
-/// The suffix that `xl` appends to the name of the source's copy just before the hand-over.
-const MIGRATED_AWAY: &str = "--migratedaway";
+use super::parameters::Parameters;
+
 /// Polling interval for calls of `xl` that wait for a change.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Returns a domain's name without a migration suffix.
-pub(super) fn base_name(name: &str) -> &str {
-    name.strip_suffix(INCOMING).or_else(|| name.strip_suffix(MIGRATED_AWAY)).unwrap_or(name)
-}
-
 pub(super) fn pause(deadline: Deadline) {
     thread::sleep(deadline.left().min(LOOK_INTERVAL));
-}
-
-/// The state of a copy. If there are several copies, the one with the earliest variant counts.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum State {
-    /// Running, or paused by a user.
-    Running,
-    /// The source's copy at the end of a transfer.
-    Suspended,
-    /// Paused, and has never run here: it has arrived, or is being created.
-    Arrived,
-    /// Shut down, crashed or dying.
-    Ended,
-    /// Must never run: an incoming copy that was not handed over, so that the source may have resumed its own, or a paused
-    /// foreign copy.
-    Incoming,
-}
-
-impl State {
-    pub(super) fn of(domain: &Domain) -> Self {
-        let is_incoming = domain.name.ends_with(INCOMING);
-        match domain.flags {
-            _ if is_incoming && !domain.has_run => Self::Incoming,
-            [_, _, _, b's', b's', b'-'] => Self::Suspended,
-            [_, _, b'p', b'-', b'-', b'-'] if !domain.has_run => Self::Arrived,
-            [_, _, _, b'-', b'-', b'-'] => Self::Running,
-            _ => Self::Ended,
-        }
-    }
 }
 
 pub(super) struct Guest<'a> {

@@ -2,17 +2,21 @@
 
 use std::time::Duration;
 
+use hafen_hypervisor::files::definition;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::xen::names::parse_name;
+use hafen_hypervisor::xen::notes::Note;
+use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::xl::{self, Domain, Xl};
+use hafen_sys::Deadline;
+
 use super::config::Config;
-use super::guest::{Guest, State, pause};
-use super::notes::Note;
-use super::parameters::{Parameters, parse_name};
+use super::guest::{Guest, pause};
+use super::parameters::Parameters;
 use super::transfer::Transfer;
-use super::xl::{self, Domain, Xl};
 use super::{sessions, sizing};
-use crate::deadline::Deadline;
 use crate::operation::Operation;
-use crate::outcome::{AgentError, OcfCode};
-use crate::{cluster, hypervisor, monitor_scripts, shared_disks};
+use crate::{cluster, monitor_scripts, shared_disks};
 
 /// Interval at which the shutdown request is repeated, since a guest that is still booting misses it.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
@@ -47,7 +51,7 @@ pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) 
         Some((State::Running, _)) => guest.notes.remove(Note::Foreign)?,
         _ => {
             let defined = stored.as_deref().map_or_else(
-                || hypervisor::definition(&guest.parameters.xmfile),
+                || definition(&guest.parameters.xmfile),
                 |text| hafen_vm_definition::Guest::parse(text).ok(),
             );
             // `is_stored` is false below: only libvirt's definitions can record the user's choice between two files of a disk.

@@ -13,17 +13,19 @@
 //!
 //! After a failure in the first two rows `xl` resumes the source's copy. So `NAME--incoming` never counts as complete.
 
+use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::program;
+use hafen_hypervisor::xen::notes::Note;
+use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::xl::Domain;
 use hafen_protocol::handover::{Found, Step};
+use hafen_sys::Deadline;
 
-use super::guest::{Guest, State};
-use super::notes::Note;
+use super::guest::Guest;
 use super::transfer::Transfer;
-use super::xl::Domain;
 use super::{sessions, sizing, target};
-use crate::deadline::Deadline;
+use crate::cluster;
 use crate::operation::Operation;
-use crate::outcome::AgentError;
-use crate::{cluster, program};
 
 pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and cannot live-migrate PV guests. \
     'op migrate_to on-fail=restart' allows stop and start instead. Or make the guest PVH or HVM";

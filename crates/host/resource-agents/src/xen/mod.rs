@@ -1,32 +1,28 @@
 //! The agent `ocf:hafen:xen`, which runs a VM with Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
 
-pub(crate) mod admin;
 mod config;
-pub(crate) mod disks;
-pub(crate) mod foreign;
 mod guest;
 mod lifecycle;
 pub(crate) mod metadata;
 mod migration;
 mod naming;
-mod notes;
 pub(crate) mod parameters;
 mod sessions;
 mod sizing;
 mod target;
 mod transfer;
-mod watchers;
-pub(crate) mod xl;
 
+use hafen_hypervisor::files::definition;
+use hafen_hypervisor::identify;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::xen::notes::{Note, Notes};
+use hafen_hypervisor::xen::xl::Xl;
 use hafen_protocol::handover::Step;
+use hafen_sys::Deadline;
 
-use crate::deadline::Deadline;
 use crate::operation::{Operation, stored_definition};
-use crate::outcome::{AgentError, OcfCode};
 use guest::Guest;
-use notes::{Note, Notes};
 use parameters::Parameters;
-use xl::Xl;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
@@ -60,9 +56,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
             let is_probe = variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0");
             let found = lifecycle::monitor(&guest()?, is_probe)?;
             if is_probe {
-                crate::identify::report(
-                    crate::hypervisor::definition(&parameters.xmfile).and_then(|vm| vm.uuid),
-                );
+                identify::report(definition(&parameters.xmfile).and_then(|vm| vm.uuid));
             }
             return Ok(found.exit_status());
         }

@@ -3,14 +3,16 @@
 //! A probe may report "not running" only if it knows which domain to check, or if the host has no domain that could be the VM. A
 //! wrong guess lets the cluster start a second copy.
 
+use hafen_hypervisor::identify;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_hypervisor::xen::names::base_name;
+use hafen_hypervisor::xen::notes::{Note, Notes};
+use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::watchers::Watcher;
+use hafen_hypervisor::xen::xl::Xl;
+
 use super::config::Config;
-use super::guest::{State, base_name};
-use super::notes::{Note, Notes};
 use super::parameters::Parameters;
-use super::watchers::Watcher;
-use super::xl::Xl;
-use crate::identify;
-use crate::outcome::{AgentError, OcfCode};
 
 /// Returns the name of the resource's domain.
 pub(super) fn find(

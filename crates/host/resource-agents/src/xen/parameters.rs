@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::guest::base_name;
-use crate::PARAMETER;
-use crate::outcome::AgentError;
-use crate::values::{configured, parse_boolean, parse_number, parse_time};
+use hafen_hypervisor::outcome::{AgentError, configured};
+use hafen_hypervisor::xen::RESERVED_MIB;
+use hafen_hypervisor::xen::names::parse_name;
 
-pub(super) const RESERVED_MIB: u64 = 512;
+use crate::PARAMETER;
+use crate::values::{parse_boolean, parse_number, parse_time};
 
 /// The parsed parameters. The agent's metadata describes them.
 pub(crate) struct Parameters {
@@ -72,15 +72,4 @@ impl Parameters {
         };
         (parameters, reader.fault.map_or(Ok(()), Err))
     }
-}
-
-/// Validates that a name can be passed to `xl create`, and be recognised in `xl list`.
-pub(super) fn parse_name(parameter: &str, name: &str) -> Result<String, AgentError> {
-    if name.trim() != name || name.contains(|sign: char| sign.is_control() || "\"\\/".contains(sign)) {
-        return Err(configured(parameter, name, "a name without double quotes, slashes or spaces around it"));
-    }
-    if ["Domain-0", "(null)"].contains(&name) || base_name(name) != name {
-        return Err(configured(parameter, name, "a name that Xen does not use itself"));
-    }
-    Ok(name.to_owned())
 }

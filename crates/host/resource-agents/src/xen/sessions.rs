@@ -7,8 +7,9 @@
 use std::fs;
 use std::path::Path;
 
+use hafen_hypervisor::xen::xl::Domain;
+
 use super::guest::Guest;
-use super::xl::Domain;
 
 const CGROUPS: &str = "/sys/fs/cgroup";
 

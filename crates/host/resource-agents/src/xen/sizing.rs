@@ -1,9 +1,11 @@
 //! Implements `allow_mem_management` and `autoset_utilization_*`. Failures are only warnings, since the VM runs without them.
 
-use super::guest::{Guest, State};
-use super::xl::{Domain, Xl};
-use crate::outcome::AgentError;
-use crate::program::tool;
+use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::program::tool;
+use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::xl::{Domain, Xl};
+
+use super::guest::Guest;
 
 /// Minimum memory for a VM. Ballooning it further is likely to crash the guest.
 const SHARE_MINIMUM_MIB: u64 = 128;

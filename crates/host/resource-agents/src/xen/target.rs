@@ -2,12 +2,13 @@
 
 use std::process::Command;
 
+use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::program::{self, quoted};
+use hafen_hypervisor::xen::names::base_name;
+use hafen_hypervisor::xen::xl::{Domain, Info};
 use serde_json::Value;
 
-use super::guest::{Guest, base_name};
-use super::xl::{Domain, Info};
-use crate::outcome::AgentError;
-use crate::program::{self, quoted};
+use super::guest::Guest;
 
 /// With these options ssh never prompts, and detects a dead target. It does not share its connection, so that ends with the
 /// process.

@@ -7,15 +7,14 @@ use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use hafen_sys::{ProcessIdentity, Signal};
+use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::xen::notes::{Note, Notes};
+use hafen_hypervisor::xen::watchers;
+use hafen_hypervisor::xen::xl::Domain;
+use hafen_sys::{Deadline, ProcessIdentity, Signal};
 
 use super::guest::Guest;
-use super::notes::{Note, Notes};
 use super::target::Login;
-use super::watchers;
-use super::xl::Domain;
-use crate::deadline::Deadline;
-use crate::outcome::AgentError;
 
 /// The shell script around `xl`. It waits until the agent has recorded the process, and records a success even if the agent is
 /// gone by then.

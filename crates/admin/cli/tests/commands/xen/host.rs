@@ -6,7 +6,7 @@ use std::process::Command;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hafen_resource_agents::deadline::Deadline;
+use hafen_sys::Deadline;
 use tempfile::TempDir;
 
 pub(crate) const BIN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/commands/xen/bin");

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_resource_agents::qemu::instance::Instance;
+use hafen_hypervisor::qemu::instance::Instance;
 use hafen_sys::{ProcessIdentity, Signal, kill_process};
 
 /// Environment variable that makes the test binary run as an agent. Its value is `AGENT ACTION`.

@@ -3,9 +3,9 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use hafen_resource_agents::deadline::Deadline;
-use hafen_resource_agents::qemu::instance::Note;
-use hafen_resource_agents::qmp::Qmp;
+use hafen_hypervisor::qemu::instance::Note;
+use hafen_hypervisor::qmp::Qmp;
+use hafen_sys::Deadline;
 use hafen_sys::{Signal, kill_process};
 use hafen_vm_config::Pause;
 use serde_json::Value;

@@ -6,8 +6,8 @@ use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 use std::time::Duration;
 
-use hafen_resource_agents::deadline::Deadline;
-use hafen_resource_agents::qmp::Qmp;
+use hafen_hypervisor::qmp::Qmp;
+use hafen_sys::Deadline;
 use hafen_sys::{Signal, kill_process};
 use serde_json::{Value, json};
 

@@ -1,0 +1,270 @@
+//! The files that a helper session creates: disks, and marker files by which hosts detect that they share a folder.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufReader, Seek, SeekFrom};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use hafen_hypervisor::files::real;
+use hafen_hypervisor::images;
+use hafen_operations::hypervisor::NewFile;
+use hafen_setup::site::volumes::named;
+use hafen_vm_config::format_mib;
+use hafen_vm_definition::{Need, Role};
+use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
+use rustix::io::Errno;
+
+use crate::merge::Merge;
+use crate::volumes::{self, Active, NewVolume};
+
+const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
+const COPY_BYTES: usize = 1 << 20;
+
+/// A file that is removed when this is dropped.
+pub(crate) struct Scratch(pub(crate) PathBuf);
+
+impl Scratch {
+    /// Writes a private temporary file for a tool that reads only files. The text may contain a password.
+    pub(crate) fn with(text: &str) -> Result<Self, String> {
+        Self::in_folder(Path::new(SCRATCH_DIR), text)
+    }
+
+    fn in_folder(folder: &Path, text: &str) -> Result<Self, String> {
+        let scratch = Self(folder.join(std::process::id().to_string()));
+        hafen_sys::closed_folder(folder)
+            .and_then(|()| hafen_sys::write_private(&scratch.0, text.as_bytes()))
+            .map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
+        Ok(scratch)
+    }
+
+    fn create(path: &Path) -> io::Result<(Self, File)> {
+        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        Ok((Self(path.to_owned()), file))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// Returns the folder that gets the marker files for a path, or `None` for a device.
+pub(crate) fn marked_folder(real: &Path) -> Option<&Path> {
+    if real.is_dir() { Some(real) } else { real.parent().filter(|_| real.is_file()) }
+}
+
+pub(crate) fn remove(path: &str) -> Result<(), String> {
+    if let Some(volume) = named(path) {
+        return volumes::remove(&volume);
+    }
+    let removed = match fs::symlink_metadata(path) {
+        Ok(found) if !found.is_file() => Err(io::Error::other("it is not a regular file")),
+        _ => fs::remove_file(path),
+    };
+    removed.map_err(|error| format!("cannot delete {path}: {error}"))
+}
+
+#[derive(Default)]
+pub(crate) struct Files {
+    /// This host's marker file in each folder, or the error from creating it.
+    marks: BTreeMap<PathBuf, io::Result<Scratch>>,
+    made: Vec<Scratch>,
+    volumes: Vec<NewVolume>,
+}
+
+impl Files {
+    pub(crate) fn mark(&mut self, needs: &[Need], name: &str) -> Result<(), String> {
+        if !name.starts_with(".hafen-") || name.contains('/') {
+            return Err(format!("'{name}' is not the name of a mark"));
+        }
+        self.marks.clear();
+        for need in needs {
+            let Need::Path(role, path) = need else { continue };
+            let Some(image) = real(path).ok().filter(|_| role.is_written() || *role == Role::Base) else {
+                continue;
+            };
+            let layers = images::layers(&image, needs.contains(&Need::Qcow(path.clone())));
+            for folder in layers.iter().flat_map(images::Layer::files).filter_map(|file| marked_folder(file))
+            {
+                let mark = || Scratch::create(&folder.join(name)).map(|(mark, _)| mark);
+                self.marks.entry(folder.to_owned()).or_insert_with(mark);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn why_unmarked(&self, folder: &Path) -> Option<&io::Error> {
+        self.marks.get(folder)?.as_ref().err()
+    }
+
+    pub(crate) fn make(&mut self, wanted: &NewFile) -> Result<(), String> {
+        let path = &wanted.path;
+        let _original = wanted.original.as_deref().map(Active::of).transpose()?;
+        let merge = Merge::of(wanted).map_err(|why| format!("cannot make {path}: {why}"))?;
+        if let Some(volume) = named(path) {
+            return self
+                .make_volume(&volume, wanted, merge)
+                .map_err(|why| format!("cannot make {path}: {why}"));
+        }
+        let (scratch, file) = Scratch::create(path.as_ref()).map_err(|error| match error.kind() {
+            io::ErrorKind::AlreadyExists => {
+                format!("{path} exists already. Delete it, or choose another name")
+            }
+            _ => format!("cannot create {path}: {error}"),
+        })?;
+        let written = match merge {
+            Some(merge) => must_have_room(&file, merge.size.required).and_then(|()| merge.write()),
+            None => fill(&file, wanted),
+        };
+        let sync_folder = || Path::new(path).parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all());
+        let written = written.and_then(|()| file.sync_all()).and_then(|()| sync_folder());
+        written.map_err(|error| format!("cannot write {path}: {error}"))?;
+        self.made.push(scratch);
+        Ok(())
+    }
+
+    fn make_volume(
+        &mut self,
+        volume: &str,
+        wanted: &NewFile,
+        merge: Option<Merge<'_>>,
+    ) -> Result<(), String> {
+        let text = |error: io::Error| error.to_string();
+        let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(text)?;
+        let bytes =
+            original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0))).map_err(text)?;
+        let bytes = merge.as_ref().map_or(bytes, |merge| bytes.max(merge.size.fully_allocated));
+        let (new, _active) = NewVolume::create(volume, bytes.div_ceil(1 << 20))?;
+        if let Some(merge) = merge {
+            merge.write().map_err(text)?;
+        } else if let Some(mut original) = original {
+            let mut copy = OpenOptions::new().write(true).open(&wanted.path).map_err(text)?;
+            let copied = original
+                .rewind()
+                .and_then(|()| io::copy(&mut BufReader::with_capacity(COPY_BYTES, original), &mut copy));
+            copied.and_then(|_| copy.sync_all()).map_err(text)?;
+        }
+        self.volumes.push(new);
+        Ok(())
+    }
+
+    pub(crate) fn keep(&mut self) {
+        self.volumes.drain(..).for_each(std::mem::forget);
+        self.made.drain(..).for_each(std::mem::forget);
+    }
+}
+
+/// Fails if the file system has less than `bytes` free. Filling it would pause the VMs on it.
+fn must_have_room(file: &File, bytes: u64) -> io::Result<()> {
+    let room = fstatvfs(file)?;
+    let free = room.f_bavail.saturating_mul(room.f_frsize);
+    if free < bytes {
+        let [needed, free] = [bytes.div_ceil(1 << 20), free >> 20].map(format_mib);
+        return Err(io::Error::other(format!("it needs {needed}, and {free} are free")));
+    }
+    Ok(())
+}
+
+/// Allocates the space between two offsets, if the file system supports that.
+pub(crate) fn reserve(file: &File, from: u64, to: u64) -> io::Result<()> {
+    let bytes = to.saturating_sub(from);
+    must_have_room(file, bytes)?;
+    match if bytes > 0 { fallocate(file, FallocateFlags::empty(), from, bytes) } else { Ok(()) } {
+        Ok(()) | Err(Errno::OPNOTSUPP) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn unreadable(error: io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("its original cannot be read: {error}"))
+}
+
+/// Calls `take` with each block that is not all zeros, and its offset. Returns the total size of those blocks.
+fn data_blocks(original: &File, bytes: u64, take: impl Fn(&[u8], u64) -> io::Result<()>) -> io::Result<u64> {
+    let (mut block, zeros, mut total) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES], 0);
+    for at in (0..bytes).step_by(COPY_BYTES) {
+        let block = &mut block[..(bytes - at).min(COPY_BYTES as u64) as usize];
+        original.read_exact_at(block, at).map_err(unreadable)?;
+        if *block != zeros[..block.len()] {
+            take(block, at)?;
+            total += block.len() as u64;
+        }
+    }
+    Ok(total)
+}
+
+fn fill(file: &File, wanted: &NewFile) -> io::Result<()> {
+    let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(unreadable)?;
+    // A device has no length in its metadata.
+    let bytes = original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0)))?;
+    if !wanted.is_thin {
+        reserve(file, 0, bytes)?;
+    } else if let Some(original) = original.as_ref().filter(|_| must_have_room(file, bytes).is_err()) {
+        must_have_room(file, data_blocks(original, bytes, |_, _| Ok(()))?)?;
+    }
+    file.set_len(bytes)?;
+    original
+        .map_or(Ok(0), |original| data_blocks(&original, bytes, |block, at| file.write_all_at(block, at)))
+        .map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn new_file(path: &Path, mib: u64, original: Option<&Path>) -> NewFile {
+        let text = |path: &Path| path.display().to_string();
+        NewFile { path: text(path), mib, original: original.map(text), is_qcow2: false, is_thin: false }
+    }
+
+    #[test]
+    fn only_its_owner_can_read_a_scratch_file() {
+        use std::os::unix::fs::MetadataExt;
+
+        let folder = tempfile::tempdir().expect("a folder");
+        let scratch = Scratch::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
+        assert_eq!(fs::metadata(&scratch.0).expect("a file").mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn an_encrypted_backing_chain_is_not_cloned() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [top, base, copy] = ["top", "base", "copy"].map(|name| folder.path().join(name));
+        let image = |backing: &[u8], is_encrypted: bool| {
+            let mut head = vec![0; 512];
+            head[..8].copy_from_slice(b"QFI\xfb\0\0\0\x02");
+            head[15] = if backing.is_empty() { 0 } else { 128 };
+            head[19] = u8::try_from(backing.len()).expect("short");
+            head[35] = u8::from(is_encrypted);
+            head[128..128 + backing.len()].copy_from_slice(backing);
+            head
+        };
+        for is_top in [true, false] {
+            fs::write(&top, image(b"base", is_top)).expect("written");
+            fs::write(&base, image(b"", !is_top)).expect("written");
+            let wanted = NewFile { is_qcow2: true, ..new_file(&copy, 0, Some(&top)) };
+            let why = Files::default().make(&wanted).expect_err("refused");
+            assert!(why.contains("is encrypted") && !copy.exists(), "{why}");
+        }
+    }
+
+    #[test]
+    fn only_files_that_are_kept_outlive_the_session() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [original, copy, unkept] = ["a", "b", "c"].map(|name| folder.path().join(name));
+        let content = [vec![0; COPY_BYTES], b"end".to_vec()].concat();
+        fs::write(&original, &content).expect("written");
+        let mut files = Files::default();
+        files.make(&new_file(&copy, 0, Some(&original))).expect("copied");
+        files.keep();
+        assert!(files.make(&new_file(&copy, 1, None)).is_err_and(|why| why.contains("exists already")));
+        assert!(
+            files.make(&new_file(&unkept, u32::MAX.into(), None)).is_err_and(|why| why.contains("are free"))
+        );
+        files.make(&new_file(&unkept, 1, None)).expect("made");
+        drop(files);
+        assert!(fs::read(copy).expect("kept") == content && !unkept.exists());
+    }
+}

@@ -1,0 +1,91 @@
+//! Enlarges a disk of a running or stopped VM.
+
+use std::fs::{File, OpenOptions};
+use std::os::unix::fs::FileExt;
+use std::process::Command;
+
+use hafen_hypervisor::files::real;
+use hafen_hypervisor::libvirt::virsh;
+use hafen_hypervisor::program;
+use hafen_setup::site::volumes::named;
+use hafen_vm_definition::{Disk, Guest, Hypervisor};
+
+use crate::files::reserve;
+use crate::{deadline, running, volumes};
+
+/// Offset of the virtual disk size in a qcow2 header.
+const QCOW2_SIZE_OFFSET: u64 = 24;
+
+fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
+    guest
+        .disks
+        .iter()
+        .find(|disk| disk.target == target)
+        .ok_or_else(|| format!("{} has no disk {target}", guest.name))
+}
+
+/// Returns an image's path and format. The format comes from the definition, because a guest can write any header to a raw image.
+fn image(disk: &Disk) -> Result<(String, &'static str), String> {
+    let path = real(&disk.source).ok().filter(|path| path.is_file());
+    let path = path.ok_or_else(|| {
+        format!("{} is neither an image nor a volume of a pool. Enlarge it on its storage", disk.source)
+    })?;
+    let is_qcow2 = disk.format == "qcow2";
+    Ok((path.display().to_string(), if is_qcow2 { "qcow2" } else { "raw" }))
+}
+
+/// Returns a disk's size as the guest sees it.
+pub(crate) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
+    let disk = disk(guest, target)?;
+    if let Some(volume) = named(&disk.source) {
+        return volumes::size_mib(&volume);
+    }
+    let (path, format) = image(disk)?;
+    let bytes = File::open(&path).and_then(|file| {
+        let mut size = [0; 8];
+        match format {
+            "raw" => Ok(file.metadata()?.len()),
+            _ => file.read_exact_at(&mut size, QCOW2_SIZE_OFFSET).map(|()| u64::from_be_bytes(size)),
+        }
+    });
+    Ok(bytes.map_err(|error| format!("cannot read {path}: {error}"))?.div_ceil(1 << 20))
+}
+
+pub(crate) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> {
+    if mib < size_mib(guest, target)? {
+        return Err("a disk cannot shrink".to_owned());
+    }
+    let (disk, runs) = (disk(guest, target)?, running(guest)?.is_some());
+    let tell = |mib: u64| {
+        virsh(&["blockresize", "--domain", &guest.name, "--path", target, "--size", &format!("{mib}MiB")])
+            .map(drop)
+    };
+    let is_told = runs && guest.hypervisor == Hypervisor::Kvm;
+    if let Some(volume) = named(&disk.source) {
+        // Xen's backend detects the new size by itself.
+        return volumes::grow(&volume, mib)
+            .and_then(|()| if is_told { tell(volumes::size_mib(&volume)?) } else { Ok(()) });
+    }
+    let (path, format) = image(disk)?;
+    if runs && !is_told {
+        return Err("Xen cannot enlarge an image while its guest runs. Stop the guest first".to_owned());
+    }
+    if format == "raw" {
+        let enlarge = |file: File| {
+            reserve(&file, file.metadata()?.len(), mib << 20).and_then(|()| file.set_len(mib << 20))
+        };
+        OpenOptions::new()
+            .write(true)
+            .open(&path)
+            .and_then(enlarge)
+            .map_err(|error| format!("cannot enlarge {path}: {error}"))?;
+    } else if !is_told {
+        let resized = program::run(
+            Command::new("qemu-img").args(["resize", "-f", format, &path, &format!("{mib}M")]),
+            deadline(),
+        );
+        resized
+            .map_err(|why| format!("qemu-img, of the package qemu-utils, cannot enlarge {path}: {why}"))?;
+    }
+    if is_told { tell(mib) } else { Ok(()) }
+}

@@ -1,0 +1,204 @@
+//! Checks whether this host meets a VM's requirements (`Need`). An error text completes a sentence about the requirement: "the
+//! bridge br0 is missing".
+
+use std::fs;
+use std::io;
+use std::net::UdpSocket;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::Path;
+use std::process::Command;
+
+use hafen_cib::{Document, Element};
+use hafen_hypervisor::files::real;
+use hafen_hypervisor::libvirt::virsh;
+use hafen_hypervisor::{images, program};
+use hafen_operations::hypervisor::{INCOMPATIBLE_CPU, Offer, Part};
+use hafen_vm_config::{XlConfig, format_mib};
+use hafen_vm_definition::{Need, Role};
+
+use crate::files::{Files, Scratch, marked_folder};
+use crate::{deadline, hardware};
+
+/// The magic numbers of NFS, GFS2, OCFS2, AFS, SMB, CIFS, Ceph and GPFS.
+const SHARED_FILE_SYSTEMS: [u32; 8] =
+    [0x6969, 0x0116_1970, 0x7461_636f, 0x6b41_4653, 0x517b, 0xff53_4d42, 0x00c3_6400, 0x4750_4653];
+/// libvirtd's search path.
+const PROGRAM_FOLDERS: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"];
+const XL_CONF: &str = "/etc/xen/xl.conf";
+const MISSING: &str = "is missing";
+
+/// Checks one requirement. `all` has every requirement of the same request.
+pub(crate) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) -> Result<Offer, String> {
+    let lists =
+        |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
+    let (is_met, otherwise) = match need {
+        Need::Path(role, path) => {
+            let is_qcow = all.contains(&Need::Qcow(path.clone()));
+            return super::volumes::offer(path)
+                .unwrap_or_else(|| of_path(*role, path, is_qcow, marks, files));
+        }
+        Need::HostCpu => return Ok(hardware::cpu_offer()),
+        Need::Device(_) | Need::Qcow(_) => (true, ""),
+        Need::Bridge(name) => (has_link(name), MISSING),
+        Need::DefaultBridge => return default_bridge(),
+        Need::Network(name) => {
+            (lists(&["net-list", "--name"], &|line| line.trim() == name), "is not running")
+        }
+        Need::Secret(key) => (
+            lists(&["secret-list"], &|line| {
+                line.starts_with(&format!(" {key} ")) || line.trim_end().ends_with(key)
+            }),
+            MISSING,
+        ),
+        Need::Filter(name) => {
+            (lists(&["nwfilter-list"], &|line| line.split_whitespace().nth(1) == Some(name)), MISSING)
+        }
+        Need::Machine(kind, arch, machine) => {
+            (capabilities(kind, Some(arch), Some(machine)).is_some(), "is not available")
+        }
+        Need::Firmware { kind, arch, machine, is_secure } => (
+            capabilities(kind, arch.as_ref(), machine.as_ref())
+                .is_some_and(|all| has_uefi(all.root(), *is_secure)),
+            MISSING,
+        ),
+        Need::Cpu(kind, xml) => {
+            let file = Scratch::with(xml)?;
+            let words = ["hypervisor-cpu-compare", "--error", "--virttype", kind, &file.0.to_string_lossy()];
+            match virsh(&words) {
+                Ok(_) => (true, ""),
+                // Retry, to distinguish an incompatible CPU from a brief outage of libvirtd.
+                Err(_) if capabilities(kind, None, None).is_some() => {
+                    (virsh(&words).is_ok(), INCOMPATIBLE_CPU)
+                }
+                Err(_) => (false, "cannot be checked by libvirt"),
+            }
+        }
+        Need::Address(address) => (UdpSocket::bind((address.as_str(), 0)).is_ok(), MISSING),
+        Need::HugePages(size_kib, mib) => {
+            let reserved = hardware::huge_pages_mib(*size_kib);
+            let lack = || format!("has {}, and the VM needs {}", format_mib(reserved), format_mib(*mib));
+            return (reserved >= *mib).then(Offer::default).ok_or_else(lack);
+        }
+        Need::CpuNumber(number) => (hardware::has_cpu(*number)?, MISSING),
+        Need::NumaNode(number) => (hardware::has_numa_node(*number)?, MISSING),
+        Need::Program(name) => {
+            (PROGRAM_FOLDERS.iter().any(|folder| Path::new(folder).join(name).exists()), MISSING)
+        }
+        Need::TpmMigration => {
+            let answer =
+                program::run(Command::new("swtpm").args(["socket", "--print-capabilities"]), deadline());
+            (
+                answer.is_ok_and(|list| list.contains("\"cmdarg-migration\"")),
+                "cannot hand over a TPM in a live migration",
+            )
+        }
+        Need::XenHvm => (crate::xl::facts()?.is_some_and(|facts| facts.has_hardware), MISSING),
+    };
+    if is_met { Ok(Offer::default()) } else { Err(otherwise.to_owned()) }
+}
+
+fn has_link(name: &str) -> bool {
+    let all = fs::read_to_string("/proc/net/dev").unwrap_or_default();
+    all.lines().any(|line| line.split_once(':').is_some_and(|(one, _)| one.trim() == name))
+}
+
+fn default_bridge() -> Result<Offer, String> {
+    let conf = XlConfig::parse(&fs::read_to_string(XL_CONF).unwrap_or_default());
+    let name = conf.value("vif.default.bridge").or(conf.value("defaultbridge")).unwrap_or("xenbr0");
+    let is_routed = conf
+        .value("vif.default.script")
+        .is_some_and(|script| script.ends_with("vif-route") || script.ends_with("vif-nat"));
+    (is_routed || has_link(name)).then(Offer::default).ok_or_else(|| format!("({name}) {MISSING}"))
+}
+
+/// Returns libvirt's domain capabilities for this platform, or `None` if it is not available.
+fn capabilities(kind: &str, arch: Option<&String>, machine: Option<&String>) -> Option<Document> {
+    let mut words = vec!["domcapabilities", "--virttype", kind];
+    words.extend(
+        [("--arch", arch), ("--machine", machine)]
+            .into_iter()
+            .filter_map(|(flag, value)| Some([flag, value?]))
+            .flatten(),
+    );
+    Document::parse(&virsh(&words).ok()?).ok()
+}
+
+fn has_uefi(capabilities: Element<'_>, is_secure: bool) -> bool {
+    let offers = |name, value: &str| {
+        let lists = capabilities
+            .children_named("os")
+            .flat_map(Element::descendants)
+            .filter(|one| one.attribute("name") == Some(name));
+        lists.flat_map(Element::children).any(|one| one.text() == value)
+    };
+    offers("firmware", "efi") && (!is_secure || offers("secure", "yes"))
+}
+
+fn unusable(error: io::Error) -> String {
+    match error.kind() {
+        io::ErrorKind::NotFound => MISSING.to_owned(),
+        _ => format!("cannot be read ({error})"),
+    }
+}
+
+/// Returns the identity of the storage behind a path: the hosts' marker files in its folder, or the device's id.
+fn place(path: &Path, marks: &[String]) -> io::Result<String> {
+    let found = fs::metadata(path)?;
+    Ok(match marked_folder(path) {
+        Some(folder) => marks.iter().filter(|mark| folder.join(mark).exists()).cloned().collect(),
+        None => images::device_identity(found.rdev()),
+    })
+}
+
+/// Checks a disk's data file or backing file. A file that is only read gets a digest, because an identical copy on each host will
+/// do.
+fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String> {
+    let kind = if is_written { "data file" } else { "backing file" };
+    let failed = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => format!("lacks its {kind} {}", path.display()),
+        _ => format!("has the {kind} {}, which cannot be read ({error})", path.display()),
+    };
+    // Opening a pipe hangs, and opening a watchdog arms it.
+    let found = fs::metadata(path).map_err(failed)?;
+    if !found.is_file() && !found.file_type().is_block_device() {
+        return Err(format!("has the {kind} {}, which is neither a file nor a block device", path.display()));
+    }
+    let content = (!is_written).then(|| images::content_digest(path)).transpose().map_err(failed)?;
+    Ok(Part { path: path.display().to_string(), place: place(path, marks).map_err(failed)?, content })
+}
+
+fn of_path(role: Role, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
+    let real = real(path).map_err(unusable)?;
+    let found = fs::metadata(&real).map_err(unusable)?;
+    let mut offer = Offer { path: real.display().to_string(), ..Offer::default() };
+    match role {
+        Role::Iso | Role::File | Role::Base if found.is_dir() => return Err("is a folder".to_owned()),
+        Role::Uefi | Role::Tpm | Role::Folder | Role::OwnFolder if !found.is_dir() => {
+            return Err("is not a folder".to_owned());
+        }
+        Role::Iso | Role::File | Role::OwnFolder => return Ok(offer),
+        _ if !found.is_dir() && !found.is_file() && !found.file_type().is_block_device() => {
+            return Err("is neither a file nor a block device".to_owned());
+        }
+        _ => {}
+    }
+    for (depth, layer) in images::layers(&real, is_qcow).iter().enumerate() {
+        for file in layer.files().filter(|file| **file != real || role == Role::Base) {
+            offer.parts.push(part(file, depth == 0 && role == Role::Disk, marks)?);
+        }
+    }
+    if role == Role::Base {
+        return Ok(offer);
+    }
+    offer.identity = place(&real, marks).map_err(unusable)?;
+    let Some(folder) = marked_folder(&real) else { return Ok(Offer { format: "raw".to_owned(), ..offer }) };
+    if let Some(error) = files.why_unmarked(folder) {
+        return Err(format!("cannot be written ({error})"));
+    }
+    let kind = rustix::fs::statfs(&real).map_err(|error| unusable(error.into()))?.f_type;
+    Ok(Offer {
+        format: if found.is_dir() { "folder" } else { images::format(&real).map_err(unusable)? }.to_owned(),
+        looks_local: !SHARED_FILE_SYSTEMS.contains(&(kind as u32)),
+        ..offer
+    })
+}

@@ -1,0 +1,132 @@
+//! Creates, enlarges and removes the volumes of pools.
+
+use std::path::Path;
+
+use hafen_operations::hypervisor::Offer;
+use hafen_setup::SetupError;
+use hafen_setup::site::drbd::pool::Volume;
+use hafen_setup::site::volumes::{Lock, change, extend, is_pool, lvm, named, zero};
+use hafen_vm_config::format_mib;
+
+fn told<T>(outcome: Result<T, SetupError>) -> Result<T, String> {
+    outcome.map_err(|error| error.to_string())
+}
+
+fn run(words: &[&str]) -> Result<String, String> {
+    told(lvm(words)).map(|text| text.trim().to_owned())
+}
+
+fn mib(tool: &str, field: &str, of: &str) -> Result<u64, String> {
+    let bytes = run(&[tool, "--noheadings", "--nosuffix", "--units", "b", "-o", field, of])?;
+    bytes.parse().map(|bytes: u64| bytes >> 20).map_err(|_| format!("{tool} printed '{bytes}' as a size"))
+}
+
+fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
+    let group = match Volume::of(volume) {
+        Some(replicated) => told(replicated.pool())?.group,
+        None => volume.split('/').next().unwrap_or_default().to_owned(),
+    };
+    let free = mib("vgs", "vg_free", &group)?;
+    if free < needed {
+        Err(format!("the disk needs {}, and {group} has {} free", format_mib(needed), format_mib(free)))
+    } else {
+        Ok(())
+    }
+}
+
+/// Checks a pool or one of its volumes, which need not be active here. Returns `None` for any other path.
+pub(crate) fn offer(path: &str) -> Option<Result<Offer, String>> {
+    if path.strip_prefix("/dev/").is_some_and(is_pool) {
+        return Some(Ok(Offer::default()));
+    }
+    let volume = named(path)?;
+    let identity = match Volume::of(&volume) {
+        Some(replicated) => replicated.exists().then_some(volume),
+        None => run(&["lvs", "--noheadings", "-o", "lv_uuid", &volume]).ok(),
+    };
+    let identity = identity.ok_or_else(|| "is missing".to_owned());
+    Some(identity.map(|identity| Offer { identity, format: "raw".to_owned(), ..Offer::default() }))
+}
+
+/// A guard that keeps a volume active on this host, and deactivates it when dropped.
+pub(crate) struct Active(Option<String>);
+
+impl Active {
+    /// Activates a volume exclusively. Does nothing for other paths, or for a volume that is already active.
+    pub(crate) fn of(path: &str) -> Result<Self, String> {
+        let volume = named(path).filter(|_| !Path::new(path).exists());
+        told(change(Some(Lock::Exclusive), volume.as_slice()))?;
+        Ok(Self(volume))
+    }
+}
+
+impl Drop for Active {
+    fn drop(&mut self) {
+        let _ = change(None, self.0.as_slice());
+    }
+}
+
+/// A volume that is removed when this is dropped.
+pub(crate) struct NewVolume(String);
+
+impl NewVolume {
+    /// Creates a zeroed volume. It stays active until the returned [`Active`] is dropped.
+    pub(crate) fn create(volume: &str, size_mib: u64) -> Result<(Self, Active), String> {
+        if let Some(replicated) = Volume::of(volume) {
+            must_have_room(volume, size_mib)?;
+            told(replicated.create(size_mib))?;
+            let new = Self(volume.to_owned());
+            return Ok((new, Active::of(&format!("/dev/{volume}"))?));
+        }
+        let (group, name) = volume.split_once('/').unwrap_or_default();
+        if run(&["lvs", volume]).is_ok() {
+            return Err(format!("/dev/{volume} exists already. Delete it, or choose another name"));
+        }
+        must_have_room(volume, size_mib)?;
+        run(&[
+            "lvcreate",
+            "--yes",
+            "-aey",
+            "--wipesignatures",
+            "y",
+            "--size",
+            &format!("{size_mib}m"),
+            "--name",
+            name,
+            group,
+        ])?;
+        let new = Self(volume.to_owned());
+        let active = Active(Some(volume.to_owned()));
+        told(zero(volume))?;
+        Ok((new, active))
+    }
+}
+
+impl Drop for NewVolume {
+    fn drop(&mut self) {
+        let _ = remove(&self.0);
+    }
+}
+
+/// Removes a volume. Fails while it is open here, or active on another host.
+pub(crate) fn remove(volume: &str) -> Result<(), String> {
+    Volume::of(volume)
+        .map_or_else(|| run(&["lvremove", "--yes", volume]).map(drop), |replicated| told(replicated.remove()))
+}
+
+pub(crate) fn size_mib(volume: &str) -> Result<u64, String> {
+    Volume::of(volume).map_or_else(|| mib("lvs", "lv_size", volume), |replicated| told(replicated.size_mib()))
+}
+
+pub(crate) fn grow(volume: &str, to_mib: u64) -> Result<(), String> {
+    let more = to_mib.saturating_sub(size_mib(volume)?);
+    if more > 0 {
+        must_have_room(volume, more)?;
+        let _active = Active::of(&format!("/dev/{volume}"))?;
+        if let Some(replicated) = Volume::of(volume) {
+            return told(replicated.grow(to_mib));
+        }
+        told(extend(volume, to_mib))?;
+    }
+    Ok(())
+}
