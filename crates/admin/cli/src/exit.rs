@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use hafen_api::ErrorCode;
 use hafen_client::ClientError;
 use hafen_lab::LabError;
 use hafen_operations::Failure;
@@ -160,15 +161,19 @@ fn status_of(error: &anyhow::Error) -> u8 {
 
 fn of_client(error: &ClientError) -> u8 {
     match error.kind() {
-        "no-daemon" => match error {
+        ErrorCode::NoDaemon => match error {
             ClientError::Connect { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied => {
                 NO_PERMISSION
             }
             _ => UNAVAILABLE,
         },
-        "no-quorum" | "busy" | "timeout" | "no-coordinator" | "unknown-outcome" => TEMPORARY,
-        "permission" => NO_PERMISSION,
-        "invalid" | "not-found" | "exists" | "present" => DATA,
+        ErrorCode::NoQuorum
+        | ErrorCode::Busy
+        | ErrorCode::Timeout
+        | ErrorCode::NoCoordinator
+        | ErrorCode::UnknownOutcome => TEMPORARY,
+        ErrorCode::Permission => NO_PERMISSION,
+        ErrorCode::Invalid | ErrorCode::NotFound | ErrorCode::Exists | ErrorCode::Present => DATA,
         _ => SOFTWARE,
     }
 }

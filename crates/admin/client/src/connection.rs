@@ -5,7 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use hafen_api::{ChangeRecord, ConsoleKind, Edit, Event, Numbered, Reply, Request, StatusReport};
+use hafen_api::{ChangeRecord, ConsoleKind, Edit, ErrorCode, Event, Numbered, Reply, Request, StatusReport};
 
 use crate::{ClientError, LINE_BYTES_MAXIMUM, Waiting};
 
@@ -123,8 +123,8 @@ impl Client {
         while self.patient_until.is_some_and(|until| Instant::now() < until) {
             match self.ask(request.clone()) {
                 Err(error)
-                    if error.kind() == "no-coordinator"
-                        || may_repeat && error.kind() == "unknown-outcome" =>
+                    if error.kind() == ErrorCode::NoCoordinator
+                        || may_repeat && error.kind() == ErrorCode::UnknownOutcome =>
                 {
                     std::thread::sleep(RESTART_PAUSE);
                     self.reader = open(&self.path, self.patient_until)?;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use hafen_api::Failure;
+use hafen_api::{ErrorCode, Failure};
 
 /// An error of a request. Its message gives the cause, the location and the next step.
 #[derive(Debug, thiserror::Error)]
@@ -40,13 +40,13 @@ pub enum ClientError {
 
 impl ClientError {
     /// Returns a stable error code for programs. For a refusal, it is the daemon's code.
-    pub fn kind(&self) -> &str {
+    pub fn kind(&self) -> ErrorCode {
         match self {
-            Self::Connect { .. } => "no-daemon",
-            Self::Broken { .. } => "unknown-outcome",
-            Self::TimedOut { .. } => "timeout",
-            Self::Nonsense { .. } => "version",
-            Self::Refused(failure) => &failure.kind,
+            Self::Connect { .. } => ErrorCode::NoDaemon,
+            Self::Broken { .. } => ErrorCode::UnknownOutcome,
+            Self::TimedOut { .. } => ErrorCode::Timeout,
+            Self::Nonsense { .. } => ErrorCode::Version,
+            Self::Refused(failure) => failure.kind.clone(),
         }
     }
 }

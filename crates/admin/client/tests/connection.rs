@@ -46,7 +46,7 @@ fn say(stream: &mut UnixStream, number: u64, body: Reply) {
 
 fn event(number: u64) -> Event {
     let text = |word: &str| word.to_owned();
-    Event { number, host: text("host1"), kind: text("view"), text: text("x"), ..Event::default() }
+    Event { number, host: text("host1"), kind: "view".into(), text: text("x"), ..Event::default() }
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_refusal_says_what_to_do() {
     });
     let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
     let error = client.change(Vec::new(), false, "test").expect_err("refused");
-    assert_eq!(error.kind(), "no-quorum");
+    assert_eq!(error.kind().as_str(), "no-quorum");
     assert_eq!(error.to_string(), "1 of 3 hosts is here. Start more hosts");
 }
 
@@ -89,25 +89,25 @@ fn a_daemon_that_ends_leaves_the_outcome_open() {
     let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
     let error = client.cib(false).expect_err("broken");
     assert!(matches!(error, ClientError::Broken { .. }), "{error}");
-    assert_eq!(error.kind(), "unknown-outcome");
+    assert_eq!(error.kind().as_str(), "unknown-outcome");
 }
 
 #[test]
 fn silence_ends_after_the_time_limit() {
     let daemon = FakeDaemon::start(|_, _| {});
     let mut client = Client::connect(&daemon.path(), Duration::from_millis(50)).expect("connected");
-    assert_eq!(client.status().expect_err("silence").kind(), "timeout");
+    assert_eq!(client.status().expect_err("silence").kind().as_str(), "timeout");
 }
 
 #[test]
 fn nobody_there_is_told_from_nonsense() {
     let folder = tempfile::tempdir().expect("a folder");
     let error = Client::connect(&folder.path().join("daemon.sock"), PATIENCE).expect_err("nobody");
-    assert_eq!(error.kind(), "no-daemon");
+    assert_eq!(error.kind().as_str(), "no-daemon");
     assert!(error.to_string().contains("hafen lab up"), "{error}");
     let daemon = FakeDaemon::start(|stream, _| stream.write_all(b"{}\n").expect("the client listens"));
     let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
-    assert_eq!(client.status().expect_err("nonsense").kind(), "version");
+    assert_eq!(client.status().expect_err("nonsense").kind().as_str(), "version");
 }
 
 #[test]

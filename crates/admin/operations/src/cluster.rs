@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hafen_api::Edit;
+use hafen_api::{Edit, ErrorCode};
 use hafen_cib::acl::{self, User};
 use hafen_cib::text::{Packing, plain};
 use hafen_cib::{Cib, Patchset};
@@ -249,7 +249,7 @@ impl Cluster {
                             self.note = note;
                             return Ok(value);
                         }
-                        Err(error) if error.kind() == "changed" => {}
+                        Err(error) if error.kind() == ErrorCode::Changed => {}
                         Err(error) => return Err(Failure::from(error).into()),
                     }
                 }

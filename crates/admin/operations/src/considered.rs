@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::ChangeRecord;
+use hafen_api::{ChangeRecord, ErrorCode};
 use hafen_cib::Cib;
 use hafen_cib::merge::{Conflict, touched};
 use hafen_scheduler::playing::carried_out;
@@ -188,7 +188,9 @@ impl Cluster {
         let (records, present) = match is_past || is_undo {
             true => match self.records() {
                 // A user who may not read everything gets no information about others' changes.
-                Err(Failure::Daemon(error)) if !is_undo && error.kind() == "permission" => Default::default(),
+                Err(Failure::Daemon(error)) if !is_undo && error.kind() == ErrorCode::Permission => {
+                    Default::default()
+                }
                 read => read?,
             },
             false => Default::default(),

@@ -13,6 +13,7 @@ mod sizes;
 mod storage;
 mod ties;
 
+use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_scheduler::{Preview, preview};
@@ -158,7 +159,10 @@ impl Cluster {
             Ok(()) => {}
             // The commit may have taken effect, and then the VM needs its disks.
             Err(Failure::Daemon(error))
-                if !matches!(error.kind(), "no-quorum" | "invalid" | "permission") =>
+                if !matches!(
+                    error.kind(),
+                    ErrorCode::NoQuorum | ErrorCode::Invalid | ErrorCode::Permission
+                ) =>
             {
                 return Err(error.into());
             }

@@ -1,6 +1,6 @@
 //! Operations on hosts: standby, maintenance mode, transient attributes and shutdown.
 
-use hafen_api::{AttributeMode, Edit, Request};
+use hafen_api::{AttributeMode, Edit, ErrorCode, Request};
 use hafen_cib::values::parse_boolean;
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::bundles;
@@ -175,7 +175,7 @@ impl Cluster {
         loop {
             let status = match self.running()?.status() {
                 Ok(status) => status,
-                Err(error) if error.kind() == "timeout" => return Err(error.into()),
+                Err(error) if error.kind() == ErrorCode::Timeout => return Err(error.into()),
                 Err(_) => return Ok(()),
             };
             let own = status.hosts.iter().find(|host| host.name == status.host && host.is_member());

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{FailedOperation, FenceRecord, HostReport, RemoteReport, ResourceState, StatusReport};
+use hafen_api::{
+    ErrorCode, FailedOperation, FenceRecord, HostReport, NodeState, RemoteReport, ResourceState, StatusReport,
+};
 use hafen_cib::Cib;
 use hafen_scheduler::{Leftover, Whereabouts, leftovers, planned_on_return, whereabouts};
 
@@ -44,11 +46,11 @@ impl Cluster {
         let status = client.status()?;
         // A user who may not read the fencing history still sees everything else.
         let fencings = match client.fence_history(None) {
-            Err(error) if error.kind() == "permission" => Vec::new(),
+            Err(error) if error.kind() == ErrorCode::Permission => Vec::new(),
             answered => answered?,
         };
         let mut cib = match self.cib(true) {
-            Err(Failure::Daemon(error)) if error.kind() == "permission" => Cib::default(),
+            Err(Failure::Daemon(error)) if error.kind() == ErrorCode::Permission => Cib::default(),
             read => read?,
         };
         hafen_cib::upgrade::upgrade(&mut cib);
@@ -104,7 +106,10 @@ impl Picture {
     }
 
     fn absent_remotes(&self) -> impl Iterator<Item = &RemoteReport> {
-        self.status.remote_nodes.iter().filter(|node| matches!(node.state.as_str(), "unclean" | "offline"))
+        self.status
+            .remote_nodes
+            .iter()
+            .filter(|node| matches!(node.state, NodeState::Unclean | NodeState::Offline))
     }
 
     /// The absent remote node or guest node that a resource is the connection to.
@@ -193,7 +198,7 @@ impl Picture {
     }
 
     fn lost_hosts(&self) -> impl Iterator<Item = &str> {
-        let unclean = self.nodes().filter(|host| host.state == "unclean");
+        let unclean = self.nodes().filter(|host| host.state == NodeState::Unclean);
         unclean.map(|host| host.name.as_str())
     }
 
@@ -211,7 +216,7 @@ impl Picture {
     /// The state of a primitive. The instances of a clone share one.
     pub fn state_of(&self, resource: &Whereabouts) -> Option<ResourceState> {
         let state = self.states.get(&resource.name).or_else(|| self.states.get(&resource.history));
-        state.copied().filter(|_| resource.is_primitive)
+        state.cloned().filter(|_| resource.is_primitive)
     }
 
     /// The operation, fencing or pause that delays the start of a resource.
@@ -291,7 +296,8 @@ impl Picture {
         let is_lost = resource.hosts.iter().any(|host| unclean.contains(host));
         let is_off = matches!(resource.state, "Stopped");
         let in_clone = self.is_in_clone(resource);
-        let offline = self.absent_node_of(resource).filter(|node| node.state == "offline" && !has("blocked"));
+        let offline =
+            self.absent_node_of(resource).filter(|node| node.state == NodeState::Offline && !has("blocked"));
         match resource.state {
             // Connection failures are expected while a remote node is off. A guest node is off when its VM is.
             _ if offline.is_some_and(|node| node.machine.is_none()) && !has("disabled") => Condition::Warn,
@@ -325,17 +331,21 @@ pub(crate) fn is_fence_device(resource: &Whereabouts) -> bool {
 }
 
 pub fn condition_of_host(host: &HostReport) -> Condition {
-    match host.state.as_str() {
-        "unclean" | "daemon lost" => Condition::Wrong,
-        "offline" => Condition::Warn,
-        "joining" => Condition::Busy,
-        "online" if host.reason.is_empty() => Condition::Good,
-        "standby" | "maintenance" if host.reason.is_empty() => Condition::Idle,
+    match host.state {
+        NodeState::Unclean | NodeState::DaemonLost => Condition::Wrong,
+        NodeState::Offline => Condition::Warn,
+        NodeState::Joining => Condition::Busy,
+        NodeState::Online if host.reason.is_empty() => Condition::Good,
+        NodeState::Standby | NodeState::Maintenance if host.reason.is_empty() => Condition::Idle,
         _ => Condition::Warn,
     }
 }
 
 /// Returns the state of a host for display, in capitals if the host is broken.
 pub fn word_of_host(host: &HostReport) -> String {
-    if condition_of_host(host) == Condition::Wrong { host.state.to_uppercase() } else { host.state.clone() }
+    if condition_of_host(host) == Condition::Wrong {
+        host.state.as_str().to_uppercase()
+    } else {
+        host.state.to_string()
+    }
 }

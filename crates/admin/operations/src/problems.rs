@@ -6,7 +6,7 @@ mod hosts;
 pub(crate) mod remotes;
 mod resources;
 
-use hafen_api::{Advice, GapExtent, ProtectionGap, StatusReport};
+use hafen_api::{Advice, GapExtent, NodeState, ProtectionGap, StatusReport};
 use hafen_scheduler::Leftover;
 use serde::Serialize;
 
@@ -259,7 +259,8 @@ fn without_cluster(picture: &Picture) -> Option<Problem> {
     let problem = if let Some(lost) = &status.bus_lost {
         stuck("cut-off", format!("{} has lost contact with the other hosts", status.host), lost)
     } else if !status.quorate {
-        let unseen = status.hosts.iter().filter(|host| matches!(host.state.as_str(), "unclean" | "offline"));
+        let unseen =
+            status.hosts.iter().filter(|host| matches!(host.state, NodeState::Unclean | NodeState::Offline));
         let unseen: Vec<&str> = unseen.map(|host| host.name.as_str()).collect();
         let mut why = match unseen.as_slice() {
             [] => "a majority of hosts is missing".to_owned(),

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use hafen_api::StatusReport;
+use hafen_api::{ErrorCode, StatusReport};
 use hafen_cib::Cib;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_client::{Client, ClientError};
@@ -342,7 +342,14 @@ fn incomplete(remaining: &[String], all: &[Whereabouts], status: &StatusReport) 
 
 /// Whether a retry may succeed: the daemon is unreachable or busy, and has not refused the request.
 fn is_passing(failure: &Failure) -> bool {
-    const LASTING: [&str; 6] = ["permission", "no-quorum", "not-found", "exists", "invalid", "version"];
+    const LASTING: [ErrorCode; 6] = [
+        ErrorCode::Permission,
+        ErrorCode::NoQuorum,
+        ErrorCode::NotFound,
+        ErrorCode::Exists,
+        ErrorCode::Invalid,
+        ErrorCode::Version,
+    ];
     match failure {
         Failure::Daemon(error) => !LASTING.contains(&error.kind()),
         Failure::Overtaken => true,

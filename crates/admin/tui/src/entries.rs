@@ -1,13 +1,22 @@
 //! The panes for problems, fencings and events. Each is a list of entries with details.
 
+use hafen_api::EventKind;
 use hafen_operations::{Condition, fencing_details, fencing_words};
 use hafen_scheduler::TransitionKey;
 
 use crate::screen::{Pane, Screen};
 
 /// Kinds of events that are shown as errors.
-const WRONG: [&str; 8] =
-    ["alarm", "host-lost", "fence-failed", "disk-failed", "bus-lost", "plan-refused", "conflict", "overdue"];
+const WRONG: [EventKind; 8] = [
+    EventKind::Alarm,
+    EventKind::HostLost,
+    EventKind::FenceFailed,
+    EventKind::DiskFailed,
+    EventKind::BusLost,
+    EventKind::PlanRefused,
+    EventKind::Conflict,
+    EventKind::Overdue,
+];
 
 /// An entry of a pane: a headline and its details.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -64,7 +73,7 @@ impl Screen {
     /// Formats an event as one line.
     pub(crate) fn event_words(&self, at: usize) -> (Condition, String) {
         let Some(event) = self.events.get(at) else { return (Condition::Plain, String::new()) };
-        let look = if WRONG.contains(&event.kind.as_str()) { Condition::Wrong } else { Condition::Plain };
+        let look = if WRONG.contains(&event.kind) { Condition::Wrong } else { Condition::Plain };
         let subject = if event.subject.is_empty() { String::new() } else { format!("{}: ", event.subject) };
         let words = format!("{} {} {subject}{}", self.time_of_day(event.wall_ms), event.kind, event.text);
         (look, words)

@@ -1,5 +1,6 @@
 //! Handles key presses.
 
+use hafen_api::NodeState;
 use hafen_operations::{Act, Condition};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
@@ -192,7 +193,7 @@ impl Screen {
         let runs_on = |host: &str| its.iter().any(|one| one.hosts.iter().any(|on| on == host));
         // Offer the hosts where the resource does not run yet, online ones first.
         let mut hosts: Vec<_> = picture.nodes().filter(|host| !runs_on(&host.name)).collect();
-        hosts.sort_by_key(|host| host.state != "online");
+        hosts.sort_by_key(|host| host.state != NodeState::Online);
         let hosts: Vec<String> = hosts.into_iter().map(|host| host.name.clone()).collect();
         if hosts.is_empty() {
             self.notice = Some((Condition::Warn, format!("No other host is available for {resource}")));

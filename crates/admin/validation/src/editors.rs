@@ -37,13 +37,10 @@ pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
 /// Returns the findings of `commit` for a change: the errors, which need force, and the warnings.
 #[must_use]
 pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
-    let (found, known) = (Findings::of(before, after), wrong_values(before));
+    let (found, known) =
+        (Findings::with_force_hint(before, after, "apply it despite this error"), wrong_values(before));
     let wrong = wrong_values(after).into_iter().filter(|value| !known.contains(value));
-    let bare = |line: String| {
-        line.trim_start_matches("error: ")
-            .trim_start_matches("warning: ")
-            .replace("commit with force", "apply it despite this error")
-    };
+    let bare = |line: String| line.trim_start_matches("error: ").trim_start_matches("warning: ").to_owned();
     let known = of_devices(before);
     let warnings = found
         .warnings

@@ -24,12 +24,17 @@ pub struct Findings {
 impl Findings {
     /// Checks a change against the configuration's rules and the agents' metadata.
     pub fn of(before: &Cib, after: &Cib) -> Self {
+        Self::with_force_hint(before, after, "commit with force")
+    }
+
+    /// Like [`Self::of`], with the front end's own words for how to override an error.
+    pub(crate) fn with_force_hint(before: &Cib, after: &Cib, force_hint: &str) -> Self {
         let mut found = Self { errors: new_errors(before, after), warnings: Vec::new() };
         found
             .errors
             .extend(machines::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
         found.errors.extend(constraints::errors(before, after));
-        agents::check(before, after, &mut found);
+        agents::check(before, after, force_hint, &mut found);
         // New findings about names, values and references are only warnings.
         let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.mend);
         let known: BTreeSet<String> = checks::check_writing(before).iter().map(text).collect();

@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::connections::Connection;
 use crate::server::Console;
 
@@ -52,7 +52,7 @@ impl FromRequestParts<Arc<Console>> for User {
     type Rejection = Refused;
 
     async fn from_request_parts(parts: &mut Parts, console: &Arc<Console>) -> Result<Self, Refused> {
-        let refused = || Refused::new(StatusCode::UNAUTHORIZED, "log-in", "Log in first");
+        let refused = || Refused::new(StatusCode::UNAUTHORIZED, RefusalCode::LogIn, "Log in first");
         let token = token(&parts.headers).ok_or_else(refused)?;
         let name = console.sessions().user(token, Instant::now()).ok_or_else(refused)?;
         if let Some(connection) = parts.extensions.get::<Arc<Connection>>() {

@@ -4,11 +4,42 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use hafen_api::ErrorCode;
 use hafen_operations::{Disputed, Failure};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::outcome::Outcome;
+
+/// The class of an error reply, for programs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum RefusalCode {
+    Broken,
+    Busy,
+    Changed,
+    Conflict,
+    Errors,
+    #[default]
+    Invalid,
+    LogIn,
+    Malformed,
+    NoAnswer,
+    NoCheck,
+    NoQuorum,
+    NotFound,
+    OtherSite,
+    Outcome,
+    Permission,
+    Random,
+    Stops,
+    TooMany,
+    TooSlow,
+    Typed,
+    Websocket,
+    WouldLeave,
+    Wrong,
+}
 
 /// Why something was not done.
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -16,7 +47,8 @@ pub(crate) struct Refused {
     #[serde(skip)]
     pub(crate) status: u16,
     /// A stable word for programs.
-    pub(crate) kind: &'static str,
+    #[schema(value_type = String)]
+    pub(crate) kind: RefusalCode,
     /// What is wrong, in a sentence.
     pub(crate) message: String,
     /// The place in the list of the change that cannot be made.
@@ -60,17 +92,17 @@ impl From<Disputed> for ConflictView {
 }
 
 impl Refused {
-    pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl Into<String>) -> Self {
+    pub(crate) fn new(status: StatusCode, kind: RefusalCode, message: impl Into<String>) -> Self {
         Self { status: status.as_u16(), kind, message: message.into(), ..Self::default() }
     }
 
     pub(crate) fn look_again() -> Self {
         let text = "This would lead to something else now than what was looked at: look again";
-        Self::new(StatusCode::CONFLICT, "outcome", text)
+        Self::new(StatusCode::CONFLICT, RefusalCode::Outcome, text)
     }
 
     pub(crate) fn other_site() -> Self {
-        Self::new(StatusCode::FORBIDDEN, "other-site", "This request comes from another site")
+        Self::new(StatusCode::FORBIDDEN, RefusalCode::OtherSite, "This request comes from another site")
     }
 }
 
@@ -92,29 +124,31 @@ pub(crate) async fn as_json(response: Response) -> Response {
     }
     let text = axum::body::to_bytes(response.into_body(), TEXT_BYTES_MAXIMUM).await;
     let text = text.unwrap_or_else(|_| "The request is malformed".into());
-    Refused::new(status, "malformed", String::from_utf8_lossy(&text)).into_response()
+    Refused::new(status, RefusalCode::Malformed, String::from_utf8_lossy(&text)).into_response()
 }
 
 impl From<Failure> for Refused {
     fn from(failure: Failure) -> Self {
         let (status, kind) = match &failure {
             Failure::Daemon(error) => match error.kind() {
-                "permission" => (StatusCode::FORBIDDEN, "permission"),
-                "not-found" => (StatusCode::NOT_FOUND, "not-found"),
-                "invalid" | "exists" | "present" => (StatusCode::UNPROCESSABLE_ENTITY, "invalid"),
-                "changed" => (StatusCode::CONFLICT, "changed"),
-                "no-quorum" => (StatusCode::SERVICE_UNAVAILABLE, "no-quorum"),
-                _ => (StatusCode::SERVICE_UNAVAILABLE, "no-answer"),
+                ErrorCode::Permission => (StatusCode::FORBIDDEN, RefusalCode::Permission),
+                ErrorCode::NotFound => (StatusCode::NOT_FOUND, RefusalCode::NotFound),
+                ErrorCode::Invalid | ErrorCode::Exists | ErrorCode::Present => {
+                    (StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Invalid)
+                }
+                ErrorCode::Changed => (StatusCode::CONFLICT, RefusalCode::Changed),
+                ErrorCode::NoQuorum => (StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoQuorum),
+                _ => (StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoAnswer),
             },
-            Failure::NotPermitted => (StatusCode::FORBIDDEN, "permission"),
+            Failure::NotPermitted => (StatusCode::FORBIDDEN, RefusalCode::Permission),
             Failure::Overtaken | Failure::Outdated | Failure::Conflicts(_) => {
-                (StatusCode::CONFLICT, "changed")
+                (StatusCode::CONFLICT, RefusalCode::Changed)
             }
             Failure::NoSuchResource(_) | Failure::NoSuchHost(_) | Failure::NoSuchObject(_) => {
-                (StatusCode::NOT_FOUND, "not-found")
+                (StatusCode::NOT_FOUND, RefusalCode::NotFound)
             }
-            Failure::WouldLeave { .. } => (StatusCode::UNPROCESSABLE_ENTITY, "would-leave"),
-            _ => (StatusCode::UNPROCESSABLE_ENTITY, "invalid"),
+            Failure::WouldLeave { .. } => (StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::WouldLeave),
+            _ => (StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Invalid),
         };
         Self::new(status, kind, failure.to_string())
     }

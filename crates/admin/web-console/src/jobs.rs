@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::locked;
 
 /// Limit of concurrent jobs.
@@ -39,7 +39,7 @@ impl Jobs {
         let mut all = locked(&self.0);
         if all.values().filter(|(_, job)| job.succeeded.is_none()).count() >= RUNNING_MAXIMUM {
             let text = format!("{RUNNING_MAXIMUM} changes of machines are under way: wait for one of them");
-            return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, "busy", text));
+            return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, text));
         }
         let number = all.last_key_value().map_or(1, |(last, _)| last + 1);
         let ended =
@@ -82,7 +82,7 @@ mod tests {
                 .map(|_| end)
         };
         let running: Vec<_> = (0..RUNNING_MAXIMUM).map(|_| begin().expect("there is room")).collect();
-        assert_eq!(begin().expect_err("too many").kind, "busy");
+        assert_eq!(begin().expect_err("too many").kind, RefusalCode::Busy);
         assert!(
             jobs.get("ops1", 1).is_some_and(|job| job.succeeded.is_none()) && jobs.get("ops2", 1).is_none()
         );

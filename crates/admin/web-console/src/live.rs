@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use axum::body::Bytes;
-use hafen_api::{Event, Request};
+use hafen_api::{Event, EventKind, Request};
 use hafen_client::{Client, ClientError, Hangup};
 use hafen_operations::{Cluster, Failure};
 use serde::Serialize;
@@ -377,7 +377,7 @@ impl Watcher {
 
     /// Stores an event if pages list it. Returns whether it may change the snapshot.
     fn remember(&mut self, event: Event) -> bool {
-        let is_routine = event.kind == "result" && !is_told(&event);
+        let is_routine = event.kind == EventKind::Result && !is_told(&event);
         if is_told(&event) {
             if self.events.len() >= EVENTS_MAXIMUM {
                 self.events.pop_front();

@@ -9,11 +9,11 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use hafen_api::{ResourceState, StatusReport};
+use hafen_api::{NodeState, ResourceState, StatusReport};
 use tokio::sync::Mutex;
 
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::server::Console;
 
 /// Timeout for the daemon. It is short, because Prometheus scrapes again soon.
@@ -56,7 +56,11 @@ pub(crate) async fn metrics(
         }
         (None, Some(local)) => local.read(Arc::clone(&console)).await,
         (None, None) => {
-            return Err(Refused::new(StatusCode::UNAUTHORIZED, "log-in", "Log in to read the metrics"));
+            return Err(Refused::new(
+                StatusCode::UNAUTHORIZED,
+                RefusalCode::LogIn,
+                "Log in to read the metrics",
+            ));
         }
     };
     Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response())
@@ -98,12 +102,12 @@ fn text(status: Option<&StatusReport>) -> String {
     page.family(
         "hafen_host_online",
         "Whether a host is online.",
-        hosts().map(|(name, host)| (name, f64::from(u8::from(host.state == "online")))),
+        hosts().map(|(name, host)| (name, f64::from(u8::from(host.state == NodeState::Online)))),
     );
     page.family(
         "hafen_host_info",
         "The state of a host, as its label.",
-        hosts().map(|(name, host)| (format!("{name},state=\"{}\"", label(&host.state)), 1.0)),
+        hosts().map(|(name, host)| (format!("{name},state=\"{}\"", label(host.state.as_str())), 1.0)),
     );
     page.family(
         "hafen_host_cpu_ratio",
@@ -127,7 +131,7 @@ fn text(status: Option<&StatusReport>) -> String {
     page.family(
         "hafen_resource_info",
         "The state of a resource, as its label.",
-        resources().map(|(name, one)| (format!("{name},state=\"{}\"", one.resource_state().as_str()), 1.0)),
+        resources().map(|(name, one)| (format!("{name},state=\"{}\"", one.resource_state()), 1.0)),
     );
     let count = |count: usize| std::iter::once((String::new(), count as f64));
     page.family(
@@ -146,13 +150,13 @@ fn text(status: Option<&StatusReport>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hafen_api::{HostReport, ResourceReport, UNKNOWN};
+    use hafen_api::{HostReport, ResourceReport};
 
     use super::*;
 
     #[test]
     fn a_resource_on_a_lost_host_does_not_count_as_running() {
-        let resources = ["running", UNKNOWN].map(|state| ResourceReport {
+        let resources = ["running", "unknown"].map(|state| ResourceReport {
             id: state.into(),
             state: state.into(),
             hosts: vec!["host1".into()],

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::{Event, EventResult};
+use hafen_api::{Event, EventKind, EventResult};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -28,12 +28,22 @@ const PAST_MAXIMUM: usize = 100;
 pub(crate) fn is_told(event: &Event) -> bool {
     let is_routine = matches!(event.operation.as_deref(), Some("monitor" | "notify"));
     let has_failed = event.result == Some(EventResult::Failed);
-    match event.kind.as_str() {
-        "execute" | "plan" | "plan-ended" | "settled" | "copy" | "copied" | "executor" | "attribute" => false,
-        "coordinator" | "hosts" => false,
-        "load" => event.text.contains("high"),
-        kind if kind.starts_with("view") => false,
-        "result" => !is_routine || has_failed,
+    match event.kind {
+        EventKind::Execute
+        | EventKind::Plan
+        | EventKind::PlanEnded
+        | EventKind::Settled
+        | EventKind::Copy
+        | EventKind::Copied
+        | EventKind::Executor
+        | EventKind::Attribute => false,
+        EventKind::Coordinator | EventKind::Hosts => false,
+        EventKind::Load => event.is_about_high_load(),
+        EventKind::View
+        | EventKind::ViewChangeDuringJoin
+        | EventKind::ViewChangeDuringTerm
+        | EventKind::ViewChangeDuringTransfer => false,
+        EventKind::Result => !is_routine || has_failed,
         _ => true,
     }
 }
@@ -44,7 +54,7 @@ impl From<&Event> for PastView {
             number: event.number,
             wall_ms: event.wall_ms,
             host: event.host.clone(),
-            kind: event.kind.clone(),
+            kind: event.kind.to_string(),
             text: done(event).unwrap_or_else(|| event.text.clone()),
             // A transition key is of no use to a human reader.
             cause: if event.cause.split(':').count() == 4 { String::new() } else { event.cause.clone() },
@@ -58,7 +68,7 @@ impl From<&Event> for PastView {
 /// Describes a successful start, stop, migration step, promotion or demotion. `None` for any other event.
 fn done(event: &Event) -> Option<String> {
     let (resource, host) = (event.resource.as_ref()?, event.about_host.as_ref()?);
-    if event.kind != "result" || event.result != Some(EventResult::Ok) {
+    if event.kind != EventKind::Result || event.result != Some(EventResult::Ok) {
         return None;
     }
     let verb = match event.operation.as_deref()? {
@@ -83,7 +93,7 @@ pub(crate) fn recent<'e>(events: impl DoubleEndedIterator<Item = &'e Event>) -> 
     let mut moves: BTreeMap<&str, (&Event, bool)> = BTreeMap::new();
     for event in events.into_iter().rev() {
         let mut view = PastView::from(event);
-        if let Some(resource) = event.resource.as_deref().filter(|_| event.kind == "result") {
+        if let Some(resource) = event.resource.as_deref().filter(|_| event.kind == EventKind::Result) {
             let operation = event.operation.as_deref().filter(|_| event.result == Some(EventResult::Ok));
             match (operation, moves.remove(resource)) {
                 (Some("migrate_to"), _) => drop(moves.insert(resource, (event, false))),

@@ -25,7 +25,7 @@ pub(crate) fn remote_nodes(picture: &Picture) -> Vec<RemoteView> {
     let views = picture.status.remote_nodes.iter().zip(as_hosts).map(|(node, as_host)| RemoteView {
         name: node.name.clone(),
         condition: condition_of_host(as_host).into(),
-        state: node.state.clone(),
+        state: node.state.to_string(),
         reason: node.reason.clone(),
         host: node.host.clone(),
         machine: node.machine.clone(),

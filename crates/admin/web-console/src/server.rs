@@ -23,7 +23,7 @@ use tokio_rustls::TlsAcceptor;
 use tower_http::compression::CompressionLayer;
 
 use crate::access::{User, same_origin};
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::attempts::Attempts;
 use crate::body::read_to_the_end;
 use crate::connections::accept;
@@ -195,7 +195,9 @@ impl Console {
         user: &User,
         act: impl FnOnce(&Self) -> Result<T, Refused> + Send + 'static,
     ) -> Result<T, Refused> {
-        let busy = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "busy", "The console is busy: try again");
+        let busy = || {
+            Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, "The console is busy: try again")
+        };
         let place = async {
             let share = self.work_shares.of_user(&user.name).acquire_owned().await.ok()?;
             Some((share, Arc::clone(&self.work).acquire_owned().await.ok()?))
@@ -210,7 +212,9 @@ impl Console {
             awaited.upgrade().ok_or_else(busy)?;
             act(&console)
         });
-        let broken = |_| Refused::new(StatusCode::INTERNAL_SERVER_ERROR, "broken", "The console has failed");
+        let broken = |_| {
+            Refused::new(StatusCode::INTERNAL_SERVER_ERROR, RefusalCode::Broken, "The console has failed")
+        };
         done.await.map_err(broken)?
     }
 
@@ -339,7 +343,8 @@ fn router(console: &Arc<Console>) -> Router {
 async fn in_time(request: Request, next: Next) -> Response {
     match tokio::time::timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
-        Err(_) => Refused::new(StatusCode::GATEWAY_TIMEOUT, "too-slow", "That took too long").into_response(),
+        Err(_) => Refused::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, "That took too long")
+            .into_response(),
     }
 }
 

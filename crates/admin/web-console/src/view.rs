@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{Advice, Event, FenceOutcome};
+use hafen_api::{Advice, Event, FenceOutcome, NodeState};
 use hafen_cib::Cib;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
 use hafen_scheduler::capacity::{CPU, MEMORY};
@@ -192,9 +192,7 @@ impl View {
                 condition,
                 state: match condition == State::Busy && picture.is_restarting(found) {
                     true => "restarting".to_owned(),
-                    false => {
-                        report.map(|report| report.resource_state().as_str().to_owned()).unwrap_or_default()
-                    }
+                    false => report.map(|report| report.resource_state().to_string()).unwrap_or_default(),
                 },
                 reason: report.map(|report| report.reason.clone()).unwrap_or_default(),
                 hosts: found.hosts.clone(),
@@ -217,7 +215,7 @@ impl View {
             let view = HostView {
                 id: host.id,
                 condition: condition_of_host(host).into(),
-                state: host.state.clone(),
+                state: host.state.to_string(),
                 reason: host.reason.clone(),
                 coordinates: status.coordinator.as_ref() == Some(&host.name),
                 cpu_percent: host.cpu_percent,
@@ -285,7 +283,7 @@ fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: Sta
 
 /// Maps each resource to the host where it will start once the unclean hosts are confirmed off.
 fn next_hosts(picture: &Picture, cib: &Cib) -> BTreeMap<String, String> {
-    let unclean = picture.nodes().filter(|host| host.state == "unclean");
+    let unclean = picture.nodes().filter(|host| host.state == NodeState::Unclean);
     let lost: Vec<String> = unclean.map(|host| host.name.clone()).collect();
     // An isolated host cannot predict this.
     if lost.is_empty() || !picture.sees_all() {
@@ -334,7 +332,7 @@ fn rows(
     // Omit unreachable hosts: the quorum row lists them, and they may be healthy.
     let is_unseen = |one: &Problem| {
         let host = picture.status.hosts.iter().find(|host| Some(&host.name) == one.host.as_ref());
-        !picture.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == "offline")
+        !picture.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == NodeState::Offline)
     };
     let all = problems(picture, moment).into_iter().filter(|one| !is_unseen(one));
     let has_meatware =

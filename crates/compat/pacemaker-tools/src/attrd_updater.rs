@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_api::{AttributeMode, AttributeReport, Reply, Request};
+use hafen_api::{AttributeMode, AttributeReport, ErrorCode, Reply, Request};
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::xml::escaped_value;
 use hafen_client::{Client, ClientError};
@@ -97,7 +97,7 @@ fn update(
     given: &Given,
 ) -> Result<Printed, Failed> {
     let told = |name: Option<&str>, error: &ClientError| match error.kind() {
-        "no-daemon" => {
+        ErrorCode::NoDaemon => {
             let (name, value) = (name.unwrap_or("(null)"), value.as_deref().unwrap_or("(null)"));
             let text = format!("Could not update {name}={value}: Connection refused (111)");
             Failed::new(CrmExit::Disconnected, text)

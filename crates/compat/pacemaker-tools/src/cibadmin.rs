@@ -12,7 +12,7 @@ use hafen_operations::{conforms, would_start_twice};
 
 use super::guard;
 use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
-use super::output::{self, CrmExit, Failed, Printed};
+use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 pub(super) use operations::as_pacemaker_applies;
 use operations::{Change, Refusal, Renewed, Target};
@@ -88,7 +88,8 @@ pub(super) fn run(words: &[String]) -> ExitCode {
 
 /// Returns a failure in the wording of Pacemaker's CIB manager.
 fn call_failed(exit: CrmExit, reason: &str) -> Failed {
-    Failed { notes: vec![format!("Call failed: {reason}")], ..Failed::silent(exit) }
+    let cib_error = Some(Box::new(CibError::Call(reason.to_owned())));
+    Failed { notes: vec![format!("Call failed: {reason}")], cib_error, ..Failed::silent(exit) }
 }
 
 fn act(given: &Given) -> Result<Printed, Failed> {
@@ -166,10 +167,10 @@ fn called(mut failed: Failed, command: char) -> Failed {
         'u' => "cib_upgrade",
         _ => "cib_delete",
     };
-    for note in &mut failed.notes {
-        if let Some(reason) = note.strip_prefix("Call failed: ") {
-            *note = format!("Call {operation} failed: {reason}");
-        }
+    if let (Some(CibError::Call(reason)), Some(note)) =
+        (failed.cib_error.as_deref(), failed.notes.first_mut())
+    {
+        *note = format!("Call {operation} failed: {reason}");
     }
     failed
 }

@@ -75,7 +75,7 @@ fn interval_ms(given: &Given) -> u64 {
 
 /// Opens the CIB source. Errors are reported under the name `crm_attribute`.
 fn opened() -> Result<Source, Failed> {
-    Source::open().map_err(|failed| failed.of(crm_attribute::NAME))
+    Source::open().map_err(Failed::of_crm_attribute)
 }
 
 /// Returns the name of an operation's fail count attribute. Without an operation, returns the prefix that all of them share.
@@ -97,8 +97,7 @@ pub(super) fn count(
     let pattern = Regex::new(&format!("^{name}{rest}$"));
     let pattern = pattern.map_err(|error| Failed::new(CrmExit::Software, error.to_string()))?;
     let wanted = Wanted { host, name: None, pattern: Some(pattern), ..Wanted::new(Scope::Transient, "") };
-    let found =
-        crm_attribute::attributes(&wanted, source).map_err(|failed| failed.of(crm_attribute::NAME))?;
+    let found = crm_attribute::attributes(&wanted, source).map_err(Failed::of_crm_attribute)?;
     let counts = found.iter().filter_map(|count| Score::parse(&count.value));
     Ok(counts.fold(Score::new(0), |sum, count| sum + count))
 }

@@ -8,7 +8,7 @@ use std::io::IsTerminal;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
-use hafen_api::{FenceOutcome, FenceRecord, UNKNOWN};
+use hafen_api::{FenceOutcome, FenceRecord, ResourceState};
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_content;
 use hafen_pacemaker_formats::{MonitorView, Sections, leftovers_section};
@@ -293,7 +293,10 @@ fn draw(form: Form, asked: &Asked) -> Result<Printed, Failed> {
     if let Some(client) = source.daemon() {
         view.host = Some(own_host(client)?.name);
         let status = client.status().map_err(|error| output::failed_request("controller", &error))?;
-        let unknown = status.resources.into_iter().filter(|one| one.state == UNKNOWN && one.hosts.is_empty());
+        let unknown = status
+            .resources
+            .into_iter()
+            .filter(|one| one.state == ResourceState::Unknown && one.hosts.is_empty());
         view.unknown = unknown.map(|one| one.id).collect();
         let fencing =
             Sections::FENCING_FAILED.with(Sections::FENCING_PENDING).with(Sections::FENCING_SUCCEEDED);

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_api::{HostReport, Reply, Request};
+use hafen_api::{HostReport, NodeState, Reply, Request};
 use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
 use hafen_operations::Cluster;
@@ -118,7 +118,7 @@ fn from_status(command: char, client: &mut Client, printed: &mut Printed) -> Res
 
 /// Whether a host is a member of this partition.
 fn is_member(host: &HostReport) -> bool {
-    !matches!(host.state.as_str(), "offline" | "unclean" | "daemon lost")
+    !matches!(host.state, NodeState::Offline | NodeState::Unclean | NodeState::DaemonLost)
 }
 
 fn state(host: &HostReport) -> &'static str {

@@ -7,7 +7,7 @@ use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_cib::{Cib, Document, Element, FEATURE_SET, Patchset, SCHEMA};
 
 use super::options::{Given, Operand, OptionSpec, Spec, flag, valued};
-use super::output::{self, CrmExit, Failed, Printed};
+use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{self, Source};
 use super::{cibadmin, crm_diff};
 
@@ -150,9 +150,7 @@ pub(super) fn of_cluster() -> Result<Cib, Failed> {
 }
 
 fn unconnected(failed: Failed) -> Failed {
-    let text = failed.text.unwrap_or_default();
-    let reason = text.strip_prefix("Could not connect to the CIB: ").unwrap_or(&text);
-    Failed::new(failed.exit, format!("Could not connect to CIB: {reason}"))
+    Failed::new(failed.exit, format!("Could not connect to CIB: {}", failed.connect_reason()))
 }
 
 fn create(given: &Given, name: &str) -> Result<Printed, Failed> {
@@ -195,7 +193,10 @@ fn commit(given: &Given, name: &str) -> Result<Printed, Failed> {
     let mut source = Source::open_real().map_err(unconnected)?;
     let input = copy.document();
     cibadmin::replace(&mut source, SPEC.name, input, given.has('a')).map_err(|failed| {
-        let reason = failed.notes.last().map_or("", |note| note.trim_start_matches("Call failed: "));
+        let reason = match failed.cib_error.as_deref() {
+            Some(CibError::Call(reason)) => reason.as_str(),
+            _ => failed.notes.last().map_or("", String::as_str),
+        };
         let text = format!("Could not commit shadow instance '{name}' to the CIB: {reason}");
         Failed::new(failed.exit, text)
     })

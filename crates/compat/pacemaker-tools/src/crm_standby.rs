@@ -38,16 +38,18 @@ pub(super) fn run(words: &[String]) -> ExitCode {
 }
 
 fn act(given: &Given) -> Result<Printed, Failed> {
-    let source = &mut Source::open().map_err(by_attribute)?;
+    let source = &mut Source::open().map_err(Failed::of_crm_attribute)?;
     let wanted = |scope| Wanted {
         host: given.value(&['N', 'U']),
         ids: PairIds { set: None, pair: given.value(&['i']) },
         quiet: given.has('q') || given.has('Q'),
         ..Wanted::new(scope, "standby")
     };
-    let mut perform =
-        |wanted: &Wanted<'_>, deed| crm_attribute::perform(wanted, deed, source).map_err(by_attribute);
-    let scope = given.value(&['l']).map(crm_attribute::scope_named).transpose().map_err(by_attribute)?;
+    let mut perform = |wanted: &Wanted<'_>, deed| {
+        crm_attribute::perform(wanted, deed, source).map_err(Failed::of_crm_attribute)
+    };
+    let scope =
+        given.value(&['l']).map(crm_attribute::scope_named).transpose().map_err(Failed::of_crm_attribute)?;
     match (given.last(&['G', 'v', 'D']), scope) {
         (Some('v'), scope) => {
             let value = given.value(&['v']).unwrap_or_default();
@@ -68,9 +70,4 @@ fn act(given: &Given) -> Result<Printed, Failed> {
             outcome => outcome,
         },
     }
-}
-
-/// Reports a failure under the name of `crm_attribute`, which does the work.
-fn by_attribute(failed: Failed) -> Failed {
-    failed.of(crm_attribute::NAME)
 }

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_api::StatusReport;
+use hafen_api::{NodeState, StatusReport};
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_cib::xml::escaped_value;
@@ -83,13 +83,14 @@ fn coordinator(given: &Given, status: &StatusReport) -> Result<Printed, Failed> 
 fn host(name: &str, status: &StatusReport) -> Result<Printed, Failed> {
     let found = status.hosts.iter().find(|host| host.name == name);
     // A non-member cannot answer, so Pacemaker's tool would time out.
-    let alive = |state: &str| !matches!(state, "offline" | "unclean" | "daemon lost");
+    let alive =
+        |state: &NodeState| !matches!(state, NodeState::Offline | NodeState::Unclean | NodeState::DaemonLost);
     let Some(found) = found.filter(|host| alive(&host.state)) else {
         return Err(Failed::silent(CrmExit::Timeout));
     };
     let coordinates = status.coordinator.as_deref() == Some(name);
-    let state = match (found.state.as_str(), coordinates, &status.waiting_for) {
-        ("joining", ..) => "S_PENDING",
+    let state = match (&found.state, coordinates, &status.waiting_for) {
+        (NodeState::Joining, ..) => "S_PENDING",
         (_, false, _) => "S_NOT_DC",
         (_, true, None) => "S_IDLE",
         (_, true, Some(_)) => "S_TRANSITION_ENGINE",

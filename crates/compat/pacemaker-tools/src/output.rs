@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use hafen_api::ErrorCode;
 use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
 use hafen_operations::{Failure, read_plain};
@@ -131,19 +132,36 @@ pub(super) struct Failed {
     pub(super) notes: Vec<String>,
     /// Regular output that is printed despite the failure.
     pub(super) printed: Printed,
-    /// Name to use as the prefix, if another applet did the work.
-    pub(super) of: Option<&'static str>,
+    /// Whether `crm_attribute` did the work, so that its name is the prefix.
+    pub(super) is_of_crm_attribute: bool,
+    pub(super) cib_error: Option<Box<CibError>>,
+}
+
+/// An error of the CIB with its bare reason. Each of Pacemaker's tools has its own words before the reason.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum CibError {
+    /// The CIB cannot be opened. The failure's message reports this.
+    Connect(String),
+    /// The CIB refuses a call. The failure's first note reports this.
+    Call(String),
 }
 
 impl Failed {
     /// Creates a failure with an exit status and no message.
     pub(super) fn silent(exit: CrmExit) -> Self {
-        Self { text: None, exit, notes: Vec::new(), printed: Printed::default(), of: None }
+        Self {
+            text: None,
+            exit,
+            notes: Vec::new(),
+            printed: Printed::default(),
+            is_of_crm_attribute: false,
+            cib_error: None,
+        }
     }
 
-    /// Attributes the message to another applet.
-    pub(super) fn of(self, name: &'static str) -> Self {
-        Self { of: Some(name), ..self }
+    /// Attributes the message to `crm_attribute`.
+    pub(super) fn of_crm_attribute(self) -> Self {
+        Self { is_of_crm_attribute: true, ..self }
     }
 
     pub(super) fn new(exit: CrmExit, text: impl Into<String>) -> Self {
@@ -152,8 +170,17 @@ impl Failed {
 
     /// Returns the notes, followed by the prefixed message.
     pub(super) fn complaints(&self, applet: &str) -> Vec<String> {
-        let text = self.text.iter().map(|text| format!("{}: {text}", self.of.unwrap_or(applet)));
+        let applet = if self.is_of_crm_attribute { crate::crm_attribute::NAME } else { applet };
+        let text = self.text.iter().map(|text| format!("{applet}: {text}"));
         self.notes.iter().cloned().chain(text).collect()
+    }
+
+    /// Returns why the CIB cannot be opened, or else the whole message.
+    pub(super) fn connect_reason(&self) -> &str {
+        match self.cib_error.as_deref() {
+            Some(CibError::Connect(reason)) => reason,
+            _ => self.text.as_deref().unwrap_or_default(),
+        }
     }
 
     pub(super) fn usage(text: impl Into<String>) -> Self {
@@ -165,7 +192,7 @@ impl Failed {
 /// `attribute manager`).
 pub(super) fn failed_request(what: &str, error: &ClientError) -> Failed {
     let exit = match error.kind() {
-        "no-daemon" => {
+        ErrorCode::NoDaemon => {
             let reason = match error {
                 ClientError::Connect { source, .. }
                     if source.kind() == std::io::ErrorKind::PermissionDenied =>
@@ -176,14 +203,14 @@ pub(super) fn failed_request(what: &str, error: &ClientError) -> Failed {
             };
             return Failed::new(CrmExit::Disconnected, format!("Could not connect to {what}: {reason}"));
         }
-        "permission" => CrmExit::NoPermission,
-        "no-quorum" => CrmExit::NoQuorum,
-        "timeout" => CrmExit::Timeout,
-        "busy" | "no-coordinator" | "unknown-outcome" => CrmExit::Temporary,
-        "not-found" => CrmExit::NoSuchObject,
-        "exists" => CrmExit::Exists,
-        "invalid" => CrmExit::DataError,
-        "version" => CrmExit::Protocol,
+        ErrorCode::Permission => CrmExit::NoPermission,
+        ErrorCode::NoQuorum => CrmExit::NoQuorum,
+        ErrorCode::Timeout => CrmExit::Timeout,
+        ErrorCode::Busy | ErrorCode::NoCoordinator | ErrorCode::UnknownOutcome => CrmExit::Temporary,
+        ErrorCode::NotFound => CrmExit::NoSuchObject,
+        ErrorCode::Exists => CrmExit::Exists,
+        ErrorCode::Invalid => CrmExit::DataError,
+        ErrorCode::Version => CrmExit::Protocol,
         _ => CrmExit::Error,
     };
     Failed::new(exit, crate::advice::error_text(error))

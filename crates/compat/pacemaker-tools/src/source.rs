@@ -5,6 +5,7 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
 use hafen_client::{Client, ClientError};
@@ -12,7 +13,7 @@ use hafen_operations::{Cluster, Failure, Refusal, read_text, valid_cib};
 use hafen_scheduler::Options;
 
 use super::guard;
-use super::output::{self, CrmExit, Failed};
+use super::output::{self, CibError, CrmExit, Failed};
 
 /// Directory of shadow copies, unless `CIB_shadow_dir` overrides it.
 const SHADOW_FOLDER: &str = "/var/lib/pacemaker/cib";
@@ -198,18 +199,16 @@ fn denied() -> Failed {
 
 /// Pacemaker's message for a configuration that violates its schema.
 pub(super) const NOT_VALID: &str = "Update does not conform to the configured schema";
-/// Prefix of Pacemaker's message when the CIB cannot be opened.
-const NO_CIB: &str = "Could not connect to the CIB: ";
 
 fn no_cib(reason: &str, exit: CrmExit) -> Failed {
-    Failed::new(exit, format!("{NO_CIB}{reason}"))
+    let cib_error = Some(Box::new(CibError::Connect(reason.to_owned())));
+    Failed { cib_error, ..Failed::new(exit, format!("Could not connect to the CIB: {reason}")) }
 }
 
 /// Rewords a failure to open the CIB. Its message becomes a note. If `own` is given, the reason is repeated after that prefix.
 pub(super) fn not_opened(failed: Failed, own: Option<&str>) -> Failed {
+    let own = own.map(|own| format!("{own}: {}", failed.connect_reason()));
     let Some(text) = failed.text else { return failed };
-    let reason = text.strip_prefix(NO_CIB).unwrap_or(&text);
-    let own = own.map(|own| format!("{own}: {reason}"));
     let notes = failed.notes.into_iter().chain([text]).collect();
     Failed { text: own, notes, ..Failed::silent(failed.exit) }
 }
@@ -217,8 +216,8 @@ pub(super) fn not_opened(failed: Failed, own: Option<&str>) -> Failed {
 fn of_client(error: &ClientError) -> Failed {
     match error.kind() {
         // The daemon's error has the details.
-        "permission" => Failed { notes: vec![error.to_string()], ..denied() },
-        "no-daemon" => no_cib("Transport endpoint is not connected", CrmExit::Disconnected),
+        ErrorCode::Permission => Failed { notes: vec![error.to_string()], ..denied() },
+        ErrorCode::NoDaemon => no_cib("Transport endpoint is not connected", CrmExit::Disconnected),
         _ => output::failed_request("the CIB", error),
     }
 }

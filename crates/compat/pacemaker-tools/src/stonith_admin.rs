@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_agent_runner::{AgentClass, AgentName, AgentPaths, Agents, FenceInvocation, OcfExitCode, OpStatus};
-use hafen_api::{FenceOutcome, FenceRecord};
+use hafen_api::{ErrorCode, FenceOutcome, FenceRecord};
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
@@ -150,7 +150,7 @@ fn fence(given: &Given, host: &str, action: &str) -> Result<Printed, Failed> {
     let mut client = connected()?;
     let failed = |error| output::failed_request("fencer", &error);
     let history = client.fence_history(Some(host)).map_err(|error| match error.kind() {
-        "not-found" => could_not(host, how, CrmExit::NoSuchObject, "No such device"),
+        ErrorCode::NotFound => could_not(host, how, CrmExit::NoSuchObject, "No such device"),
         _ => failed(error),
     })?;
     if tolerance > 0 && history.iter().any(|record| is_as_good(record, action, tolerance)) {
@@ -197,7 +197,7 @@ fn records(host: &str) -> Result<Vec<FenceRecord>, Failed> {
     match connected()?.fence_history(host) {
         Ok(records) => Ok(records),
         // Pacemaker returns an empty history for an unknown host.
-        Err(error) if error.kind() == "not-found" => Ok(Vec::new()),
+        Err(error) if error.kind() == ErrorCode::NotFound => Ok(Vec::new()),
         Err(error) => Err(output::failed_request("fencer", &error)),
     }
 }
@@ -289,7 +289,7 @@ fn devices() -> Result<Printed, Failed> {
 /// Runs a fence drill, and returns the (device, target) pairs whose check succeeded.
 fn pairs(host: Option<&str>) -> Result<Vec<(String, String)>, Failed> {
     let checks = connected()?.fence_drill(host).map_err(|error| match error.kind() {
-        "not-found" => Failed::new(CrmExit::NoSuchObject, "No such device"),
+        ErrorCode::NotFound => Failed::new(CrmExit::NoSuchObject, "No such device"),
         _ => output::failed_request("fencer", &error),
     })?;
     let able = checks.into_iter().filter(|check| check.succeeded);

@@ -3,7 +3,7 @@
 use hafen_cib::xml::{Document, Element, NodeId};
 use hafen_cib::{Cib, PatchError, Patchset};
 
-use super::{Edit, Failure};
+use super::{Edit, ErrorCode, Failure};
 
 /// Returns a copy of the configuration with the edits applied in order.
 pub fn edited(cib: &Cib, edits: &[Edit]) -> Result<Cib, Failure> {
@@ -101,7 +101,7 @@ fn apply_one(cib: &mut Cib, edit: &Edit) -> Result<(), Failure> {
 fn patch(cib: &mut Cib, xml: &str) -> Result<(), Failure> {
     let wrong = |error: PatchError| match error {
         PatchError::Base { .. } | PatchError::Digest { .. } => Failure {
-            kind: "changed".into(),
+            kind: ErrorCode::Changed,
             message: error.to_string(),
             mend: "read the configuration again and make the change anew".into(),
         },
@@ -177,7 +177,7 @@ pub fn parse_fragment(xml: &str) -> Result<Document, Failure> {
 
 fn not_found(message: String) -> Failure {
     let mend = "see what there is with `hafen status` and `hafen config show`".to_string();
-    Failure { kind: "not-found".to_string(), message, mend }
+    Failure { kind: ErrorCode::NotFound, message, mend }
 }
 
 #[cfg(test)]

@@ -2,6 +2,82 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::open_enum::open_enum;
+use crate::released_texts;
+
+open_enum! {
+    /// What an event reports.
+    pub enum EventKind {
+        Acknowledged = "acknowledged",
+        Alarm = "alarm",
+        AlertDropped = "alert-dropped",
+        AlertFailed = "alert-failed",
+        AlertSent = "alert-sent",
+        /// This host goes on without a bus.
+        Alone = "alone",
+        Attribute = "attribute",
+        BusLost = "bus-lost",
+        Change = "change",
+        Conflict = "conflict",
+        Coordinator = "coordinator",
+        /// This host took over another's copy of the cluster's state.
+        Copied = "copied",
+        /// This host sends its copy of the cluster's state.
+        Copy = "copy",
+        DaemonTimeout = "daemon-timeout",
+        DiskFailed = "disk-failed",
+        DiskHealthy = "disk-healthy",
+        Diverged = "diverged",
+        Drain = "drain",
+        Execute = "execute",
+        Executor = "executor",
+        FenceCheck = "fence-check",
+        FenceFailed = "fence-failed",
+        FenceHeld = "fence-held",
+        FenceHuman = "fence-human",
+        FenceOn = "fence-on",
+        FenceResult = "fence-result",
+        FenceResultAfterRejoin = "fence-result-after-rejoin",
+        FenceStart = "fence-start",
+        /// An order never reached the executor.
+        Forgotten = "forgotten",
+        /// A message was dropped.
+        Garbage = "garbage",
+        GreetingTimeout = "greeting-timeout",
+        HostBack = "host-back",
+        HostLost = "host-lost",
+        Hosts = "hosts",
+        Joined = "joined",
+        Leaving = "leaving",
+        Left = "left",
+        Load = "load",
+        MigrationSettled = "migration-settled",
+        /// The ownership ledger holds an order back.
+        OrderHeld = "order-held",
+        /// An order contradicts what its plan knew, which points to a bug.
+        OrderRefused = "order-refused",
+        Overdue = "overdue",
+        Plan = "plan",
+        PlanEnded = "plan-ended",
+        PlanRefused = "plan-refused",
+        Protocol = "protocol",
+        Quorum = "quorum",
+        Refused = "refused",
+        Result = "result",
+        Retry = "retry",
+        Settled = "settled",
+        Site = "site",
+        Started = "started",
+        /// Starts on this host are refused, or allowed again.
+        Starts = "starts",
+        Store = "store",
+        View = "view",
+        ViewChangeDuringJoin = "view-change-during-join",
+        ViewChangeDuringTerm = "view-change-during-term",
+        ViewChangeDuringTransfer = "view-change-during-transfer",
+    }
+}
+
 /// An entry of the event log. The fields after `cause` are set only if they apply.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Event {
@@ -11,8 +87,7 @@ pub struct Event {
     pub wall_ms: u64,
     /// The host that logged the event.
     pub host: String,
-    /// A stable code (`view`, `coordinator`, `plan`, `execute`, `result`, `fence-start`, `fence-result`, `change`, …).
-    pub kind: String,
+    pub kind: EventKind,
     /// The resource or host that the event is about, if any.
     pub subject: String,
     /// One sentence that describes the event.
@@ -35,7 +110,7 @@ pub struct Event {
     /// The agent's exit status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rc: Option<i32>,
-    /// The reason that the agent or device reported.
+    /// The reason that the agent or device reported, or for which a transition did not complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -47,6 +122,12 @@ pub struct Event {
     /// `transition` it links the events of different hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned_by: Option<String>,
+    /// The number of steps of a transition that was planned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub steps: Option<u64>,
+    /// Whether the host's load is high, or was high before this event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub high_load: Option<bool>,
     /// The resulting version of the configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
@@ -56,11 +137,52 @@ pub struct Event {
 }
 
 impl Event {
-    /// The number of the transition whose planning or end the event reports. Events of earlier releases have it only in the text.
+    /// The number of the transition that the event belongs to.
     #[must_use]
     pub fn transition_number(&self) -> Option<u64> {
-        let in_text = || self.text.strip_prefix("transition ")?.split_ascii_whitespace().next()?.parse().ok();
-        self.transition.or_else(in_text)
+        self.transition.or_else(|| released_texts::transition_number(&self.text))
+    }
+
+    /// The number of steps, if the event reports that a transition was planned.
+    #[must_use]
+    pub fn step_count(&self) -> Option<u64> {
+        self.steps.or_else(|| released_texts::step_count(&self.text))
+    }
+
+    /// Describes the end of a transition, in words that follow its name. `None` if the event reports no such end.
+    #[must_use]
+    pub fn transition_end(&self) -> Option<String> {
+        Some(match (&self.kind, self.result, &self.reason) {
+            (EventKind::PlanRefused, _, Some(error)) => format!("cannot be driven: {error}"),
+            (EventKind::PlanEnded, Some(EventResult::Ok), _) => "is complete".to_owned(),
+            (EventKind::PlanEnded, Some(EventResult::Cancelled), Some(cause)) => {
+                format!("ended before its end: {cause}")
+            }
+            (EventKind::PlanEnded, Some(EventResult::Failed), Some(why)) => {
+                format!("ended, but for one thing: {why}")
+            }
+            (EventKind::PlanRefused | EventKind::PlanEnded, ..) => {
+                released_texts::transition_end(&self.text)?.to_owned()
+            }
+            _ => return None,
+        })
+    }
+
+    /// Whether the event reports a failed operation of a resource.
+    #[must_use]
+    pub fn is_failed_operation(&self) -> bool {
+        self.kind == EventKind::Result
+            && self.result.map_or_else(
+                || released_texts::has_failed(&self.text),
+                |result| result == EventResult::Failed,
+            )
+    }
+
+    /// Whether the event reports that a host's load has become high, or is high no longer.
+    #[must_use]
+    pub fn is_about_high_load(&self) -> bool {
+        self.kind == EventKind::Load
+            && self.high_load.unwrap_or_else(|| released_texts::is_about_high_load(&self.text))
     }
 }
 

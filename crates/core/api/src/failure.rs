@@ -3,12 +3,45 @@
 use hafen_cib::acl::Denied;
 use serde::{Deserialize, Serialize};
 
+use crate::open_enum::open_enum;
+
+open_enum! {
+    /// The class of an error, for programs.
+    pub enum ErrorCode {
+        /// The request or the change is wrong.
+        Invalid = "invalid",
+        NotFound = "not-found",
+        Exists = "exists",
+        /// A host that is said to be off is in the cluster.
+        Present = "present",
+        /// A fence device reports that a host has power.
+        HostOn = "host-on",
+        /// Another change came first.
+        Changed = "changed",
+        Permission = "permission",
+        /// A remote node may not make this request.
+        Denied = "denied",
+        NoQuorum = "no-quorum",
+        NoCoordinator = "no-coordinator",
+        /// The client cannot connect. No daemon sends this code.
+        NoDaemon = "no-daemon",
+        NoExecutor = "no-executor",
+        OutdatedHostList = "outdated-host-list",
+        /// Another host cannot be reached.
+        Unreachable = "unreachable",
+        Busy = "busy",
+        Timeout = "timeout",
+        /// The request may or may not have been carried out.
+        UnknownOutcome = "unknown-outcome",
+        /// Client and daemon do not understand each other.
+        Version = "version",
+    }
+}
+
 /// A refusal or an error, with the next step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// A stable name for programs (`no-quorum`, `not-found`, `invalid`, `permission`, `timeout`, `busy`, `no-coordinator`,
-    /// `unknown-outcome`).
-    pub kind: String,
+    pub kind: ErrorCode,
     /// The cause, in a sentence.
     pub message: String,
     /// A hint at the next step.
@@ -19,14 +52,14 @@ impl Failure {
     /// A failure of the kind `invalid`.
     #[must_use]
     pub fn invalid(message: String, hint: &str) -> Self {
-        Self { kind: "invalid".to_owned(), message, mend: hint.to_owned() }
+        Self { kind: ErrorCode::Invalid, message, mend: hint.to_owned() }
     }
 
     /// A refusal by the ACLs.
     #[must_use]
     pub fn not_permitted(message: String) -> Self {
         let mend = "An administrator can grant a role with `hafen user add`".to_owned();
-        Self { kind: "permission".to_owned(), message, mend }
+        Self { kind: ErrorCode::Permission, message, mend }
     }
 }
 

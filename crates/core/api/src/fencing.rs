@@ -41,7 +41,8 @@ pub enum FenceOutcome {
     TooWeak,
     /// All devices failed.
     Failed,
-    /// The executing member left before it reported a result.
+    /// The executing member left before it reported a result. Also an outcome from a later release.
+    #[serde(other)]
     Unknown,
 }
 

@@ -9,6 +9,8 @@ mod edits;
 mod event;
 mod failure;
 mod fencing;
+mod open_enum;
+mod released_texts;
 mod report;
 mod rights;
 mod state;
@@ -19,15 +21,15 @@ pub use advice::Advice;
 pub use alarm::Alarm;
 pub use devices::{FailedDevice, failed_devices};
 pub use edits::{edited, parse_fragment, without_digests};
-pub use event::{Event, EventResult};
-pub use failure::Failure;
+pub use event::{Event, EventKind, EventResult};
+pub use failure::{ErrorCode, Failure};
 pub use fencing::{FenceCheck, FenceOutcome, FenceRecord, FenceTry, ProofLevel};
 pub use report::{
     FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
-    ResourceReport, StatusReport, TransitionReport, UNDER_WAY_MAXIMUM, UNKNOWN,
+    ResourceReport, StatusReport, TransitionReport, UNDER_WAY_MAXIMUM,
 };
 pub use rights::{NodeRight, Required, UserRight};
-pub use state::ResourceState;
+pub use state::{NodeState, ResourceState};
 
 /// A request or reply with a number. A reply has the number of its request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Advice, Alarm};
+use super::{Advice, Alarm, NodeState, ResourceState};
 
 /// The state of the cluster as one daemon sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -158,8 +158,7 @@ pub struct HostReport {
     pub name: String,
     /// The host's node ID.
     pub id: u32,
-    /// `online`, `joining`, `standby`, `maintenance`, `daemon lost`, `unclean`, `offline`.
-    pub state: String,
+    pub state: NodeState,
     /// The reason for the state. May be empty.
     pub reason: String,
     /// Transient and permanent attributes.
@@ -185,7 +184,7 @@ impl HostReport {
     /// Whether the host's daemon takes part in the cluster.
     #[must_use]
     pub fn is_member(&self) -> bool {
-        matches!(self.state.as_str(), "online" | "standby" | "maintenance")
+        matches!(self.state, NodeState::Online | NodeState::Standby | NodeState::Maintenance)
     }
 }
 
@@ -193,8 +192,7 @@ impl HostReport {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RemoteReport {
     pub name: String,
-    /// `online`, `standby`, `maintenance`, `unclean`, `offline`.
-    pub state: String,
+    pub state: NodeState,
     /// The reason for the state. May be empty.
     pub reason: String,
     /// The host that is connected to the node.
@@ -219,10 +217,6 @@ pub struct LinkReport {
 /// begin with `#`.
 pub const LEFT_RUNNING: &str = "#left-running";
 
-/// The state of a resource if the reporting host cannot know whether it runs, because it has no quorum and does not see all other
-/// hosts.
-pub const UNKNOWN: &str = "unknown";
-
 /// A resource in the status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ResourceReport {
@@ -230,8 +224,7 @@ pub struct ResourceReport {
     /// The agent, such as `ocf:hafen:qemu`.
     pub agent: String,
     pub virtual_machine: bool,
-    /// `running`, `stopped`, `starting`, `stopping`, `migrating`, `failed`, `blocked`, `unknown`.
-    pub state: String,
+    pub state: ResourceState,
     /// The hosts on which the resource is active.
     pub hosts: Vec<String>,
     /// The reason for the state. May be empty.

@@ -1,59 +1,57 @@
-//! The state of a resource or VM. The terminal, the web console, the API, alerts and metrics all take it from here.
+//! The states of hosts and resources. The terminal, the web console, the API, alerts and metrics all take them from here.
 
-use super::{ResourceReport, UNKNOWN};
+use super::ResourceReport;
+use crate::open_enum::open_enum;
 
-/// The state of a resource, as far as the reporting host knows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ResourceState {
-    /// The resource is active on a reachable host.
-    Running,
-    /// The VM is on a host, but its CPUs are halted.
-    Paused,
-    /// A start is in progress.
-    Starting,
-    /// A stop is in progress.
-    Stopping,
-    /// A live migration is in progress.
-    Migrating,
-    /// The resource is known to be active nowhere.
-    Stopped,
-    /// The resource is stopped after a failure.
-    Failed,
-    /// The resource's stop has failed, and fencing its host is not allowed.
-    Blocked,
-    /// The resource may run on a host that is lost, unreachable or not yet probed. It counts as neither running nor down.
-    Unknown,
+open_enum! {
+    /// The state of a host, remote node or guest node. Only a host can be `Joining` or `DaemonLost`.
+    pub enum NodeState {
+        Online = "online",
+        /// The host catches up with the coordinator.
+        Joining = "joining",
+        Standby = "standby",
+        Maintenance = "maintenance",
+        /// The host may be running, but its daemon does not take part.
+        DaemonLost = "daemon lost",
+        /// The node is lost and not known to be off, so it may still run resources.
+        Unclean = "unclean",
+        /// The node is off, has left, or was not seen since the cluster started.
+        Offline = "offline",
+    }
 }
 
-impl ResourceState {
-    /// The state's name, as users and programs see it.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Running => "running",
-            Self::Paused => "paused",
-            Self::Starting => "starting",
-            Self::Stopping => "stopping",
-            Self::Migrating => "migrating",
-            Self::Stopped => "stopped",
-            Self::Failed => "failed",
-            Self::Blocked => "blocked",
-            Self::Unknown => UNKNOWN,
-        }
+open_enum! {
+    /// The state of a resource, as far as the reporting host knows.
+    pub enum ResourceState {
+        /// The resource is active on a reachable host.
+        Running = "running",
+        /// The VM is on a host, but its CPUs are halted. Only [`ResourceReport::resource_state`] returns this.
+        Paused = "paused",
+        /// A start is in progress.
+        Starting = "starting",
+        /// A stop is in progress.
+        Stopping = "stopping",
+        /// A live migration is in progress.
+        Migrating = "migrating",
+        /// The resource is known to be active nowhere.
+        Stopped = "stopped",
+        /// The resource is stopped after a failure.
+        Failed = "failed",
+        /// The resource's stop has failed, and fencing its host is not allowed.
+        Blocked = "blocked",
+        /// The resource may run on a host that is lost, unreachable or not yet probed. It counts as neither running nor down.
+        Unknown = "unknown",
     }
 }
 
 impl ResourceReport {
-    /// Parses the state. A name from a newer release counts as unknown.
+    /// The state to show: it tells a paused VM from a running one, and a state from a later release counts as unknown.
     #[must_use]
     pub fn resource_state(&self) -> ResourceState {
-        use ResourceState::{
-            Blocked, Failed, Migrating, Paused, Running, Starting, Stopped, Stopping, Unknown,
-        };
-        let mut reported = [Running, Starting, Stopping, Migrating, Stopped, Failed, Blocked].into_iter();
-        match reported.find(|one| one.as_str() == self.state) {
-            Some(Running) if self.paused.is_some() => Paused,
-            state => state.unwrap_or(Unknown),
+        match &self.state {
+            ResourceState::Running if self.paused.is_some() => ResourceState::Paused,
+            ResourceState::Other(_) => ResourceState::Unknown,
+            state => state.clone(),
         }
     }
 }

@@ -109,12 +109,6 @@ pub(crate) fn word_of(tag: &str) -> &str {
     }
 }
 
-/// Returns the error message for a reference to a missing resource.
-#[must_use]
-pub fn no_resource(id: &str) -> String {
-    format!("there is no resource `{id}`")
-}
-
 impl Known<'_> {
     fn reference(&self, reference: &Reference, problems: &mut Vec<Diagnostic>) {
         let tag = self.tags.get(reference.id.as_str()).copied();
@@ -133,13 +127,15 @@ impl Known<'_> {
         if tag.is_some_and(fits) || problems.len() >= DIAGNOSTICS_MAXIMUM {
             return;
         }
+        let is_missing_resource = tag.is_none() && reference.kind == Kind::Resource;
         let message = match tag {
             Some(tag) => format!("`{}` is a {}, no {what}", reference.id, word_of(tag)),
-            None if reference.kind == Kind::Resource => no_resource(&reference.id),
+            None if is_missing_resource => format!("there is no resource `{}`", reference.id),
             None => format!("there is no {what} `{}`", reference.id),
         };
         let near = self.tags.iter().filter(|(_, tag)| fits(tag)).map(|(id, _)| *id);
-        problems.push(Diagnostic::new(reference.span, message).near(&reference.id, near));
+        let problem = Diagnostic::new(reference.span, message).near(&reference.id, near);
+        problems.push(Diagnostic { is_missing_resource, ..problem });
     }
 
     /// Checks that the resource `id` can be a member of `own`.

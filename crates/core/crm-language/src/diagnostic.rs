@@ -13,6 +13,8 @@ pub struct Diagnostic {
     pub expected: Vec<String>,
     /// The most similar known word.
     pub suggestion: Option<String>,
+    /// Whether the error is a reference to a resource that does not exist.
+    pub is_missing_resource: bool,
 }
 
 /// Limit of the errors reported for one text.
@@ -24,7 +26,13 @@ const EXPECTED_SHOWN: usize = 12;
 
 impl Diagnostic {
     pub(crate) fn new(span: Span, message: impl Into<String>) -> Diagnostic {
-        Diagnostic { span, message: message.into(), expected: Vec::new(), suggestion: None }
+        Diagnostic {
+            span,
+            message: message.into(),
+            expected: Vec::new(),
+            suggestion: None,
+            is_missing_resource: false,
+        }
     }
 
     pub(crate) fn expected<'w>(mut self, words: impl IntoIterator<Item = &'w str>) -> Diagnostic {

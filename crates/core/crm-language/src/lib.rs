@@ -29,7 +29,6 @@ mod text;
 
 pub use apply::{Mode, apply, renamed_meta};
 pub use change::{ChangeError, Place, add_to_group, remove_from_group, rename};
-pub use check::no_resource;
 pub use comments::{loose_comment, merge_comments};
 pub use complete::{CANDIDATES_MAXIMUM, Candidate, Catalogue, Completion, complete, full_agent};
 pub use delete::{Deleted, delete};

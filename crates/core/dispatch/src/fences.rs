@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::FenceCheck;
+use hafen_api::{EventKind, FenceCheck};
 use hafen_executor_core::wire::{self, FenceOperation};
 use hafen_node::{Input, Node};
 use hafen_protocol::message::FenceStart;
@@ -144,7 +144,7 @@ impl Dispatcher {
             Next::Finished(note) => {
                 if let Some(text) = note {
                     let (target, id) = (fencing.target().to_owned(), fencing.id().to_owned());
-                    self.event("fence-on", &target, text, &id);
+                    self.event(EventKind::FenceOn, &target, text, &id);
                 }
                 (None, None)
             }
@@ -176,7 +176,7 @@ impl Dispatcher {
                  AFTER power-cycling the machine",
                 self.host
             );
-            self.event("fence-human", &target, text, fencing.id());
+            self.event(EventKind::FenceHuman, &target, text, fencing.id());
         }
         self.send(wire::Request::Fence(operation));
         self.fences.fencings.push(fencing);
@@ -240,7 +240,7 @@ impl Dispatcher {
         }
         let wrong = failures(&checks);
         for text in &wrong {
-            self.event("fence-check", "", text.clone(), "fencing-check-interval");
+            self.event(EventKind::FenceCheck, "", text.clone(), "fencing-check-interval");
         }
         self.feed(Input::FenceDevicesChecked { failures: wrong });
     }

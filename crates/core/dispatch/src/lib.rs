@@ -13,7 +13,7 @@ mod link;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_api::{FailuresOf, FenceCheck, Request};
+use hafen_api::{EventKind, FailuresOf, FenceCheck, Request};
 use hafen_executor_core::wire;
 use hafen_node::{Input, Node};
 use hafen_protocol::Now;
@@ -36,7 +36,7 @@ pub enum Output {
     Node(Input),
     /// Add to the event log.
     Event {
-        kind: &'static str,
+        kind: EventKind,
         /// The resource or host.
         subject: String,
         text: String,
@@ -170,7 +170,7 @@ impl Dispatcher {
                 self.connection = None;
                 self.requests.clear();
                 self.agents.forget_waiting();
-                self.event("executor", "", "the executor is lost".to_owned(), &reason);
+                self.event(EventKind::Executor, "", "the executor is lost".to_owned(), &reason);
                 self.feed(Input::ExecutorLost);
                 self.fences_lost_executor();
             }
@@ -189,7 +189,12 @@ impl Dispatcher {
             }
             LinkEvent::Starts { refused } => self.starts_reported(node, refused),
             LinkEvent::Refused { id, transition_key, reason } => {
-                self.event("refused", &id, "the executor did not accept an operation".to_owned(), &reason);
+                self.event(
+                    EventKind::Refused,
+                    &id,
+                    "the executor did not accept an operation".to_owned(),
+                    &reason,
+                );
                 let again = self.ordered.remove(&transition_key);
                 self.refused.extend(again.map(|order| (now.monotonic_ms + REFUSED_PAUSE_MS, order)));
                 self.fence_step_refused(&id, &reason);
@@ -233,7 +238,7 @@ impl Dispatcher {
         self.outputs.push_back(Output::Node(input));
     }
 
-    fn event(&mut self, kind: &'static str, subject: &str, text: String, cause: &str) {
+    fn event(&mut self, kind: EventKind, subject: &str, text: String, cause: &str) {
         self.outputs.push_back(Output::Event {
             kind,
             subject: subject.to_owned(),
@@ -258,7 +263,7 @@ impl Dispatcher {
             }
             Err(detail) => {
                 self.event(
-                    "refused",
+                    EventKind::Refused,
                     &order.resource,
                     format!("{} cannot be run: {detail}", order.operation_key),
                     "",

@@ -1,16 +1,17 @@
 //! Constructors for the entries of the event log, one for each kind of event. All fields and texts are built here. The node adds
 //! the time, the host and the causes.
 
-use hafen_api::{Event, EventResult, ProofLevel};
+mod transition;
+
+use hafen_api::{Event, EventKind, EventResult, ProofLevel};
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{Found, Step};
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult};
 
-/// The kind of event for an order that contradicts what its plan knew.
-pub const ORDER_REFUSED: &str = "order-refused";
+pub(crate) use transition::Transition;
 
-fn event(kind: &str, text: impl Into<String>, cause: impl Into<String>) -> Event {
-    Event { kind: kind.to_owned(), text: text.into(), cause: cause.into(), ..Event::default() }
+fn event(kind: EventKind, text: impl Into<String>, cause: impl Into<String>) -> Event {
+    Event { kind, text: text.into(), cause: cause.into(), ..Event::default() }
 }
 
 /// An event about a host.
@@ -54,13 +55,13 @@ pub(crate) fn host_lost(host: &str, loss: &Loss, cause: &str) -> Event {
         Loss::Unclean => format!("{host} is unclean"),
         Loss::FencingUnknown(why) => format!("the outcome of fencing {host} is unknown, since {why}"),
     };
-    of_host(host, event("host-lost", text, cause))
+    of_host(host, event(EventKind::HostLost, text, cause))
 }
 
 /// The ownership ledger has refused an order. `is_plan_wrong` means that the plan knew of the other copy, which points to a bug
 /// in Hafen.
 pub(crate) fn order_refused(order: &Execute, site: &str, why: &str, is_plan_wrong: bool) -> Event {
-    let kind = if is_plan_wrong { ORDER_REFUSED } else { "order-held" };
+    let kind = if is_plan_wrong { EventKind::OrderRefused } else { EventKind::OrderHeld };
     let text = format!("{} {} on {site} is refused", order.task, order.resource);
     let event = Event { about_host: Some(site.to_owned()), ..event(kind, text, why) };
     of_transition(&order.transition_key, of_resource(&order.resource, event))
@@ -69,52 +70,52 @@ pub(crate) fn order_refused(order: &Execute, site: &str, why: &str, is_plan_wron
 /// A host that was off is on again, perhaps with a VM that migrated there.
 pub(crate) fn host_back(host: &str, resource: &str) -> Event {
     let text = format!("{host} is on again: {resource} may have migrated there");
-    let event = event("host-back", text, "its daemon is not here yet");
+    let event = event(EventKind::HostBack, text, "its daemon is not here yet");
     of_host(host, Event { resource: Some(resource.to_owned()), ..event })
 }
 
 /// A host's daemon did not come back in time.
 pub(crate) fn daemon_timeout(host: &str, cause: &str) -> Event {
-    of_host(host, event("daemon-timeout", format!("the daemon of {host} stays away"), cause))
+    of_host(host, event(EventKind::DaemonTimeout, format!("the daemon of {host} stays away"), cause))
 }
 
 pub(crate) fn joined(host: &str) -> Event {
-    of_host(host, event("joined", format!("{host} has joined"), "it caught up with the coordinator"))
+    of_host(host, event(EventKind::Joined, format!("{host} has joined"), "it caught up with the coordinator"))
 }
 
 /// A host leaves. Unmanaged resources may keep running on it.
 pub(crate) fn left(host: &str, running: &[String]) -> Event {
     let event = match running {
-        [] => event("left", format!("{host} leaves in good order"), "it runs nothing any more"),
+        [] => event(EventKind::Left, format!("{host} leaves in good order"), "it runs nothing any more"),
         _ => {
             let text = format!("{host} leaves, and still runs {}", running.join(", "));
-            event("left", text, "the cluster does not stop what it does not manage")
+            event(EventKind::Left, text, "the cluster does not stop what it does not manage")
         }
     };
     of_host(host, event)
 }
 
 pub(crate) fn view(members: &[String], ring: &str) -> Event {
-    event("view", format!("the cluster's members are {}", members.join(" ")), format!("ring {ring}"))
+    event(EventKind::View, format!("the cluster's members are {}", members.join(" ")), format!("ring {ring}"))
 }
 
 /// The view changed before the last one was synchronised. `kind` names the phase that was interrupted.
-pub(crate) fn view_interrupted(kind: &str) -> Event {
+pub(crate) fn view_interrupted(kind: EventKind) -> Event {
     event(kind, "the view changed before the last one was settled", "the view changed")
 }
 
 pub(crate) fn quorum(quorate: bool) -> Event {
     let text = if quorate { "the cluster has quorum" } else { "the cluster has no quorum" };
-    event("quorum", text, "the bus said so")
+    event(EventKind::Quorum, text, "the bus said so")
 }
 
 /// A coordinator was elected. `None` means that no member can coordinate.
 pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
     match host {
-        Some(host) => of_host(host, event("coordinator", format!("{host} coordinates"), cause)),
+        Some(host) => of_host(host, event(EventKind::Coordinator, format!("{host} coordinates"), cause)),
         None => {
             let text = "nobody can coordinate: no member has a complete state and a disk that takes writes";
-            event("coordinator", text, cause)
+            event(EventKind::Coordinator, text, cause)
         }
     }
 }
@@ -122,59 +123,63 @@ pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
 /// Members did not send their hello in time.
 pub(crate) fn greeting_timeout(hosts: &[String], seconds: u64) -> Event {
     let text = format!("{} did not answer within {seconds} s", hosts.join(", "));
-    event("greeting-timeout", text, "its daemon hangs, or does not come to its turn")
+    event(EventKind::GreetingTimeout, text, "its daemon hangs, or does not come to its turn")
 }
 
 pub(crate) fn other_protocol(host: &str, version: u32, ours: u32) -> Event {
     let text = format!("the daemon of {host} speaks protocol {version}, this one {ours}");
-    of_host(host, event("protocol", text, "its greeting cannot be read"))
+    of_host(host, event(EventKind::Protocol, text, "its greeting cannot be read"))
 }
 
 /// This daemon cannot be part of the view, and exits so that it is restarted.
 pub(crate) fn leaving(reason: &str) -> Event {
-    event("leaving", reason, "it cannot be part of this view")
+    event(EventKind::Leaving, reason, "it cannot be part of this view")
 }
 
 pub(crate) fn bus_lost(reason: &str) -> Event {
-    event("bus-lost", format!("the cluster's messaging is gone: {reason}"), reason)
+    event(EventKind::BusLost, format!("the cluster's messaging is gone: {reason}"), reason)
 }
 
 /// This host goes on without a bus.
 pub(crate) fn alone(reason: &str) -> Event {
-    event("alone", "this host goes on alone, as one without quorum", reason)
+    event(EventKind::Alone, "this host goes on alone, as one without quorum", reason)
 }
 
 pub(crate) fn copy_sent(to: &str) -> Event {
-    of_host(to, event("copy", format!("sending {to} a full copy"), "it is at another state"))
+    of_host(to, event(EventKind::Copy, format!("sending {to} a full copy"), "it is at another state"))
 }
 
 pub(crate) fn copy_taken(from: &str) -> Event {
     let text = format!("took over the full copy of {from}");
-    of_host(from, event("copied", text, "this host was at another state"))
+    of_host(from, event(EventKind::Copied, text, "this host was at another state"))
 }
 
 /// This host's configuration lost a merge, and a copy of it was kept.
 pub(crate) fn conflict(note: String) -> Event {
-    event("conflict", note, "the members' configurations differ")
+    event(EventKind::Conflict, note, "the members' configurations differ")
 }
 
 pub(crate) fn diverged(text: &str) -> Event {
-    event("diverged", format!("this host's state differs from its peers': {text}"), "a digest differs")
+    event(
+        EventKind::Diverged,
+        format!("this host's state differs from its peers': {text}"),
+        "a digest differs",
+    )
 }
 
 pub(crate) fn bad_frame(from: HostId, error: impl std::fmt::Display) -> Event {
-    event("garbage", format!("dropped a frame: {error}"), from.to_string())
+    event(EventKind::Garbage, format!("dropped a frame: {error}"), from.to_string())
 }
 
 /// An order came from a member that is not the coordinator.
 pub(crate) fn stray_order(from: &str) -> Event {
     let text = "an order of a member that does not coordinate is ignored";
-    of_host(from, event("garbage", text, "ordered"))
+    of_host(from, event(EventKind::Garbage, text, "ordered"))
 }
 
 /// The hosts that the bus is configured for.
 pub(crate) fn hosts_configured(hosts: &[&str]) -> Event {
-    event("hosts", format!("the bus is configured for {}", hosts.join(" ")), "the bus said so")
+    event(EventKind::Hosts, format!("the bus is configured for {}", hosts.join(" ")), "the bus said so")
 }
 
 pub(crate) fn hosts_changed(change: &HostChange) -> Event {
@@ -182,84 +187,52 @@ pub(crate) fn hosts_changed(change: &HostChange) -> Event {
         HostChange::Join { uname, .. } => format!("{uname} is configured"),
         HostChange::Remove { host } => format!("host {host} is removed"),
     };
-    event("hosts", text, "the bus's list of hosts")
+    event(EventKind::Hosts, text, "the bus's list of hosts")
 }
 
 /// A note on the state of the store when the daemon started.
 pub(crate) fn store(note: String) -> Event {
-    event("store", note, "the daemon started")
+    event(EventKind::Store, note, "the daemon started")
 }
 
 pub(crate) fn disk_failed(host: &str, reason: &str) -> Event {
-    of_host(host, event("disk-failed", format!("the disk of {host} does not take writes: {reason}"), reason))
+    of_host(
+        host,
+        event(EventKind::DiskFailed, format!("the disk of {host} does not take writes: {reason}"), reason),
+    )
 }
 
 pub(crate) fn disk_healthy(host: &str) -> Event {
-    of_host(host, event("disk-healthy", format!("the disk of {host} takes writes again"), "retried"))
+    of_host(host, event(EventKind::DiskHealthy, format!("the disk of {host} takes writes again"), "retried"))
 }
 
 pub(crate) fn load(level: LoadLevel, before: LoadLevel, hundredths: u64, cores: u32) -> Event {
     let text = format!("this host's load is {}, it was {}", level.as_str(), before.as_str());
-    event("load", text, format!("{}.{:02} on {cores} cores", hundredths / 100, hundredths % 100))
+    let cause = format!("{}.{:02} on {cores} cores", hundredths / 100, hundredths % 100);
+    Event {
+        high_load: Some([level, before].contains(&LoadLevel::High)),
+        ..event(EventKind::Load, text, cause)
+    }
 }
 
 pub(crate) fn change(version: String, origin: &str) -> Event {
-    let event = event("change", format!("the configuration is now {version}"), origin);
+    let event = event(EventKind::Change, format!("the configuration is now {version}"), origin);
     Event { version: Some(version), ..event }
 }
 
 /// A starting cluster begins to plan.
 pub(crate) fn started(all_here: bool) -> Event {
     let text = if all_here { "all hosts are here" } else { "the wait for all hosts is over" };
-    event("started", text, "the cluster starts")
-}
-
-/// A transition that this host has planned.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Transition<'a> {
-    pub(crate) number: u64,
-    /// The UUID of this run of the daemon, as in transition keys.
-    pub(crate) planned_by: &'a str,
-}
-
-impl Transition<'_> {
-    fn event(self, event: Event) -> Event {
-        Event { transition: Some(self.number), planned_by: Some(self.planned_by.to_owned()), ..event }
-    }
-
-    pub(crate) fn planned(self, steps: usize, cause: &str) -> Event {
-        self.event(event("plan", format!("transition {} has {steps} steps", self.number), cause))
-    }
-
-    pub(crate) fn refused(self, error: &str) -> Event {
-        let text = format!("transition {} cannot be driven: {error}", self.number);
-        self.event(event("plan-refused", text, "linted"))
-    }
-
-    /// The transition has ended: complete, aborted, or with a failed action.
-    pub(crate) fn ended(self, aborted: Option<&str>, failure: Option<&str>) -> Event {
-        let number = self.number;
-        let (result, text) = match (aborted, failure) {
-            (Some(cause), _) => {
-                (EventResult::Cancelled, format!("transition {number} ended before its end: {cause}"))
-            }
-            (None, Some(why)) => {
-                (EventResult::Failed, format!("transition {number} ended, but for one thing: {why}"))
-            }
-            (None, None) => (EventResult::Ok, format!("transition {number} is complete")),
-        };
-        let reason = aborted.or(failure).map(str::to_owned);
-        self.event(Event { result: Some(result), reason, ..event("plan-ended", text, "its last step ended") })
-    }
+    event(EventKind::Started, text, "the cluster starts")
 }
 
 pub(crate) fn settled(cause: &str) -> Event {
-    event("settled", "nothing is left to do", cause)
+    event(EventKind::Settled, "nothing is left to do", cause)
 }
 
 /// The result of an action did not arrive in time.
 pub(crate) fn overdue(key: &str) -> Event {
-    of_transition(key, event("overdue", "a step of the plan was not answered in time", key))
+    of_transition(key, event(EventKind::Overdue, "a step of the plan was not answered in time", key))
 }
 
 fn of_order(order: &Execute, host: &str, event: Event) -> Event {
@@ -275,13 +248,13 @@ fn of_order(order: &Execute, host: &str, event: Event) -> Event {
 /// An operation begins on this host.
 pub(crate) fn execute(order: &Execute, host: &str) -> Event {
     let text = format!("{} {} begins", order.task, order.resource);
-    of_order(order, host, event("execute", text, order.transition_key.clone()))
+    of_order(order, host, event(EventKind::Execute, text, order.transition_key.clone()))
 }
 
 /// An order never reached the executor.
 pub(crate) fn never_began(order: &Execute, host: &str) -> Event {
     let text = format!("{} {} was ordered and never began", order.task, order.resource);
-    of_order(order, host, event("forgotten", text, "the daemon ended before it told the executor"))
+    of_order(order, host, event(EventKind::Forgotten, text, "the daemon ended before it told the executor"))
 }
 
 /// An operation ended.
@@ -301,7 +274,7 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
         rc: Some(result.rc),
         reason,
         took_ms: Some(result.ended_wall_ms.saturating_sub(result.started_wall_ms)),
-        ..event("result", text, order.transition_key.clone())
+        ..event(EventKind::Result, text, order.transition_key.clone())
     };
     of_order(order, host, event)
 }
@@ -320,13 +293,13 @@ fn found(result: &OperationResult) -> Option<&'static str> {
 /// A VM is stopped because it cannot migrate off a host that is shutting down.
 pub(crate) fn not_drained(resource: &str, host: &str, why: &str) -> Event {
     let text = format!("{resource} cannot leave {host} live and is shut down: {why}");
-    of_resource(resource, event("drain", text, format!("{host} is shutting down")))
+    of_resource(resource, event(EventKind::Drain, text, format!("{host} is shutting down")))
 }
 
 /// The coordinator clears the fail counts of a resource with `retry-pause`.
 pub(crate) fn failures_cleared(resource: &str, why: &str) -> Event {
     let text = format!("the failures of {resource} are cleared {why}");
-    of_resource(resource, event("retry", text, "retry-pause"))
+    of_resource(resource, event(EventKind::Retry, text, "retry-pause"))
 }
 
 /// The recovery of a broken migration has ended.
@@ -336,7 +309,7 @@ pub(crate) fn migration_settled(order: &Execute, has_moved: bool) -> Event {
         true => format!("{} continues on {target}: its copy on {source} is gone", order.resource),
         false => format!("{} was not moved from {source} to {target}", order.resource),
     };
-    of_resource(&order.resource, event("migration-settled", text, "its migration broke"))
+    of_resource(&order.resource, event(EventKind::MigrationSettled, text, "its migration broke"))
 }
 
 /// Describes a result for the log.
@@ -353,18 +326,21 @@ pub(crate) fn outcome(result: &OperationResult) -> String {
 
 /// A client has reported a resource as failed.
 pub(crate) fn said_to_have_failed(resource: &str, host: &str) -> Event {
-    let event = event("result", format!("{resource} on {host} is said to have failed"), "");
+    let event = event(EventKind::Result, format!("{resource} on {host} is said to have failed"), "");
     let (about_host, result) = (Some(host.to_owned()), Some(EventResult::Failed));
     of_resource(resource, Event { about_host, result, ..event })
 }
 
 /// A resource ran on several hosts at once.
 pub(crate) fn runs_twice(resource: &str, hosts: &str, how: &str) -> Event {
-    of_resource(resource, event("alarm", format!("{resource} RUNS TWICE: on {hosts}"), how))
+    of_resource(resource, event(EventKind::Alarm, format!("{resource} RUNS TWICE: on {hosts}"), how))
 }
 
 pub(crate) fn promoted_too_often(resource: &str, hosts: &str, how: &str) -> Event {
-    of_resource(resource, event("alarm", format!("{resource} IS PROMOTED TOO OFTEN: on {hosts}"), how))
+    of_resource(
+        resource,
+        event(EventKind::Alarm, format!("{resource} IS PROMOTED TOO OFTEN: on {hosts}"), how),
+    )
 }
 
 pub(crate) fn foreign_copy_paused(resource: &str, host: &str, outcome: &Result<(), String>) -> Event {
@@ -372,37 +348,40 @@ pub(crate) fn foreign_copy_paused(resource: &str, host: &str, outcome: &Result<(
         Ok(()) => ("is paused", "the cluster did not start it"),
         Err(why) => ("could not be paused", why.as_str()),
     };
-    of_resource(resource, event("alarm", format!("the second copy of {resource} on {host} {what}"), cause))
+    of_resource(
+        resource,
+        event(EventKind::Alarm, format!("the second copy of {resource} on {host} {what}"), cause),
+    )
 }
 
 pub(crate) fn alarm_acknowledged(resource: &str, origin: &str) -> Event {
     let text = format!("the alarm that {resource} ran twice is acknowledged");
-    of_resource(resource, event("acknowledged", text, origin))
+    of_resource(resource, event(EventKind::Acknowledged, text, origin))
 }
 
 pub(crate) fn fencings_forgotten(host: &str, origin: &str) -> Event {
-    of_host(host, event("acknowledged", format!("the fencings of {host} are forgotten"), origin))
+    of_host(host, event(EventKind::Acknowledged, format!("the fencings of {host} are forgotten"), origin))
 }
 
 /// Starts on this host are refused, with the reason, or allowed again.
 pub(crate) fn starts(refused: Option<&str>) -> Event {
     match refused {
-        Some(reason) => event("starts", "nothing is started on this host", reason),
-        None => event("starts", "resources are started on this host again", "the executor says so"),
+        Some(reason) => event(EventKind::Starts, "nothing is started on this host", reason),
+        None => event(EventKind::Starts, "resources are started on this host again", "the executor says so"),
     }
 }
 
 pub(crate) fn executor_silent(reason: &str) -> Event {
-    event("executor", reason, "the other members wait for it")
+    event(EventKind::Executor, reason, "the other members wait for it")
 }
 
 pub(crate) fn executor_connected(operations: usize, is_new: bool) -> Event {
     let cause = if is_new { "a new executor, which ended what the last one ran" } else { "connected" };
-    event("executor", format!("the executor runs {operations} operations"), cause)
+    event(EventKind::Executor, format!("the executor runs {operations} operations"), cause)
 }
 
 pub(crate) fn executor_lost() -> Event {
-    event("executor", "the connection to the executor broke", "the executor ended or hangs")
+    event(EventKind::Executor, "the connection to the executor broke", "the executor ended or hangs")
 }
 
 fn of_fencing(start: &FenceStart, event: Event) -> Event {
@@ -415,16 +394,18 @@ fn of_fencing(start: &FenceStart, event: Event) -> Event {
 
 pub(crate) fn fence_start(start: &FenceStart, by: &str) -> Event {
     let text = format!("{by} fences {} ({})", start.target_uname, start.action);
-    of_fencing(start, event("fence-start", text, start.cause.clone()))
+    of_fencing(start, event(EventKind::FenceStart, text, start.cause.clone()))
 }
 
 pub(crate) fn fence_result(start: &FenceStart, result: &FenceResult) -> Event {
     let target = &start.target_uname;
     let (kind, ended, text) = match &result.outcome {
         Ok(proof) => {
-            ("fence-result", EventResult::Ok, format!("{target} is fenced ({})", proof_word(*proof)))
+            (EventKind::FenceResult, EventResult::Ok, format!("{target} is fenced ({})", proof_word(*proof)))
         }
-        Err(error) => ("fence-failed", EventResult::Failed, format!("fencing {target} failed: {error}")),
+        Err(error) => {
+            (EventKind::FenceFailed, EventResult::Failed, format!("fencing {target} failed: {error}"))
+        }
     };
     let device = result.device.as_deref().unwrap_or("no device answered");
     let event = event(kind, text, format!("{device}, {} ms", result.took_ms));
@@ -444,35 +425,35 @@ fn proof_word(proof: ProofLevel) -> &'static str {
 /// A host must be fenced, and no member can fence it.
 pub(crate) fn unfenceable(host: &str, why: &str, cause: &str) -> Event {
     let (result, reason) = (Some(EventResult::Failed), Some(why.to_owned()));
-    of_host(host, Event { result, reason, ..event("fence-failed", why, cause) })
+    of_host(host, Event { result, reason, ..event(EventKind::FenceFailed, why, cause) })
 }
 
 /// A host rejoined before the fencing of its daemon's earlier run was proven.
 pub(crate) fn fenced_before(host: &str) -> Event {
     let text = format!("{host} had rejoined before its fencing was proven");
-    of_host(host, event("fence-result-after-rejoin", text, "the proof means its earlier run"))
+    of_host(host, event(EventKind::FenceResultAfterRejoin, text, "the proof means its earlier run"))
 }
 
 /// This member must not start a fencing on its own.
 pub(crate) fn fence_held(host: &str, why: &str) -> Event {
-    of_host(host, event("fence-held", why, "a host that has just booted may have been fenced itself"))
+    of_host(host, event(EventKind::FenceHeld, why, "a host that has just booted may have been fenced itself"))
 }
 
 pub(crate) fn vouched_off(host: &str, origin: &str) -> Event {
-    let event = event("fence-result", format!("{origin} vouches that {host} is off"), "human proof");
+    let event = event(EventKind::FenceResult, format!("{origin} vouches that {host} is off"), "human proof");
     of_host(host, Event { operation: Some("off".to_owned()), result: Some(EventResult::Ok), ..event })
 }
 
 /// A host was present after an operator confirmed that it is off, so the confirmation does not count.
 pub(crate) fn word_too_old(host: &str, origin: &str) -> Event {
     let text = format!("{host} was here after somebody said that it is off: the word does not count");
-    of_host(host, event("refused", text, format!("{origin} said so")))
+    of_host(host, event(EventKind::Refused, text, format!("{origin} said so")))
 }
 
 /// An operator asked to proceed without a host that is present.
 pub(crate) fn cannot_go_without(host: &str, origin: &str) -> Event {
     let text = format!("{host} is here: the cluster does not go on without it");
-    of_host(host, event("refused", text, format!("{origin} asked for it")))
+    of_host(host, event(EventKind::Refused, text, format!("{origin} asked for it")))
 }
 
 #[cfg(test)]

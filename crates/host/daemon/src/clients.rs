@@ -7,7 +7,7 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::sync::Arc;
 
-use hafen_api::{Failure, Numbered, Reply, Request};
+use hafen_api::{ErrorCode, Failure, Numbered, Reply, Request};
 use hafen_cib::acl::User;
 use hafen_vm_config::secrets::{masked_cib, masked_patchset};
 use tokio::io::AsyncWriteExt;
@@ -286,7 +286,7 @@ async fn converse(
 
 fn ending() -> Failure {
     Failure {
-        kind: "no-coordinator".to_owned(),
+        kind: ErrorCode::NoCoordinator,
         message: "the daemon is about to end".to_owned(),
         mend: "try again in a few seconds".to_owned(),
     }
@@ -294,7 +294,7 @@ fn ending() -> Failure {
 
 fn no_input(transition: u64, error: &io::Error) -> Reply {
     Reply::Failed(Failure {
-        kind: "not-found".to_owned(),
+        kind: ErrorCode::NotFound,
         message: format!("this host has no input of a transition {transition} ({error})"),
         mend: "Ask the host that was coordinator then, by the number that its event `plan` has".to_owned(),
     })
@@ -302,7 +302,7 @@ fn no_input(transition: u64, error: &io::Error) -> Reply {
 
 fn no_request(error: &serde_json::Error) -> Reply {
     Reply::Failed(Failure {
-        kind: "version".to_owned(),
+        kind: ErrorCode::Version,
         message: format!("the daemon does not understand the request ({error})"),
         mend: "Use a program of the daemon's version".to_owned(),
     })

@@ -12,7 +12,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hafen_api::{ConsoleKind, Failure, Request};
+use hafen_api::{ConsoleKind, ErrorCode, Failure, Request};
 use hafen_bus::streams::{BoxStream, ByteStream};
 use hafen_operations::hypervisor::Question;
 use hafen_setup::peer::StreamConnector;
@@ -128,10 +128,10 @@ async fn connect(name: &str) -> io::Result<BoxStream> {
 
 /// Connects to a console or to the hypervisor on this host.
 async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
-    let failure =
-        |kind: &str, message, mend: &str| Failure { kind: kind.to_owned(), message, mend: mend.to_owned() };
+    let failure = |kind, message, mend: &str| Failure { kind, message, mend: mend.to_owned() };
     let Wanted { resource, kind: Some(kind) } = wanted else {
-        let failed = |error| failure("busy", format!("cannot ask the hypervisor: {error}"), "Try again");
+        let failed =
+            |error| failure(ErrorCode::Busy, format!("cannot ask the hypervisor: {error}"), "Try again");
         return Ok(Box::new(hypervisor().map_err(failed)?));
     };
     let is_name = !resource.starts_with('.') && !resource.contains('/');
@@ -140,9 +140,9 @@ async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
     }
     match timeout(CONNECT_TIMEOUT, of_guest(resource, *kind)).await {
         Ok(Ok(Ok(stream))) => Ok(Box::new(stream)),
-        Ok(Ok(Err(why))) if !why.is_empty() => Err(failure("not-found", why, "")),
+        Ok(Ok(Err(why))) if !why.is_empty() => Err(failure(ErrorCode::NotFound, why, "")),
         _ => Err(failure(
-            "not-found",
+            ErrorCode::NotFound,
             format!("{resource} offers no {} console here", kind.name()),
             match kind {
                 ConsoleKind::Serial => "With ocf:hafen:qemu, give it the parameter 'serial', then restart it",
@@ -176,7 +176,7 @@ async fn of_guest(resource: &str, kind: ConsoleKind) -> io::Result<Result<UnixSt
 
 fn unreachable(host: &str, why: &str) -> Failure {
     Failure {
-        kind: "unreachable".to_owned(),
+        kind: ErrorCode::Unreachable,
         message: format!("{host} cannot be reached: {why}"),
         mend: "Look whether that host's daemon runs, in the same version as here".to_owned(),
     }

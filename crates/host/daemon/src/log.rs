@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use hafen_api::{Event, Reply};
+use hafen_api::{Event, Reply, ResourceState};
 use hafen_cib::Cib;
 use hafen_node::api::ConfigurationChanged;
 use hafen_node::status_xml::Absences;
@@ -127,7 +127,7 @@ impl EventLog {
         let Reply::Status(report) = reply else { return };
         for resource in &mut report.resources {
             let Some(times) = self.times.of(&resource.id) else { continue };
-            resource.since_ms = times.started_ms.filter(|_| resource.state == "running");
+            resource.since_ms = times.started_ms.filter(|_| resource.state == ResourceState::Running);
             (resource.start_took_ms, resource.move_took_ms) = (times.start_took_ms, times.move_took_ms);
         }
     }
@@ -214,7 +214,7 @@ mod tests {
 
     fn event(text: &str) -> Event {
         let word = |text: &str| text.to_owned();
-        Event { wall_ms: 1, host: word("host1"), kind: word("view"), text: word(text), ..Event::default() }
+        Event { wall_ms: 1, host: word("host1"), kind: "view".into(), text: word(text), ..Event::default() }
     }
 
     /// Waits until the writer thread has written `count` lines, and returns their number. 0 on a timeout.

@@ -10,7 +10,7 @@ mod worker;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
-use hafen_api::{Event, EventResult};
+use hafen_api::{Event, EventKind, EventResult};
 use hafen_node::Node;
 use hafen_node::replica::{HostState, Replica};
 use hafen_operations::alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal, configured};
@@ -98,18 +98,19 @@ impl Notify {
 
 fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
     let host = event.about_host.clone()?;
-    match event.kind.as_str() {
-        "result" if event.result == Some(EventResult::Failed) => {
+    match event.kind {
+        EventKind::Result if event.result == Some(EventResult::Failed) => {
             // A probe that finds a running resource also counts as failed, and needs no alert.
             let is_probe = event.operation.as_deref() == Some("monitor") && event.interval_ms.is_none();
             Some(Signal::ResourceFailed { resource: event.resource.clone().filter(|_| !is_probe)?, host })
         }
-        "host-lost" | "fence-start" if event.operation.as_deref() != Some("on") => {
+        EventKind::HostLost | EventKind::FenceStart if event.operation.as_deref() != Some("on") => {
             let id = replica.host_by_name(&host)?;
             let record = replica.hosts.get(&id)?;
             let is_asked =
                 replica.fencings.values().any(|start| start.target == id && start.origin.is_some());
-            let is_lost = event.kind == "fence-start" || matches!(record.state, HostState::Unclean { .. });
+            let is_lost =
+                event.kind == EventKind::FenceStart || matches!(record.state, HostState::Unclean { .. });
 
             let mut fencings = replica.fence_history.iter().map(|entry| &entry.start);
             let before = fencings.rfind(|start| start.target == id && start.action != "on");

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use hafen_api::{Advice, LinkReport, Reply, StatusReport};
+use hafen_api::{Advice, LinkReport, NodeState, Reply, ResourceState, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
 use hafen_setup::offer::{self, Outdated};
@@ -302,13 +302,15 @@ fn with_outdated_list(mut report: StatusReport, outdated: &Outdated) -> StatusRe
 
 /// Corrects the status during a switch-over. The node does not know that hosts without a daemon still run Pacemaker.
 fn in_switch_over(report: &mut StatusReport) {
-    for host in report.hosts.iter_mut().filter(|host| host.state == "daemon lost") {
+    for host in report.hosts.iter_mut().filter(|host| host.state == NodeState::DaemonLost) {
         host.reason = "it is not switched over from Pacemaker yet".to_owned();
     }
     if report.hosts.iter().any(|host| !host.is_member()) {
-        for resource in report.resources.iter_mut().filter(|resource| resource.state == "stopped") {
+        for resource in
+            report.resources.iter_mut().filter(|resource| resource.state == ResourceState::Stopped)
+        {
             (resource.state, resource.reason) =
-                ("unknown".to_owned(), "not all hosts have reported".to_owned());
+                (ResourceState::Unknown, "not all hosts have reported".to_owned());
         }
     }
     // Ending maintenance mode by hand would get those hosts fenced.

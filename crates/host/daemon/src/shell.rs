@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::time::Duration;
 
 use hafen_agent_runner::Agents;
-use hafen_api::{Event, Reply, Request};
+use hafen_api::{Event, EventKind, Reply, Request};
 use hafen_bus::{Bus, BusError};
 use hafen_cib::acl::User;
 use hafen_dispatch::{Dispatcher, LinkEvent};
@@ -221,7 +221,7 @@ impl Shell {
     fn deliver(&mut self, delivery: Delivery) {
         self.feed(Input::Bus(delivery));
         for (host, text) in self.site.events(&self.node) {
-            self.event("site", &host, text, "");
+            self.event(EventKind::Site, &host, text, "");
         }
     }
 
@@ -338,12 +338,12 @@ impl Shell {
         }
     }
 
-    fn event(&mut self, kind: &str, subject: &str, text: String, cause: &str) {
+    fn event(&mut self, kind: EventKind, subject: &str, text: String, cause: &str) {
         let event = Event {
             number: 0,
             wall_ms: clock::now().wall_ms,
             host: self.host.clone(),
-            kind: kind.to_owned(),
+            kind,
             subject: subject.to_owned(),
             text,
             cause: cause.to_owned(),

@@ -20,8 +20,6 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the coordinator measures the pools, if the configuration does not change.
 const SPACE_INTERVAL: Duration = Duration::from_secs(30);
 
-const LEAVES: &str = "leaves the cluster to change its network";
-
 type Spaces = BTreeMap<String, Space>;
 
 pub(crate) struct SiteWatch {
@@ -29,8 +27,8 @@ pub(crate) struct SiteWatch {
     socket: PathBuf,
     /// The cluster property's value, and the site parsed from it.
     site: (String, Arc<Site>),
-    /// The problems that each host reported last.
-    known: BTreeMap<String, BTreeSet<String>>,
+    /// What each host reported last, and whether it is a problem, whose end is an event too.
+    known: BTreeMap<String, BTreeSet<(String, bool)>>,
     look: Option<JoinHandle<()>>,
     spaces: Arc<Mutex<Option<Spaces>>>,
     /// Time of the last measurement of the pools, and the configuration's digest then.
@@ -68,19 +66,19 @@ impl SiteWatch {
             .filter(|record| record.state == hafen_node::replica::HostState::Member)
         {
             let told = record.status.attributes.get(SITE_TROUBLES).into_iter().flat_map(|text| text.lines());
-            let changing = record
-                .status
-                .attributes
-                .get(CHANGING)
-                .map(|origin| format!("{} {LEAVES} ({origin})", record.uname));
-            let now: BTreeSet<String> =
-                told.filter_map(|line| Some(line.split_once(" -> ")?.0.to_owned())).chain(changing).collect();
+            let changing = record.status.attributes.get(CHANGING).map(|origin| {
+                (format!("{} leaves the cluster to change its network ({origin})", record.uname), false)
+            });
+            let now: BTreeSet<(String, bool)> = told
+                .filter_map(|line| Some((line.split_once(" -> ")?.0.to_owned(), true)))
+                .chain(changing)
+                .collect();
             let before = self.known.insert(record.uname.clone(), now.clone()).unwrap_or_default();
             let texts = before
                 .difference(&now)
-                .filter(|what| !what.contains(LEAVES))
-                .map(|what| format!("no longer: {what}"))
-                .chain(now.difference(&before).cloned());
+                .filter(|(_, is_problem)| *is_problem)
+                .map(|(what, _)| format!("no longer: {what}"))
+                .chain(now.difference(&before).map(|(what, _)| what.clone()));
             events.extend(texts.map(|text| (record.uname.clone(), text)));
         }
         events

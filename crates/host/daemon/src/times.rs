@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::{Event, EventResult};
+use hafen_api::{Event, EventKind, EventResult};
 
 /// Limit of tracked resources.
 const RESOURCES_MAXIMUM: usize = 10_000;
@@ -23,8 +23,8 @@ pub(crate) struct ResourceTimes {
 impl Times {
     /// Records the times of a successful start or migration. Ignores other events.
     pub(crate) fn add(&mut self, event: &Event) {
-        let (Some(resource), Some(EventResult::Ok), "result") =
-            (&event.resource, event.result, event.kind.as_str())
+        let (Some(resource), Some(EventResult::Ok), EventKind::Result) =
+            (&event.resource, event.result, &event.kind)
         else {
             return;
         };
@@ -56,7 +56,7 @@ mod tests {
     fn a_move_does_not_end_the_time_that_a_machine_has_run() {
         let mut times = Times::default();
         let event = |operation: &str, wall_ms, took_ms, result| Event {
-            kind: "result".to_owned(),
+            kind: "result".into(),
             wall_ms,
             resource: Some("vm1".to_owned()),
             operation: Some(operation.to_owned()),

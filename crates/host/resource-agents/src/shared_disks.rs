@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use hafen_api::{ResourceReport, StatusReport};
+use hafen_api::{ResourceReport, ResourceState, StatusReport};
 use hafen_cib::Cib;
 use hafen_hypervisor::images::footprint;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
@@ -91,12 +91,12 @@ fn verdict(cib: &Cib, status: &StatusReport, vm: &str, other: &str) -> Verdict {
     let has_common_host = status.hosts.iter().any(|host| !is_apart(&host.name));
     let found = status.resources.iter().find(|one| one.id == other && has_common_host);
     let Some(ResourceReport { state, reason, .. }) = found else { return Verdict::Start };
-    match state.as_str() {
-        "stopped" | "failed" => Verdict::Start,
-        "stopping" => Verdict::Wait,
+    match state {
+        ResourceState::Stopped | ResourceState::Failed => Verdict::Start,
+        ResourceState::Stopping => Verdict::Wait,
         // A failed start counts as running until the stop that follows it.
-        "running" if !reason.is_empty() => Verdict::Wait,
-        "starting" if vm < other => Verdict::Wait,
+        ResourceState::Running if !reason.is_empty() => Verdict::Wait,
+        ResourceState::Starting if vm < other => Verdict::Wait,
         _ => Verdict::Refuse,
     }
 }

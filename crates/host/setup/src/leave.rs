@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_api::{Edit, StatusReport};
+use hafen_api::{Edit, NodeState, StatusReport};
 use hafen_cib::{Cib, Document, Element};
 use hafen_client::{Client, Waiting};
 use hafen_scheduler::{explain, unmanaged_on};
@@ -95,7 +95,7 @@ fn may_go(
         }
     }
     // A host that may still run something must not be forgotten: the cluster would stop waiting for it to be off.
-    if report.is_some_and(|report| report.state == "unclean") {
+    if report.is_some_and(|report| report.state == NodeState::Unclean) {
         return Err(SetupError::state(
             format!("nobody has proven that {name} is off"),
             format!(

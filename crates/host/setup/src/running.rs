@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_api::StatusReport;
+use hafen_api::{NodeState, StatusReport};
 use hafen_client::{Client, Waiting};
 use serde::{Deserialize, Serialize};
 
@@ -76,7 +76,8 @@ fn off_in(host: &Host, status: StatusReport) -> BTreeSet<String> {
         return BTreeSet::new();
     }
     let ring = host.services.ring_members().unwrap_or_default();
-    let off = status.hosts.into_iter().filter(|one| one.state == "offline" && !ring.contains(&one.id));
+    let off =
+        status.hosts.into_iter().filter(|one| one.state == NodeState::Offline && !ring.contains(&one.id));
     off.map(|one| one.name).collect()
 }
 
@@ -189,8 +190,8 @@ pub(crate) fn until_member(host: &Host) -> Result<(), SetupError> {
     let _waiting = Waiting::new("this host's daemon to be a member of a cluster with quorum");
     let is_member = |status: StatusReport| {
         let own = status.hosts.iter().find(|one| one.name == host.name);
-        let away = ["offline", "unclean", "joining"];
-        status.quorate && own.is_some_and(|own| !away.contains(&own.state.as_str()))
+        let away = [NodeState::Offline, NodeState::Unclean, NodeState::Joining];
+        status.quorate && own.is_some_and(|own| !away.contains(&own.state))
     };
     while !status(host).is_some_and(is_member) {
         if Instant::now() >= end {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use hafen_api::Event;
+use hafen_api::{Event, EventKind};
 
 use crate::scenario::world;
 use crate::{Lab, LabError};
@@ -63,13 +63,18 @@ pub fn failover(lab: &Lab, kills: u32, tell: &mut dyn FnMut(&str)) -> Result<Mea
 
 /// Returns the time from the first view without `victim` to the last resulting start, minus the fencing time.
 fn recovery_ms(events: &[Event], victim: &str) -> Option<u64> {
-    let lost = events.iter().find(|event| event.kind == "host-lost" && event.subject == victim)?.wall_ms;
-    let fenced = events.iter().find(|event| event.kind == "fence-result" && event.subject == victim)?;
-    let started = events.iter().find(|event| event.kind == "fence-start" && event.subject == victim)?.wall_ms;
-    let settled =
-        events.iter().find(|event| event.kind == "settled" && event.wall_ms >= fenced.wall_ms)?.wall_ms;
+    let lost =
+        events.iter().find(|event| event.kind == EventKind::HostLost && event.subject == victim)?.wall_ms;
+    let fenced =
+        events.iter().find(|event| event.kind == EventKind::FenceResult && event.subject == victim)?;
+    let started =
+        events.iter().find(|event| event.kind == EventKind::FenceStart && event.subject == victim)?.wall_ms;
+    let settled = events
+        .iter()
+        .find(|event| event.kind == EventKind::Settled && event.wall_ms >= fenced.wall_ms)?
+        .wall_ms;
     let starts = events.iter().filter(|event| {
-        event.kind == "execute"
+        event.kind == EventKind::Execute
             && event.operation.as_deref() == Some("start")
             && (fenced.wall_ms..=settled).contains(&event.wall_ms)
     });
@@ -85,7 +90,7 @@ mod tests {
 
     fn event(wall_ms: u64, kind: &str, subject: &str) -> Event {
         let operation = (kind == "execute").then(|| "start".to_owned());
-        Event { wall_ms, kind: kind.to_owned(), subject: subject.to_owned(), operation, ..Event::default() }
+        Event { wall_ms, kind: kind.into(), subject: subject.to_owned(), operation, ..Event::default() }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Helpers for commands that change the cluster after a preview.
 
-use hafen_api::Edit;
+use hafen_api::{Edit, ErrorCode};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
 use hafen_pacemaker_tools::guard::{Asks, Manner, asked, at_terminal};
@@ -48,7 +48,7 @@ pub(super) fn guarded(
 ) -> anyhow::Result<Option<String>> {
     let mut cluster = cluster(client, manner, what);
     cluster.edit(edits, without_quorum).map_err(|error| match error {
-        Failure::Daemon(ClientError::Refused(mut failure)) if failure.kind == "no-quorum" => {
+        Failure::Daemon(ClientError::Refused(mut failure)) if failure.kind == ErrorCode::NoQuorum => {
             failure.mend += ". If you know that the others are off, add --without-quorum";
             Failure::Daemon(ClientError::Refused(failure))
         }

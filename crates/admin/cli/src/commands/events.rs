@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use hafen_api::Event;
+use hafen_api::{Event, EventKind};
 use jiff::Timestamp;
 
 use crate::arguments::Connection;
@@ -75,7 +75,7 @@ pub(super) fn short(event: &Event) -> String {
     // A transition key is of no use to a human reader.
     let is_key = cause.split(':').count() == 4;
     // Always show the cause of a configuration change: it names the user.
-    let has_room = event.kind == "change" || with_cause.chars().count() <= COLUMNS;
+    let has_room = event.kind == EventKind::Change || with_cause.chars().count() <= COLUMNS;
     if cause.is_empty() || is_key || !has_room { line } else { with_cause }
 }
 

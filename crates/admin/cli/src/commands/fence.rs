@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, HostReport, StatusReport};
+use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, HostReport, NodeState, StatusReport};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Fence};
 
@@ -64,8 +64,9 @@ pub(super) fn known(status: &StatusReport, host: &str) -> anyhow::Result<()> {
 /// Returns a sentence that lists the resources running on a host.
 pub(super) fn what_runs(status: &StatusReport, host: &str) -> String {
     let here = |hosts: &Vec<String>| hosts.iter().any(|name| name == host);
-    let is_away =
-        |known: &HostReport| known.name == host && matches!(known.state.as_str(), "offline" | "unclean");
+    let is_away = |known: &HostReport| {
+        known.name == host && matches!(known.state, NodeState::Offline | NodeState::Unclean)
+    };
     let running: Vec<&str> = status
         .resources
         .iter()
@@ -133,7 +134,7 @@ fn unclean(client: &mut Client) -> anyhow::Result<BTreeSet<String>> {
     let status = client.status()?;
     let hosts = status.hosts.into_iter().map(|host| (host.name, host.state));
     let nodes = hosts.chain(status.remote_nodes.into_iter().map(|node| (node.name, node.state)));
-    Ok(nodes.filter(|(_, state)| state == "unclean").map(|(name, _)| name).collect())
+    Ok(nodes.filter(|(_, state)| *state == NodeState::Unclean).map(|(name, _)| name).collect())
 }
 
 /// Opens the cluster for a fencing command, without a further confirmation prompt.

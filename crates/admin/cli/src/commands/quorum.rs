@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use hafen_api::{Advice, HostReport, ProofLevel, StatusReport};
+use hafen_api::{Advice, HostReport, NodeState, ProofLevel, StatusReport};
 use hafen_client::{Client, Waiting};
 use hafen_setup::corosync_conf::CorosyncConf;
 use hafen_setup::{Host, Paths, SetupError};
@@ -84,7 +84,7 @@ impl Corosync {
 }
 
 fn is_here(host: &HostReport) -> bool {
-    !matches!(host.state.as_str(), "offline" | "unclean")
+    !matches!(host.state, NodeState::Offline | NodeState::Unclean)
 }
 
 fn status(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {

@@ -164,7 +164,7 @@ fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
 }
 
 fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> String {
-    let state = resource.resource_state().as_str();
+    let state = resource.resource_state();
     let mut line = format!("  {:<width$}  {state:<10}", resource.id);
     if !resource.hosts.is_empty() {
         line += &format!(" {}", resource.hosts.join(", "));

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use hafen_api::{NodeState, ResourceState};
 use hafen_operations::{Cluster, Failure, Forget};
 use hafen_setup::SetupError;
 use hafen_setup::site::{drbd, space, volumes};
@@ -53,14 +54,14 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
         .iter()
         .find(|one| one.id == vm)
         .ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
-    if !report.hosts.is_empty() || report.state == "starting" {
+    if !report.hosts.is_empty() || report.state == ResourceState::Starting {
         return Err(SetupError::state(
             format!("{vm} may be active, and needs its volumes"),
             "See `hafen status`",
         )
         .into());
     }
-    if let Some(lost) = status.hosts.iter().find(|host| host.state == "unclean") {
+    if let Some(lost) = status.hosts.iter().find(|host| host.state == NodeState::Unclean) {
         let what = format!("{} is lost, and keeps its locks until it is fenced", lost.name);
         return Err(SetupError::state(what, "See `hafen status`").into());
     }
@@ -68,8 +69,9 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
     let disks: Vec<String> =
         guest.into_iter().flat_map(|guest| guest.disks).map(|disk| disk.source).collect();
     let mut failures = volumes::unlock(&this_host()?, vm, &disks)?;
-    failures
-        .retain(|(name, _)| status.hosts.iter().any(|host| host.name == *name && host.state != "offline"));
+    failures.retain(|(name, _)| {
+        status.hosts.iter().any(|host| host.name == *name && host.state != NodeState::Offline)
+    });
     if let Some((name, error)) = failures.first() {
         let fix = format!("If its storage hangs, use `hafen fence now {name}`");
         return Err(SetupError::state(format!("{name} keeps the volumes of {vm}: {error}"), fix).into());

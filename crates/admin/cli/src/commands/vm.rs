@@ -175,7 +175,7 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
     row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);
     for machine in virtual_machines(&cib) {
         let report = status.resources.iter().find(|one| one.id == machine.id);
-        let state = report.map_or(ResourceState::Unknown, |report| report.resource_state()).as_str();
+        let state = report.map_or(ResourceState::Unknown, |report| report.resource_state());
         let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
         let stored = Guest::stored(&cib, &machine.id)
             .and_then(Result::ok)
@@ -190,7 +190,7 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
         ]
         .map(|known| known.unwrap_or_else(|| "-".to_owned()));
         let live = if machine.allow_migrate { "yes" } else { "no" };
-        row([&machine.id, state, &hosts, &memory, &cpus, live, &since, &used, &load]);
+        row([&machine.id, state.as_str(), &hosts, &memory, &cpus, live, &since, &used, &load]);
     }
     Ok(())
 }

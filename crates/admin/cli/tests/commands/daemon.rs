@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use hafen_api::{
     AttributeReport, Event, Failure, FenceCheck, FenceOutcome, FenceRecord, HostReport, Numbered, Reply,
-    Request, ResourceReport, StatusReport, UNKNOWN,
+    Request, ResourceReport, StatusReport,
 };
 
 /// The fake daemon. Its threads run until the test process exits.
@@ -137,7 +137,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
         // The same reply as a real node's.
         Request::Change { without_quorum: false, .. } if cib.contains(r#"have-quorum="0""#) => {
             Reply::Failed(Failure {
-                kind: "no-quorum".to_owned(),
+                kind: "no-quorum".into(),
                 message: "without quorum the configuration cannot be changed".to_owned(),
                 mend: "Bring more hosts back: `hafen quorum` shows who is missing, and what to do when one is off for good"
                     .to_owned(),
@@ -173,7 +173,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
             Reply::FenceDrill { checks }
         }
         other => Reply::Failed(Failure {
-            kind: "invalid".to_owned(),
+            kind: "invalid".into(),
             message: format!("the test has no answer to {other:?}"),
             mend: String::new(),
         }),
@@ -204,12 +204,11 @@ fn fencings() -> Vec<FenceRecord> {
 
 /// Returns the status. Without quorum, the state of `r` is unknown.
 fn status(cib: &str) -> StatusReport {
-    let unknown =
-        ResourceReport { id: "r".to_owned(), state: UNKNOWN.to_owned(), ..ResourceReport::default() };
+    let unknown = ResourceReport { id: "r".to_owned(), state: "unknown".into(), ..ResourceReport::default() };
     let host = |name: &str, id, state: &str| HostReport {
         name: name.to_owned(),
         id,
-        state: state.to_owned(),
+        state: state.into(),
         ..HostReport::default()
     };
     StatusReport {
@@ -244,7 +243,7 @@ fn events() -> Vec<Event> {
         number: at,
         wall_ms: BEGIN_MS + second * 1000,
         host: "host1".to_owned(),
-        kind: kind.to_owned(),
+        kind: kind.into(),
         subject: subject.to_owned(),
         text: text.to_owned(),
         cause: cause.to_owned(),

@@ -79,7 +79,8 @@ impl Cluster {
     /// Waits until all hosts are online and nothing is left to do. Returns the coordinator.
     #[track_caller]
     fn settle(&self) -> String {
-        let is_whole = |status: &StatusReport| status.hosts.iter().all(|host| host.state == "online");
+        let is_whole =
+            |status: &StatusReport| status.hosts.iter().all(|host| host.state.as_str() == "online");
         self.until(|| {
             self.status().filter(|status| is_whole(status) && status.waiting_for.is_none())?.coordinator
         })

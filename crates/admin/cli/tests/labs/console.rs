@@ -132,7 +132,9 @@ fn settled(lab: &Lab) {
     let status = || lab.client("host1", Duration::from_secs(30)).ok()?.status().ok();
     eventually("the cluster settles", || {
         status().is_some_and(|now| {
-            now.quorate && now.waiting_for.is_none() && now.hosts.iter().all(|host| host.state == "online")
+            now.quorate
+                && now.waiting_for.is_none()
+                && now.hosts.iter().all(|host| host.state.as_str() == "online")
         })
     });
 }

@@ -44,7 +44,7 @@ fn client(lab: &Lab) -> Client {
 }
 
 fn place_of(status: &StatusReport, resource: &str) -> Vec<String> {
-    let found = status.resources.iter().find(|one| one.id == resource && one.state == "running");
+    let found = status.resources.iter().find(|one| one.id == resource && one.state.as_str() == "running");
     found.map(|one| one.hosts.clone()).unwrap_or_default()
 }
 
@@ -87,7 +87,10 @@ fn moves_away_and_stays_away(lab: &Lab, provider: &str) -> String {
         now.len() == 1 && now[0] != first
     };
     let status = until(lab, "the service moved off", elsewhere);
-    assert!(status.hosts.iter().all(|host| host.state == "online"), "only the LAN was lost: {status:#?}");
+    assert!(
+        status.hosts.iter().all(|host| host.state.as_str() == "online"),
+        "only the LAN was lost: {status:#?}"
+    );
     assert!(status.failures.is_empty(), "nothing failed: {:?}", status.failures);
     let second = place_of(&status, "service").remove(0);
     for (host, value) in values(lab) {
@@ -116,7 +119,9 @@ fn pacemakers_agent_moves_what_needs_the_lan() {
     }
     let place = Place::new();
     let (lab, _lease) = up(&place, spec());
-    until(&lab, "all hosts are there", |status| status.hosts.iter().all(|host| host.state == "online"));
+    until(&lab, "all hosts are there", |status| {
+        status.hosts.iter().all(|host| host.state.as_str() == "online")
+    });
     moves_away_and_stays_away(&lab, "pacemaker");
     let tool = "/run/hafen/tools/attrd_updater -n pingd -Q -N host1; echo $?";
     assert_eq!(shell(&lab, "host2", tool), "name=\"pingd\" host=\"host1\" value=\"1\"\n0");
@@ -129,12 +134,15 @@ fn our_agent_moves_what_needs_the_lan_and_bears_the_loss_of_a_daemon() {
     }
     let place = Place::new();
     let (lab, _lease) = up(&place, spec());
-    until(&lab, "all hosts are there", |status| status.hosts.iter().all(|host| host.state == "online"));
+    until(&lab, "all hosts are there", |status| {
+        status.hosts.iter().all(|host| host.state.as_str() == "online")
+    });
     let host = moves_away_and_stays_away(&lab, "hafen");
     assert!(lab.kill_processes(&host, &["hafen", "daemon"]).expect("looked") > 0, "the daemon ran");
     std::thread::sleep(QUIET);
-    let status =
-        until(&lab, "the daemon is back", |status| status.hosts.iter().all(|host| host.state == "online"));
+    let status = until(&lab, "the daemon is back", |status| {
+        status.hosts.iter().all(|host| host.state.as_str() == "online")
+    });
     assert_eq!(place_of(&status, "service"), [host.as_str()], "nothing moved: {status:#?}");
     assert!(status.failures.is_empty(), "nothing failed: {:?}", status.failures);
     no_host_was_fenced(&lab);
@@ -147,7 +155,9 @@ fn a_gateway_that_is_lost_for_all_leaves_the_service_nowhere_and_comes_back() {
     }
     let place = Place::new();
     let (lab, _lease) = up(&place, spec());
-    until(&lab, "all hosts are there", |status| status.hosts.iter().all(|host| host.state == "online"));
+    until(&lab, "all hosts are there", |status| {
+        status.hosts.iter().all(|host| host.state.as_str() == "online")
+    });
     client(&lab).change(edits("hafen"), false, "test").expect("changed");
     until(&lab, "the service runs", |status| place_of(status, "service").len() == 1);
     let switch = lab.frame_switch().expect("there is a switch");

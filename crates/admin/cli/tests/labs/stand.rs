@@ -74,7 +74,7 @@ impl Stand {
         for host in self.hosts() {
             let status = || self.lab.client(host, PATIENCE).ok()?.status().ok();
             let is_whole = |status: StatusReport| {
-                status.waiting_for.is_none() && status.hosts.iter().all(|one| one.state == "online")
+                status.waiting_for.is_none() && status.hosts.iter().all(|one| one.state.as_str() == "online")
             };
             until("all hosts are online", || status().is_some_and(is_whole));
         }
@@ -173,7 +173,7 @@ impl Stand {
             let runs = status
                 .resources
                 .iter()
-                .any(|one| one.id == "vm1" && one.state == "running" && one.hosts == [host]);
+                .any(|one| one.id == "vm1" && one.state.as_str() == "running" && one.hosts == [host]);
             let copies = self.hosts().filter(|host| !self.processes(host, &["guest=vm1,"]).is_empty());
             runs && status.waiting_for.is_none() && copies.eq([host])
         });

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING};
+use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
 use hafen_scheduler::Whereabouts;
 
 use super::message::utc;
@@ -120,7 +120,8 @@ impl<'a> Scene<'a> {
     /// Returns the loss of quorum as a cause, with its grace period. Empty if all missing hosts were shut down.
     pub(super) fn quorum_causes(&self, had_quorum: bool) -> BTreeMap<String, u64> {
         let status = &self.picture.status;
-        let is_sudden = status.bus_lost.is_some() || status.hosts.iter().any(|host| host.state == "unclean");
+        let is_sudden =
+            status.bus_lost.is_some() || status.hosts.iter().any(|host| host.state == NodeState::Unclean);
         let mut missing = status.hosts.iter().filter(|host| !host.is_member()).peekable();
         let is_intended = !is_sudden && missing.peek().is_some() && missing.all(was_shut_down);
         if self.picture.sees_all() || is_intended {
@@ -137,10 +138,10 @@ impl<'a> Scene<'a> {
         for host in hosts.iter().filter(|host| !was_shut_down(host)) {
             let is_asked =
                 |record: &FenceRecord| record.origin.is_some() && record.outcome == FenceOutcome::Pending;
-            let (kind, grace_ms) = match host.state.as_str() {
-                "unclean" if !self.last_fencing(&host.name).is_some_and(is_asked) => (HOST, 0),
-                "daemon lost" => (HOST, START_GRACE_MS),
-                "offline" if host.reason.starts_with("not seen") => (HOST, START_GRACE_MS),
+            let (kind, grace_ms) = match host.state {
+                NodeState::Unclean if !self.last_fencing(&host.name).is_some_and(is_asked) => (HOST, 0),
+                NodeState::DaemonLost => (HOST, START_GRACE_MS),
+                NodeState::Offline if host.reason.starts_with("not seen") => (HOST, START_GRACE_MS),
                 _ if host.is_member() && !defects(host).is_empty() => (DEGRADED, GRACE_MS),
                 _ => continue,
             };
@@ -148,7 +149,7 @@ impl<'a> Scene<'a> {
         }
         // A remote node is briefly unclean when the cluster starts. A guest node is reported through its VM.
         let remotes = self.picture.status.remote_nodes.iter();
-        let lost = remotes.filter(|node| node.state == "unclean" && node.machine.is_none());
+        let lost = remotes.filter(|node| node.state == NodeState::Unclean && node.machine.is_none());
         found.extend(lost.map(|node| (format!("{HOST}/{}", node.name), GRACE_MS)));
         for problem in self.problems.iter().filter(|problem| problem.urgency <= Urgency::Stuck) {
             let Some(name) = &problem.resource else { continue };
@@ -175,13 +176,13 @@ impl<'a> Scene<'a> {
     /// Whether a host cannot take resources, which explains that some are down.
     fn is_host_missing(&self) -> bool {
         let mut hosts = self.picture.status.hosts.iter();
-        hosts.any(|host| host.state != "online" || host.attributes.contains_key("shutdown"))
+        hosts.any(|host| host.state != NodeState::Online || host.attributes.contains_key("shutdown"))
             || self
                 .picture
                 .status
                 .remote_nodes
                 .iter()
-                .any(|node| node.state == "unclean" && node.machine.is_none())
+                .any(|node| node.state == NodeState::Unclean && node.machine.is_none())
     }
 
     /// Describes the current state of a cause. `signal` is the failure that began it, if that is not reported yet.
@@ -281,7 +282,7 @@ impl<'a> Scene<'a> {
         // With two hosts, the survivor's own fence device has no host left to run on. That is not an outage.
         let idle = self.picture.idle().filter(|(one, _)| !is_fence_device(one));
         let mut down: BTreeSet<&String> = idle.map(|(one, _)| &one.id).collect();
-        let lost = self.picture.lost_with(name).filter(|_| host.state == "unclean");
+        let lost = self.picture.lost_with(name).filter(|_| host.state == NodeState::Unclean);
         let unknown: Vec<&String> = lost.filter(is_single).map(|one| &one.id).collect();
         let mut restarted = Vec::new();
         for one in self.picture.resources.iter().filter(|one| ran.contains(&one.history)).filter(is_single) {

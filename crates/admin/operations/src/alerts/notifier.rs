@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::EventKind;
 use hafen_protocol::Now;
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +70,7 @@ pub enum Output {
     /// Add an event to the log.
     Event {
         /// `alert-sent`, `alert-failed` or `alert-dropped`.
-        kind: &'static str,
+        kind: EventKind,
         target: String,
         text: String,
     },

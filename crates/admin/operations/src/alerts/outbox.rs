@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::EventKind;
 use hafen_protocol::Now;
 
 use super::{Ledger, Output, Scope};
@@ -60,7 +61,7 @@ impl Outbox {
             }
             for target in &oldest.targets {
                 let text = format!("gave up an alert for {target}: {}", oldest.message.subject);
-                outputs.push(Output::Event { kind: "alert-dropped", target: target.clone(), text });
+                outputs.push(Output::Event { kind: EventKind::AlertDropped, target: target.clone(), text });
             }
             ledger.queue.pop_front();
         }
@@ -92,7 +93,7 @@ impl Attempts {
             if ledger.errors.get(&target).is_none_or(|known| words(known) != words(&error)) {
                 ledger.errors.insert(target.clone(), error);
             }
-            return is_first.then_some(Output::Event { kind: "alert-failed", target, text });
+            return is_first.then_some(Output::Event { kind: EventKind::AlertFailed, target, text });
         }
         self.pause_ms = 0;
         for queued in ledger.queue.iter_mut().filter(|queued| queued.message.id == id) {
@@ -101,6 +102,6 @@ impl Attempts {
         ledger.errors.remove(&target);
         ledger.delivered_ms.insert(target.clone(), now.wall_ms);
         let text = format!("sent an alert to {target}: {subject}");
-        Some(Output::Event { kind: "alert-sent", target, text })
+        Some(Output::Event { kind: EventKind::AlertSent, target, text })
     }
 }

@@ -24,7 +24,7 @@ struct World {
     published: BTreeMap<String, String>,
     is_receiver_down: bool,
     attempts: usize,
-    events: Vec<&'static str>,
+    events: Vec<String>,
     bodies: String,
 }
 
@@ -124,7 +124,7 @@ impl World {
                 Output::Save(saved) => _ = self.disks.insert(host.into(), *saved),
                 Output::Publish(Some(value)) => _ = self.published.insert(host.into(), value),
                 Output::Publish(None) => _ = self.published.remove(host),
-                Output::Event { kind, .. } => self.events.push(kind),
+                Output::Event { kind, .. } => self.events.push(kind.to_string()),
                 Output::Deliver { scope, target, .. } if self.is_receiver_down => {
                     self.attempts += 1;
                     notifier.handle(now, Input::Delivered(scope, target, Err("down".into())));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 
+use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_vm_config::{VirtualMachine, virtual_machines};
@@ -84,7 +85,9 @@ impl Hosts {
         for answer in answers {
             match answer {
                 Ok(host) => hosts.all.push(host),
-                Err(Failure::Daemon(error)) if error.kind() == "permission" => return Err(error.into()),
+                Err(Failure::Daemon(error)) if error.kind() == ErrorCode::Permission => {
+                    return Err(error.into());
+                }
                 Err(failure) => hosts.silent.push(failure.to_string()),
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING};
+use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
 
 use super::{Act, Problem, Urgency, names};
 use crate::picture::condition_of_host;
@@ -17,7 +17,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
             // Without quorum, this host can neither know the other's state nor recover anything. The missing quorum is the
             // problem.
             Condition::Wrong
-                if host.state == "unclean" && !picture.sees_all() && !is_seen_to(picture, host) => {}
+                if host.state == NodeState::Unclean && !picture.sees_all() && !is_seen_to(picture, host) => {}
             Condition::Wrong => all.push(lost(picture, host, moment)),
             Condition::Warn | Condition::Busy => {
                 let is_joining = condition == Condition::Busy;
@@ -25,7 +25,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
                     if is_joining { (Urgency::Mending, "joining") } else { (Urgency::Risk, "host") };
                 let cause = format!("{} is {}", host.name, host.state);
                 let problem = Problem::new(urgency, condition, kind, cause, &host.reason);
-                let is_away = host.state == "offline" && picture.sees_all();
+                let is_away = host.state == NodeState::Offline && picture.sees_all();
                 let fix = if is_away { "Start it, or mend its network: it joins by itself" } else { "" };
                 all.push(Problem { host: Some(host.name.clone()), fix: fix.to_owned(), ..problem });
             }
@@ -41,7 +41,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
         }
         let host = picture.nodes().find(|host| host.name == record.target);
         let is_told = host.is_some_and(|host| condition_of_host(host) == Condition::Wrong);
-        let is_back = host.is_some_and(|host| host.state != "offline");
+        let is_back = host.is_some_and(|host| host.state != NodeState::Offline);
         if is_told || is_back && record.outcome != FenceOutcome::Pending {
             continue;
         }
@@ -69,10 +69,10 @@ pub(super) fn is_seen_to(picture: &Picture, host: &HostReport) -> bool {
 
 /// Returns a problem if only one host may run resources, because others are in standby.
 fn last_one(hosts: &[HostReport]) -> Option<Problem> {
-    let named = |state: &str| -> Vec<&str> {
+    let named = |state: NodeState| -> Vec<&str> {
         hosts.iter().filter(|host| host.state == state).map(|host| host.name.as_str()).collect()
     };
-    let (standby, online) = (named("standby"), named("online"));
+    let (standby, online) = (named(NodeState::Standby), named(NodeState::Online));
     let (Some(first), [last]) = (standby.first(), online.as_slice()) else { return None };
     let cause = format!("{last} is the only host that may run resources: if it fails, nothing runs");
     let why = format!("in standby: {}", names(&standby));
@@ -95,18 +95,18 @@ pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) ->
         why = if why.is_empty() { words } else { format!("{why}; {words}") };
     }
     // A host that is cut off cannot know that another host's resources are down. Those of a host without a daemon keep running.
-    let down = picture.lost_with(name).filter(|_| picture.sees_all() && host.state != "daemon lost");
+    let down = picture.lost_with(name).filter(|_| picture.sees_all() && host.state != NodeState::DaemonLost);
     let mut holds_up: Vec<String> = down.map(|resource| resource.id.clone()).collect();
     if gap.is_some() {
         let waits = picture.idle().filter(|(resource, _)| picture.failures_of(resource).next().is_none());
         holds_up.extend(waits.map(|(resource, _)| resource.id.clone()));
     }
     // A daemon that was stopped does not come back by itself.
-    let waits = host.state == "daemon lost" && host.attributes.contains_key(LEFT_RUNNING);
+    let waits = host.state == NodeState::DaemonLost && host.attributes.contains_key(LEFT_RUNNING);
     let special = record.and_then(|record| special_fix(picture, record));
     let urgency = if gap.is_some() || waits || special.is_some() { Urgency::Human } else { Urgency::Mending };
-    let cause = match host.state.as_str() {
-        "daemon lost" => format!("the daemon of {name} is lost"),
+    let cause = match host.state {
+        NodeState::DaemonLost => format!("the daemon of {name} is lost"),
         _ => format!("{name} is lost"),
     };
     Problem {

@@ -1,6 +1,6 @@
 //! Remote nodes and guest nodes that are lost or offline. The failures of their connections are part of their rows.
 
-use hafen_api::{FailedOperation, FenceOutcome, HostReport, RemoteReport};
+use hafen_api::{FailedOperation, FenceOutcome, HostReport, NodeState, RemoteReport};
 
 use super::hosts::{is_seen_to, lost};
 use super::{Problem, Urgency, failure_words};
@@ -9,11 +9,11 @@ use crate::{Condition, Picture};
 pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
     for (node, host) in picture.status.remote_nodes.iter().zip(picture.remotes()) {
         // Without quorum, the missing quorum is the problem.
-        let problem = match node.state.as_str() {
-            "unclean" if picture.sees_all() || is_seen_to(picture, host) => {
+        let problem = match node.state {
+            NodeState::Unclean if picture.sees_all() || is_seen_to(picture, host) => {
                 Some(of_lost(picture, node, host, moment))
             }
-            "offline" if picture.sees_all() => of_offline(picture, node),
+            NodeState::Offline if picture.sees_all() => of_offline(picture, node),
             _ => None,
         };
         all.extend(problem.map(|mut problem| {
@@ -30,11 +30,11 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
 /// Whether a failure only means that a node does not answer. Such a failure gets no row of its own, and needs no cleanup.
 pub(super) fn is_part_of(node: &RemoteReport, failure: &FailedOperation) -> bool {
     let is_of_connection = failure.resource == node.name;
-    match node.state.as_str() {
-        "unclean" => is_of_connection || failure.host == node.name,
+    match node.state {
+        NodeState::Unclean => is_of_connection || failure.host == node.name,
         // The failures of a guest node's connection do not expire.
         _ if node.machine.is_some() => false,
-        "offline" => is_of_connection && failure.task != "stop",
+        NodeState::Offline => is_of_connection && failure.task != "stop",
         _ => is_of_connection && failure.task == "start",
     }
 }

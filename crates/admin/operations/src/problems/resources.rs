@@ -1,6 +1,6 @@
 //! Problems for resources that do not run as they should, if no other problem explains that.
 
-use hafen_api::ResourceReport;
+use hafen_api::{NodeState, ResourceReport};
 use hafen_scheduler::Whereabouts;
 use hafen_vm_config::Pause;
 
@@ -79,8 +79,9 @@ fn paused(vm: &ResourceReport) -> Option<Problem> {
 }
 
 fn nothing_may_run(picture: &Picture) -> bool {
-    let mut states = picture.status.hosts.iter().map(|host| host.state.as_str());
-    states.clone().any(|state| state == "standby") && !states.any(|state| state == "online")
+    let mut states = picture.status.hosts.iter().map(|host| &host.state);
+    states.clone().any(|state| *state == NodeState::Standby)
+        && !states.any(|state| *state == NodeState::Online)
 }
 
 /// Returns the problem of a resource that runs, or may run. `None` if the row of a lost node or of a recorded failure covers it.
@@ -91,7 +92,7 @@ fn of_active(picture: &Picture, resource: &Whereabouts) -> Option<Problem> {
         let why = "the cluster leaves it alone until it is cleaned up";
         ("blocked", format!("{id} is blocked on {hosts}"), why, format!("See to it there, then {clean_up}"))
     } else if resource.has_failed {
-        let mut lost = picture.status.remote_nodes.iter().filter(|node| node.state == "unclean");
+        let mut lost = picture.status.remote_nodes.iter().filter(|node| node.state == NodeState::Unclean);
         if picture.failures_of(resource).next().is_some()
             || lost.any(|node| node.name == *id || resource.hosts.contains(&node.name))
         {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::{HostReport, TransitionReport};
+use hafen_api::{HostReport, NodeState, TransitionReport};
 use hafen_operations::{Condition, Picture, condition_of_host, word_of_host};
 use ratatui::style::{Modifier, Style};
 
@@ -22,7 +22,7 @@ pub(super) fn title(screen: &Screen, paper: &mut Paper<'_>) {
         Some(picture) => {
             let status = &picture.status;
             let quorum = if status.quorate { "quorate" } else { "WITHOUT QUORUM" };
-            let online = status.hosts.iter().filter(|host| host.state == "online").count();
+            let online = status.hosts.iter().filter(|host| host.state == NodeState::Online).count();
             let primitives = picture.resources.iter().filter(|resource| resource.is_primitive);
             let running = primitives.filter(|resource| !resource.hosts.is_empty()).count();
             format!(

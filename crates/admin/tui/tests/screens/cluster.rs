@@ -213,7 +213,7 @@ impl Cluster {
             .collect();
         let states: String = hosts
             .map(|(at, host)| {
-                let is_here = host.state != "unclean" && host.state != "offline";
+                let is_here = host.state.as_str() != "unclean" && host.state.as_str() != "offline";
                 let (member, peer) = if is_here { ("true", "online") } else { ("false", "offline") };
                 let join = if self.unclean.contains(&host.name) || is_here { "member" } else { "down" };
                 let histories = self.histories_on(&host.name);

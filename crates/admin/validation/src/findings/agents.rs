@@ -28,7 +28,7 @@ fn is_built_in(agent: &AgentName) -> bool {
 }
 
 /// Checks new and changed resources against their agents' metadata. Problems that a resource had before are not reported.
-pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
+pub(super) fn check(before: &Cib, after: &Cib, force_hint: &str, found: &mut Findings) {
     let mut known: BTreeMap<String, Option<AgentMetadata>> = BTreeMap::new();
     let of_before: BTreeSet<String> =
         resources(before).filter_map(|one| agent_of(before, one.id()?).ok()).collect();
@@ -51,7 +51,7 @@ pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
             if of_before.contains(&name) && !is_here() {
                 return None;
             }
-            said(id, &agent, found)
+            said(id, &agent, force_hint, found)
         });
         let Some(metadata) = metadata else { continue };
         let of =
@@ -88,7 +88,7 @@ fn resources(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
 
 /// Returns an agent's metadata, if available. A missing agent is reported as an error of the resource, and unreadable metadata as
 /// a warning.
-fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetadata> {
+fn said(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) -> Option<AgentMetadata> {
     if is_built_in(agent) {
         return None;
     }
@@ -98,7 +98,7 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
         return AgentMetadata::parse(&text.ok()?).ok();
     }
     if agent.class == AgentClass::Systemd {
-        check_unit(id, agent, found);
+        check_unit(id, agent, force_hint, found);
         return None;
     }
     let installed = all(agent.class);
@@ -110,7 +110,7 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
         Ok(_) => {}
         Err(FindError::NotInstalled { searched, .. }) => {
             let place = format!("there is no {} in {searched}", agent.kind);
-            found.errors.push(missing(id, agent, &installed, &place));
+            found.errors.push(missing(id, agent, &installed, &place, force_hint));
             return None;
         }
         Err(other) => {
@@ -127,21 +127,25 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
     parsed.map_err(|error| found.warnings.push(format!("warning: {id}: {error}"))).ok()
 }
 
-fn check_unit(id: &str, agent: &AgentName, found: &mut Findings) {
+fn check_unit(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) {
     match systemd::has_unit(&agent.kind) {
         Ok(true) => {}
         // A machine without any agents is not a cluster host.
         Ok(false) if !systemd::runs() && all(AgentClass::Ocf).is_empty() => {}
-        Ok(false) => {
-            found.errors.push(missing(id, agent, &all(agent.class), "systemd has no unit of that name"))
-        }
+        Ok(false) => found.errors.push(missing(
+            id,
+            agent,
+            &all(agent.class),
+            "systemd has no unit of that name",
+            force_hint,
+        )),
         Err(error) => found
             .warnings
             .push(format!("warning: {id}: cannot ask systemd for the unit {}: {error}", agent.kind)),
     }
 }
 
-fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str) -> String {
+fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str, force_hint: &str) -> String {
     let names: Vec<String> = installed.iter().map(ToString::to_string).collect();
     let near = hafen_crm_language::nearest(&agent.to_string(), names.iter().map(String::as_str));
     let near = near.map_or_else(
@@ -168,7 +172,7 @@ fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str) ->
     };
     format!(
         "error: {id}: the agent {agent} is not installed on this host\n  {place}\n  {near}\n  \
-         if the hosts that run {id} have {}, commit with force",
+         if the hosts that run {id} have {}, {force_hint}",
         agent.kind
     )
 }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::sync::broadcast::Receiver;
 
 use crate::access::{User, token};
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::server::Console;
 use crate::view::View;
 
@@ -44,7 +44,8 @@ pub(crate) async fn picture(State(console): State<Arc<Console>>, user: User) -> 
     };
     let picture = tokio::time::timeout(FIRST_TIMEOUT, first).await;
     let text = "The daemon of this host does not answer";
-    let picture = picture.map_err(|_| Refused::new(StatusCode::SERVICE_UNAVAILABLE, "no-answer", text))?;
+    let picture =
+        picture.map_err(|_| Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoAnswer, text))?;
     Ok(([(CONTENT_TYPE, "application/json")], picture).into_response())
 }
 

@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 
 use super::proposals::{Proposed, considered};
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::server::Console;
 
 /// Limit of completion candidates in a reply.
@@ -217,7 +217,7 @@ pub(crate) async fn agent(
     user: User,
     Path(name): Path<String>,
 ) -> Result<Json<Agent>, Refused> {
-    let unknown = |why: String| Refused::new(StatusCode::NOT_FOUND, "not-found", why);
+    let unknown = |why: String| Refused::new(StatusCode::NOT_FOUND, RefusalCode::NotFound, why);
     let name = name.parse::<AgentName>().map_err(|error| unknown(error.to_string()))?;
     let of_devices = if name.class == AgentClass::Stonith { catalogue::FENCING } else { &[] };
     let metadata = console.block(&user, move |_| editors::describe(&name).map_err(unknown)).await?;

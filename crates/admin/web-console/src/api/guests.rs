@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 
 use super::proposals::NextFailure;
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::jobs::Job;
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::{ANSWER_TIMEOUT, Console};
@@ -350,7 +350,7 @@ pub(crate) async fn job(
         .jobs()
         .get(&user.name, number)
         .map(Json)
-        .ok_or_else(|| Refused::new(StatusCode::NOT_FOUND, "not-found", text))
+        .ok_or_else(|| Refused::new(StatusCode::NOT_FOUND, RefusalCode::NotFound, text))
 }
 
 /// The pools and bridges of the site file.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::live::now_ms;
 use crate::server::Console;
 
@@ -132,7 +132,7 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
     lost.retain(|one| one.from == name);
     Ok(Evidence {
         host: name.to_owned(),
-        state: host.state.clone(),
+        state: host.state.to_string(),
         reason: host.reason.clone(),
         location: host.attributes.get("location").cloned(),
         links: host.links.iter().map(link).collect(),
@@ -212,7 +212,7 @@ pub(crate) fn typed(host: &str, typed: &str) -> Result<(), Refused> {
         true => Ok(()),
         false => {
             let text = format!("To act on {host}, type its name");
-            Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, "typed", text))
+            Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Typed, text))
         }
     }
 }
@@ -233,7 +233,7 @@ pub(crate) async fn confirm_off(
         let asks = asks_for(&advice, &host);
         if asks != word.asks.as_deref() {
             let text = "The cluster asks for something else now: look again";
-            return Err(Refused::new(StatusCode::CONFLICT, "changed", text));
+            return Err(Refused::new(StatusCode::CONFLICT, RefusalCode::Changed, text));
         }
         let record = if asks == Some(PROCEED) {
             cluster.proceed_without(&host)?
@@ -267,7 +267,7 @@ pub(crate) async fn fence(
                     checks.iter().map(|one| format!(" {}: {}.", one.device, one.answer)).collect();
                 return Err(Refused::new(
                     StatusCode::UNPROCESSABLE_ENTITY,
-                    "invalid",
+                    RefusalCode::Invalid,
                     format!("Nothing was switched.{answers}"),
                 ));
             }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::explanation::{Explained, explained_now};
 use crate::outcome::{Kind, Line, Outcome};
 use crate::server::Console;
@@ -103,7 +103,7 @@ pub(crate) async fn together(
 ) -> Result<Json<Vec<SharedPlace>>, Refused> {
     if resources.len() > PROPOSALS_MAXIMUM {
         let text = format!("{PROPOSALS_MAXIMUM} resources can be moved together at most");
-        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, "too-many", text));
+        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
     let found = console.work(&user, move |cluster| Ok(cluster.destinations_together(&resources)?)).await?;
     let places = found.into_iter().map(|found| SharedPlace {

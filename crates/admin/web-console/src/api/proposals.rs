@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::guard::said;
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::Console;
@@ -95,7 +95,7 @@ pub(crate) struct Applied {
 pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<Considered, Refused> {
     if proposed.proposals.len() > PROPOSALS_MAXIMUM {
         let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
-        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, "too-many", text));
+        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
     cluster.consider(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(|obstacle| {
         match obstacle {
@@ -103,7 +103,7 @@ pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<C
             Obstacle::Failed(failure) => failure.into(),
             Obstacle::Conflict(disputed) => {
                 let text = "The same was changed meanwhile";
-                let refused = Refused::new(StatusCode::CONFLICT, "conflict", text);
+                let refused = Refused::new(StatusCode::CONFLICT, RefusalCode::Conflict, text);
                 Refused { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
             }
         }
@@ -194,13 +194,13 @@ pub(crate) async fn apply(
             let outcome = agreed(&proposed, outcome_for(cluster, &who.name, &considered, &proposed))?;
             if began.elapsed() > APPLIED_WITHIN {
                 let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
-                return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, "too-slow", text));
+                return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, text));
             }
             let made = match cluster.carry_out(&proposed.proposals, &considered) {
                 // Another change came first. Retry, and check that the outcome is still the confirmed one.
                 Err(Failure::Outdated) => continue,
                 made => made.map_err(|failure| match (Refused::from(failure), outcome.denied.clone()) {
-                    (refused, Some(message)) if refused.kind == "permission" => Refused { message, ..refused },
+                    (refused, Some(message)) if refused.kind == RefusalCode::Permission => Refused { message, ..refused },
                     (refused, _) => refused,
                 })?,
             };
@@ -233,7 +233,7 @@ fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
     };
     if proposed.seen.is_none() {
         return refused(
-            "outcome",
+            RefusalCode::Outcome,
             "`seen` is missing: repeat the request with that of this outcome",
             outcome,
         );
@@ -243,13 +243,13 @@ fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
     }
     if !outcome.errors.is_empty() && !proposed.force {
         return refused(
-            "errors",
+            RefusalCode::Errors,
             "This configuration has errors: correct them, or apply it with force",
             outcome,
         );
     }
     if outcome.stopped > 1 && proposed.stops != Some(outcome.stopped) {
-        return refused("stops", "This stops more than one resource: say how many", outcome);
+        return refused(RefusalCode::Stops, "This stops more than one resource: say how many", outcome);
     }
     Ok(outcome)
 }

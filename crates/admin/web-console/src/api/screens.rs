@@ -15,7 +15,7 @@ use hafen_operations::Failure;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::access::{User, is_own, token};
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::server::{ANSWER_TIMEOUT, Console};
 
 /// Size limit of a WebSocket message from the browser.
@@ -45,7 +45,7 @@ pub(crate) async fn console(
     let upgrade = match upgrade {
         Ok(upgrade) => upgrade,
         Err(rejection) => {
-            return Refused::new(StatusCode::UPGRADE_REQUIRED, "websocket", rejection.body_text())
+            return Refused::new(StatusCode::UPGRADE_REQUIRED, RefusalCode::Websocket, rejection.body_text())
                 .into_response();
         }
     };
@@ -59,7 +59,8 @@ pub(crate) async fn console(
         let share = console.screen_shares.of_user(&user.name).try_acquire_owned();
         let opened = console.block(&user, move |console| {
             let text = "You have too many VM consoles open on this host. Close one";
-            let share = share.map_err(|_| Refused::new(StatusCode::TOO_MANY_REQUESTS, "busy", text))?;
+            let share =
+                share.map_err(|_| Refused::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::Busy, text))?;
             Ok((open(console, &by, &name, kind).map_err(Failure::from)?, share))
         });
         let reason = match opened.await {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::{COOKIE_NAME, User, token};
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::guard::{GROUP, Verdict};
 use crate::server::Console;
 
@@ -76,7 +76,7 @@ pub(crate) async fn log_in(
     console.attempts().begin(ip, Instant::now()).map_err(|wait| {
         let seconds = wait.as_secs().max(1);
         let text = format!("Too many attempts: try again in {seconds} s");
-        let refused = Refused::new(StatusCode::TOO_MANY_REQUESTS, "too-many", text);
+        let refused = Refused::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::TooMany, text);
         Refused { wait_seconds: Some(seconds), ..refused }
     })?;
     let is_sane = |word: &str| !word.is_empty() && word.len() <= WORD_BYTES_MAXIMUM && !word.contains('\0');
@@ -93,8 +93,9 @@ pub(crate) async fn log_in(
     });
     let verdict = asked.await.unwrap_or_else(|error| Verdict::Unknown(error.to_string()));
     let who = User { name: user.clone(), address: ip };
-    let refused =
-        || Err(Refused::new(StatusCode::UNAUTHORIZED, "wrong", "The user or the password is wrong"));
+    let refused = || {
+        Err(Refused::new(StatusCode::UNAUTHORIZED, RefusalCode::Wrong, "The user or the password is wrong"))
+    };
     let password_digest = match verdict {
         Verdict::Welcome(digest) => digest,
         Verdict::Wrong => {
@@ -110,12 +111,13 @@ pub(crate) async fn log_in(
         Verdict::Unknown(why) => {
             tracing::error!("passwords cannot be checked: {why}");
             let text = "Passwords cannot be checked now: the console's log on this host says why";
-            return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, "no-check", text));
+            return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoCheck, text));
         }
     };
     let token = console.sessions().begin(&who, password_digest, Instant::now());
-    let token =
-        token.ok_or_else(|| Refused::new(StatusCode::SERVICE_UNAVAILABLE, "random", "No random numbers"))?;
+    let token = token.ok_or_else(|| {
+        Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Random, "No random numbers")
+    })?;
     who.note("logged in");
     let mut response = Json(SessionView { user }).into_response();
     set_cookie(&mut response, &console, &token);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
-use hafen_api::{Event, EventResult};
+use hafen_api::{Event, EventKind, EventResult};
 use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Inquiry, Regret};
 use hafen_scheduler::{ActionKind, Plan, forecast, schedule};
@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use super::configuration::shown;
 use super::hosts::{FateView, fates};
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::{RefusalCode, Refused};
 use crate::past::{PastView, is_told};
 use crate::server::Console;
 
@@ -108,22 +108,22 @@ fn happenings(events: &[Event]) -> Vec<Happening> {
         // Of several causes, the loss of a host matters most, and then the last one.
         let causes = event.causes.iter().filter_map(|cause| stories.get(cause)).copied();
         let mut story = causes.max_by_key(|story| losses.contains(story)).unwrap_or(event.number);
-        match event.kind.as_str() {
-            "host-lost" => {
+        match event.kind {
+            EventKind::HostLost => {
                 losses.insert(story);
                 unplanned = Some(story);
             }
             // The first plan of a new coordinator names only its oldest causes, so attribute it to the host loss that has no plan
             // yet.
-            "plan" => story = unplanned.take().unwrap_or(story),
-            "settled" => unplanned = None,
+            EventKind::Plan => story = unplanned.take().unwrap_or(story),
+            EventKind::Settled => unplanned = None,
             _ => {}
         }
         // A membership change explains nothing by itself, so it is never a root cause.
-        if event.kind != "view" {
+        if event.kind != EventKind::View {
             stories.insert(event.number, story);
         }
-        if is_told(event) || event.kind == "plan" {
+        if is_told(event) || event.kind == EventKind::Plan {
             let has_failed = event.result == Some(EventResult::Failed);
             told.push(Happening {
                 told: event.into(),
@@ -226,7 +226,7 @@ pub(crate) async fn plan(
         let gone = || {
             Refused::new(
                 StatusCode::NOT_FOUND,
-                "not-found",
+                RefusalCode::NotFound,
                 format!("{host} does not keep that plan any more"),
             )
         };

@@ -5,6 +5,7 @@ mod past;
 
 use std::fmt::Write as _;
 
+use hafen_api::EventKind;
 use hafen_cib::Cib;
 use hafen_pacemaker_formats::crm_simulate;
 use jiff::{Span, Timestamp, tz::TimeZone};
@@ -16,7 +17,8 @@ use crate::output::{self, Failed};
 use crate::source;
 
 /// Event kinds that concern resources. `history node` leaves them out.
-const RESOURCE_KINDS: [&str; 4] = ["execute", "result", "plan", "plan-ended"];
+const RESOURCE_KINDS: [EventKind; 4] =
+    [EventKind::Execute, EventKind::Result, EventKind::Plan, EventKind::PlanEnded];
 
 /// The cached history and the selected time frame.
 #[derive(Default)]
@@ -207,7 +209,7 @@ pub(super) fn node(shell: &mut Shell, words: &[String]) -> Outcome {
                 .any(|part| part.trim_end_matches('.') == word)
         };
         let about = |host: &String| event.subject == *host || is_word(&event.text, host);
-        !RESOURCE_KINDS.contains(&event.kind.as_str()) && words.iter().any(about)
+        !RESOURCE_KINDS.contains(&event.kind) && words.iter().any(about)
     })
 }
 
@@ -222,10 +224,11 @@ pub(super) fn transitions(shell: &mut Shell, _words: &[String]) -> Outcome {
 }
 
 fn summary(one: &Transition) -> String {
-    let steps = one.plan.text.split_once(" has ").map_or("", |(_, steps)| steps);
-    let end = one.end.as_ref().map_or("has no end on record", |end| {
-        end.text.split_once(&format!("transition {} ", one.number)).map_or(end.text.as_str(), |(_, end)| end)
-    });
+    let steps = one.plan.step_count().map_or_else(String::new, |count| format!("{count} steps"));
+    let end = match &one.end {
+        Some(end) => end.transition_end().unwrap_or_else(|| end.text.clone()),
+        None => "has no end on record".to_owned(),
+    };
     let failures = match one.failures {
         0 => String::new(),
         count => format!(", {count} failed"),

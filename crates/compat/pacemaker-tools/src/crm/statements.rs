@@ -105,8 +105,7 @@ impl Shell {
         for one in wrong {
             let span = one.span.start.checked_sub(start)?..one.span.end.checked_sub(start)?;
             let word = line.get(span.clone())?;
-            let is_missing = one.message == hafen_crm_language::no_resource(word);
-            if !is_missing || line.split_whitespace().next() != Some("group") {
+            if !one.is_missing_resource || line.split_whitespace().next() != Some("group") {
                 return None;
             }
             kept.replace_range(span, &blank(word));
@@ -128,7 +127,13 @@ fn already(draft: &configure::WorkingCopy, statement: &Statement) -> Option<Diag
         statement.name.as_ref().filter(|_| !REPEATED.contains(&statement.draft.name.as_str()))?;
     draft.work.configuration()?.document().by_id(id)?;
     let message = format!("{id} already exists: use `edit {id}` to change it or `delete {id}` to remove it");
-    Some(Diagnostic { span: *span, message, expected: Vec::new(), suggestion: None })
+    Some(Diagnostic {
+        span: *span,
+        message,
+        expected: Vec::new(),
+        suggestion: None,
+        is_missing_resource: false,
+    })
 }
 
 /// Returns the existing host to which a `node` statement adds plain attributes. `None` if the statement does anything else.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use hafen_agent_runner::secrets::SECRETS_FOLDER;
-use hafen_api::Event;
+use hafen_api::{Event, EventKind, EventResult};
 use regex_lite::Regex;
 
 use super::super::{output, source};
@@ -75,7 +75,7 @@ pub(super) fn collect(span: &Span, masks: &mut Masks) -> Vec<File> {
         let lines = text.lines().filter(|line| span.trouble.iter().any(|pattern| pattern.is_match(line)));
         lines.map(str::to_owned).collect()
     };
-    let failed = |event: &&Event| TROUBLE.contains(&event.kind.as_str()) || event.text.contains("fail");
+    let failed = |event: &&Event| TROUBLE.contains(&event.kind) || event.result == Some(EventResult::Failed);
     let mut analysis: Vec<String> = events.iter().filter(failed).map(line).collect();
     logs.iter().for_each(|(_, text)| analysis.extend(trouble(text)));
     files.push(("analysis.txt".to_owned(), joined(&analysis)));
@@ -89,16 +89,20 @@ pub(super) fn collect(span: &Span, masks: &mut Masks) -> Vec<File> {
 }
 
 /// Event kinds that indicate a fault.
-const TROUBLE: [&str; 9] = [
-    "bus-lost",
-    "conflict",
-    "daemon-timeout",
-    "disk-failed",
-    "fence-failed",
-    "fence-held",
-    "garbage",
-    "host-lost",
-    "refused",
+const TROUBLE: [EventKind; 13] = [
+    EventKind::AlertDropped,
+    EventKind::AlertFailed,
+    EventKind::BusLost,
+    EventKind::Conflict,
+    EventKind::DaemonTimeout,
+    EventKind::DiskFailed,
+    EventKind::FenceCheck,
+    EventKind::FenceFailed,
+    EventKind::FenceHeld,
+    EventKind::Garbage,
+    EventKind::HostLost,
+    EventKind::Refused,
+    EventKind::Retry,
 ];
 
 /// Returns the CIB's text, from the selected file or else the daemon, and whether the cluster counts as running.
@@ -133,8 +137,11 @@ fn line(event: &Event) -> String {
 
 /// Fetches the scheduler inputs of the transitions that this host planned.
 fn inputs(events: &[Event]) -> Vec<File> {
-    let planned =
-        events.iter().rev().filter(|event| event.kind == "plan").filter_map(Event::transition_number);
+    let planned = events
+        .iter()
+        .rev()
+        .filter(|event| event.kind == EventKind::Plan)
+        .filter_map(Event::transition_number);
     let Ok(mut client) = output::connect() else { return Vec::new() };
     let file = |number: u64| Some((format!("pe-input-{number}.xml"), client.transition_input(number).ok()?));
     planned.take(INPUTS_MAXIMUM).filter_map(file).collect()

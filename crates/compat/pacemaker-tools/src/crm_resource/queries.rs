@@ -1,6 +1,6 @@
 //! Queries of `crm_resource`: the location, state and configuration of resources.
 
-use hafen_api::UNKNOWN;
+use hafen_api::ResourceState;
 use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::xml::{Document, Element, NodeId};
@@ -64,7 +64,7 @@ pub(crate) fn locate(
 fn unseen(wanted: &Wanted, source: &mut Source) -> Option<String> {
     let reports = source.daemon()?.status().ok()?.resources;
     let report = reports.into_iter().find(|report| report.id == wanted.name)?;
-    (report.state == UNKNOWN).then_some(report.reason)
+    (report.state == ResourceState::Unknown).then_some(report.reason)
 }
 
 /// Prints a resource's state and its XML. With `expanded`, its template is merged in.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_api::{Alarm, Reply};
+use hafen_api::{Alarm, ErrorCode, Reply};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Acknowledgement, Message, Operator};
 
@@ -98,7 +98,12 @@ impl Node {
                     true => "there is none at all".to_owned(),
                     false => format!("there are alarms for {}", open.join(", ")),
                 };
-                return self.refuse(request, "not-found", format!("there is no alarm for {name}"), &mend);
+                return self.refuse(
+                    request,
+                    ErrorCode::NotFound,
+                    format!("there is no alarm for {name}"),
+                    &mend,
+                );
             }
         };
         if let Some(name) = alarms.iter().find(|name| self.replica.has_foreign_overlap(name)) {
@@ -106,7 +111,7 @@ impl Node {
                 format!("{name} still runs twice"),
                 "stop the copy that `hafen status` names, and try again",
             );
-            return self.refuse(request, "busy", text, fix);
+            return self.refuse(request, ErrorCode::Busy, text, fix);
         }
         // A host without a fencing record has nothing to clear.
         let fencings = chosen(&fencings_of, fenced).unwrap_or_default();

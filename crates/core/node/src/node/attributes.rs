@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{AttributeMode, AttributeReport};
+use hafen_api::{AttributeMode, AttributeReport, ErrorCode};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{AttributeUpdate, Damped, HostStatus, Message, ValueUpdate};
 
@@ -107,7 +107,7 @@ impl Node {
         mode: AttributeMode,
     ) -> Option<AttributeUpdate> {
         if let Err((text, fix)) = self.check_limits(host, &name, value.as_deref(), dampen_ms) {
-            self.refuse(request, "invalid", text, fix);
+            self.refuse(request, ErrorCode::Invalid, text, fix);
             return None;
         }
         let known = self.dampening(host, &name, None);

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use hafen_api::{Edit, Failure};
+use hafen_api::{Edit, ErrorCode, Failure};
 use hafen_cib::acl::{self, User};
 use hafen_cib::merge;
 use hafen_cib::{Cib, Patchset, Version};
@@ -247,5 +247,5 @@ fn length(edit: &Edit) -> usize {
 
 fn unwritable() -> Failure {
     let message = "the change cannot be written as a patchset that leads to it".to_string();
-    Failure { kind: "invalid".into(), message, mend: "make it in smaller steps".into() }
+    Failure { kind: ErrorCode::Invalid, message, mend: "make it in smaller steps".into() }
 }

@@ -4,7 +4,7 @@
 //! disks, or a failure could undo a change that the client relies on. If a new view makes the outcome uncertain, the reply says
 //! so.
 
-use hafen_api::{Failure, Reply};
+use hafen_api::{ErrorCode, Failure, Reply};
 use hafen_protocol::MemberId;
 use hafen_protocol::message::{ChangeAsked, Message, WantedChange};
 
@@ -43,7 +43,7 @@ impl Node {
     pub(super) fn enqueue_change(&mut self, request: u64, asking: WantedChange) {
         if self.requests.changes.len() >= REQUESTS_MAXIMUM {
             let text = "too many changes wait already".to_string();
-            return self.refuse(request, "busy", text, "try again later");
+            return self.refuse(request, ErrorCode::Busy, text, "try again later");
         }
         let change = ChangeRequest {
             asking,
@@ -80,7 +80,12 @@ impl Node {
 
     fn outcome_unknown(&mut self, request: u64) {
         let text = "the cluster's membership changed before the change was acknowledged".to_string();
-        self.refuse(request, "unknown-outcome", text, "look with `hafen config show` whether it is there");
+        self.refuse(
+            request,
+            ErrorCode::UnknownOutcome,
+            text,
+            "look with `hafen config show` whether it is there",
+        );
     }
 
     /// Marks this member's requests in a delivered change as applied at this position.
@@ -136,7 +141,7 @@ impl Node {
                             .to_string();
                         self.refuse(
                             request,
-                            "timeout",
+                            ErrorCode::Timeout,
                             text,
                             "`hafen status` tells what the cluster waits for",
                         );
@@ -190,7 +195,7 @@ pub(super) fn no_quorum() -> Failure {
     let mend =
         "Bring more hosts back: `hafen quorum` shows who is missing, and what to do when one is off for good";
     Failure {
-        kind: "no-quorum".into(),
+        kind: ErrorCode::NoQuorum,
         message: "without quorum the configuration cannot be changed".into(),
         mend: mend.into(),
     }

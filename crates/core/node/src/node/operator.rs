@@ -4,7 +4,7 @@
 //! A confirmation counts as a proof of fencing, so a wrong or outdated one could start a VM twice. It therefore applies only to
 //! the incarnation of the host's daemon that was known when it was given, and is refused for a host that is visibly up.
 
-use hafen_api::{FenceOutcome, FenceRecord, ProofLevel, Reply};
+use hafen_api::{ErrorCode, FenceOutcome, FenceRecord, ProofLevel, Reply};
 use hafen_protocol::message::{FenceResult, FenceStart, Operator};
 use hafen_protocol::{HostId, Incarnation, MemberId, Transmission};
 
@@ -181,10 +181,20 @@ impl Node {
         let here = self.membership.in_ring(host);
         if here || host == self.me().host {
             let text = format!("{name} is here: it is in the cluster's ring");
-            return self.refuse(request, "present", text, "stop it, or fence it with `hafen fence now`");
+            return self.refuse(
+                request,
+                ErrorCode::Present,
+                text,
+                "stop it, or fence it with `hafen fence now`",
+            );
         }
         if self.would_outlive_watchdog(host) {
-            return self.refuse(request, "invalid", WATCHDOG_NEEDS_HALF.to_owned(), WATCHDOG_WAY_OUT);
+            return self.refuse(
+                request,
+                ErrorCode::Invalid,
+                WATCHDOG_NEEDS_HALF.to_owned(),
+                WATCHDOG_WAY_OUT,
+            );
         }
         let wall_ms = self.now.wall_ms;
         let run = self.known_run(host);
@@ -202,13 +212,18 @@ impl Node {
             let why =
                 if is_remote { "a host is connected to it" } else { "its daemon is a member of the cluster" };
             let text = format!("{name} is not off: {why}");
-            return self.refuse(request, "present", text, "stop it, or fence it with `hafen fence now`");
+            return self.refuse(
+                request,
+                ErrorCode::Present,
+                text,
+                "stop it, or fence it with `hafen fence now`",
+            );
         }
         if self.membership.in_ring(host) {
             let text = format!("{name} is not off: Corosync still sees it");
             return self.refuse(
                 request,
-                "present",
+                ErrorCode::Present,
                 text,
                 "start hafen on it, or cut its power and try again",
             );

@@ -1,6 +1,6 @@
 //! Reports remote nodes and guest nodes in the status.
 
-use hafen_api::{Advice, GapExtent, ProofLevel, ProtectionGap, RemoteReport};
+use hafen_api::{Advice, GapExtent, NodeState, ProofLevel, ProtectionGap, RemoteReport};
 use hafen_protocol::HostId;
 
 use super::Node;
@@ -23,32 +23,28 @@ impl Node {
                 host = Some(record.uname.clone());
                 match () {
                     () if self.replica.connection_has_failed(name) => {
-                        ("unclean", "it does not answer".to_owned())
+                        (NodeState::Unclean, "it does not answer".to_owned())
                     }
                     () if record.state != HostState::Member => {
-                        ("maintenance", format!("the daemon of {} is away", record.uname))
+                        (NodeState::Maintenance, format!("the daemon of {} is away", record.uname))
                     }
-                    () if has("standby") => ("standby", String::new()),
-                    () if has("maintenance") => ("maintenance", String::new()),
-                    () => ("online", String::new()),
+                    () if has("standby") => (NodeState::Standby, String::new()),
+                    () if has("maintenance") => (NodeState::Maintenance, String::new()),
+                    () => (NodeState::Online, String::new()),
                 }
             }
             _ if self.is_doubted(name) => {
-                ("unclean", "no host is connected to it, and it may run resources".to_owned())
+                (NodeState::Unclean, "no host is connected to it, and it may run resources".to_owned())
             }
             Standing::Empty(Some(ProofLevel::Human), _) => {
-                ("offline", "somebody has vouched that it is off".to_owned())
+                (NodeState::Offline, "somebody has vouched that it is off".to_owned())
             }
-            Standing::Empty(Some(_), _) => ("offline", "it was fenced and has not come back".to_owned()),
-            _ => ("offline", "its connection is stopped".to_owned()),
+            Standing::Empty(Some(_), _) => {
+                (NodeState::Offline, "it was fenced and has not come back".to_owned())
+            }
+            _ => (NodeState::Offline, "its connection is stopped".to_owned()),
         };
-        RemoteReport {
-            name: name.to_owned(),
-            state: state.to_owned(),
-            reason,
-            host,
-            machine: machine.map(str::to_owned),
-        }
+        RemoteReport { name: name.to_owned(), state, reason, host, machine: machine.map(str::to_owned) }
     }
 
     /// Returns the remote node on which a resource was last seen, if that node's current state is unknown.

@@ -1,8 +1,8 @@
 //! Builds the status report for clients.
 
 use hafen_api::{
-    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, ProofLevel, ProtectionGap, ResourceReport,
-    StatusReport, UNKNOWN,
+    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel, ProtectionGap,
+    ResourceReport, ResourceState, StatusReport,
 };
 use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
@@ -123,42 +123,42 @@ impl Node {
         };
         let hangs = self.membership.silent.contains(&host);
         let (state, reason) = match &record.state {
-            HostState::Unseen => ("offline", "not seen since the cluster started".to_string()),
-            HostState::Joining => ("joining", "it catches up with the coordinator".to_string()),
-            HostState::Member if has("standby") => ("standby", String::new()),
-            HostState::Member if has("maintenance") => ("maintenance", String::new()),
-            HostState::Member => ("online", String::new()),
+            HostState::Unseen => (NodeState::Offline, "not seen since the cluster started".to_string()),
+            HostState::Joining => (NodeState::Joining, "it catches up with the coordinator".to_string()),
+            HostState::Member if has("standby") => (NodeState::Standby, String::new()),
+            HostState::Member if has("maintenance") => (NodeState::Maintenance, String::new()),
+            HostState::Member => (NodeState::Online, String::new()),
             HostState::DaemonLost if hangs => {
-                ("daemon lost", "its daemon hangs, and is restarted within a minute".to_string())
+                (NodeState::DaemonLost, "its daemon hangs, and is restarted within a minute".to_string())
             }
             HostState::DaemonLost if let Some(left) = record.status.attributes.get(LEFT_RUNNING) => (
-                "daemon lost",
+                NodeState::DaemonLost,
                 format!(
                     "its daemon was stopped while it ran {left}, which nothing monitors or recovers now: start hafen on it again"
                 ),
             ),
             HostState::DaemonLost if self.membership.in_ring(host) => {
-                ("daemon lost", "its host is in the ring, its daemon is not".to_string())
+                (NodeState::DaemonLost, "its host is in the ring, its daemon is not".to_string())
             }
             HostState::DaemonLost => (
-                "daemon lost",
+                NodeState::DaemonLost,
                 "it may be on again with a VM that migrated to it, and its daemon is not here yet"
                     .to_string(),
             ),
             HostState::Unclean { cause } => {
                 let mend = if hangs { ": restart hafen on it" } else { "" };
                 let trouble = self.fencing_trouble(host).map_or("", |_| "; it could not be fenced");
-                ("unclean", format!("{cause}{mend}{trouble}"))
+                (NodeState::Unclean, format!("{cause}{mend}{trouble}"))
             }
-            HostState::Down { proof: None } => ("offline", "it left in good order".to_string()),
+            HostState::Down { proof: None } => (NodeState::Offline, "it left in good order".to_string()),
             HostState::Down { proof: Some(ProofLevel::None) } => {
-                ("offline", "its fence device says that it is off, and proves nothing".to_string())
+                (NodeState::Offline, "its fence device says that it is off, and proves nothing".to_string())
             }
             HostState::Down { proof: Some(ProofLevel::Human) } => {
-                ("offline", "somebody has vouched that it is off".to_string())
+                (NodeState::Offline, "somebody has vouched that it is off".to_string())
             }
             HostState::Down { proof: Some(_) } => {
-                ("offline", "it was fenced and has not come back".to_string())
+                (NodeState::Offline, "it was fenced and has not come back".to_string())
             }
         };
         let mut attributes = permanent;
@@ -175,7 +175,7 @@ impl Node {
         HostReport {
             name: record.uname.clone(),
             id: host.0,
-            state: state.to_string(),
+            state,
             reason,
             attributes,
             up_seconds: usage.map(|usage| usage.up_seconds),
@@ -215,11 +215,14 @@ impl Node {
                 let role = self.replica.cib().resource(&report.id).and_then(|one| one.meta("target-role"));
                 !role.is_some_and(|role| role.eq_ignore_ascii_case("Stopped"))
             };
-            let is_idle = matches!(report.state.as_str(), "stopped" | "failed" | UNKNOWN);
+            let is_idle = matches!(
+                report.state,
+                ResourceState::Stopped | ResourceState::Failed | ResourceState::Unknown
+            );
             let waits_for = waits.get(report.id.as_str()).filter(|_| is_idle && is_wanted()).cloned();
             let here = findings.iter().filter(|(host, _)| report.hosts.contains(&self.replica.uname(*host)));
             let paused = here.filter_map(|(_, found)| found.paused.get(&report.id).copied()).next();
-            let paused = paused.filter(|_| report.state == "running");
+            let paused = paused.filter(|_| report.state == ResourceState::Running);
             ResourceReport { cpu_percent, memory_mib, waits_for, paused, ..report }
         });
         let implied = self.replica.properties().replicas.iter().flat_map(|replica| {
@@ -288,38 +291,36 @@ impl Node {
         hosts.extend(lost_node.map(str::to_owned));
         let claimed = if hosts.is_empty() { self.unconfirmed_sites(&id) } else { Vec::new() };
         let state = match doing.as_deref() {
-            Some("start") => "starting",
-            Some("stop") => "stopping",
-            Some(task) if task.starts_with("migrate_") => "migrating",
-            _ if is_unsettled => "migrating",
+            Some("start") => ResourceState::Starting,
+            Some("stop") => ResourceState::Stopping,
+            Some(task) if task.starts_with("migrate_") => ResourceState::Migrating,
+            _ if is_unsettled => ResourceState::Migrating,
             // The state after a failed stop is unknown, and fencing may not be used to resolve it.
-            _ if blocked => "blocked",
-            _ if lost_node.is_some() => UNKNOWN,
-            _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => UNKNOWN,
-            _ if !hosts.is_empty() && hosts.iter().all(|host| self.is_lost(host)) => UNKNOWN,
-            _ if !hosts.is_empty() => "running",
-            _ if !claimed.is_empty() => UNKNOWN,
-            _ if failed.is_some() => "failed",
-            _ => "stopped",
+            _ if blocked => ResourceState::Blocked,
+            _ if lost_node.is_some() => ResourceState::Unknown,
+            _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => {
+                ResourceState::Unknown
+            }
+            _ if !hosts.is_empty() && hosts.iter().all(|host| self.is_lost(host)) => ResourceState::Unknown,
+            _ if !hosts.is_empty() => ResourceState::Running,
+            _ if !claimed.is_empty() => ResourceState::Unknown,
+            _ if failed.is_some() => ResourceState::Failed,
+            _ => ResourceState::Stopped,
         };
         let reason = match state {
-            UNKNOWN if !claimed.is_empty() => {
+            ResourceState::Unknown if !claimed.is_empty() => {
                 format!("it may run on {}, where no probe has shown that it is stopped", claimed.join(", "))
             }
-            UNKNOWN if hosts.is_empty() => format!("it may run on {}, not seen from here", unseen.join(", ")),
-            UNKNOWN if self.quorate() => format!("last seen on {}, which is lost", hosts.join(", ")),
-            UNKNOWN => "last seen there".to_owned(),
+            ResourceState::Unknown if hosts.is_empty() => {
+                format!("it may run on {}, not seen from here", unseen.join(", "))
+            }
+            ResourceState::Unknown if self.quorate() => {
+                format!("last seen on {}, which is lost", hosts.join(", "))
+            }
+            ResourceState::Unknown => "last seen there".to_owned(),
             _ => failed.map(|(_, _, text)| text).unwrap_or_default(),
         };
-        ResourceReport {
-            id,
-            agent,
-            virtual_machine,
-            state: state.to_string(),
-            hosts,
-            reason,
-            ..ResourceReport::default()
-        }
+        ResourceReport { id, agent, virtual_machine, state, hosts, reason, ..ResourceReport::default() }
     }
 
     fn usage_of_machine(&self, primitive: Element<'_>, hosts: &[String]) -> Option<&MachineUsage> {

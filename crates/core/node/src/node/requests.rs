@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_api::{Failure, FailuresOf, Reply, Request};
+use hafen_api::{ErrorCode, Failure, FailuresOf, Reply, Request};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{AttributeUpdate, Message, Operator, WantedChange};
 
@@ -100,7 +100,7 @@ impl Node {
                 let message =
                     format!("{} has had no quorum since it booted: it may fence nobody", self.identity.uname);
                 let mend = "If this host sees no other one, mend its own network: the others may be well";
-                self.refuse(request, "no-quorum", message, mend);
+                self.refuse(request, ErrorCode::NoQuorum, message, mend);
             }
             Request::Fence { host, action, origin } => match self.replica.node_by_name(&host) {
                 Some(host) => {
@@ -145,11 +145,11 @@ impl Node {
             Request::WhoAmI => self.answer_who_am_i(request),
             Request::As { .. } => {
                 let text = "who asks is known to the shell of the daemon".to_string();
-                self.refuse(request, "invalid", text, "ask the daemon's socket");
+                self.refuse(request, ErrorCode::Invalid, text, "ask the daemon's socket");
             }
             Request::FenceDrill { .. } => {
                 let text = "fence drills are done by the shell of the daemon".to_string();
-                self.refuse(request, "invalid", text, "ask the daemon's socket");
+                self.refuse(request, ErrorCode::Invalid, text, "ask the daemon's socket");
             }
             Request::Events { .. }
             | Request::TransitionInput { .. }
@@ -157,7 +157,7 @@ impl Node {
             | Request::Hypervisor { .. }
             | Request::Console { .. } => {
                 let text = "events, inputs and consoles are kept by the shell of the daemon".to_string();
-                self.refuse(request, "invalid", text, "ask the daemon's socket");
+                self.refuse(request, ErrorCode::Invalid, text, "ask the daemon's socket");
             }
         }
     }
@@ -178,15 +178,15 @@ impl Node {
         self.outputs.push_back(Output::Reply { request, reply: Box::new(reply) });
     }
 
-    pub(super) fn refuse(&mut self, request: u64, kind: &str, message: String, mend: &str) {
-        let failure = Failure { kind: kind.to_string(), message, mend: mend.to_string() };
+    pub(super) fn refuse(&mut self, request: u64, kind: ErrorCode, message: String, mend: &str) {
+        let failure = Failure { kind, message, mend: mend.to_string() };
         self.reply(request, Reply::Failed(failure));
     }
 
     pub(super) fn refuse_host(&mut self, request: u64, host: &str) {
         let known: Vec<&str> = self.replica.hosts.values().map(|record| record.uname.as_str()).collect();
         let mend = format!("name one of {}", known.join(", "));
-        self.refuse(request, "not-found", format!("there is no host {host}"), &mend);
+        self.refuse(request, ErrorCode::NotFound, format!("there is no host {host}"), &mend);
     }
 
     pub(super) fn broadcast_request(&mut self, request: u64, asked: ClusterRequest) {
@@ -236,7 +236,7 @@ impl Node {
         let text = format!("{} is not joined to the cluster now", self.identity.uname);
         self.refuse(
             request,
-            "no-coordinator",
+            ErrorCode::NoCoordinator,
             text,
             "wait, or ask another host; `hafen status` tells what it waits for",
         );
@@ -249,7 +249,12 @@ impl Node {
         let record = self.replica.place(id);
         if !record.is_some_and(|record| record.status.resources.contains_key(&resource)) {
             let text = format!("{host} knows nothing of {resource}");
-            return self.refuse(request, "not-found", text, "see what runs where with `hafen status`");
+            return self.refuse(
+                request,
+                ErrorCode::NotFound,
+                text,
+                "see what runs where with `hafen status`",
+            );
         }
         let wall_ms = self.now.wall_ms;
         self.broadcast_request(
@@ -270,7 +275,7 @@ impl Node {
         let base = resource.rsplit_once(':').filter(number).map_or(resource, |(base, _)| base);
         if !known && self.replica.cib().document().by_id(base).is_none() {
             let text = format!("there is no resource {resource}");
-            return self.refuse(request, "not-found", text, "see what there is with `hafen status`");
+            return self.refuse(request, ErrorCode::NotFound, text, "see what there is with `hafen status`");
         }
         self.broadcast_request(
             request,

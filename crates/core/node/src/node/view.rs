@@ -4,7 +4,7 @@
 //! hello, the best state is elected, and lagging members get a copy as of the last hello. They queue later messages until the
 //! copy arrives. A member that cannot complete these steps leaves, because it would block the others.
 
-use hafen_api::Advice;
+use hafen_api::{Advice, EventKind};
 use hafen_cib::{Cib, FEATURE_SET};
 use hafen_protocol::message::{Envelope, Hello, Lineage, Message, PROTOCOL_VERSION};
 use hafen_protocol::transport::{StateCopy, StreamMessage};
@@ -113,10 +113,10 @@ impl Node {
     /// Logs which phase the end of the old view has interrupted, if any.
     fn note_interruption(&mut self) {
         let kind = match self.membership.phase {
-            Phase::Greeting => "view-change-during-join",
-            Phase::Copying => "view-change-during-transfer",
+            Phase::Greeting => EventKind::ViewChangeDuringJoin,
+            Phase::Copying => EventKind::ViewChangeDuringTransfer,
             Phase::Synchronised if self.membership.term.is_some() && !self.membership.term_open => {
-                "view-change-during-term"
+                EventKind::ViewChangeDuringTerm
             }
             Phase::Detached | Phase::Synchronised => return,
         };

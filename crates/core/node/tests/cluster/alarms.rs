@@ -54,7 +54,7 @@ fn what_ran_twice_is_told_by_all_until_somebody_acknowledges_it() {
     assert_eq!((first.resource.as_str(), first.hosts.len()), ("vm1", 2));
     assert!(first.until >= Some(first.since), "{first:?}");
     assert!(
-        world.events.iter().any(|event| event.kind == "alarm" && event.subject == "vm1"),
+        world.events.iter().any(|event| event.kind.as_str() == "alarm" && event.subject == "vm1"),
         "{}",
         world.story()
     );
@@ -74,7 +74,7 @@ fn what_ran_twice_is_told_by_all_until_somebody_acknowledges_it() {
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
     assert_eq!(alarm(&world.status(2)), &first);
     let wrong = world.ask(3, acknowledge(Some("vm2"), None));
-    assert!(matches!(&world.replies[&wrong], Reply::Failed(failure) if failure.kind == "not-found"));
+    assert!(matches!(&world.replies[&wrong], Reply::Failed(failure) if failure.kind.as_str() == "not-found"));
     let request = world.ask(3, acknowledge(Some("vm1"), None));
     world.until("an answer", |world| world.replies.contains_key(&request));
     assert_eq!(world.replies[&request], Reply::Done { note: None });
@@ -231,7 +231,7 @@ fn a_word_does_not_count_for_a_host_that_was_back_since() {
     let mut world = World::new(3, MACHINES);
     world.until("all run", |world| settled(world, 1));
     let run = |world: &World| world.node(1).replica().hosts[&HostId(3)].incarnation;
-    let state = |world: &mut World| world.status(1).hosts[2].state.clone();
+    let state = |world: &mut World| world.status(1).hosts[2].state.to_string();
     let word = |run| {
         let (host, origin) = (HostId(3), "alice".to_string());
         Message::Operator(Operator::ConfirmOff { host, origin, wall_ms: 1, run })

@@ -124,7 +124,7 @@ fn many_updates_are_planned_for_together() {
         world.pass(2);
     }
     world.until("it moved", |world| settled(world, 1) && !running_on(world, "vm1").contains(&host));
-    let plans = world.events.iter().filter(|event| event.kind == "plan").count();
+    let plans = world.events.iter().filter(|event| event.kind.as_str() == "plan").count();
     assert_eq!(plans, 1, "{}", world.story());
 }
 
@@ -133,10 +133,10 @@ fn nonsense_is_refused() {
     let mut world = cluster();
     let request = world.ask(1, set("", Some("1"), None));
     let Reply::Failed(failure) = &world.replies[&request] else { panic!("{:?}", world.replies[&request]) };
-    assert_eq!(failure.kind, "invalid");
+    assert_eq!(failure.kind.as_str(), "invalid");
     let request = world.ask(1, Request::QueryAttribute { name: None, host: Some("nobody".to_string()) });
     let Reply::Failed(failure) = &world.replies[&request] else { panic!("{:?}", world.replies[&request]) };
-    assert_eq!(failure.kind, "not-found");
+    assert_eq!(failure.kind.as_str(), "not-found");
     let request = world.ask(2, Request::WhoAmI);
     let expected = Reply::Host { name: "host2".to_string(), id: 2, cluster: "test".to_string() };
     assert_eq!(world.replies[&request], expected);
@@ -166,7 +166,7 @@ fn a_failure_that_a_new_definition_makes_void_is_forgotten_once() {
     world.until("settled again", |world| settled(world, 1));
     world.events.clear();
     world.pass(120_000);
-    assert!(!world.events.iter().any(|event| event.kind == "plan"), "{}", world.story());
+    assert!(!world.events.iter().any(|event| event.kind.as_str() == "plan"), "{}", world.story());
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn the_attributes_of_a_host_are_limited() {
 fn the_status_reads_standby_and_maintenance_as_the_scheduler_does() {
     let mut world = cluster();
     let state = |world: &mut World, host: &str| {
-        world.status(3).hosts.into_iter().find(|one| one.name == host).expect("a host").state
+        world.status(3).hosts.into_iter().find(|one| one.name == host).expect("a host").state.to_string()
     };
     for (host, name, value) in [("host1", "standby", "off"), ("host2", "maintenance", "1")] {
         let edit = Edit::NodeAttribute { node: host.into(), name: name.into(), value: Some(value.into()) };

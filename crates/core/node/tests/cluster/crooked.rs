@@ -155,8 +155,9 @@ fn a_host_does_not_leave_while_plans_leave_alone_what_it_runs() {
     world.pass(1_000);
     let (resource, host) = ("vm1".to_string(), Some("host3".to_string()));
     world.ask(1, Request::Cleanup { resource, host, failures: None });
-    let is_said =
-        |event: &Event| event.kind == "result" && event.subject == "vm1" && event.text.contains("status 1");
+    let is_said = |event: &Event| {
+        event.kind.as_str() == "result" && event.subject == "vm1" && event.text.contains("status 1")
+    };
     world.until("nobody knows whether it runs on host3", |world| world.events.iter().any(is_said));
     world.pass(1_000);
     world.kill_daemon(HostId(3));
@@ -181,7 +182,7 @@ fn the_wait_at_the_start_begins_with_quorum() {
         world.boot(HostId(host));
         world.pass(later_ms);
     }
-    let fenced = world.events.iter().filter(|event| event.kind == "fence-start").count();
+    let fenced = world.events.iter().filter(|event| event.kind.as_str() == "fence-start").count();
     assert_eq!(fenced, 0, "{}", world.story());
 }
 

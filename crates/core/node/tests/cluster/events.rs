@@ -33,11 +33,13 @@ fn each_event_of_a_recovery_leads_back_to_the_loss_of_the_host() {
     let name = format!("host{coordinator}");
     let log: Vec<&Event> = world.events.iter().filter(|event| event.host == name).collect();
     let find = |kind: &str, about: &str| {
-        let its = |event: &&&Event| event.kind == kind && (about.is_empty() || event.subject == about);
+        let its =
+            |event: &&&Event| event.kind.as_str() == kind && (about.is_empty() || event.subject == about);
         log.iter().rev().find(its).copied().unwrap_or_else(|| panic!("no {kind}\n{}", world.story()))
     };
     let lost = format!("host{host}");
-    let is_start = |event: &&&Event| event.kind == "result" && event.operation.as_deref() == Some("start");
+    let is_start =
+        |event: &&&Event| event.kind.as_str() == "result" && event.operation.as_deref() == Some("start");
     let started = log.iter().rev().find(is_start).copied().expect("a machine started");
     assert_eq!((started.result, started.rc), (Some(EventResult::Ok), Some(0)));
     assert_ne!(started.about_host.as_deref(), Some(lost.as_str()));
@@ -46,7 +48,8 @@ fn each_event_of_a_recovery_leads_back_to_the_loss_of_the_host() {
         (plan.transition, &plan.planned_by)
     });
     for event in [find("fence-result", &lost), started, find("settled", "")] {
-        let is_loss = |event: &&Event| event.kind == "host-lost" && event.about_host.as_ref() == Some(&lost);
+        let is_loss =
+            |event: &&Event| event.kind.as_str() == "host-lost" && event.about_host.as_ref() == Some(&lost);
         assert!(led_to(&log, event).iter().any(is_loss), "{event:?}\n{}", world.story());
     }
 }
@@ -55,5 +58,5 @@ fn each_event_of_a_recovery_leads_back_to_the_loss_of_the_host() {
 fn a_cluster_that_starts_loses_no_host() {
     let mut world = World::new(3, MACHINES);
     world.until("all run", |world| settled(world, 1));
-    assert!(world.events.iter().all(|event| event.kind != "host-lost"), "{}", world.story());
+    assert!(world.events.iter().all(|event| event.kind.as_str() != "host-lost"), "{}", world.story());
 }

@@ -41,7 +41,7 @@ fn attribute(world: &World, host: u32, name: &str) -> Option<String> {
 }
 
 fn was_fenced(world: &World) -> bool {
-    world.events.iter().any(|event| event.kind == "fence-start")
+    world.events.iter().any(|event| event.kind.as_str() == "fence-start")
 }
 
 /// Lets 30 s pass, which is enough for any recovery.
@@ -168,7 +168,7 @@ fn standby_empties_the_host() {
 fn fence_takes_the_host_down() {
     let (monitor, start, stop) = (after_a_monitor_fences(), after_a_start("fence"), after_a_stop("fence"));
     for (world, what) in [(monitor, "monitor"), (start, "start"), (stop, "stop")] {
-        let told = |event: &&hafen_api::Event| event.kind == "fence-start" && event.host == "host2";
+        let told = |event: &&hafen_api::Event| event.kind.as_str() == "fence-start" && event.host == "host2";
         let causes: Vec<&str> = world.events.iter().filter(told).map(|event| event.cause.as_str()).collect();
         assert_eq!(causes, [format!("{what} of r failed on it")], "{}", world.story());
         assert_eq!(running_on(&world, "other").len(), 1, "{what}: {}", world.story());

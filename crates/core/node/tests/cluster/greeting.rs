@@ -38,7 +38,7 @@ fn the_others_go_on_without_a_daemon_that_hangs_and_take_it_back() {
     assert_eq!(state(&world, 2, 3), HostState::DaemonLost);
     let status = world.status(1);
     let host3 = status.hosts.iter().find(|host| host.name == "host3").expect("host3");
-    assert_eq!(host3.state, "daemon lost");
+    assert_eq!(host3.state.as_str(), "daemon lost");
     assert_eq!(host3.reason, "its daemon hangs, and is restarted within a minute");
     assert!(status.protection.is_empty(), "nobody put it in maintenance: {:?}", status.protection);
     world.pass(2_000);
@@ -48,7 +48,7 @@ fn the_others_go_on_without_a_daemon_that_hangs_and_take_it_back() {
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, 1));
     let moved: Vec<_> = world.ran.iter().filter(|(_, task, _)| task != "monitor").collect();
     assert!(moved.is_empty(), "{moved:?}\n{}", world.story());
-    assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
+    assert!(!world.events.iter().any(|event| event.kind.as_str() == "fence-start"), "{}", world.story());
 }
 
 #[test]
@@ -75,7 +75,9 @@ fn a_ring_that_forms_again_and_again_does_not_wait_for_it_each_time() {
 fn the_host_of_a_daemon_that_goes_on_hanging_is_fenced() {
     let mut world = hanging();
     let began = world.now_ms;
-    world.until("it is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
+    world.until("it is fenced", |world| {
+        world.events.iter().any(|event| event.kind.as_str() == "fence-result")
+    });
     assert!(
         world.now_ms >= began + 15_000,
         "it had daemon-restart-timeout to come back: {}",
@@ -85,8 +87,11 @@ fn the_host_of_a_daemon_that_goes_on_hanging_is_fenced() {
         settled(world, 1) && running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1
     });
     assert!(!running_on(&world, "vm1").contains(&3) && !running_on(&world, "vm2").contains(&3));
-    let cause =
-        world.events.iter().find(|event| event.kind == "fence-start").map(|event| event.cause.clone());
+    let cause = world
+        .events
+        .iter()
+        .find(|event| event.kind.as_str() == "fence-start")
+        .map(|event| event.cause.clone());
     assert!(cause.as_deref().is_some_and(|cause| cause.contains("hangs")), "{cause:?}");
 }
 
@@ -102,7 +107,9 @@ fn a_coordinator_that_hangs_is_succeeded_and_its_host_fenced() {
     let request = world.ask(3, crate::property("cluster-name", "harbour"));
     world.until("an answer", |world| world.replies.contains_key(&request));
     assert_eq!(world.replies[&request], hafen_api::Reply::Done { note: None });
-    world.until("it is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
+    world.until("it is fenced", |world| {
+        world.events.iter().any(|event| event.kind.as_str() == "fence-result")
+    });
     world.until("all run", |world| settled(world, 2) && both_run(world));
 }
 
@@ -146,7 +153,7 @@ fn a_daemon_of_another_version_is_named_so_and_not_waited_for() {
     let host3 = status.hosts.iter().find(|host| host.name == "host3").expect("host3");
     assert!(host3.reason.contains("speaks protocol 0"), "{host3:?}");
     world.pass(40_000);
-    let fenced = world.events.iter().any(|event| event.kind == "fence-start");
+    let fenced = world.events.iter().any(|event| event.kind.as_str() == "fence-start");
     assert!(!fenced, "a version is mended by a human\n{}", world.story());
 }
 
@@ -169,14 +176,18 @@ fn a_host_that_met_only_a_daemon_that_hangs_changes_nothing_alone() {
     let mut world = World::with(2, MACHINES, |settings| settings.two_node = true);
     world.until("two", |world| settled(world, 1));
     world.power_off(HostId(2));
-    world.until("it is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
+    world.until("it is fenced", |world| {
+        world.events.iter().any(|event| event.kind.as_str() == "fence-result")
+    });
     let request = world.ask(1, crate::property("cluster-name", "harbour"));
     world.until("an answer", |world| world.replies.contains_key(&request));
     assert_eq!(world.replies[&request], hafen_api::Reply::Done { note: None });
     world.hang(1);
     world.events.clear();
     world.boot(HostId(2));
-    world.until("the other is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
+    world.until("the other is fenced", |world| {
+        world.events.iter().any(|event| event.kind.as_str() == "fence-result")
+    });
     world.until("one", |world| settled(world, 2));
     world.ask(2, crate::property("migration-limit", "2"));
     world.pass(20_000);
@@ -207,7 +218,8 @@ fn a_fencing_goes_on_when_its_member_was_apart_for_a_while() {
     world.until("it is back", |world| all_synchronised(world, &[1, 3, 4]));
     world.pass(10_000);
     assert_eq!(flying(&world), Some(HostId(3)));
-    let ordered = world.events.iter().filter(|event| event.kind == "fence-start" && event.host == "host1");
+    let ordered =
+        world.events.iter().filter(|event| event.kind.as_str() == "fence-start" && event.host == "host1");
     assert_eq!(ordered.count(), 1, "{}", world.story());
 }
 
@@ -254,7 +266,9 @@ fn a_host_whose_copy_never_comes_goes_on_without_the_coordinator_that_hangs() {
     world.pass(61_000);
     assert!(world.exits.iter().any(|(host, _)| *host == 2), "{}", world.story());
     world.start_daemon(HostId(2));
-    world.until("the other is fenced", |world| world.events.iter().any(|event| event.kind == "fence-start"));
+    world.until("the other is fenced", |world| {
+        world.events.iter().any(|event| event.kind.as_str() == "fence-start")
+    });
     world.until("all run", |world| settled(world, 2) && running_on(world, "vm1") == [2]);
 }
 

@@ -18,7 +18,7 @@ fn named(world: &World, host: u32, uname: &str) -> bool {
 /// Returns the events in which a host's daemon reported a change of the configured hosts.
 fn changes(world: &World, host: &str) -> Vec<String> {
     let changed = |text: &str| text.ends_with(" is configured") || text.ends_with(" is removed");
-    let events = world.events.iter().filter(|event| event.host == host && event.kind == "hosts");
+    let events = world.events.iter().filter(|event| event.host == host && event.kind.as_str() == "hosts");
     events.map(|event| event.text.clone()).filter(|text| changed(text)).collect()
 }
 
@@ -61,7 +61,7 @@ fn a_host_that_was_never_here_is_not_fenced_when_it_is_added() {
     world.list_hosts(&[1, 2, 3, 4]);
     world.until("four are configured", |world| configured(world, 3).len() == 4 && settled(world, 1));
     world.pass(30_000);
-    assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
+    assert!(!world.events.iter().any(|event| event.kind.as_str() == "fence-start"), "{}", world.story());
 }
 
 fn confirm_off(world: &mut World, host: &str) {
@@ -196,7 +196,7 @@ fn dc_deadtime_gives_a_slow_host_more_time_at_the_start() {
         let asked =
             format!(r#"<nvpair id="d" name="dc-deadtime" value="{deadtime}"/></cluster_property_set>"#);
         let mut world = World::dark(3, &MACHINES.replacen("</cluster_property_set>", &asked, 1), |_| ());
-        let fences = |world: &World| world.events.iter().any(|event| event.kind == "fence-start");
+        let fences = |world: &World| world.events.iter().any(|event| event.kind.as_str() == "fence-start");
         world.boot(HostId(3));
         world.power_off(HostId(3));
         world.boot(HostId(1));

@@ -39,7 +39,7 @@ pub(crate) fn change(world: &mut World, edits: Vec<Edit>) {
 }
 
 fn state(world: &mut World, at: u32) -> String {
-    world.status(at).remote_nodes[0].state.clone()
+    world.status(at).remote_nodes[0].state.to_string()
 }
 
 fn touched(world: &World, resource: &str) -> bool {

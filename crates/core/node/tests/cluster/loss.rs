@@ -61,18 +61,18 @@ fn a_lost_host_is_fenced_while_something_takes_long_elsewhere() {
         world.fencing_fails = lost == 3;
         world.power_off(HostId(lost));
         let name = format!("host{lost}");
-        let failed = |event: &Event| event.kind == "fence-failed" && event.subject == name;
+        let failed = |event: &Event| event.kind.as_str() == "fence-failed" && event.subject == name;
         if world.fencing_fails {
             world.until("an attempt fails", |world| world.events.iter().any(failed));
             world.fencing_fails = false;
         }
-        let fenced = |event: &Event| event.kind == "fence-result" && event.subject == name;
+        let fenced = |event: &Event| event.kind.as_str() == "fence-result" && event.subject == name;
         world.until("it is fenced", |world| world.events.iter().any(fenced));
         assert!(world.now_ms < began + 10_000, "{} ms\n{}", world.now_ms - began, world.story());
         assert!(world.runs(2, "vm1"), "it still stops");
         world.until("all is done", |world| settled(world, 2) && !world.runs(2, "vm1"));
         let attempts =
-            world.events.iter().filter(|event| event.kind == "fence-start" && event.host == "host2");
+            world.events.iter().filter(|event| event.kind.as_str() == "fence-start" && event.host == "host2");
         assert_eq!(attempts.count(), if lost == 3 { 2 } else { 1 }, "{}", world.story());
     }
 }
@@ -111,7 +111,7 @@ fn a_short_outage_of_the_network_stops_and_fences_nothing() {
     world.sequencer(Input::HealAll);
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
     world.pass(20_000);
-    let touched = |event: &&Event| event.kind == "fence-start" || event.kind == "execute";
+    let touched = |event: &&Event| event.kind.as_str() == "fence-start" || event.kind.as_str() == "execute";
     assert_eq!(world.events.iter().filter(touched).count(), 0, "{}", world.story());
     assert!(world.runs(host, "vm1"));
 }
@@ -149,7 +149,9 @@ fn a_part_without_quorum_fences_itself_where_the_policy_says_so() {
         world.sequencer(Input::Isolate(HostId(host)));
         let fences_itself = |world: &World| {
             let mut events = world.events.iter();
-            events.any(|event| event.host == name && event.kind == "fence-start" && event.subject == name)
+            events.any(|event| {
+                event.host == name && event.kind.as_str() == "fence-start" && event.subject == name
+            })
         };
         world.until("it fences itself", fences_itself);
     }
@@ -180,7 +182,7 @@ fn hosts_that_restore_quorum_are_not_fenced_for_the_lack_of_it() {
         world.pass(count_ms);
         world.count_votes();
         world.pass(10_000);
-        let was_fenced = world.events.iter().any(|event| event.kind == "fence-start");
+        let was_fenced = world.events.iter().any(|event| event.kind.as_str() == "fence-start");
         assert_eq!(was_fenced, is_fenced, "after {count_ms} ms\n{}", world.story());
     }
 }
@@ -211,7 +213,8 @@ fn a_host_whose_bus_dies_keeps_what_it_runs_and_begins_nothing_where_the_policy_
         world.pass(60_000);
         assert!(world.active(host).contains("vm1"), "{policy}\n{}", world.story());
         let name = format!("host{host}");
-        let fences = |kind: &str| world.events.iter().any(|event| event.host == name && event.kind == kind);
+        let fences =
+            |kind: &str| world.events.iter().any(|event| event.host == name && event.kind.as_str() == kind);
         assert!(!fences("fence-start"), "{policy}: a host without its bus shoots nobody\n{}", world.story());
         let begun = world.ran.iter().filter(|(on, task, _)| *on == host && task == "start").count();
         assert_eq!(begun, 0, "{policy}\n{}", world.story());
@@ -394,7 +397,7 @@ fn what_migrates_to_a_host_that_was_off_meanwhile_starts_nowhere_else_before_tha
     world.pass(1_000);
     world.ask(source, Request::ConfirmOff { host: format!("host{target}"), origin: "alice".to_string() });
     world.events.clear();
-    let ended = |event: &Event| event.kind == "result" && event.text.starts_with("migrate_to");
+    let ended = |event: &Event| event.kind.as_str() == "result" && event.text.starts_with("migrate_to");
     world.until("it has migrated", |world| world.events.iter().any(ended));
     world.agents.takes_ms = None;
     world.ran.clear();
@@ -422,7 +425,7 @@ fn a_host_leaves_only_when_it_was_asked_for_what_may_have_arrived_there() {
     world.ask(target, Request::Shutdown);
     let name = format!("host{target}");
     world.until("it leaves", |world| {
-        world.events.iter().any(|event| event.kind == "left" && event.subject == name)
+        world.events.iter().any(|event| event.kind.as_str() == "left" && event.subject == name)
     });
     let is_asked = |(host, task, resource): &(u32, String, String)| {
         *host == target && resource == "vm1" && matches!(task.as_str(), "monitor" | "stop")
@@ -445,7 +448,7 @@ fn what_a_hanging_daemon_alone_knows_starts_nowhere_else() {
     }
     world.until("it runs elsewhere", |world| others.iter().any(|&other| world.runs(other, "vm1")));
     let name = format!("host{host}");
-    let fenced = |event: &Event| event.kind == "fence-result" && event.subject == name;
+    let fenced = |event: &Event| event.kind.as_str() == "fence-result" && event.subject == name;
     assert!(world.events.iter().any(fenced) && world.active(host).is_empty(), "{}", world.story());
 }
 

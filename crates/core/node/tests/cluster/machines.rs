@@ -59,7 +59,7 @@ fn drained(world: &World) -> Vec<&str> {
     world
         .events
         .iter()
-        .filter(|one| one.kind == "drain" && one.host == "host1")
+        .filter(|one| one.kind.as_str() == "drain" && one.host == "host1")
         .map(|one| one.text.as_str())
         .collect()
 }
@@ -197,6 +197,6 @@ fn every_host_shows_a_paused_vm_as_paused() {
         world.pass(1000);
         let shown: Vec<_> =
             world.status(2).resources.into_iter().map(|one| (one.state, one.paused)).collect();
-        assert_eq!(shown, [None, pause, None, None].map(|pause| ("running".to_owned(), pause)));
+        assert_eq!(shown, [None, pause, None, None].map(|pause| (hafen_api::ResourceState::Running, pause)));
     }
 }

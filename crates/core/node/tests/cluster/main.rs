@@ -98,7 +98,7 @@ fn a_minority_refuses_changes_and_catches_up_when_it_is_back() {
     let refused = world.ask(1, property("cluster-name", "lost"));
     world.until("an answer", |world| world.replies.contains_key(&refused));
     let Reply::Failed(failure) = &world.replies[&refused] else { panic!("{:?}", world.replies[&refused]) };
-    assert_eq!(failure.kind, "no-quorum");
+    assert_eq!(failure.kind.as_str(), "no-quorum");
     let request = world.ask(3, property("cluster-name", "kept"));
     world.until("an answer", |world| world.replies.contains_key(&request));
     assert_eq!(world.replies[&request], Reply::Done { note: None });
@@ -153,9 +153,9 @@ fn the_machines_of_a_lost_host_start_elsewhere_after_it_is_fenced() {
     world.power_off(HostId(lost));
     world.until("vm1 runs again", |world| settled(world, survivor) && !running_on(world, "vm1").is_empty());
     assert_ne!(running_on(&world, "vm1"), [lost]);
-    let at = |kind: &str| world.events.iter().position(|event| event.kind == kind);
+    let at = |kind: &str| world.events.iter().position(|event| event.kind.as_str() == kind);
     let started = world.events.iter().position(|event| {
-        event.kind == "execute" && event.subject == "vm1" && event.text.starts_with("start")
+        event.kind.as_str() == "execute" && event.subject == "vm1" && event.text.starts_with("start")
     });
     assert!(at("host-lost") < at("fence-start"), "{}", world.story());
     assert!(at("fence-result").is_some() && at("fence-result") < started, "{}", world.story());
@@ -189,7 +189,7 @@ fn a_constraint_on_what_does_not_exist_is_refused_with_a_mend() {
     );
     world.until("an answer", |world| world.replies.contains_key(&request));
     let Reply::Failed(failure) = &world.replies[&request] else { panic!("{:?}", world.replies[&request]) };
-    assert_eq!(failure.kind, "invalid");
+    assert_eq!(failure.kind.as_str(), "invalid");
     assert!(failure.message.contains("nothing"), "{failure:?}");
     assert!(!failure.mend.is_empty());
 }

@@ -250,7 +250,7 @@ fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
         change(&mut world, property("maintenance-mode", None));
         world.pass(60_000);
         assert_eq!(running_on(&world, resource), [host], "{}", world.story());
-        assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
+        assert!(!world.events.iter().any(|event| event.kind.as_str() == "fence-start"), "{}", world.story());
         let status = world.status(watcher);
         let report = status.hosts.iter().find(|report| report.name == format!("host{host}")).expect("it");
         assert!(report.reason.contains(&format!("while it ran {resource}")), "{}", report.reason);
@@ -259,7 +259,7 @@ fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
         world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, watcher));
         assert!(world.ran.iter().all(|(_, task, _)| task == "monitor"), "{:?}", world.ran);
         let status = world.status(watcher);
-        assert!(status.hosts.iter().all(|report| report.state == "online"), "{:?}", status.hosts);
+        assert!(status.hosts.iter().all(|report| report.state.as_str() == "online"), "{:?}", status.hosts);
         // Repeat, and then cut the host's power. It is treated like any lost host.
         change(&mut world, property("maintenance-mode", Some("true")));
         world.ask(host, Request::Shutdown);

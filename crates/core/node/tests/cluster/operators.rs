@@ -32,7 +32,7 @@ fn a_host_that_has_just_booted_shoots_nobody_until_a_human_says_so() {
     world.boot(HostId(1));
     world.until("quorum", |world| world.node(1).quorate());
     world.pass(60_000);
-    assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
+    assert!(!world.events.iter().any(|event| event.kind.as_str() == "fence-start"), "{}", world.story());
     assert!(world.ran.iter().all(|(_, task, _)| task == "monitor"), "{:?}", world.ran);
     let waits = world.status(1).waiting_for.expect("it waits");
     assert!(waits.contains("host2") && waits.contains("hafen quorum proceed-without host2"), "{waits}");
@@ -97,7 +97,7 @@ fn a_cluster_that_waits_for_all_names_whom_and_goes_on_without_it() {
     world.ask(2, proceed_without("host3"));
     world.until("the machines run", both_run);
     assert!(
-        !world.events.iter().any(|event| event.kind == "fence-start"),
+        !world.events.iter().any(|event| event.kind.as_str() == "fence-start"),
         "it is proven off\n{}",
         world.story()
     );
@@ -190,16 +190,16 @@ fn nobody_goes_on_without_a_host_that_is_here() {
         let Reply::Failed(failure) = &world.replies[&request] else {
             panic!("{:?}", world.replies[&request])
         };
-        assert_eq!(failure.kind, "present", "{failure:?}");
+        assert_eq!(failure.kind.as_str(), "present", "{failure:?}");
     }
     let request = world.ask(1, proceed_without("host9"));
     let Reply::Failed(failure) = &world.replies[&request] else { panic!("{:?}", world.replies[&request]) };
-    assert_eq!(failure.kind, "not-found");
+    assert_eq!(failure.kind.as_str(), "not-found");
     world.kill_daemon(HostId(2));
     world.pass(1_000);
     let request = world.ask(1, proceed_without("host2"));
     let Reply::Failed(failure) = &world.replies[&request] else { panic!("{:?}", world.replies[&request]) };
-    assert_eq!(failure.kind, "present", "its host is in the ring: {failure:?}");
+    assert_eq!(failure.kind.as_str(), "present", "its host is in the ring: {failure:?}");
 }
 
 /// Powers off the host that runs vm1, and checks that vm1 is still down after `for_ms`. The caller makes fencing fail or hang.
@@ -220,7 +220,7 @@ fn when_all_devices_fail_the_status_says_what_unblocks() {
     let (name, asked) = lose_vm1(&mut world, 30_000);
     let status = world.status(asked);
     let host = status.hosts.iter().find(|host| host.name == name).expect("the lost host");
-    assert_eq!(host.state, "unclean");
+    assert_eq!(host.state.as_str(), "unclean");
     assert!(host.reason.contains("could not be fenced"), "{}", host.reason);
     let gap = status.protection.first().expect("what is lost is not protected");
     assert!(gap.extent == GapExtent::Off && gap.what.starts_with(&format!("{name} is lost")), "{gap:?}");
@@ -300,7 +300,9 @@ fn an_operator_s_fencing_is_recorded_with_who_asked() {
     world.until("all run", |world| settled(world, 1));
     let (host, action, origin) = ("host3".to_string(), "reboot".to_string(), "bob".to_string());
     world.ask(2, Request::Fence { host, action, origin });
-    world.until("it is fenced", |world| world.events.iter().any(|event| event.kind == "fence-result"));
+    world.until("it is fenced", |world| {
+        world.events.iter().any(|event| event.kind.as_str() == "fence-result")
+    });
     let records = history(&mut world, 2);
     assert_eq!(records[0].origin.as_deref(), Some("bob"), "{records:?}");
 }

@@ -77,7 +77,7 @@ fn a_host_that_leaves_after_a_failed_probe_keeps_the_resource() {
     assert_eq!(running_on(&world, "vm1"), [3], "{}", world.story());
     let status = world.status(1);
     let vm1 = status.resources.iter().find(|resource| resource.id == "vm1").expect("vm1");
-    assert!(vm1.state == "unknown" && vm1.reason.contains("host3"), "{vm1:?}");
+    assert!(vm1.state.as_str() == "unknown" && vm1.reason.contains("host3"), "{vm1:?}");
 }
 
 #[test]
@@ -177,7 +177,7 @@ fn a_confirmation_is_refused_and_not_advised_for_a_host_in_the_ring() {
     assert_eq!(world.status(1).advice, [Advice::Restart { host: "host3".to_owned() }]);
     let request = world.ask(1, Request::ConfirmOff { host: "host3".to_owned(), origin: "a test".to_owned() });
     world.pass(5_000);
-    assert!(matches!(&world.replies[&request], Reply::Failed(failure) if failure.kind == "present"));
+    assert!(matches!(&world.replies[&request], Reply::Failed(failure) if failure.kind.as_str() == "present"));
     assert_eq!(running_on(&world, "vm1"), [3], "{}", world.story());
 }
 

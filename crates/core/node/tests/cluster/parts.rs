@@ -53,7 +53,7 @@ fn a_host_that_is_cut_off_does_not_say_that_what_others_may_run_is_stopped() {
     let state = |world: &mut World, host| {
         let all = world.status(host).resources;
         let vm1 = all.into_iter().find(|one| one.id == "vm1").expect("vm1");
-        (vm1.state, vm1.reason)
+        (vm1.state.to_string(), vm1.reason)
     };
     world.fencing_fails = true;
     world.sequencer(Input::Isolate(HostId(cut)));

@@ -66,7 +66,7 @@ pub(crate) fn count(world: &World, task: &str, vm: &str) -> usize {
 }
 
 pub(crate) fn fencings(world: &World) -> usize {
-    world.events.iter().filter(|event| event.kind == "fence-start" && event.host == "host1").count()
+    world.events.iter().filter(|event| event.kind.as_str() == "fence-start" && event.host == "host1").count()
 }
 
 /// Begins a stop of `b` that takes minutes.
@@ -84,7 +84,7 @@ fn a_lost_hosts_vm_starts_at_once_during_a_migration_and_a_stop() {
     world.until("the migration begins", |world| count(world, "migrate_to", "a") == 1);
     stop_slowly(&mut world);
     world.power_off(HostId(3));
-    world.until("the proof", |world| world.events.iter().any(|event| event.kind == "fence-result"));
+    world.until("the proof", |world| world.events.iter().any(|event| event.kind.as_str() == "fence-result"));
     let proven_ms = world.now_ms;
     world.until("c starts", |world| count(world, "start", "c") == 1);
     assert!(world.now_ms <= proven_ms + 100, "{} ms: {}", world.now_ms - proven_ms, world.story());
@@ -245,7 +245,7 @@ fn a_stop_that_fails_everywhere_costs_two_fencings() {
     }
     let status = world.status(1);
     assert!(
-        status.resources.iter().any(|one| one.id == "c" && one.state == "blocked"),
+        status.resources.iter().any(|one| one.id == "c" && one.state.as_str() == "blocked"),
         "{:?}",
         status.resources
     );

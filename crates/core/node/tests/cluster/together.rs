@@ -14,7 +14,7 @@ fn cluster() -> World {
 
 /// Returns the number of configuration changes that `host` has logged.
 fn changes(world: &World, host: &str) -> usize {
-    world.events.iter().filter(|event| event.host == host && event.kind == "change").count()
+    world.events.iter().filter(|event| event.host == host && event.kind.as_str() == "change").count()
 }
 
 fn answered(world: &World, requests: &[u64]) -> bool {
@@ -132,7 +132,8 @@ fn of_two_patches_of_one_object_the_second_is_refused() {
     world.until("answers", |world| answered(world, &requests));
     let done = requests.iter().filter(|request| matches!(world.replies[request], Reply::Done { .. })).count();
     assert_eq!(done, 1, "{:?}", world.replies);
-    let changed = |reply: &Reply| matches!(reply, Reply::Failed(failure) if failure.kind == "changed");
+    let changed =
+        |reply: &Reply| matches!(reply, Reply::Failed(failure) if failure.kind.as_str() == "changed");
     assert_eq!(requests.iter().filter(|request| changed(&world.replies[request])).count(), 2);
 }
 
@@ -150,7 +151,7 @@ fn a_coordinator_that_goes_leaves_no_request_without_an_answer() {
         let is_there = xml.contains(&format!("name=\"p{number}\""));
         match &world.replies[request] {
             Reply::Done { .. } => assert!(is_there, "p{number} was acknowledged"),
-            Reply::Failed(failure) => assert_eq!(failure.kind, "unknown-outcome"),
+            Reply::Failed(failure) => assert_eq!(failure.kind.as_str(), "unknown-outcome"),
             reply => panic!("{reply:?}"),
         }
     }

@@ -34,7 +34,7 @@ fn a_host_that_cannot_be_fenced_keeps_no_other_from_it() {
     assert_eq!(status.waiting_for.as_deref(), Some("host5 to be fenced, or known to be off"));
     let began = world.now_ms;
     world.power_off(HostId(3));
-    let fenced = |event: &Event| event.kind == "fence-result" && event.subject == "host3";
+    let fenced = |event: &Event| event.kind.as_str() == "fence-result" && event.subject == "host3";
     world.until("the other one is fenced", |world| world.events.iter().any(fenced));
     assert!(world.now_ms < began + 10_000, "{} ms: {}", world.now_ms - began, world.story());
     // With requires=fencing, nothing starts until all lost hosts are known to be off. Then the VMs start at once.
@@ -57,7 +57,7 @@ fn a_node_that_is_no_host_is_not_fenced_and_told() {
         Request::Change { edits, without_quorum: false, origin: "a text".to_string(), written: None };
     world.ask(1, change);
     world.pass(60_000);
-    let fenced = |world: &World| world.events.iter().any(|event| event.kind.starts_with("fence"));
+    let fenced = |world: &World| world.events.iter().any(|event| event.kind.as_str().starts_with("fence"));
     assert!(!fenced(&world) && settled(&world, 1), "{}", world.story());
     let warnings = world.status(2).warnings;
     assert!(warnings.iter().any(|line| line.contains("hafen crm node delete xen2")), "{warnings:?}");
@@ -80,7 +80,7 @@ fn hosts_that_were_removed_begin_nothing_together() {
     }
     world.pass(120_000);
     assert!(world.node(2).replica().hosts.len() > 1 && world.ran.is_empty(), "{}", world.story());
-    assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
+    assert!(!world.events.iter().any(|event| event.kind.as_str() == "fence-start"), "{}", world.story());
     for host in [2, 3] {
         world.input(HostId(host), hafen_node::Input::Removed(false));
     }
@@ -97,7 +97,7 @@ fn an_order_to_fence_is_dropped_if_a_confirmation_overtakes_it() {
     world.fencing_fails = true;
     world.power_off(HostId(5));
     world.until("an attempt has failed", |world| {
-        world.events.iter().any(|event| event.kind == "fence-failed")
+        world.events.iter().any(|event| event.kind.as_str() == "fence-failed")
     });
     world.pass(300);
     // The coordinator orders the next attempt before it reads the confirmation.
@@ -108,7 +108,7 @@ fn an_order_to_fence_is_dropped_if_a_confirmation_overtakes_it() {
     world.events.clear();
     world.resume(1);
     world.until("it settles", |world| settled(world, 1));
-    assert!(world.events.iter().all(|event| event.kind != "fence-start"), "{}", world.story());
+    assert!(world.events.iter().all(|event| event.kind.as_str() != "fence-start"), "{}", world.story());
 }
 
 #[test]

@@ -115,7 +115,7 @@ fn every_host_logs_a_recovery_as_a_consequence_of_the_fencing() {
     world.until("b runs again", |world| running_on(world, "b").len() == 1 && settled(world, 1));
     for host in ["host1", "host3"] {
         let mut events = world.events.iter().filter(|event| event.host == host);
-        let fencing = events.find(|event| event.kind == "fence-result").expect("a fencing");
+        let fencing = events.find(|event| event.kind.as_str() == "fence-result").expect("a fencing");
         let start = events.find(|event| {
             (event.kind.as_str(), event.operation.as_deref(), event.resource.as_deref())
                 == ("result", Some("start"), Some("b"))
@@ -141,5 +141,5 @@ fn state_after_loss_during(task: &str) -> ResourceState {
 
 #[test]
 fn a_resource_with_an_operation_pending_on_a_lost_host_is_unknown() {
-    assert_eq!(["stop", "start"].map(state_after_loss_during), [ResourceState::Unknown; 2]);
+    assert_eq!(["stop", "start"].map(state_after_loss_during), [const { ResourceState::Unknown }; 2]);
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use hafen_api::{Failure, Request, UserRight};
+use hafen_api::{ErrorCode, Failure, Request, UserRight};
 use hafen_cib::acl::User;
 use hafen_sys::tickets;
 
@@ -25,7 +25,7 @@ pub(super) enum Caller {
 }
 
 fn refusal(message: String, hint: &str) -> Failure {
-    Failure { kind: "permission".to_owned(), message, mend: hint.to_owned() }
+    Failure { kind: ErrorCode::Permission, message, mend: hint.to_owned() }
 }
 
 fn needs_login() -> Failure {

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use hafen_api::{Event, Failure, Numbered, Reply, Request};
+use hafen_api::{Event, EventKind, Failure, Numbered, Reply, Request};
 use hafen_cib::acl::User;
 use tokio::io::AsyncRead;
 use tokio::net::unix::OwnedWriteHalf;
@@ -16,7 +16,8 @@ use crate::users::Peer;
 /// Number of events in one batch.
 const EVENTS_PER_TURN: usize = 64;
 /// Kinds of events after which the configuration, and so the ACLs, may have changed.
-const MAY_CHANGE_RIGHTS: [&str; 5] = ["change", "conflict", "coordinator", "joined", "view"];
+const MAY_CHANGE_RIGHTS: [EventKind; 5] =
+    [EventKind::Change, EventKind::Conflict, EventKind::Coordinator, EventKind::Joined, EventKind::View];
 
 /// A client that reads events.
 pub(super) struct Follower {
@@ -86,5 +87,5 @@ impl Follower {
 }
 
 fn may_change_rights(event: &Event) -> bool {
-    MAY_CHANGE_RIGHTS.contains(&event.kind.as_str())
+    MAY_CHANGE_RIGHTS.contains(&event.kind)
 }

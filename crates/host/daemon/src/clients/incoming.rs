@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hafen_api::Failure;
+use hafen_api::{ErrorCode, Failure};
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -70,7 +70,7 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
             if self.line.len() + used > REQUEST_BYTES_MAXIMUM {
                 let mebibytes = REQUEST_BYTES_MAXIMUM >> 20;
                 return Err(Ended::Refused(Failure {
-                    kind: "invalid".to_owned(),
+                    kind: ErrorCode::Invalid,
                     message: format!("the request is longer than {mebibytes} MiB"),
                     mend: "Ask for less at a time".to_owned(),
                 }));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use hafen_api::Failure;
+use hafen_api::{ErrorCode, Failure};
 
 /// Limit of concurrent connections.
 pub(crate) const CONNECTIONS_MAXIMUM: usize = 128;
@@ -73,7 +73,7 @@ impl Quotas {
 /// Builds the failure for a client that exceeds a limit.
 pub(super) fn busy(message: String) -> Failure {
     let mend = "End programs of yours that you do not need, or try again later".to_owned();
-    Failure { kind: "busy".to_owned(), message, mend }
+    Failure { kind: ErrorCode::Busy, message, mend }
 }
 
 /// A connection slot, released on drop.

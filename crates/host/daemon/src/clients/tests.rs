@@ -18,7 +18,7 @@ fn groups_are_read_off_their_file() {
 }
 
 fn event(kind: &str) -> Event {
-    Event { wall_ms: 1, host: "host1".to_owned(), kind: kind.to_owned(), ..Event::default() }
+    Event { wall_ms: 1, host: "host1".to_owned(), kind: kind.into(), ..Event::default() }
 }
 
 /// Returns an event log, the connections' shared state, and the channel of their requests.
@@ -49,7 +49,7 @@ async fn who_gets_no_connection_is_told_why() {
             Client::connect(&socket, PATIENCE)?.change(Vec::new(), false, &origin)
         });
         let Err(ClientError::Refused(failure)) = asked.await.expect("it ends") else { panic!("refused") };
-        assert_eq!(failure.kind, "busy");
+        assert_eq!(failure.kind.as_str(), "busy");
         assert!(failure.message.contains("128 connections"), "{}", failure.message);
     }
     drop(places);

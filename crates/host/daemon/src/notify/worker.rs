@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use std::{fs, thread};
 
-use hafen_api::{AttributeMode, Event, Request};
+use hafen_api::{AttributeMode, Event, EventKind, Request};
 use hafen_client::Client;
 use hafen_operations::alerts::{
     Configured, Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, Target, Transport,
@@ -128,10 +128,10 @@ impl Worker {
                 return Some(Input::Delivered(scope, target, Err(error)));
             }
             Output::Event { kind, target, text } => {
-                if kind != "alert-sent" {
+                if kind != EventKind::AlertSent {
                     tracing::warn!("{text}");
                 }
-                let (wall_ms, host, kind) = (clock::now().wall_ms, self.host.clone(), kind.to_owned());
+                let (wall_ms, host) = (clock::now().wall_ms, self.host.clone());
                 // Drop the event if the queue is full: a lagging event loop must not block deliveries.
                 let _ = self.events.try_send(Event {
                     wall_ms,

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use hafen_api::{Failure, Numbered, Reply, Request};
+use hafen_api::{ErrorCode, Failure, Numbered, Reply, Request};
 use hafen_setup::remote::{Answer, Caller};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
@@ -92,7 +92,7 @@ async fn serve(stream: UnixStream, questions: mpsc::Sender<Question>) -> io::Res
         let body = replied.await.unwrap_or_else(|_| {
             let message = "no host of the cluster has answered this remote node".to_owned();
             Reply::Failed(Failure {
-                kind: "unknown-outcome".to_owned(),
+                kind: ErrorCode::UnknownOutcome,
                 message,
                 mend: "See `hafen status` on a host".to_owned(),
             })

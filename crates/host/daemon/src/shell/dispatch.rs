@@ -1,7 +1,7 @@
 //! Connects the dispatcher to the node, the executor and clients. The bus is opened only once the executor is connected, because
 //! a member that cannot report its resources would block all others.
 
-use hafen_api::Failure;
+use hafen_api::{ErrorCode, Failure};
 
 use super::*;
 
@@ -55,20 +55,20 @@ impl Shell {
         let known = |name: &str| self.node.replica().node_by_name(name).is_some();
         let failure = match &host {
             Some(name) if !known(name) => {
-                Some(("not-found", format!("there is no host {name}"), "see `hafen status`"))
+                Some((ErrorCode::NotFound, format!("there is no host {name}"), "see `hafen status`"))
             }
             None if real => {
-                Some(("invalid", "a real drill needs a host".to_owned(), "name the host to fence"))
+                Some((ErrorCode::Invalid, "a real drill needs a host".to_owned(), "name the host to fence"))
             }
             _ if !self.dispatcher.is_connected() => Some((
-                "no-executor",
+                ErrorCode::NoExecutor,
                 "there is no executor to run fence agents".to_owned(),
                 "try again in a moment",
             )),
             _ => None,
         };
         if let Some((kind, message, mend)) = failure {
-            let failure = Failure { kind: kind.to_owned(), message, mend: mend.to_owned() };
+            let failure = Failure { kind, message, mend: mend.to_owned() };
             return self.reply(request, Reply::Failed(failure));
         }
         if let (Some(host), true) = (&host, real) {
@@ -81,7 +81,7 @@ impl Shell {
         }
         if let Err(message) = self.dispatcher.drill(&self.node, request, host.as_deref()) {
             let mend = "wait until they have ended".to_owned();
-            self.reply(request, Reply::Failed(Failure { kind: "busy".to_owned(), message, mend }));
+            self.reply(request, Reply::Failed(Failure { kind: ErrorCode::Busy, message, mend }));
         }
     }
 }

@@ -3,7 +3,7 @@
 //! is also refused while the host list is known to be out of date.
 
 use super::*;
-use hafen_api::{Failure, FenceCheck};
+use hafen_api::{ErrorCode, EventKind, Failure, FenceCheck};
 
 /// An operator's confirmation that a host is off, while it waits to be checked.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(super) fn is_word(body: &Request) -> bool {
 fn contradicted(host: &str, checks: &[FenceCheck]) -> Option<Failure> {
     let check = FenceCheck::contradicting(host, checks)?;
     Some(Failure {
-        kind: "host-on".to_owned(),
+        kind: ErrorCode::HostOn,
         message: format!("{host} is on: the fence device {} reads it. Nothing was changed", check.device),
         mend: format!(
             "cut its power with `hafen fence now {host}`; where this host is cut off from the others, mend its network"
@@ -64,7 +64,7 @@ impl Shell {
             // Without the check, a wrong confirmation could run a VM twice.
             Err(message) => {
                 let mend = "The fence devices are checked first. Try again in a moment".to_owned();
-                self.reply(request, Reply::Failed(Failure { kind: "busy".to_owned(), message, mend }));
+                self.reply(request, Reply::Failed(Failure { kind: ErrorCode::Busy, message, mend }));
             }
         }
     }
@@ -81,7 +81,7 @@ impl Shell {
             Some(failure) => {
                 let text = format!("the word that {host} is off was refused");
                 let (host, cause) = (host.to_owned(), failure.message.clone());
-                self.event("refused", &host, text, &cause);
+                self.event(EventKind::Refused, &host, text, &cause);
                 self.reply(request, Reply::Failed(failure));
             }
             None => self.word_counts(request, word),
@@ -110,7 +110,7 @@ impl Shell {
             && let Some(outdated) = self.place.outdated(&self.node.report())
         {
             let message = format!("{}. Nothing was changed", outdated.cause());
-            let failure = Failure { kind: "outdated-host-list".to_owned(), message, mend: outdated.hint() };
+            let failure = Failure { kind: ErrorCode::OutdatedHostList, message, mend: outdated.hint() };
             return self.reply(request, Reply::Failed(failure));
         }
         let Word { user, body } = word;

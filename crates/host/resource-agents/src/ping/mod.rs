@@ -13,7 +13,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use hafen_api::{AttributeMode, Request};
+use hafen_api::{AttributeMode, ErrorCode, Request};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_sys::Deadline;
@@ -127,7 +127,13 @@ fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) ->
         Ok(()) => {}
         // Without a daemon, no plan uses the old value either. The next monitor sets the attribute once the daemon is back.
         Err(error)
-            if matches!(error.kind(), "no-daemon" | "no-coordinator" | "unknown-outcome" | "timeout") =>
+            if matches!(
+                error.kind(),
+                ErrorCode::NoDaemon
+                    | ErrorCode::NoCoordinator
+                    | ErrorCode::UnknownOutcome
+                    | ErrorCode::Timeout
+            ) =>
         {
             eprintln!("the attribute {} stays as it is: {error}", parameters.name);
         }
@@ -218,8 +224,10 @@ fn tell(parameters: &Parameters, score: Option<u64>, deadline: Deadline) -> Resu
         match outcome {
             Ok(_) => return Ok(()),
             Err(error)
-                if !matches!(error.kind(), "no-daemon" | "unknown-outcome" | "timeout")
-                    || deadline.left() <= RETRY_INTERVAL =>
+                if !matches!(
+                    error.kind(),
+                    ErrorCode::NoDaemon | ErrorCode::UnknownOutcome | ErrorCode::Timeout
+                ) || deadline.left() <= RETRY_INTERVAL =>
             {
                 return Err(error);
             }

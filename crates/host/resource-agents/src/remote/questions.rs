@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use hafen_api::{Edit, Failure, NodeRight, Reply, Request, without_digests};
+use hafen_api::{Edit, ErrorCode, Failure, NodeRight, Reply, Request, without_digests};
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element, PatchError, Patchset, catalogue, options};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
@@ -23,9 +23,7 @@ enum Refusal {
 }
 
 pub(super) fn reply(node: &str, request: Request) -> Reply {
-    let failure = |kind: &str, message, mend: &str| {
-        Reply::Failed(Failure { kind: kind.to_owned(), message, mend: mend.to_owned() })
-    };
+    let failure = |kind, message, mend: &str| Reply::Failed(Failure { kind, message, mend: mend.to_owned() });
     let socket = std::env::var_os(SOCKET_VARIABLE).map_or(PathBuf::from(SOCKET_PATH), PathBuf::from);
     let asked = Client::connect(&socket, DAEMON_TIMEOUT).map(|mut client| {
         let request = permitted(node, request, || Cib::parse(&client.cib(false).ok()?).ok());
@@ -38,12 +36,12 @@ pub(super) fn reply(node: &str, request: Request) -> Reply {
         Ok(Ok(Ok(Reply::Xml { xml }))) => Reply::Xml { xml: masked_cib(&xml).unwrap_or_default() },
         Ok(Ok(Ok(reply))) => reply,
         Ok(Err(Refusal::Denied)) => failure(
-            "denied",
+            ErrorCode::Denied,
             format!("the remote node {node} may only read, and set its own attributes"),
             "Run this on a host",
         ),
         Ok(Err(Refusal::Changed)) => {
-            failure("changed", "the configuration has changed".to_owned(), "Try again")
+            failure(ErrorCode::Changed, "the configuration has changed".to_owned(), "Try again")
         }
         Ok(Ok(Err(ClientError::Refused(refusal)))) => Reply::Failed(refusal),
         Ok(Ok(Err(error))) | Err(error) => failure(error.kind(), error.to_string(), ""),

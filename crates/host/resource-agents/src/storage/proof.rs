@@ -8,7 +8,7 @@ use std::io::Read;
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use hafen_api::Request;
+use hafen_api::{NodeState, Request};
 use hafen_client::{Client, SOCKET_PATH};
 use hafen_hypervisor::program;
 use hafen_setup::disk;
@@ -98,7 +98,7 @@ fn proven() -> Result<(), Box<dyn std::error::Error>> {
     let is_tried =
         client.fence_history(Some(&host.name))?.iter().any(|record| record.ended_ms.is_none_or(is_recent));
     let waited_s = ages.failed_s.unwrap_or(now_s.saturating_sub(failed_s));
-    if host.state != "unclean" && status.quorate && !is_tried && waited_s > PATIENCE_S {
+    if host.state != NodeState::Unclean && status.quorate && !is_tried && waited_s > PATIENCE_S {
         client.done(Request::Fence {
             host: host.name.clone(),
             action: "reboot".to_owned(),

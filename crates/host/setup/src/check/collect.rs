@@ -4,7 +4,7 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_api::{Reply, Request, failed_devices};
+use hafen_api::{NodeState, Reply, Request, ResourceState, failed_devices};
 use hafen_cib::Cib;
 use hafen_client::{Client, ClientError};
 use hafen_site_config::{Findings, Site};
@@ -240,9 +240,9 @@ fn daemon(host: &Host, drill: bool, situation: &mut Situation, tell: &mut dyn Fn
         Ok((status, xml, fencings)) => {
             view.quorate = status.quorate;
             view.warnings = status.other_warnings().cloned().collect();
-            let failed = status.resources.iter().filter(|resource| resource.state == "failed");
+            let failed = status.resources.iter().filter(|resource| resource.state == ResourceState::Failed);
             view.failed = failed.map(|resource| resource.id.clone()).collect();
-            let unclean = status.hosts.iter().filter(|host| host.state == "unclean");
+            let unclean = status.hosts.iter().filter(|host| host.state == NodeState::Unclean);
             view.unclean = unclean.map(|host| (host.name.clone(), host.reason.clone())).collect();
             let tried = fencings.iter().map(|record| (record.target.as_str(), record.tried.as_slice()));
             view.failed_devices = failed_devices(tried);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_api::{Edit, Request};
+use hafen_api::{Edit, ErrorCode, NodeState, Request};
 use hafen_cib::{Cib, Document};
 use hafen_client::{Client, ClientError};
 use hafen_protocol::HostId;
@@ -234,7 +234,9 @@ pub fn remove(host: &Host, name: &str) -> Result<bool, SetupError> {
         return Ok(false);
     };
     let status = client.status().map_err(of_daemon)?;
-    if let Some(node) = status.remote_nodes.iter().find(|node| node.name == name && node.state != "offline") {
+    if let Some(node) =
+        status.remote_nodes.iter().find(|node| node.name == name && node.state != NodeState::Offline)
+    {
         return Err(SetupError::state(
             format!("{name} is {}, and may run resources", node.state),
             format!("Run 'hafen leave' there. If it is off, say so with 'hafen fence confirm {name}'"),
@@ -260,7 +262,7 @@ pub fn remove(host: &Host, name: &str) -> Result<bool, SetupError> {
     client.change(edits, false, &format!("{}: {name} was taken out", host.name)).map_err(of_daemon)?;
     // Clear the connection's history, if any. It would otherwise represent a node that has not joined.
     match client.done(Request::Cleanup { resource: name.to_owned(), host: None, failures: None }) {
-        Err(error) if error.kind() != "not-found" => Err(of_daemon(error)),
+        Err(error) if error.kind() != ErrorCode::NotFound => Err(of_daemon(error)),
         _ => Ok(true),
     }
 }

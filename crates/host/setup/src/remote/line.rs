@@ -4,7 +4,7 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use hafen_api::{Failure, Reply, Request};
+use hafen_api::{ErrorCode, Failure, Reply, Request};
 use hafen_protocol::remote::Link;
 use serde::Serialize;
 
@@ -97,7 +97,7 @@ impl Line {
     pub(super) fn tell(self, call: &Call, timeout: Duration) -> Result<(), SetupError> {
         let refusal = |_| {
             Reply::Failed(Failure {
-                kind: "invalid".into(),
+                kind: ErrorCode::Invalid,
                 message: "no session".into(),
                 mend: String::new(),
             })

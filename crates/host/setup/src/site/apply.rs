@@ -5,7 +5,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_api::StatusReport;
+use hafen_api::{NodeState, StatusReport};
 use hafen_cib::Cib;
 use hafen_client::{Client, Waiting};
 use hafen_operations::{Cluster, Failure, HostMode, Transient};
@@ -297,7 +297,12 @@ impl Apply<'_> {
                 "End it first",
             ));
         }
-        match self.settled()?.hosts.iter().find(|one| !["online", "standby"].contains(&one.state.as_str())) {
+        match self
+            .settled()?
+            .hosts
+            .iter()
+            .find(|one| !matches!(one.state, NodeState::Online | NodeState::Standby))
+        {
             Some(one) => Err(SetupError::state(
                 format!("{} is {}", one.name, one.state),
                 "All hosts must be online or in standby while networks change",

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::NodeState;
 use hafen_site_config::drbd::{self, Replica};
 use serde::{Deserialize, Serialize};
 
@@ -226,7 +227,7 @@ pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, SetupError
     let mut cluster = cluster(host)?;
     let status = cluster.running().and_then(|client| Ok(client.status()?));
     let status = status.map_err(|failure| SetupError::state(failure.to_string(), ""))?;
-    if status.hosts.iter().any(|one| one.name == *loser && one.state == "offline") {
+    if status.hosts.iter().any(|one| one.name == *loser && one.state == NodeState::Offline) {
         outdated::decide(host, name, keep, loser)?;
         order(host, keep, name, Act::Force)?;
         return Ok(format!(

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
+use hafen_api::EventKind;
+
 use super::world::{self, Machines};
 use super::{Scenario, story};
 use crate::layout::FOLDER_VARIABLE;
@@ -375,7 +377,8 @@ impl Player<'_> {
 
     fn fenced(&mut self, host: &str, wanted: usize) -> Result<(), String> {
         let events = world::events_since(self.lab, self.noted_ms);
-        let starts = events.iter().filter(|event| event.kind == "fence-start" && event.subject == host);
+        let starts =
+            events.iter().filter(|event| event.kind == EventKind::FenceStart && event.subject == host);
         // Every host logs the same fencing, so count per host and take the maximum.
         let mut by_host: BTreeMap<&str, usize> = BTreeMap::new();
         for event in starts {

@@ -7,7 +7,7 @@ pub(super) fn missing(story: &[(String, String)], events: &[Event]) -> Option<us
     let mut told = 0;
     for event in events {
         let Some((kind, subject)) = story.get(told) else { break };
-        if event.kind == *kind && (subject == "*" || event.subject == *subject) {
+        if event.kind.as_str() == kind && (subject == "*" || event.subject == *subject) {
             told += 1;
         }
     }
@@ -20,7 +20,7 @@ mod tests {
 
     fn event(kind: &str, subject: &str) -> Event {
         let word = |text: &str| text.to_owned();
-        Event { host: word("host1"), kind: word(kind), subject: word(subject), ..Event::default() }
+        Event { host: word("host1"), kind: kind.into(), subject: word(subject), ..Event::default() }
     }
 
     fn story(parts: &[(&str, &str)]) -> Vec<(String, String)> {

@@ -124,8 +124,8 @@ fn unsettled(lab: &Lab, members: Option<&[String]>) -> Result<Places, String> {
         let seen: Vec<_> = resources.collect();
         for vm in guests::names(lab.spec()) {
             let resource = report.resources.iter().find(|one| one.id == vm);
-            match resource.map(|one| (one.state.as_str(), one.hosts.len())) {
-                Some(("running", 1)) => {}
+            match resource.map(|one| (&one.state, one.hosts.len())) {
+                Some((hafen_api::ResourceState::Running, 1)) => {}
                 other => return Err(format!("{vm} is not running on one host but {other:?}")),
             }
         }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{ResourceReport, StatusReport};
+use hafen_api::{ResourceReport, ResourceState, StatusReport};
 use hafen_cib::Cib;
 use hafen_node::Node;
 use hafen_node::membership::Phase;
@@ -64,7 +64,8 @@ fn nothing_to_do(cib: &Cib, now: u64) -> Option<String> {
 /// unknown.
 pub fn as_reported(report: &StatusReport, exclusive: &BTreeSet<String>, agents: &Agents) -> Option<String> {
     let certain = |resource: &&ResourceReport| {
-        exclusive.contains(&resource.id) && matches!(resource.state.as_str(), "running" | "stopped")
+        exclusive.contains(&resource.id)
+            && matches!(resource.state, ResourceState::Running | ResourceState::Stopped)
     };
     for resource in report.resources.iter().filter(certain) {
         let reported: BTreeSet<String> = resource.hosts.iter().cloned().collect();

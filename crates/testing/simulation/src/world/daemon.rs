@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::{Event, Reply};
+use hafen_api::{ErrorCode, Event, EventKind, Reply};
 use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
 use hafen_protocol::sequencer::Input as NetworkInput;
@@ -271,14 +271,14 @@ impl World {
             Output::Event(event) => {
                 let Event { kind, subject, text, cause, .. } = *event;
                 self.note(Some(from.host), format_args!("{kind}: {subject} {text} [{cause}]"));
-                if kind == "fence-result" {
+                if kind == EventKind::FenceResult {
                     self.fencing_delivered(from, &subject);
                     if let Some(daemon) = self.hosts.get_mut(&from.host).and_then(|host| host.daemon.as_mut())
                     {
                         daemon.proofs_us.insert(subject, self.now_us);
                     }
                 }
-                if kind == hafen_node::events::ORDER_REFUSED && self.mutant.is_none() {
+                if kind == EventKind::OrderRefused && self.mutant.is_none() {
                     self.violate(Invariant::PlansAreAdmitted, format!("{text}: {cause}"));
                 }
             }
@@ -334,9 +334,9 @@ impl World {
             Reply::Status(report) => self.status_reported(&report),
             Reply::Done { .. } => self.client_answered(from, request, Some(true), "done"),
             Reply::Failed(failure) => {
-                let unknown = matches!(failure.kind.as_str(), "unknown-outcome" | "timeout");
+                let unknown = matches!(failure.kind, ErrorCode::UnknownOutcome | ErrorCode::Timeout);
                 let outcome = if unknown { None } else { Some(false) };
-                self.client_answered(from, request, outcome, &failure.kind);
+                self.client_answered(from, request, outcome, failure.kind.as_str());
             }
             Reply::Xml { .. }
             | Reply::FenceHistory { .. }

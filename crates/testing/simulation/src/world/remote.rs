@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::StatusReport;
+use hafen_api::{NodeState, StatusReport};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
@@ -188,7 +188,7 @@ impl World {
 
     /// Describes a remote node that is not online in a settled cluster, although its connection is not configured as stopped.
     pub(super) fn unused_remote(&self, report: &StatusReport) -> Option<String> {
-        let online = report.remote_nodes.iter().filter(|node| node.state == "online");
+        let online = report.remote_nodes.iter().filter(|node| node.state == NodeState::Online);
         let online: BTreeSet<HostId> = online.map(|node| HostId::of_remote(&node.name)).collect();
         let coordinator =
             self.hosts.values().filter_map(|host| host.node()).find(|node| node.is_coordinator());

@@ -62,7 +62,7 @@ fn follow(stream: &UnixStream, request: u64, trigger: &Path) -> std::io::Result<
             std::thread::sleep(Duration::from_millis(5));
         }
         number += 1;
-        let (kind, text) = ("host".to_owned(), "something has changed".to_owned());
+        let (kind, text) = ("host".into(), "something has changed".to_owned());
         send(
             stream,
             request,
@@ -79,7 +79,7 @@ fn status(has_changed: bool) -> StatusReport {
     let host = |id: u32| HostReport {
         name: format!("host{id}"),
         id,
-        state: "online".to_owned(),
+        state: "online".into(),
         memory_mib: Some(384 << 10),
         cpu_percent: Some(20),
         ..HostReport::default()
@@ -88,7 +88,7 @@ fn status(has_changed: bool) -> StatusReport {
         id: name(at),
         agent: "ocf:hafen:qemu".to_owned(),
         virtual_machine: true,
-        state: "running".to_owned(),
+        state: "running".into(),
         hosts: vec![format!("host{}", at % HOSTS + 1)],
         cpu_percent: Some(if has_changed && at == 500 { 95 } else { 5 }),
         ..ResourceReport::default()

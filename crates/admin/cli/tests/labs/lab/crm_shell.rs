@@ -21,7 +21,7 @@ fn coordinator(lab: &Lab) -> String {
         let whole = status.filter(|status| {
             status.quorate
                 && status.hosts.len() == 3
-                && status.hosts.iter().all(|host| host.state == "online")
+                && status.hosts.iter().all(|host| host.state.as_str() == "online")
         });
         if let Some(coordinator) = whole.and_then(|status| status.coordinator) {
             return coordinator;

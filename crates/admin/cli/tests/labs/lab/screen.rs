@@ -129,7 +129,7 @@ fn answering(lab: &Lab) -> Client {
         let mut client = lab.any_client(PATIENCE).ok().map(|(_, client)| client);
         let status = client.as_mut().and_then(|client| client.status().ok());
         let is_ready = status.is_some_and(|status| {
-            let all_online = status.hosts.iter().all(|host| host.state == "online");
+            let all_online = status.hosts.iter().all(|host| host.state.as_str() == "online");
             status.quorate && status.coordinator.is_some() && all_online
         });
         if let (Some(client), true) = (client, is_ready) {

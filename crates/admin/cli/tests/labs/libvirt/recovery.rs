@@ -43,9 +43,11 @@ fn kill_host3(stand: &Stand, title: &str, vms: &[u32]) {
         let all = ["host1", "host2"].into_iter().flat_map(|host| events(&stand.lab, host, killed_ms));
         let wanted = all.filter(|event| match kind {
             "execute" | "result" => {
-                event.kind == kind && is_start(event) && event.about_host.as_ref() == Some(&event.host)
+                event.kind.as_str() == kind
+                    && is_start(event)
+                    && event.about_host.as_ref() == Some(&event.host)
             }
-            _ => event.kind == kind,
+            _ => event.kind.as_str() == kind,
         });
         let mut times: Vec<u64> = wanted.map(|event| event.wall_ms).collect();
         times.sort_unstable();
@@ -96,7 +98,7 @@ fn full_figures_of_libvirt_vms() {
     stand.run("host1", "hafen crm -F resource move vm1 host2 && hafen crm -F resource stop vm2");
     let is_busy = || {
         let resources = stand.status("host1").resources;
-        ["migrating", "stopping"].iter().all(|state| resources.iter().any(|one| one.state == *state))
+        ["migrating", "stopping"].iter().all(|state| resources.iter().any(|one| one.state.as_str() == *state))
     };
     until("a migration and a stop are under way", is_busy);
     kill_host3(&stand, "Hafen, four libvirt VMs, during a migration and a stop", &[3, 4, 5, 6]);

@@ -47,7 +47,7 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     does(&lab, "host3", "lab-service stop hafen");
     until("host1 misses that daemon", || {
         let status = lab.client("host1", PATIENCE).expect("a daemon").status().expect("a status");
-        status.hosts.iter().any(|host| host.name == "host3" && host.state != "online")
+        status.hosts.iter().any(|host| host.name == "host3" && host.state.as_str() != "online")
     });
     refused("hafen crm_attribute -n maintenance-mode -D", "host3 does not run Hafen yet");
     run("rm /etc/hafen/switch-over-unfinished");

@@ -1,4 +1,4 @@
-use hafen_api::{GapExtent, ProtectionGap, ResourceReport, StatusReport, UNKNOWN};
+use hafen_api::{GapExtent, ProtectionGap, ResourceReport, StatusReport};
 use hafen_cib::Cib;
 
 use super::*;
@@ -102,7 +102,7 @@ fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
         Scene { said: "doubted", ..Scene::new("unclean", "no host is connected to it") }.failed("start");
     let web = ResourceReport {
         id: "web".into(),
-        state: UNKNOWN.into(),
+        state: "unknown".into(),
         hosts: vec!["far".into()],
         ..ResourceReport::default()
     };

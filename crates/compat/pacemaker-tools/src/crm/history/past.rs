@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use hafen_api::{Event, EventResult};
+use hafen_api::{Event, EventKind};
 use hafen_cib::Cib;
 use hafen_scheduler::{Whereabouts, whereabouts};
 
@@ -131,34 +131,25 @@ fn parts_of(all: &[Whereabouts]) -> BTreeMap<String, Vec<String>> {
     parts
 }
 
-fn has_failed(event: &Event) -> bool {
-    let outcome = event.text.split_once(" ended: ").map(|(_, outcome)| outcome);
-    let in_text = || {
-        outcome
-            .is_some_and(|outcome| !outcome.starts_with("as expected") && !outcome.starts_with("cancelled"))
-    };
-    event.kind == "result" && event.result.map_or_else(in_text, |result| result == EventResult::Failed)
-}
-
 /// Extracts the transitions from one host's log, in log order.
 fn transitions_of(log: &[Event]) -> Vec<Transition> {
     let mut found: Vec<Transition> = Vec::new();
     let mut is_open = false;
     for event in log {
-        match (event.kind.as_str(), event.transition_number()) {
-            ("plan", Some(number)) => {
+        match (&event.kind, event.transition_number()) {
+            (EventKind::Plan, Some(number)) => {
                 found.iter_mut().filter(|one| one.number == number).for_each(|one| one.is_newest = false);
                 let (host, plan) = (event.host.clone(), event.clone());
                 found.push(Transition { host, number, plan, end: None, failures: 0, is_newest: true });
                 is_open = true;
             }
-            ("plan-ended" | "plan-refused", Some(number)) => {
+            (EventKind::PlanEnded | EventKind::PlanRefused, Some(number)) => {
                 if let Some(last) = found.last_mut().filter(|last| is_open && last.number == number) {
                     last.end = Some(event.clone());
                 }
                 is_open = false;
             }
-            _ if is_open && has_failed(event) => {
+            _ if is_open && event.is_failed_operation() => {
                 if let Some(last) = found.last_mut() {
                     last.failures += 1;
                 }
@@ -199,7 +190,7 @@ mod tests {
 
     fn event(host: &str, number: u64, wall_ms: u64, kind: &str, text: &str) -> Event {
         let word = |text: &str| text.to_owned();
-        let (host, kind, text) = (word(host), word(kind), word(text));
+        let (host, kind, text) = (word(host), kind.into(), word(text));
         Event { number, wall_ms, host, kind, text, ..Event::default() }
     }
 

@@ -7,6 +7,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_api::NodeState;
 use hafen_cib::Cib;
 use hafen_operations::Failure;
 use hafen_site_config::pools;
@@ -82,7 +83,8 @@ pub fn fence_peer(host: &Host, name: &str) -> Result<bool, SetupError> {
     let is_decided = || {
         let status = cluster(host).ok().and_then(|mut cluster| cluster.running().ok()?.status().ok());
         status.is_some_and(|status| {
-            status.quorate && status.hosts.iter().all(|one| one.name != peer || one.state != "unclean")
+            status.quorate
+                && status.hosts.iter().all(|one| one.name != peer || one.state != NodeState::Unclean)
         })
     };
     while Instant::now() < end {

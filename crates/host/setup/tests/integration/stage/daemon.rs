@@ -46,7 +46,7 @@ fn status(host: &Host, quorate: bool, off: &[String]) -> StatusReport {
     let nodes = text.parse::<CorosyncConf>().unwrap_or_default().nodes();
     let report = |name: String, id| {
         let state = if off.contains(&name) { "offline" } else { "online" };
-        HostReport { name, id, state: state.to_owned(), ..HostReport::default() }
+        HostReport { name, id, state: state.into(), ..HostReport::default() }
     };
     StatusReport {
         host: host.name.clone(),
