@@ -136,7 +136,7 @@ def packages(build: Build) -> Path:
 
     def make(folder: Path) -> None:
         for name, version in (("hafen", "0.1.0"), ("next", "0.1.1")):
-            options = ["--debian", build.debian, "--version", version, "--quick"]
+            options = ["--debian", build.debian, "--version", version, "--quick", "--without-lab"]
             run(PROJECT / "packaging/build", *options, build.program, folder / name, limit=300)
 
     return cached(f"debian{build.debian}/packages", digest(build.program, PROJECT / "packaging"), make)

@@ -9,8 +9,8 @@ use std::process::ExitCode;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, Document, FEATURE_SET, SCHEMA, Version};
 use hafen_operations::{conforms, would_start_twice};
+use hafen_terminal::guard;
 
-use super::guard;
 use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
 use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};

@@ -37,7 +37,8 @@ use std::process::ExitCode;
 use levels::{Level, ROOT};
 use shell::{Mode, Settings, Shell};
 
-use super::interrupt;
+use hafen_terminal::interrupt;
+
 use super::output::CrmExit;
 use super::source::Chosen;
 

@@ -13,12 +13,12 @@ use hafen_cib::Cib;
 use hafen_cib::xml::escaped_content;
 use hafen_pacemaker_formats::{MonitorView, Sections, leftovers_section};
 use hafen_scheduler::{Options, left_alone};
+use hafen_terminal::screen;
 use hafen_tui::View;
 
 use super::crm_node::own_host;
 use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, Spec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
-use super::screen;
 use super::source::{self, Chosen, Source};
 use super::stonith_admin::history;
 
@@ -222,6 +222,7 @@ fn on_screen(given: &Given, interval: u64) -> Result<ExitCode, Failed> {
     };
     screen::run(
         || output::connect().map_err(|error| error.to_string()),
+        crate::failure_text,
         view,
         Duration::from_millis(interval),
     )

@@ -174,6 +174,6 @@ fn remove(name: &str, mut client: Client) -> Result<(), Failed> {
         );
         return Err(Failed::new(CrmExit::Unsafe, text));
     }
-    let mut cluster = Cluster::of_daemon(client).by(output::origin(SPEC.name));
+    let mut cluster = Cluster::of_daemon(client).by(hafen_terminal::origin(SPEC.name));
     cluster.forget_host(name).map(drop).map_err(|failure| output::failed_operation(CONTROLLER, failure))
 }

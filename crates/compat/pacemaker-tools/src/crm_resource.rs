@@ -16,8 +16,8 @@ use hafen_cib::Cib;
 use hafen_operations::{Named, Restart, known_host};
 use hafen_pacemaker_formats::Inquiry;
 use hafen_scheduler::{Options, whereabouts_with};
+use hafen_terminal::guard;
 
-use super::guard;
 use super::option_lists;
 use super::options::{Given, OUTPUT_AS, Operand, OptionSpec, Spec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};

@@ -2,7 +2,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 #[macro_use]
-pub mod print;
+extern crate hafen_terminal;
 
 mod advice;
 mod attrd_updater;
@@ -23,15 +23,11 @@ mod crm_standby;
 mod crm_ticket;
 mod crm_verify;
 mod crmadmin;
-pub mod guard;
-mod interrupt;
 mod iso8601;
-mod lab;
 mod meatclient;
 mod option_lists;
 mod output;
 mod pacemakerd;
-pub mod screen;
 mod source;
 mod stonith_admin;
 
@@ -42,7 +38,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use hafen_pacemaker_formats::command_line as options;
-pub use lab::find_lab_sockets_with;
+pub use output::fall_back_to;
 
 /// Entry point of an applet. The first argument is the applet's own name.
 pub type Applet = fn(Vec<OsString>) -> ExitCode;
@@ -80,6 +76,14 @@ const APPLETS: &[(&str, Applet)] = &[
 
 pub fn named(name: &OsStr) -> Option<Applet> {
     APPLETS.iter().find(|(applet, _)| name == *applet).map(|(_, run)| *run)
+}
+
+/// Formats an operation's failure as the tools do: its notes and its message, one per line.
+pub fn failure_text(failure: hafen_operations::Failure) -> String {
+    let failed = output::Failed::from(failure);
+    let mut lines = failed.notes;
+    lines.extend(failed.text);
+    if lines.is_empty() { failed.exit.message().to_owned() } else { lines.join("\n") }
 }
 
 /// Converts the arguments after the applet's name to strings.

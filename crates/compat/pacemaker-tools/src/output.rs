@@ -3,8 +3,9 @@
 use std::fs::File;
 use std::io::{IsTerminal, Write};
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_api::ErrorCode;
@@ -12,7 +13,6 @@ use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
 use hafen_operations::{Failure, read_plain};
 
-use super::lab;
 use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Spec};
 
 /// File name that means standard input.
@@ -224,7 +224,14 @@ pub(super) fn failed_operation(what: &str, failure: Failure) -> Failed {
     }
 }
 
-/// Connects to this host's daemon. If there is none and the user has named a lab, connects to the first lab host that answers.
+static FALLBACK_SOCKETS: OnceLock<fn() -> Vec<PathBuf>> = OnceLock::new();
+
+/// Sets the function that lists the daemons' sockets to use if this host has no daemon. Only the first call counts.
+pub fn fall_back_to(sockets: fn() -> Vec<PathBuf>) {
+    FALLBACK_SOCKETS.get_or_init(|| sockets);
+}
+
+/// Connects to this host's daemon. If there is none, connects to the first fallback that answers.
 pub(super) fn connect() -> Result<Client, ClientError> {
     if let Some(path) = std::env::var_os(SOCKET_VARIABLE) {
         return Client::connect_as_tool(path.as_ref(), TIMEOUT);
@@ -234,7 +241,7 @@ pub(super) fn connect() -> Result<Client, ClientError> {
     let is_agent = std::env::var_os("OCF_RESOURCE_INSTANCE").is_some();
     if !own.exists()
         && !is_agent
-        && let Some(client) = of_lab().next()
+        && let Some(client) = fallbacks().next()
     {
         return Ok(client);
     }
@@ -245,36 +252,29 @@ pub(super) fn connect_at(socket: &Path) -> Result<Client, ClientError> {
     Client::connect(socket, TIMEOUT)
 }
 
-/// Connects to this host's daemon, or to all reachable lab hosts if [`connect`] would use a lab.
+/// Connects to this host's daemon, or to all reachable fallbacks if [`connect`] would use one.
 pub(super) fn connect_all() -> Result<Vec<Client>, ClientError> {
     let first = connect()?;
     if std::env::var_os(SOCKET_VARIABLE).is_some() || first.path() == Path::new(SOCKET_PATH) {
         return Ok(vec![first]);
     }
-    let all: Vec<Client> = of_lab().collect();
+    let all: Vec<Client> = fallbacks().collect();
     Ok(if all.is_empty() { vec![first] } else { all })
 }
 
-/// Connects to each host of the lab that answers.
-fn of_lab() -> impl Iterator<Item = Client> {
-    lab::sockets().into_iter().filter_map(|socket| connect_at(&socket).ok())
+/// Connects to each fallback that answers.
+fn fallbacks() -> impl Iterator<Item = Client> {
+    FALLBACK_SOCKETS
+        .get()
+        .into_iter()
+        .flat_map(|sockets| sockets())
+        .filter_map(|socket| connect_at(&socket).ok())
 }
 
 /// Returns an I/O error's text without the `(os error N)` suffix.
 pub(super) fn reason(error: &std::io::Error) -> String {
     let text = error.to_string();
     text.split(" (os error").next().unwrap_or_default().to_owned()
-}
-
-/// Describes the caller (a user or an agent, and the applet) for the change history.
-pub(super) fn origin(applet: &str) -> String {
-    match std::env::var("OCF_RESOURCE_INSTANCE") {
-        Ok(resource) if !resource.is_empty() => format!("agent of {resource}: {applet}"),
-        _ => {
-            let user = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER"));
-            format!("{}: {applet}", user.unwrap_or_else(|_| "root".to_owned()))
-        }
-    }
 }
 
 /// An applet's output in both formats, text and XML.

@@ -11,8 +11,8 @@ use hafen_cib::acl::User;
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure, Refusal, read_text, valid_cib};
 use hafen_scheduler::Options;
+use hafen_terminal::guard;
 
-use super::guard;
 use super::output::{self, CibError, CrmExit, Failed};
 
 /// Directory of shadow copies, unless `CIB_shadow_dir` overrides it.
@@ -114,7 +114,7 @@ impl Source {
 
     /// Returns the cluster, with `applet` as the origin of its changes.
     pub(super) fn cluster(&mut self, applet: &str) -> &mut Cluster {
-        self.0.set_origin(output::origin(applet));
+        self.0.set_origin(hafen_terminal::origin(applet));
         &mut self.0
     }
 

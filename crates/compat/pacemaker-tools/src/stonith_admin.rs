@@ -11,9 +11,9 @@ use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, Fence};
+use hafen_terminal::guard;
 use hafen_validation::fence_metadata;
 
-use super::guard;
 use super::options::{Given, OUTPUT_AS, Operand, OptionSpec, Spec, TOLERANCE, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
@@ -117,7 +117,7 @@ fn seconds(given: &Given, letter: char, default: u64) -> Result<u64, Failed> {
 /// Wraps the connection for fencing operations. `tag` identifies the requester in the history.
 fn cluster(tag: Option<&str>, client: Client) -> Cluster {
     let tag = tag.map_or_else(|| SPEC.name.to_owned(), |tag| format!("{} ({tag})", SPEC.name));
-    Cluster::of_daemon(client).by(output::origin(&tag))
+    Cluster::of_daemon(client).by(hafen_terminal::origin(&tag))
 }
 
 /// Reboots a host by fencing, for the crm shell, which has asked for confirmation already.

@@ -6,7 +6,6 @@
 //! a process is distinguished from the loss of its host. Quorum arrives separately from the view, before or after it, and names
 //! the ring that it applies to.
 
-pub mod conformance;
 pub mod frame;
 pub mod handover;
 pub mod machine;
@@ -15,7 +14,6 @@ pub mod ownership;
 pub mod quorum;
 mod reassembly;
 pub mod remote;
-pub mod sequencer;
 mod sharing;
 pub mod transport;
 pub mod view;
@@ -24,7 +22,6 @@ pub use machine::{Machine, Now};
 pub use message::Message;
 pub use quorum::QuorumJoiner;
 pub use reassembly::REASSEMBLY_BYTES_MAXIMUM;
-pub use sequencer::Sequencer;
 pub use sharing::CopyOnChange;
 pub use transport::Transport;
 pub use view::{Delivery, HostId, Incarnation, MemberId, RingId, Transmission, View, ViewId};

@@ -102,7 +102,7 @@ pub enum Delivery {
     /// The configured hosts (Corosync's node list), with their names. It arrives before the first view and after every change,
     /// outside the total order. The `local` bus never sends it.
     Hosts(BTreeMap<HostId, String>),
-    /// The bus is lost, because the hub or Corosync died. No view is known until the next one arrives.
+    /// The bus is lost, for example because Corosync died. No view is known until the next one arrives.
     Lost {
         /// A description of what was lost.
         reason: String,

@@ -1,23 +1,15 @@
 //! Shell: the implementations ("engines") of the bus, which gives a daemon its views, ordered messages and quorum.
 //!
 //! `hafen_protocol` defines the contract, and each engine passes its conformance tests. The members' replicated state stays
-//! identical only if that contract holds. `local` connects to the lab's hub, which is the seeded sequencer behind a Unix socket.
-//! `corosync` (a cargo feature) is for real hosts. An engine runs as a separate task, connected to the daemon's loop by two
-//! bounded queues.
+//! identical only if that contract holds. `corosync` (a cargo feature) is for real hosts, and [`Bus::spawn`] takes any other
+//! engine. An engine runs as a separate task, connected to the daemon's loop by two bounded queues.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
-pub mod control;
 #[cfg(feature = "corosync")]
 pub mod corosync;
-pub mod hub;
-mod local;
-pub mod ring_agent;
 pub mod streams;
-pub mod wire;
 
-use std::path::PathBuf;
-
-use hafen_protocol::{Delivery, MemberId, Transmission};
+use hafen_protocol::{Delivery, Transmission};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -27,14 +19,6 @@ pub const OUTGOING_MAXIMUM: usize = 128;
 /// Capacity of the queue from the engine to the daemon. Each delivery holds at most 1 MiB. The engine stops reading while the
 /// queue is full.
 pub const DELIVERIES_MAXIMUM: usize = 128;
-
-/// Selects and configures an engine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum EngineSettings {
-    /// The lab's hub.
-    Local { socket: PathBuf },
-}
 
 /// The daemon's end of the bus.
 #[derive(Debug)]
@@ -68,16 +52,16 @@ pub enum BusError {
 }
 
 impl Bus {
-    /// Starts an engine for this run of the daemon, as a task of the current tokio runtime. It joins the group at once. If it
-    /// loses its connection, it delivers `Delivery::Lost` and retries for ever.
-    pub fn open(settings: EngineSettings, member: MemberId) -> Bus {
+    /// Starts an engine as a task of the current tokio runtime. It gets the other ends of the two queues.
+    pub fn spawn<Engine>(
+        engine: impl FnOnce(mpsc::Receiver<Transmission>, mpsc::Sender<Delivery>) -> Engine,
+    ) -> Bus
+    where
+        Engine: Future<Output = ()> + Send + 'static,
+    {
         let (outgoing, transmissions) = mpsc::channel(OUTGOING_MAXIMUM);
         let (deliveries, incoming) = mpsc::channel(DELIVERIES_MAXIMUM);
-        let engine = match settings {
-            EngineSettings::Local { socket } => {
-                tokio::spawn(local::LocalEngine::new(socket, member, transmissions, deliveries).run())
-            }
-        };
+        let engine = tokio::spawn(engine(transmissions, deliveries));
         Bus { sender: BusSender { queue: outgoing }, receiver: BusReceiver { queue: incoming, engine } }
     }
 
@@ -89,7 +73,7 @@ impl Bus {
     #[cfg(feature = "corosync")]
     pub fn open_corosync(
         settings: &corosync::CorosyncSettings,
-        member: MemberId,
+        member: hafen_protocol::MemberId,
         streams: streams::Streams,
     ) -> std::io::Result<Bus> {
         let (outgoing, transmissions) = mpsc::channel(OUTGOING_MAXIMUM);

@@ -1,18 +1,25 @@
 //! Selects, prepares and opens the bus engine that the configuration names.
 
 use std::io;
+use std::path::PathBuf;
 
-use hafen_bus::{Bus, EngineSettings};
+use hafen_bus::Bus;
 use hafen_protocol::MemberId;
 
 use crate::DaemonError;
 use crate::config::{BusConfig, DaemonConfig};
 
+/// Connections between hosts that the program supplies, in place of Corosync and the peer port.
+pub struct Network {
+    /// Joins the group. It is called once, in the daemon's runtime.
+    pub open_bus: Box<dyn FnOnce(MemberId) -> Bus>,
+    /// A folder that all hosts share. Each offers its VMs' consoles to the others on a socket there.
+    pub console_sockets: PathBuf,
+}
+
 /// A bus engine that is ready to be opened.
-#[derive(Debug)]
 pub(crate) enum Engine {
-    /// An engine that needs only its settings.
-    Plain(EngineSettings),
+    Supplied(Network),
     /// This host's Corosync.
     #[cfg(feature = "corosync")]
     Corosync(hafen_bus::corosync::CorosyncSettings, hafen_bus::streams::Streams),
@@ -20,9 +27,12 @@ pub(crate) enum Engine {
 
 impl Engine {
     /// Prepares the configured engine. For Corosync, this opens the peer port.
-    pub(crate) async fn prepare(config: &DaemonConfig) -> Result<Self, DaemonError> {
+    pub(crate) async fn prepare(
+        config: &DaemonConfig,
+        network: Option<Network>,
+    ) -> Result<Self, DaemonError> {
         match &config.bus {
-            BusConfig::Local { hub } => Ok(Self::Plain(EngineSettings::Local { socket: hub.clone() })),
+            BusConfig::Local { .. } => network.map(Self::Supplied).ok_or_else(|| without_engine("local")),
             #[cfg(feature = "corosync")]
             BusConfig::Corosync { plain_streams } => {
                 let conf = hafen_setup::Host::this(hafen_setup::Paths::default())
@@ -34,14 +44,23 @@ impl Engine {
                 Ok(Self::Corosync(settings, corosync::streams(config, *plain_streams).await?))
             }
             #[cfg(not(feature = "corosync"))]
-            BusConfig::Corosync { .. } => Err(without_corosync()),
+            BusConfig::Corosync { .. } => Err(without_engine("corosync")),
+        }
+    }
+
+    /// The folder through which hosts reach each other's consoles. `None` means the peer port.
+    pub(crate) fn console_sockets(&self) -> Option<PathBuf> {
+        match self {
+            Self::Supplied(network) => Some(network.console_sockets.clone()),
+            #[cfg(feature = "corosync")]
+            Self::Corosync(..) => None,
         }
     }
 
     /// Joins the group.
     pub(crate) fn open(self, member: MemberId) -> io::Result<Bus> {
         match self {
-            Self::Plain(settings) => Ok(Bus::open(settings, member)),
+            Self::Supplied(network) => Ok((network.open_bus)(member)),
             #[cfg(feature = "corosync")]
             Self::Corosync(settings, streams) => Bus::open_corosync(&settings, member, streams),
         }
@@ -56,14 +75,13 @@ pub(crate) fn complete(config: DaemonConfig) -> Result<DaemonConfig, DaemonError
     #[cfg(feature = "corosync")]
     return corosync::complete(config);
     #[cfg(not(feature = "corosync"))]
-    return Err(without_corosync());
+    return Err(without_engine("corosync"));
 }
 
-#[cfg(not(feature = "corosync"))]
-fn without_corosync() -> DaemonError {
-    DaemonError::Hosts(
-        "this build of hafen has no engine \"corosync\": use one that was built with it".to_owned(),
-    )
+fn without_engine(name: &str) -> DaemonError {
+    DaemonError::Hosts(format!(
+        "this build of hafen has no engine \"{name}\": use one that was built with it"
+    ))
 }
 
 #[cfg(feature = "corosync")]

@@ -63,7 +63,7 @@ pub struct DaemonConfig {
 pub enum WatchdogSettings {
     /// The kernel's device, `/dev/watchdog`.
     Device(PathBuf),
-    /// The socket of a lab's power switch, which emulates a watchdog.
+    /// The socket of a power switch that acts as a watchdog.
     Socket(PathBuf),
 }
 
@@ -81,7 +81,7 @@ pub struct HostEntry {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "engine", deny_unknown_fields)]
 pub enum BusConfig {
-    /// A lab's hub on this computer.
+    /// A hub on this computer. The program must supply its [`crate::Network`].
     Local {
         /// The hub's socket.
         hub: PathBuf,

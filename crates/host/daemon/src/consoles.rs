@@ -1,7 +1,7 @@
 //! Proxies a client's connection to a VM's console, on whichever host the VM runs.
 //!
-//! Agents offer consoles as sockets in a folder (`hafen_resource_agents::consoles`). Between hosts, the data goes over the peer port, or in a
-//! lab over a socket in the hosts' shared folder. Only the daemon that the client connects to checks its rights.
+//! Agents offer consoles as sockets in a folder (`hafen_resource_agents::consoles`). Between hosts, the data goes over the peer port, or
+//! over the sockets of a [`crate::Network`]. Only the daemon that the client connects to checks its rights.
 //!
 //! A session with a host's hypervisor takes the same path, and ends at a helper process (`hafen_host_service`).
 
@@ -23,8 +23,6 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::process::Command;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
-
-use crate::config::{BusConfig, DaemonConfig};
 
 /// Limit of concurrent console connections from other hosts.
 const CONSOLES_MAXIMUM: usize = 64;
@@ -48,23 +46,15 @@ pub(crate) struct Consoles {
     host: String,
     /// Folder of this host's console sockets.
     folder: PathBuf,
-    /// The folder that all hosts of a lab share.
-    lab: Option<PathBuf>,
+    /// The folder of the sockets between hosts, if they do not use the peer port.
+    shared: Option<PathBuf>,
 }
 
 impl Consoles {
-    /// Sets up console access from the configuration. In a lab, also starts listening for other hosts.
-    pub(crate) fn start(config: &DaemonConfig) -> Self {
-        let lab = match &config.bus {
-            BusConfig::Local { hub } => hub.parent().map(Path::to_owned),
-            BusConfig::Corosync { .. } => None,
-        };
-        Self::open_to_others(&config.host, config.run_dir.join("consoles"), lab)
-    }
-
-    pub(crate) fn open_to_others(host: &str, folder: PathBuf, lab: Option<PathBuf>) -> Self {
-        let consoles = Self { host: host.to_owned(), folder, lab };
-        if let Some(socket) = consoles.lab_socket(host) {
+    /// Sets up console access. With a shared folder, also starts listening there for other hosts.
+    pub(crate) fn open_to_others(host: &str, folder: PathBuf, shared: Option<PathBuf>) -> Self {
+        let consoles = Self { host: host.to_owned(), folder, shared };
+        if let Some(socket) = consoles.shared_socket(host) {
             let _ = std::fs::remove_file(&socket);
             match UnixListener::bind(&socket) {
                 Ok(listener) => drop(tokio::spawn(accept(listener, consoles.folder.clone()))),
@@ -74,8 +64,8 @@ impl Consoles {
         consoles
     }
 
-    fn lab_socket(&self, host: &str) -> Option<PathBuf> {
-        self.lab.as_ref().map(|folder| folder.join(format!("consoles-{host}.sock")))
+    fn shared_socket(&self, host: &str) -> Option<PathBuf> {
+        self.shared.as_ref().map(|folder| folder.join(format!("consoles-{host}.sock")))
     }
 
     /// Connects to the console or the hypervisor that a request names.
@@ -96,7 +86,7 @@ impl Consoles {
 
     async fn there(&self, host: &str, wanted: &Wanted) -> Result<BoxStream, Failure> {
         let failed = |error: io::Error| unreachable(host, &error.to_string());
-        let mut stream: BoxStream = match self.lab_socket(host) {
+        let mut stream: BoxStream = match self.shared_socket(host) {
             Some(socket) => Box::new(UnixStream::connect(socket).await.map_err(failed)?),
             None => connect(host).await.map_err(failed)?,
         };

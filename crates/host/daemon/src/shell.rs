@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::alerts::Alerts;
-use crate::bus::{self, Engine};
+use crate::bus::{self, Engine, Network};
 use crate::clients::{self, ClientEvent, ReplyTo};
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -55,7 +55,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RELEASE_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
-pub fn run(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> {
+pub fn run(config: DaemonConfig, agents: Agents, network: Option<Network>) -> Result<(), DaemonError> {
     if matches!(config.bus, BusConfig::Corosync { .. }) {
         hafen_sys::raise_thread_priority();
     }
@@ -63,10 +63,10 @@ pub fn run(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> {
         .enable_all()
         .build()
         .map_err(DaemonError::system("start", "the event loop"))?;
-    runtime.block_on(serve(bus::complete(config)?, agents))
+    runtime.block_on(serve(bus::complete(config)?, agents, network))
 }
 
-async fn serve(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> {
+async fn serve(config: DaemonConfig, agents: Agents, network: Option<Network>) -> Result<(), DaemonError> {
     for folder in [&config.run_dir, &config.store_dir] {
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }
@@ -76,7 +76,7 @@ async fn serve(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> 
     if is_first && hafen_setup::surroundings::pacemaker_runs(&hafen_setup::Paths::default()) {
         return Err(DaemonError::Pacemaker);
     }
-    let engine = Engine::prepare(&config).await?;
+    let engine = Engine::prepare(&config, network).await?;
     let mut shell = Shell::start(&config, engine, CopySearch::start(agents))?;
     let mut signals = signal(SignalKind::terminate()).map_err(DaemonError::system("await", "signals"))?;
     loop {
@@ -176,7 +176,9 @@ impl Shell {
             .map_err(DaemonError::system("open the log in", &config.store_dir))?;
         let (events, latest) = log.reader();
         let socket = config.socket();
-        let clients = clients::start(&socket, &config.store_dir, Consoles::start(config), events, latest)
+        let consoles =
+            Consoles::open_to_others(&config.host, config.run_dir.join("consoles"), engine.console_sockets());
+        let clients = clients::start(&socket, &config.store_dir, consoles, events, latest)
             .map_err(DaemonError::system("listen at", &socket))?;
         let storage = storage::start(config.state_dir());
         Ok(Self {

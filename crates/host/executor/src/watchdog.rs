@@ -25,7 +25,7 @@ pub(crate) use memory::{Left, Memory};
 pub enum WatchdogConfig {
     /// The kernel's device.
     Device(PathBuf),
-    /// The socket of a lab's power switch, and the host's name there.
+    /// The socket of a power switch, and the host's name there.
     Socket(PathBuf, String),
 }
 

@@ -21,8 +21,8 @@ fn daemon() -> Result<Client, String> {
     Client::connect(&socket, LIMIT).map_err(|error| error.to_string())
 }
 
-/// Returns this host's setup, or an error on a lab host. Lab hosts share `/etc` with the computer that runs the lab, which may be
-/// in a cluster of its own.
+/// Returns this host's setup, or an error if the files in `/etc` describe another host or cluster than the daemon's. Changing them
+/// would then harm that other cluster.
 fn own_host() -> Result<Host, String> {
     let host = Host::this(Paths::default()).map_err(|error| error.to_string())?;
     let conf = host.corosync_conf().ok().filter(|_| host.paths.daemon_json().exists());
@@ -35,7 +35,7 @@ fn own_host() -> Result<Host, String> {
         {
             Ok(host)
         }
-        _ => Err("it is a host of a lab, without files and networks of its own".to_owned()),
+        _ => Err("its daemon has no files and networks of its own".to_owned()),
     }
 }
 

@@ -1,5 +1,5 @@
 //! Shell: Hafen's own agents. `ocf:hafen:libvirt`, `xen` and `qemu` run VMs, and `qemu-receiver` accepts incoming live migrations
-//! for `qemu`. `ocf:hafen:ping` reports how many addresses a host reaches, `fence_hafen_lab` controls the lab's power switch, and
+//! for `qemu`. `ocf:hafen:ping` reports how many addresses a host reaches, and
 //! `systemd` starts and stops units. `storage` has the agents for the storage under the VMs' disks.
 //!
 //! All are in one executable. The link by which it was started selects the agent: see [`agent_of`]. An agent returns its result
@@ -10,14 +10,12 @@ pub mod accel;
 mod cluster;
 pub mod consoles;
 pub mod description;
-pub mod fence_lab;
 mod image_locks;
 mod json_lines;
 mod libvirt;
 mod monitor_scripts;
 pub mod operation;
 pub mod ping;
-pub mod power_wire;
 pub mod qemu;
 mod remote;
 mod shared_disks;
@@ -37,7 +35,7 @@ pub use libvirt::quick::quick_check;
 /// Prefix of the environment variable of a resource parameter.
 pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 /// The agents by name, as `hafen ocf NAME ACTION` takes them.
-pub const AGENTS: [&str; 15] = [
+pub const AGENTS: [&str; 14] = [
     "dlm",
     "o2cb",
     "target",
@@ -50,7 +48,6 @@ pub const AGENTS: [&str; 15] = [
     "libvirt",
     "qemu",
     "ping",
-    "fence_hafen_lab",
     "systemd",
     "xen",
 ];
@@ -105,7 +102,7 @@ pub fn agent_of(program: &Path) -> Option<&str> {
         // The package hafen-pacemaker provides these two traditional names.
         (Some("resource.d"), Some("pacemaker"), "controld") => Some("dlm"),
         (Some("resource.d"), Some("ocfs2"), "o2cb") | (Some("resource.d"), Some("hafen"), _) => Some(name),
-        (.., "fence_hafen_lab" | storage::proof::NAME) => Some(name),
+        (.., storage::proof::NAME) => Some(name),
         _ => None,
     }
 }
@@ -115,7 +112,6 @@ pub fn agent_of(program: &Path) -> Option<&str> {
 ///
 /// - [`RESOURCE_AGENTS`]: an OCF action.
 /// - `qemu-receiver`: the path of its socket. It returns only on an error.
-/// - `fence_hafen_lab`: its action, or empty if that is on standard input.
 /// - `kvm-works`: the path of a kernel. It prints `yes` or `no`.
 /// - `systemd`: an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
 pub fn main(name: &str, action: &str) -> i32 {
@@ -124,7 +120,6 @@ pub fn main(name: &str, action: &str) -> i32 {
         "qemu" => qemu::main(action),
         "qemu-receiver" => qemu::receiver::main(Path::new(action)),
         "ping" => ping::main(action),
-        "fence_hafen_lab" => fence_lab::main(action),
         _ if storage::NAMES.contains(&name) => storage::main(name, action),
         storage::replicas::HANDLER => storage::replicas::handler(action),
         storage::proof::NAME => storage::proof::main(),
@@ -157,7 +152,7 @@ mod tests {
             ("/usr/lib/ocf/resource.d/pacemaker/controld", Some("dlm")),
             ("/x/resource.d/hafen/other", Some("other")),
             ("/usr/lib/ocf/resource.d/heartbeat/qemu", None),
-            ("/usr/sbin/fence_hafen_lab", Some("fence_hafen_lab")),
+            ("/usr/sbin/fence_hafen_dlm", Some("fence_hafen_dlm")),
             ("/usr/bin/hafen", None),
             ("hafen", None),
             ("/", None),

@@ -8,6 +8,7 @@ use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use hafen_client::{Client, SOCKET_PATH};
+use hafen_commands::hand_over;
 use hafen_sys::{CommandHooks, Namespaces, PidFd, ProcessIdentity, Signal};
 
 use crate::init::SERVICES_SOCKET;
@@ -115,6 +116,10 @@ fn build(layout: &Layout, spec: &LabSpec, executable: &Path) -> Result<(), LabEr
     }
     spec.save(layout)?;
     fs::copy(executable, layout.executable()).map_err(LabError::system("copy", executable))?;
+    // Earlier releases have the lab in `hafen` itself. A later one without this program says so when it is started.
+    if let Some(program) = hand_over::find(hand_over::PROGRAM, executable) {
+        fs::copy(&program, layout.lab_program()).map_err(LabError::system("copy", &program))?;
+    }
     let links =
         [(layout.agents().join("qemu"), "../../hafen"), (layout.bin().join("fence_hafen_lab"), "hafen")];
     for (link, target) in links {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hafen_bus::control::{Control, ControlReply, HubStatus, request};
-use hafen_bus::hub::{Hub, HubSettings, WRITER_BYTES_MAXIMUM};
+use hafen_bus_model::sequencer::Settings;
+use hafen_daemon::{BusConfig, DaemonConfig};
+use hafen_hub::control::{Control, ControlReply, HubStatus, request};
+use hafen_hub::server::{Hub, HubSettings, WRITER_BYTES_MAXIMUM};
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Settings;
 
 use crate::net::{Direction, Link};
 use crate::{Lab, LabError, LabSpec, Layout, Network};
@@ -32,6 +33,16 @@ pub fn run(layout: &Layout) -> Result<(), LabError> {
         let mut hub = Hub::start(settings).await.map_err(LabError::system("listen at", &path))?;
         hub.ended().await;
         Err(LabError::State("the hub ended by itself".to_owned()))
+    })
+}
+
+/// Returns the network for a daemon whose configuration names a hub.
+pub fn network(config: &DaemonConfig) -> Option<hafen_daemon::Network> {
+    let BusConfig::Local { hub } = config.bus.clone() else { return None };
+    let console_sockets = hub.parent()?.to_owned();
+    Some(hafen_daemon::Network {
+        open_bus: Box::new(|member| hafen_hub::open_bus(hub, member)),
+        console_sockets,
     })
 }
 

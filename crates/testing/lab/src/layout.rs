@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-/// Environment variable that selects the lab's directory.
-pub const FOLDER_VARIABLE: &str = "HAFEN_LAB";
-/// Default directory of `hafen lab`.
-pub const FOLDER_DEFAULT: &str = "/var/tmp/hafen-lab";
+pub use hafen_commands::hand_over::{FOLDER_DEFAULT, FOLDER_VARIABLE};
+use hafen_commands::hand_over::{PROGRAM, SPEC_FILE};
+
 /// Default directory of `hafen net`, whose hosts have their own networks.
 pub const NET_FOLDER_DEFAULT: &str = "/var/tmp/hafen-net";
 /// The daemon's directory for state that must survive a power cut. It is mounted from outside and limited in size.
@@ -48,7 +47,7 @@ impl Layout {
 
     /// The file with the lab's spec.
     pub fn spec(&self) -> PathBuf {
-        self.root.join("lab.json")
+        self.root.join(SPEC_FILE)
     }
 
     /// The file that records the lab's processes, and the directories that it created outside its own.
@@ -89,9 +88,15 @@ impl Layout {
         self.root.join("power.sock")
     }
 
-    /// The lab's own copy of the executable, so that a rebuild does not disturb a running lab.
+    /// The lab's own copy of `hafen`, so that a rebuild does not disturb a running lab. It starts all of the lab's processes, and
+    /// hands those that need the lab's code over to [`Layout::lab_program`].
     pub fn executable(&self) -> PathBuf {
         self.root.join("bin/hafen")
+    }
+
+    /// The lab's own copy of `hafen-lab`.
+    pub fn lab_program(&self) -> PathBuf {
+        self.bin().join(PROGRAM)
     }
 
     /// The directory of the symlinks through which the executable runs as an OCF agent.

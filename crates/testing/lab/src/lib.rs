@@ -5,9 +5,14 @@
 //! mount namespace.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+#[macro_use]
+extern crate hafen_terminal;
+
 mod boot;
+pub mod commands;
 mod control;
 mod error;
+pub mod fence_agent;
 pub mod guests;
 pub mod heartbeat;
 pub mod hub;

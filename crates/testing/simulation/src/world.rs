@@ -29,10 +29,10 @@ mod watchdog;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 
+use hafen_bus_model::sequencer::{Output as NetworkOutput, Sequencer};
 use hafen_cib::Cib;
 use hafen_node::Input;
 use hafen_node::status_xml::Absences;
-use hafen_protocol::sequencer::{Output as NetworkOutput, Sequencer};
 use hafen_protocol::view::ViewId;
 use hafen_protocol::{HostId, MemberId, Now};
 use hafen_scheduler::schedule;

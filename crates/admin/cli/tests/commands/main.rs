@@ -8,6 +8,7 @@ mod common;
 mod daemon;
 mod documented;
 mod guards;
+mod hand_over;
 mod operations;
 mod own_agents;
 mod passwords;

@@ -88,6 +88,7 @@ fn client(name: &str) {
         fs::copy(sources.join(file), files.join(file)).expect("a copy");
     }
     fs::copy(EXECUTABLE, files.join("hafen")).expect("a copy");
+    fs::copy(crate::support::LAB_PROGRAM, files.join("hafen-lab")).expect("a copy");
     let steps = steps(&fs::read_to_string(sources.join(name)).expect("the client's commands"));
     let last = "wc -l < /run/client/replaced; cat /run/foreign 2>/dev/null";
     let output = run(&lab, &files, &root, &(script(&steps) + &format!("echo '{MARK}'\n{last}; true\n")));

@@ -1,4 +1,4 @@
-//! `hafen demo`, from a copy of the executable outside the checkout.
+//! `hafen demo`, from a copy of the two programs outside the checkout.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab};
+use crate::support::{EXECUTABLE, LAB_PROGRAM, Place, can_hold_a_lab};
 use tempfile::TempDir;
 
 fn copied_demo() -> (TempDir, Command) {
@@ -14,6 +14,7 @@ fn copied_demo() -> (TempDir, Command) {
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("open to all");
     let program = folder.path().join("hafen");
     fs::copy(EXECUTABLE, &program).expect("copied");
+    fs::copy(LAB_PROGRAM, folder.path().join("hafen-lab")).expect("copied");
     let mut command = Command::new(program);
     command.arg("demo").current_dir(folder.path()).env_remove("HAFEN_GUEST").env_remove("HAFEN_GUEST_DIR");
     (folder, command)

@@ -26,7 +26,7 @@ fn a_host_has_its_own_names_files_and_processes() {
     }
     let place = Place::new();
     let (lab, _lease) = up(&place, hosts(2));
-    assert_eq!(shell(&lab, "host2", "uname -n; readlink /proc/1/exe | sed 's|.*/||'"), "host2\nhafen");
+    assert_eq!(shell(&lab, "host2", "uname -n; readlink /proc/1/exe | sed 's|.*/||'"), "host2\nhafen-lab");
     let written = "echo x >/proc/sys/kernel/hostname && echo written";
     assert_eq!(shell(&lab, "host1", written), "", "/proc/sys is read-only");
     shell(

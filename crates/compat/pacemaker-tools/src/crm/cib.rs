@@ -5,13 +5,13 @@ use std::process::ExitCode;
 use hafen_cib::Cib;
 use hafen_cib::merge::Conflict;
 use hafen_operations::{Failure, conforms, merged};
+use hafen_terminal::guard::{self, LINES_MAXIMUM, Manner};
 use hafen_validation::new_errors;
 
 use super::commit;
 use super::script;
 use super::shell::{Mode, Outcome, Shell};
 use crate::crm_shadow;
-use crate::guard::{self, LINES_MAXIMUM, Manner};
 use crate::options::Given;
 use crate::output::{self, CrmExit, Failed};
 use crate::source::{self, Chosen};

@@ -9,12 +9,12 @@ use hafen_operations::{
     Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
 };
 use hafen_scheduler::{Preview, preview};
+use hafen_terminal::guard::{self, Asks, LINES_MAXIMUM, lines};
+use hafen_terminal::interrupt::{self, Doing};
 use hafen_validation::Findings;
 
 use super::cibstatus::simulate_cib;
 use super::shell::{Mode, Outcome, Shell};
-use crate::guard::{self, Asks, LINES_MAXIMUM, lines};
-use crate::interrupt::{self, Doing};
 use crate::output::{self, CrmExit, Failed};
 
 pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {

@@ -5,11 +5,12 @@ use std::process::{Command, ExitCode, ExitStatus, Stdio};
 
 use hafen_cib::{Cib, Document};
 use hafen_crm_language::{Filter, Mode, RewriteError, Statement};
+use hafen_terminal::guard;
+use hafen_terminal::interrupt::{self, Doing};
 
 use super::shell::{Outcome, Shell, report_mistakes};
 use super::{saved, script};
-use crate::interrupt::{self, Doing};
-use crate::{guard, output, source};
+use crate::{output, source};
 
 /// The draft: the configuration as it was read (`base`), and with the uncommitted changes (`work`).
 pub(super) struct WorkingCopy {

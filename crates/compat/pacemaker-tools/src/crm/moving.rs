@@ -14,6 +14,8 @@ use hafen_operations::{Move, Passing};
 use hafen_scheduler::explain::Explanation;
 use hafen_scheduler::settle::{has_arrived, leaves};
 use hafen_scheduler::{Moving, Settling, leftovers, settle};
+use hafen_terminal::guard;
+use hafen_terminal::interrupt::{self, Interrupt};
 use jiff::civil::DateTime;
 use jiff::{Span, Timestamp, tz::TimeZone};
 
@@ -21,8 +23,6 @@ use effect::{hosts_of, no_effect, not_moved};
 
 use super::shell::{Outcome, Shell};
 use crate::crm_resource::moves::{end_of, move_text};
-use crate::guard;
-use crate::interrupt::{self, Interrupt};
 use crate::output::{self, CrmExit, Failed};
 use crate::source::Source;
 

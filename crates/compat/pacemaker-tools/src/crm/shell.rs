@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 
 use hafen_cib::Cib;
 use hafen_crm_language::Diagnostic;
+use hafen_terminal::guard::{self, Manner};
 
 use super::cibstatus;
 use super::commit;
@@ -17,7 +18,6 @@ use super::preferences::Preferences;
 use super::script;
 use super::statements::quoted;
 use crate::crm_resource::{self, actions};
-use crate::guard::{self, Manner};
 use crate::output::Failed;
 use crate::source::Source;
 

@@ -4,10 +4,10 @@ use hafen_cib::Element;
 use hafen_cib::values::parse_boolean;
 use hafen_cib::views::NO_RULES;
 use hafen_operations::Switch;
+use hafen_terminal::guard;
 use hafen_validation::tags;
 
 use super::shell::{Outcome, Shell};
-use crate::guard;
 
 pub(super) fn start(shell: &mut Shell, words: &[String]) -> Outcome {
     switch(shell, words, Switch::Start)

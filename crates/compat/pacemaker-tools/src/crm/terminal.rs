@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use hafen_cib::Cib;
 use hafen_crm_language::Candidate;
+use hafen_terminal::interrupt::{self, Doing};
 use hafen_validation::Installed;
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
@@ -20,7 +21,6 @@ use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use super::completion::{self, At, Known};
 use super::script;
 use super::shell::{Flow, Outcome, Shell};
-use crate::interrupt::{self, Doing};
 
 const HISTORY_LINES_MAXIMUM: usize = 1000;
 /// Limit of completion candidates up to which their descriptions are shown.

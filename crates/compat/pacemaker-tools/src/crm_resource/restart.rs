@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use hafen_client::{Client, ClientError, Waiting};
 use hafen_operations::{Attendant, Cause, ResourceValue, Restart, Restored, Step, Stop, Unfinished, ValueOf};
+use hafen_terminal::guard::{self, Manner};
+use hafen_terminal::interrupt::{self, Interrupt};
 
-use super::super::guard::{self, Manner};
-use super::super::interrupt::{self, Interrupt};
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::actions::{impossible, timed_out};

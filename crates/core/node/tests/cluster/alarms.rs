@@ -2,7 +2,6 @@
 
 use hafen_api::{FenceOutcome, Reply, Request, StatusReport};
 use hafen_protocol::message::{Message, Operator};
-use hafen_protocol::sequencer::Input;
 use hafen_protocol::{HostId, Transmission, Transport};
 
 use crate::world::World;

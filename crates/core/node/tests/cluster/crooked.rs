@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use hafen_api::{Edit, Event, ProofLevel, Reply, Request};
+use hafen_bus_model::sequencer::{PerMille, Span};
 use hafen_node::replica::{HostState, Replica};
 use hafen_protocol::message::Lineage;
-use hafen_protocol::sequencer::{PerMille, Span};
 use hafen_protocol::{HostId, Incarnation, RingId, View};
 
 use crate::world::World;

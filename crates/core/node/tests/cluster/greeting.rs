@@ -1,9 +1,9 @@
 //! Tests daemons that hang, or use an incompatible protocol, while a new view forms.
 
+use hafen_bus_model::sequencer::{self, Span};
 use hafen_node::membership::Phase;
 use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::{self, Span};
 
 use crate::world::World;
 use crate::{MACHINES, all_synchronised, running_on, settled};

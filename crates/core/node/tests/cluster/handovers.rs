@@ -169,7 +169,7 @@ fn a_host_without_quorum_stops_its_part_of_a_group_that_was_migrating() {
     let xml = format!(r#"<rsc_location id="move" rsc="both" node="host{target}" score="INFINITY"/>"#);
     change(&mut world, Edit::Put { section: "constraints".into(), xml });
     world.until("the first has arrived", |world| running_on(world, "first") == [target]);
-    world.sequencer(hafen_protocol::sequencer::Input::Isolate(HostId(target)));
+    world.sequencer(hafen_bus_model::sequencer::Input::Isolate(HostId(target)));
     world.pass(60_000);
     assert!(!world.runs(target, "first"), "{}", world.story());
 }

@@ -1,7 +1,8 @@
 //! Hosts that join and hosts that are removed.
 
 use hafen_api::Request;
-use hafen_protocol::{Delivery, HostId, sequencer};
+use hafen_bus_model::sequencer;
+use hafen_protocol::{Delivery, HostId};
 
 use crate::world::World;
 use crate::{EMPTY, MACHINES, all_synchronised, settled};

@@ -1,8 +1,8 @@
 //! Tests `no-quorum-policy=ignore`, under which a minority acts too. With fencing, still no resource runs twice.
 
 use hafen_api::Request;
+use hafen_bus_model::sequencer::Input;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Input;
 
 use crate::parts::part;
 use crate::world::World;

@@ -1,8 +1,8 @@
 //! Remote nodes and guest nodes that have joined.
 
 use hafen_api::{Edit, Request};
+use hafen_bus_model::sequencer::Input;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Input;
 
 use crate::recovery::fencings;
 use crate::world::World;

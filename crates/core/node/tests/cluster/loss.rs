@@ -1,10 +1,10 @@
 //! Hosts that lose their quorum, or their bus.
 
 use hafen_api::{Edit, Event, Request};
+use hafen_bus_model::sequencer::Input;
 use hafen_node::history::is_active;
 use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Input;
 
 use crate::world::World;
 use crate::{MACHINES, all_synchronised, property, running_on, settled};

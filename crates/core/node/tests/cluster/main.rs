@@ -36,9 +36,9 @@ mod waiting;
 mod world;
 
 use hafen_api::{Edit, Reply, Request};
+use hafen_bus_model::sequencer::Input;
 use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Input;
 use world::World;
 
 const EMPTY: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>

@@ -1,7 +1,7 @@
 //! Hosts without quorum recover no more than `no-quorum-policy` allows, even if the scheduler's plan does more.
 
 use hafen_api::{Edit, Request};
-use hafen_protocol::sequencer::Input;
+use hafen_bus_model::sequencer::Input;
 
 use crate::parts::part;
 use crate::world::World;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use hafen_api::{Edit, FenceOutcome, FenceRecord, GapExtent, ProofLevel, Reply, Request};
+use hafen_bus_model::sequencer::Input;
 use hafen_node::replica::HostState;
-use hafen_protocol::sequencer::Input;
 use hafen_protocol::{HostId, Machine as _};
 
 use crate::world::World;

@@ -1,8 +1,8 @@
 //! Stale data about a host that was out of contact is not enough to start a VM.
 
 use hafen_api::{Edit, Request};
+use hafen_bus_model::sequencer::Input;
 use hafen_node::replica::HostState;
-use hafen_protocol::sequencer::Input;
 use hafen_protocol::{Delivery, HostId, Incarnation, MemberId};
 
 use crate::parts::part;

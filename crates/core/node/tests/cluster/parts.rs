@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use hafen_bus_model::sequencer::Input;
 use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Input;
 
 use crate::world::World;
 use crate::{MACHINES, all_synchronised, running_on, settled};

@@ -267,9 +267,9 @@ fn restarted_daemons_do_not_fence_a_host_that_has_left() {
     assert!(settled(&world, 1) && fencings(&world) == 0, "{}", world.story());
     // The ring has changed, so host3 may have been back in the meantime.
     [1, 2].into_iter().for_each(|host| world.kill_daemon(HostId(host)));
-    world.sequencer(hafen_protocol::sequencer::Input::HostUp(HostId(3)));
+    world.sequencer(hafen_bus_model::sequencer::Input::HostUp(HostId(3)));
     world.pass(5_000);
-    world.sequencer(hafen_protocol::sequencer::Input::HostDown(HostId(3)));
+    world.sequencer(hafen_bus_model::sequencer::Input::HostDown(HostId(3)));
     world.pass(10_000);
     [1, 2].into_iter().for_each(|host| world.start_daemon(HostId(host)));
     world.pass(60_000);
@@ -289,13 +289,13 @@ fn a_host_that_is_stopped_in_maintenance_is_never_taken_for_reset() {
     assert!(is_marked(&world) && world.disarmed == [3], "{}", world.story());
     // The other daemons restart and forget that host3 was stopped, and host3 is isolated.
     [1, 2].into_iter().for_each(|host| world.kill_daemon(HostId(host)));
-    world.sequencer(hafen_protocol::sequencer::Input::Isolate(HostId(3)));
+    world.sequencer(hafen_bus_model::sequencer::Input::Isolate(HostId(3)));
     [1, 2].into_iter().for_each(|host| world.start_daemon(HostId(host)));
     world.pass(30_000);
     world.ask(1, property("maintenance-mode", "false"));
     world.pass(300_000);
     assert_eq!((running_on(&world, "c"), fencings(&world)), (vec![3], 0), "{}", world.story());
-    world.sequencer(hafen_protocol::sequencer::Input::HealAll);
+    world.sequencer(hafen_bus_model::sequencer::Input::HealAll);
     world.start_daemon(HostId(3));
     world.until("its watchdog counts again", |world| !is_marked(world));
 }

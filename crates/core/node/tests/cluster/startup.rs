@@ -81,7 +81,7 @@ fn a_host_that_restores_quorum_is_not_fenced_before_its_daemon_joins() {
         world.power_off(HostId(host));
         world.pass(30_000);
     }
-    world.sequencer(hafen_protocol::sequencer::Input::HostUp(HostId(2)));
+    world.sequencer(hafen_bus_model::sequencer::Input::HostUp(HostId(2)));
     world.until("there is quorum", |world| world.node(1).quorate());
     world.pass(15_000);
     assert_eq!(fencings(&world), 1, "{}", world.story());

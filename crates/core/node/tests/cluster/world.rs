@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use hafen_api::{Event, FenceTry, ProofLevel, Reply, Request, StatusReport};
+use hafen_bus_model::sequencer::{self, Sequencer};
 use hafen_node::api::{Identity, Input, Output, Settings, StorageError};
 use hafen_node::node::{Checkpoint, Node};
 use hafen_node::testing::SimulatedDisk;
 use hafen_protocol::message::{Execute, FenceResult, OperationResult};
-use hafen_protocol::sequencer::{self, Sequencer};
 use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, Transmission};
 use hafen_scheduler::schedule;
 

@@ -72,7 +72,7 @@ pub const RING_RETURNS_MS: u64 = 10_000;
 pub struct FenceDevice {
     /// The resource's id.
     pub id: String,
-    /// The agent (`fence_hafen_lab`).
+    /// The agent (`fence_ipmilan`).
     pub agent: String,
     /// The device's parameters, without `pcmk_*`.
     pub parameters: BTreeMap<String, String>,

@@ -1,5 +1,3 @@
-//! The bus contract, the sequencer and the transport.
+//! The transport.
 
-mod conformance;
-mod sequencer;
 mod transport;

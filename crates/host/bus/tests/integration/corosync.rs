@@ -5,7 +5,7 @@ mod failures;
 mod net;
 mod peers;
 
-use hafen_protocol::conformance::{HOSTS, SCRIPTS, storm};
+use hafen_bus_model::conformance::{HOSTS, SCRIPTS, storm};
 use net::{Net, NetSettings, unable};
 use peers::Peers;
 

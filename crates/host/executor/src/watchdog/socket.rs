@@ -1,4 +1,4 @@
-//! A watchdog for labs, which the power switch emulates behind a socket.
+//! A watchdog behind a socket, such as that of a power switch.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;

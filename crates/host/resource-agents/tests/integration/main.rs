@@ -1,5 +1,4 @@
 //! Hafen's own agents, as real processes.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
-mod fence_lab;
 mod qemu;

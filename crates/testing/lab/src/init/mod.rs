@@ -64,7 +64,7 @@ pub fn hold_ring(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabE
     }
     let (socket, id) = (layout.hub_socket(), HostId(spec.host(name)?.id));
     let thread = std::thread::Builder::new().name("ring".to_owned());
-    let started = thread.spawn(move || hafen_bus::ring_agent::hold(&socket, id));
+    let started = thread.spawn(move || hafen_hub::ring_agent::hold(&socket, id));
     started.map(drop).map_err(LabError::system("start", "the thread of the ring"))
 }
 

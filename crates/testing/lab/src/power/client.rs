@@ -1,6 +1,6 @@
 //! The client of the power switch.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,24 +30,33 @@ impl PowerSwitch {
     /// Sends a request and waits for the reply. An `error` reply becomes an `Err`.
     pub fn ask(&self, request: &Request, timeout: Duration) -> Result<Answer, LabError> {
         let wrong = |detail: String| LabError::Switch { path: self.path.clone(), detail };
-        let exchange = || -> std::io::Result<Vec<u8>> {
-            let mut stream = UnixStream::connect(&self.path)?;
-            stream.set_read_timeout(Some(timeout))?;
-            stream.set_write_timeout(Some(timeout))?;
-            let mut line = serde_json::to_vec(request)?;
-            line.push(b'\n');
-            stream.write_all(&line)?;
-            let mut answer = Vec::new();
-            BufReader::new(stream.take(LINE_BYTES_LIMIT)).read_until(b'\n', &mut answer)?;
-            Ok(answer)
-        };
-        let line = exchange().map_err(|error| wrong(format!("{} failed: {error}", request.request)))?;
-        let answer: Answer = serde_json::from_slice(&line)
-            .map_err(|error| wrong(format!("answered what is no answer: {error}")))?;
+        let answer = self.exchange(request, timeout);
+        let answer = answer.map_err(|error| wrong(format!("{} failed: {error}", request.request)))?;
         if answer.result == "error" {
             return Err(wrong(answer.detail.unwrap_or_else(|| "refused without a reason".to_owned())));
         }
         Ok(answer)
+    }
+
+    /// Sends a request and returns the reply as it is. Fails with `TimedOut` if none comes, and with `InvalidData` if it is malformed.
+    pub(crate) fn exchange(&self, request: &Request, timeout: Duration) -> io::Result<Answer> {
+        let mut stream = UnixStream::connect(&self.path)?;
+        stream.set_read_timeout(Some(timeout))?;
+        stream.set_write_timeout(Some(timeout))?;
+        let mut line = serde_json::to_vec(request)?;
+        line.push(b'\n');
+        stream.write_all(&line)?;
+        let mut answer = Vec::new();
+        match BufReader::new(stream.take(LINE_BYTES_LIMIT)).read_until(b'\n', &mut answer) {
+            Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(_) => serde_json::from_slice(&answer).map_err(|error| {
+                let text: String = String::from_utf8_lossy(&answer).chars().take(200).collect();
+                io::Error::new(io::ErrorKind::InvalidData, format!("'{}': {error}", text.trim_end()))
+            }),
+            // A socket reports its timeout in this way.
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(io::ErrorKind::TimedOut.into()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Powers a host on. Returns when its init runs.

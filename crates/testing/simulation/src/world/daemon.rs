@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use hafen_api::{ErrorCode, Event, EventKind, Reply};
+use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
-use hafen_protocol::sequencer::Input as NetworkInput;
 use hafen_protocol::{HostId, Incarnation, Machine, MemberId, Transmission};
 
 use super::{Happening, World};

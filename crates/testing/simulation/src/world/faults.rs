@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use hafen_api::Request;
+use hafen_bus_model::sequencer::{Input as NetworkInput, PerMille, Span};
 use hafen_node::Input;
-use hafen_protocol::sequencer::{Input as NetworkInput, PerMille, Span};
 use hafen_protocol::{HostId, MemberId};
 
 use super::{Happening, World, requests};

@@ -1,7 +1,7 @@
 //! Faults around Corosync: one-way links, a Corosync that dies while its daemon runs, and an unreachable quorum device.
 
+use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_protocol::HostId;
-use hafen_protocol::sequencer::Input as NetworkInput;
 
 use super::{Happening, World};
 use crate::dice::{Bounds, Dice, bounds};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hafen_node::Input;
-use hafen_node::membership::Phase;
-use hafen_protocol::sequencer::{
+use hafen_bus_model::sequencer::{
     Input as NetworkInput, Output as NetworkOutput, PerMille, Sequencer, Settings, Span,
 };
+use hafen_node::Input;
+use hafen_node::membership::Phase;
 use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, View};
 
 use super::{Happening, World};

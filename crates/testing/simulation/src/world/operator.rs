@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use hafen_api::{Advice, FenceCheck, Request, StatusReport};
-use hafen_protocol::sequencer::Input as NetworkInput;
+use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_protocol::{HostId, MemberId, Transmission};
 
 use super::{Happening, World, requests};

@@ -9,6 +9,8 @@ use hafen_lab::{Lab, LabSpec, Layout, Lease};
 
 /// The executable that the lab runs.
 pub(crate) const EXECUTABLE: &str = env!("CARGO_BIN_EXE_hafen");
+/// The second program, which must be beside any copy of [`EXECUTABLE`] that addresses a lab.
+pub(crate) const LAB_PROGRAM: &str = env!("CARGO_BIN_EXE_hafen-lab");
 
 /// Serializes labs under `cargo test`, which has no separate limit for them. Under nextest, each test is its own process.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());

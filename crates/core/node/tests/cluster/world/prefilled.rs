@@ -1,10 +1,10 @@
 //! Hosts that already run and have probed their VMs. A cold start of a large cluster takes too long in one process.
 
+use hafen_bus_model::sequencer::Input;
 use hafen_node::history;
 use hafen_node::node::Checkpoint;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, OperationResult};
-use hafen_protocol::sequencer::Input;
 
 use super::World;
 

@@ -1,7 +1,7 @@
 //! A test model of Corosync with a `Group` in each process. It behaves as badly as Corosync's documentation allows.
 
+use hafen_bus_model::conformance::{Cluster, HOSTS};
 use hafen_protocol::Transmission;
-use hafen_protocol::conformance::{Cluster, HOSTS};
 
 use super::*;
 

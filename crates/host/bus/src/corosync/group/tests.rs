@@ -1,7 +1,7 @@
 //! Runs the bus conformance tests against `Group` in a model of Corosync.
 
+use hafen_bus_model::conformance::{SCRIPTS, storm};
 use hafen_protocol::Incarnation;
-use hafen_protocol::conformance::{SCRIPTS, storm};
 
 use super::model::Model;
 use super::*;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-use hafen_protocol::conformance::{Cluster, History, check};
+use hafen_bus_model::conformance::{Cluster, History, check};
 use hafen_protocol::quorum::QuorumJoiner;
 use hafen_protocol::{Delivery, HostId, MemberId, Transmission, View};
 use hafen_sys::Signal;

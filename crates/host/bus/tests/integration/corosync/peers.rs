@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use hafen_bus::corosync::CorosyncSettings;
 use hafen_bus::streams::PlainTransport;
-use hafen_bus::wire::{FromHub, ToHub, read_frame};
 use hafen_bus::{Bus, BusError};
-use hafen_protocol::conformance::Cluster;
+use hafen_bus_model::conformance::Cluster;
+use hafen_hub::wire::{FromHub, ToHub, read_frame};
 use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Transmission};
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::unix::OwnedWriteHalf;

@@ -1,0 +1,367 @@
+//! The command line of `hafen`.
+
+mod alert;
+mod configuration;
+mod console;
+mod safety;
+mod setup;
+mod site;
+mod user;
+mod vm;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::{ArgGroup, Args, Parser, Subcommand};
+
+use crate::target::Daemons;
+
+pub(crate) use alert::{AlertCommand, AlertMail, AlertTarget};
+pub(crate) use configuration::{Assent, ConfigCommand, NodeCommand};
+pub use console::ConsoleOptions;
+pub(crate) use safety::{
+    AlarmArguments, AlarmCommand, BudgetArguments, CheckArguments, ExplainArguments, FenceAdd, FenceChange,
+    FenceCommand, QuorumArguments, QuorumCommand, Vouch,
+};
+pub(crate) use setup::{
+    FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, SwitchOverCommand, TuneArguments,
+};
+pub(crate) use site::{SiteChange, SiteCommand, StorageCommand};
+pub(crate) use user::{RoleName, UserCommand, UserGrant};
+pub(crate) use vm::{NewDisks, Previewed, VmCommand, VmCreate, VmSetup};
+
+/// Keeps virtual machines running when the hosts under them fail.
+#[derive(Debug, Parser)]
+#[command(name = "hafen", version, about, after_help = crate::exit::TABLE, arg_required_else_help = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    pub(crate) command: Command,
+    #[command(flatten)]
+    pub connection: Connection,
+}
+
+/// Which daemon is meant, and how long it may take.
+#[derive(Debug, Clone, Args)]
+pub struct Connection {
+    /// Lab only: the lab host to query (default: the daemon of this host, then any lab host)
+    #[arg(long, global = true, value_name = "HOST")]
+    pub host: Option<String>,
+    /// Lab only: directory of the lab (default: HAFEN_LAB, then /var/tmp/hafen-lab)
+    #[arg(long, global = true, value_name = "FOLDER")]
+    pub lab: Option<PathBuf>,
+    /// Timeout for an answer, in seconds
+    #[arg(long = "timeout", global = true, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    pub timeout_seconds: u32,
+    /// The daemons that the program puts in the place of this host's.
+    #[arg(skip)]
+    pub daemons: Option<Arc<dyn Daemons>>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    Init(InitArguments),
+    Join(JoinArguments),
+    /// Take over a running Pacemaker cluster. No resource is stopped
+    ///
+    /// Install the package hafen on all hosts. Run `begin` on one host, the lines that it prints on the others, then `finish`.
+    /// In between, the cluster is in maintenance mode: resources keep running, but nothing is recovered.
+    #[command(subcommand)]
+    SwitchOver(SwitchOverCommand),
+    /// Create a token and print the command that adds another host
+    Token {
+        /// Lifetime of the token: 30m, 2h, 1d (at most a week)
+        #[arg(long, value_name = "TIME", default_value = "1h")]
+        lifetime: String,
+        /// For a remote node or guest node. The token admits no host
+        #[arg(long)]
+        remote: bool,
+    },
+    /// Remove this host from its cluster. Its resources move away first
+    ///
+    /// At a terminal, shows the effects and asks for confirmation.
+    Leave {
+        /// Leave although this is the last host. This ends the cluster
+        #[arg(long)]
+        last: bool,
+        /// Clean up this host only, without contacting the others. Use this if they have removed it already
+        #[arg(long, conflicts_with = "last")]
+        removed: bool,
+        #[command(flatten)]
+        assent: Assent,
+    },
+    /// Remove hosts or remote nodes from the cluster that are permanently off
+    #[command(after_help = "Examples:\n  hafen remove host3\n  hafen remove host3 host4\n\n\
+        A host that still runs leaves by itself: type `hafen leave` there.")]
+    Remove {
+        /// Names of the hosts
+        #[arg(value_name = "HOST", required = true)]
+        targets: Vec<String>,
+        /// Do not renew the keys that the hosts knew. `hafen pki renew` does that later
+        #[arg(long)]
+        keep_keys: bool,
+    },
+    /// Manage the networks between the hosts
+    Link {
+        #[command(subcommand)]
+        command: LinkCommand,
+    },
+    /// Manage the certificates of the hosts
+    Pki {
+        #[command(subcommand)]
+        command: PkiCommand,
+    },
+    /// Compare and synchronize configuration files between the hosts
+    ///
+    /// Covers the keys, corosync.conf, /etc/xen/vm/* and files that you added. Exit status 1: there are differences.
+    Files {
+        #[command(subcommand)]
+        command: Option<FilesCommand>,
+    },
+    /// Run the crm shell, compatible with crmsh (see `hafen shell help`)
+    #[command(
+        disable_help_flag = true,
+        after_help = "Examples:\n  hafen shell\n  hafen shell configure show\n  hafen shell < cluster.crm"
+    )]
+    Shell {
+        /// Command to run. Without one, the shell reads commands from the terminal or standard input
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "WORD")]
+        words: Vec<OsString>,
+    },
+    /// Show the status of hosts, virtual machines and resources, and all problems
+    #[command(after_help = "Examples:\n  hafen status\n  hafen status --watch\n  hafen status --json")]
+    Status {
+        /// Keep the status up to date until Ctrl-C. On a terminal this is an interactive screen
+        #[arg(long)]
+        watch: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Manage virtual machines
+    #[command(subcommand)]
+    Vm(VmCommand),
+    /// Manage hosts
+    #[command(subcommand)]
+    Node(NodeCommand),
+    /// Set up the networks and the shared storage of all hosts from one file
+    #[command(subcommand)]
+    Site(SiteCommand),
+    /// Show the pools that hold the disks of virtual machines, and resolve a split brain
+    #[command(subcommand)]
+    Storage(StorageCommand),
+    /// Check that all virtual machines still have a place when hosts fail
+    #[command(
+        after_help = "Plans the loss of every set of hosts, with all constraints. Nothing is changed.\n\n\
+        Examples:\n  hafen capacity\n  hafen capacity --hosts-lost 2 --json\n\nExit status 1: some would not run."
+    )]
+    Capacity {
+        /// How many hosts fail at once (default: the property capacity-hosts-lost, or 1)
+        #[arg(long, value_name = "NUMBER")]
+        hosts_lost: Option<usize>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Propose live migrations that even out the memory and CPUs that the hosts have given out
+    #[command(after_help = "Examples:\n  hafen balance\n  hafen balance --apply")]
+    Balance {
+        /// Make the moves, one after the other. They leave no constraints
+        #[arg(long)]
+        apply: bool,
+        /// Print JSON
+        #[arg(long, conflicts_with = "apply")]
+        json: bool,
+    },
+    /// Shut down all virtual machines, then power off all hosts
+    ///
+    /// Nothing moves, and no host is fenced. Everything starts again when the hosts do. To shut down one host, use
+    /// `systemctl poweroff` there.
+    #[command(group = ArgGroup::new("what").required(true))]
+    Shutdown {
+        /// All hosts of the cluster
+        #[arg(long, group = "what")]
+        all: bool,
+        /// Leave the hosts on. `systemctl start hafen` on each starts the cluster again
+        #[arg(long, conflicts_with = "cancel")]
+        keep_on: bool,
+        /// Have all guests off within this time, such as 5m. Those that are too slow are powered off
+        #[arg(long, value_name = "TIME", conflicts_with = "cancel", value_parser = duration_ms)]
+        within: Option<u64>,
+        /// Take a shutdown back while machines are still stopping
+        #[arg(long, group = "what")]
+        cancel: bool,
+        #[command(flatten)]
+        assent: Assent,
+    },
+    /// Show the event log: what happened, and why
+    #[command(
+        after_help = "Examples:\n  hafen events\n  hafen events --follow\n  hafen events --after 120 --json"
+    )]
+    Events {
+        /// Wait for new events, until Ctrl-C
+        #[arg(long, short)]
+        follow: bool,
+        /// Only events after this number (see --verbose)
+        #[arg(long, value_name = "NUMBER")]
+        after: Option<u64>,
+        /// Only the last events, so many
+        #[arg(long, short = 'n', value_name = "COUNT")]
+        last: Option<usize>,
+        /// Also show the number, kind and cause of each event
+        #[arg(long, short)]
+        verbose: bool,
+        /// Print one JSON object per line
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show, load or translate the cluster configuration
+    #[command(subcommand)]
+    Config(ConfigCommand),
+    /// Show resources that ran on two hosts at once, and acknowledge the alarms
+    #[command(
+        after_help = "Examples:\n  hafen alarm\n  hafen alarm ack vm1\n\nExit status 1: there are alarms."
+    )]
+    Alarm(AlarmArguments),
+    /// Get notified of failures by mail, webhook or command
+    #[command(subcommand)]
+    Alert(AlertCommand),
+    /// Give users roles: viewer, operator or administrator
+    #[command(subcommand)]
+    User(UserCommand),
+    /// Fencing: its record, doing it, vouching for a host, trying the devices out, adding one
+    #[command(subcommand)]
+    Fence(FenceCommand),
+    /// Votes: how many are here, how many are needed, who is missing
+    #[command(
+        after_help = "Examples:\n  hafen quorum\n  hafen quorum --json\n  hafen quorum proceed-without host3\n\n\
+        Exit status 1: there is no quorum."
+    )]
+    Quorum(QuorumArguments),
+    /// Check names, clocks, ports, fencing, quorum and single points of failure
+    #[command(
+        after_help = "Also works before a cluster exists, and while hosts are down. Each problem comes with its solution.\n\n\
+        Examples:\n  hafen check\n  hafen check --quiet\n  hafen check --json\n\nExit status 1: there are errors."
+    )]
+    Check(CheckArguments),
+    /// Estimate the recovery time after a host failure, and show the slowest steps
+    #[command(after_help = "Examples:\n  hafen budget\n  hafen budget host2 --json")]
+    Budget(BudgetArguments),
+    /// Explain why a resource runs on its host, or why it does not run
+    #[command(after_help = "Each condition in the answer was tested on a copy of the configuration.\n\n\
+        Examples:\n  hafen explain vm1\n  hafen explain vm1 --host host3\n  hafen explain vm1 --at 17\n  \
+        hafen explain vm1 --file cib.xml --json")]
+    Explain(ExplainArguments),
+    /// Run a demo cluster with virtual machines on this machine, until Ctrl-C
+    ///
+    /// Lists what is missing, and installs nothing. Without --guest, builds the guest once in /var/cache/hafen.
+    Demo(HandedOver),
+    /// Run a test cluster on this machine
+    Lab(HandedOver),
+    /// Run test hosts with Corosync on this machine, on a network with simulated faults
+    Net(HandedOver),
+    /// Run the web console (started by systemd)
+    Console(ConsoleOptions),
+    /// Run the cluster daemon (started by systemd or by a lab)
+    Daemon {
+        /// Configuration file (JSON)
+        #[arg(long, value_name = "FILE", default_value = "/etc/hafen/daemon.json")]
+        config: PathBuf,
+    },
+    /// Check that Corosync may start on this host (run before it, by systemd or a lab)
+    ///
+    /// Fails while this host cannot reach a host that is in the cluster and others can: it would only disturb them. The daemon starts
+    /// Corosync as soon as the network works.
+    RingCheck,
+    /// Run the daemon of a remote node or guest node (started by systemd)
+    ///
+    /// After SIGTERM it ends when the cluster has stopped what runs here. After SIGHUP it ends at once, and resources keep running.
+    Remote {
+        /// The TCP port that hosts connect to
+        #[arg(long, default_value_t = hafen_protocol::remote::PORT_DEFAULT)]
+        port: u16,
+        /// Serve the container of a bundle that this runs in
+        #[arg(long, conflicts_with = "port")]
+        bundle: bool,
+    },
+    /// Run the process that executes agents (started by the daemon)
+    Executor(ExecutorOptions),
+    /// Answer questions about this host's hypervisor (started by the daemon)
+    #[command(hide = true)]
+    Hypervisor,
+    /// Install links to hafen under the names of Pacemaker's tools (crm_mon, cibadmin, …)
+    ///
+    /// Each tool also runs as `hafen TOOL`.
+    #[command(after_help = "Example:\n  hafen install-applets /usr/local/sbin")]
+    InstallApplets {
+        /// Target directory. It is created if it does not exist
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+        /// Also install the link crm if another crm (from crmsh) is in the PATH
+        #[arg(long)]
+        with_crm: bool,
+    },
+    /// Print the completion script for a shell
+    #[command(after_help = "Example:\n  source <(hafen completion bash)")]
+    Completion {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+    /// Write the man pages to a directory
+    #[command(hide = true)]
+    ManPages {
+        folder: PathBuf,
+    },
+    /// Run one of the agents that are part of hafen
+    #[command(after_help = "Examples:\n  hafen ocf qemu meta-data\n  hafen ocf fence_hafen_lab metadata")]
+    Ocf {
+        /// Name of the agent
+        name: String,
+        /// Action
+        action: String,
+    },
+}
+
+// The program `hafen-lab` parses these words, and prints their help.
+#[derive(Debug, Args)]
+#[command(disable_help_flag = true)]
+pub(crate) struct HandedOver {
+    /// Arguments for the program hafen-lab, from the package of that name
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "WORD")]
+    words: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub struct ExecutorOptions {
+    /// Where it listens for the daemon
+    #[arg(long, value_name = "PATH")]
+    pub socket: PathBuf,
+    /// Its journal: best on a file system that a boot empties
+    #[arg(long, value_name = "PATH")]
+    pub journal: PathBuf,
+    /// Search OCF agents (PROVIDER/NAME) in this folder first; may be given several times
+    #[arg(long, value_name = "FOLDER")]
+    pub agents: Vec<PathBuf>,
+    /// Search fence agents in this folder first; may be given several times
+    #[arg(long, value_name = "FOLDER")]
+    pub fence_agents: Vec<PathBuf>,
+    /// The folder of links to the tools that agents call: made, and first in their PATH (default: tools, beside the socket)
+    #[arg(long, value_name = "FOLDER")]
+    pub tools: Option<PathBuf>,
+    /// The kernel's watchdog device
+    #[arg(long, value_name = "PATH", conflicts_with = "watchdog_socket")]
+    pub watchdog_device: Option<PathBuf>,
+    /// A power switch's socket that stands for a watchdog
+    #[arg(long, value_name = "PATH", requires = "watchdog_host")]
+    pub watchdog_socket: Option<PathBuf>,
+    /// This host's name at that switch
+    #[arg(long, value_name = "NAME")]
+    pub watchdog_host: Option<String>,
+    /// How long the watchdog is fed without a word of the daemon, in milliseconds
+    #[arg(long, value_name = "MS", default_value_t = 20_000)]
+    pub daemon_restart_timeout: u64,
+}
+
+fn duration_ms(text: &str) -> Result<u64, String> {
+    hafen_cib::values::parse_duration_ms(text).ok_or_else(|| "give a time such as 90s or 5m".to_owned())
+}

@@ -1,0 +1,58 @@
+//! Helpers for commands that change the cluster after a preview.
+
+use hafen_api::{Edit, ErrorCode};
+use hafen_client::{Client, ClientError};
+use hafen_operations::{Cluster, Failure};
+use hafen_terminal::guard::{Asks, Manner, asked, at_terminal};
+
+use crate::target;
+
+/// Returns how a `hafen` command previews and confirms changes. `named` lists the resources that the user named in the command.
+pub(super) fn manner(yes: bool, named: &[&str]) -> Manner {
+    let named = named.iter().map(|name| (*name).to_owned()).collect();
+    Manner { yes, is_forced: false, tells_scripts: true, named }
+}
+
+/// Opens the cluster for changes, which are recorded as made by `hafen WHAT`.
+pub(super) fn cluster(client: Client, manner: Manner, what: &str) -> Cluster {
+    Cluster::of_daemon(client).by(target::origin(what)).asking(Asks::with(manner))
+}
+
+/// Asks for confirmation, unless `yes` is set or there is no terminal.
+pub(super) fn agree(yes: bool, question: &str) -> Result<(), Failure> {
+    if yes || !at_terminal() || asked(question) { Ok(()) } else { Err(Failure::Declined) }
+}
+
+/// Prints the daemon's note on the last change, if there is one.
+pub(super) fn tell(cluster: &mut Cluster) {
+    if let Some(note) = cluster.take_note() {
+        outln!("{note}");
+    }
+}
+
+/// Applies edits to the configuration and prints the daemon's note.
+pub(super) fn change(client: Client, edits: Vec<Edit>, manner: Manner, what: &str) -> anyhow::Result<()> {
+    let mut cluster = cluster(client, manner, what);
+    cluster.edit(edits, false)?;
+    tell(&mut cluster);
+    Ok(())
+}
+
+/// Applies edits for a command that has `--without-quorum`, and returns the daemon's note.
+pub(super) fn guarded(
+    client: Client,
+    edits: Vec<Edit>,
+    manner: Manner,
+    without_quorum: bool,
+    what: &str,
+) -> anyhow::Result<Option<String>> {
+    let mut cluster = cluster(client, manner, what);
+    cluster.edit(edits, without_quorum).map_err(|error| match error {
+        Failure::Daemon(ClientError::Refused(mut failure)) if failure.kind == ErrorCode::NoQuorum => {
+            failure.mend += ". If you know that the others are off, add --without-quorum";
+            Failure::Daemon(ClientError::Refused(failure))
+        }
+        other => other,
+    })?;
+    Ok(cluster.take_note())
+}

@@ -1,0 +1,97 @@
+//! The implementations of the subcommands.
+
+mod alarm;
+mod alert;
+mod budget;
+mod capacity;
+mod check;
+mod config;
+mod editing;
+pub(crate) mod events;
+mod explain;
+mod fence;
+mod files;
+mod manual;
+mod node;
+mod pki;
+mod prospects;
+mod quorum;
+mod secret;
+mod setup;
+mod shutdown;
+mod site;
+pub(crate) mod status;
+mod storage;
+mod switch_over;
+mod text;
+mod token;
+mod user;
+mod vm;
+
+use std::process::ExitCode;
+
+use crate::arguments::{Arguments, Command, LinkCommand};
+use crate::{Services, hand_over, trial};
+
+/// Runs a subcommand. `command_line` describes the calling program, for completions and man pages.
+pub fn run(
+    arguments: Arguments,
+    services: &dyn Services,
+    command_line: fn() -> clap::Command,
+) -> anyhow::Result<ExitCode> {
+    let connection = &arguments.connection;
+    trial::check(&arguments.command)?;
+    match arguments.command {
+        Command::Init(options) => setup::init(options),
+        Command::Join(options) => setup::join(options),
+        Command::SwitchOver(command) => switch_over::run(command, connection),
+        Command::Token { lifetime, remote } => setup::token(&lifetime, remote),
+        Command::Leave { last, removed, assent } => setup::leave(last, removed, assent.yes),
+        Command::Remove { targets, keep_keys } => setup::remove(&targets, keep_keys, connection),
+        Command::Link { command: LinkCommand::Add { network, addresses } } => {
+            setup::add_link(&network, addresses)
+        }
+        Command::Pki { command } => pki::run(command),
+        Command::Files { command } => files::run(command),
+        Command::Shell { words } => Ok(services.shell(words)),
+        Command::Status { watch, json } => status::run(connection, watch, json, services.failure_text()),
+        Command::Vm(command) => vm::run(command, connection),
+        Command::Node(command) => node::run(command, connection),
+        Command::Site(command) => site::run(command),
+        Command::Storage(command) => storage::run(command, connection),
+        Command::Capacity { hosts_lost, json } => capacity::capacity(connection, hosts_lost, json),
+        Command::Balance { apply, json } => capacity::balance(connection, apply, json),
+        Command::Shutdown { cancel: true, .. } => shutdown::cancel(connection),
+        Command::Shutdown { keep_on, within, assent, .. } => {
+            shutdown::all(connection, !keep_on, within, assent.yes)
+        }
+        Command::Events { follow, after, last, verbose, json } => {
+            let form = match (json, verbose) {
+                (true, _) => events::Form::Json,
+                (false, true) => events::Form::Whole,
+                (false, false) => events::Form::Short,
+            };
+            events::run(connection, follow, after, last, form)
+        }
+        Command::Config(command) => config::run(command, connection),
+        Command::Alarm(arguments) => alarm::run(arguments, connection),
+        Command::Alert(command) => alert::run(command, connection),
+        Command::User(command) => user::run(command, connection),
+        Command::Fence(command) => fence::run(command, connection),
+        Command::Quorum(arguments) => quorum::run(arguments, connection),
+        Command::Check(arguments) => check::run(&arguments),
+        Command::Budget(arguments) => budget::run(&arguments, connection),
+        Command::Explain(arguments) => explain::run(&arguments, connection),
+        Command::Demo(_) | Command::Lab(_) | Command::Net(_) => Err(hand_over::not_installed()),
+        Command::Console(options) => services.console(options, connection),
+        Command::Daemon { config } => services.daemon(&config),
+        Command::Remote { port, bundle } => services.remote(port, bundle),
+        Command::RingCheck => setup::ring_check(),
+        Command::Executor(options) => services.executor(options),
+        Command::Hypervisor => services.hypervisor(),
+        Command::InstallApplets { folder, with_crm } => services.install_applets(&folder, with_crm),
+        Command::Completion { shell } => manual::completion(shell, command_line()),
+        Command::ManPages { folder } => manual::man_pages(&folder, command_line()),
+        Command::Ocf { name, action } => Ok(services.agent(&name, &action)),
+    }
+}

@@ -1,0 +1,293 @@
+//! `hafen site`.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::path::Path;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use hafen_cib::Cib;
+use hafen_operations::{Cluster, HostMode, SiteOrder};
+use hafen_setup::site::{self, Apply, Survey, errand, worker};
+use hafen_setup::{Host, disk};
+use hafen_site_config::{Findings, Plan, Site, Step, Work};
+use hafen_terminal::guard;
+
+use super::alarm::utc;
+use super::editing::agree;
+use super::setup::this_host;
+use super::text::{difference, wrapped};
+use crate::arguments::{SiteChange, SiteCommand};
+use crate::exit::{NoCluster, WrongInput, error_text};
+use crate::target;
+
+const DEFAULT_FILE: &str = "site.toml";
+/// Name in messages for a site file that has no path.
+const TEXT: &str = "the site file";
+
+pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
+    let host = this_host()?;
+    if !host.paths.daemon_json().exists() {
+        if let SiteCommand::Plan(SiteChange { file: Some(file), .. })
+        | SiteCommand::Check { file: Some(file), .. } = &command
+        {
+            read(file)?;
+            eprintln!("{} has no mistakes. Comparing it with the hosts needs a cluster.", name_of(file));
+        }
+        return Err(NoCluster.into());
+    }
+    match command {
+        SiteCommand::Init { file } => init(&host, &file)?,
+        SiteCommand::Plan(change) => of_command_line(&host, &change, false, None)?,
+        SiteCommand::Apply { change, overwrite, assent } => {
+            of_command_line(&host, &change, overwrite, Some(assent.yes))?
+        }
+        SiteCommand::Check { file, json } => return check(&host, file.as_deref(), json),
+        SiteCommand::Show { history: false } => out!("{}", stored(&site::cluster(&host)?.cib(false)?)?.text),
+        SiteCommand::Show { history: true } => {
+            stored(&site::cluster(&host)?.cib(false)?)?;
+            let text = |cib: &Cib| Site::stored(cib).ok().flatten().unwrap_or_default().text;
+            for (record, before, after) in site::cluster(&host)?.history_of(text)? {
+                outln!(
+                    "{} {} {}\n{}",
+                    utc(record.wall_ms),
+                    record.version,
+                    record.origin,
+                    difference(&before, &after)
+                );
+            }
+        }
+        SiteCommand::Worker { order: true, .. } => errand::run(&host, |order| {
+            let applied = parsed(order.text.as_bytes(), TEXT)
+                .and_then(|site| plan_and_apply(&host, Some((site, TEXT)), order, Some(true)));
+            applied.inspect_err(|error| eprintln!("{}", error_text(error))).is_ok()
+        })?,
+        SiteCommand::Worker { boot: true, .. } => worker::restore_at_boot(&host)?,
+        SiteCommand::Worker { .. } => worker::run(&host)?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn stored(cib: &Cib) -> anyhow::Result<Site> {
+    let missing = || {
+        "the cluster has no site file yet. Begin with `hafen site init`, then `hafen site apply`".to_owned()
+    };
+    Ok(Site::stored(cib).and_then(|site| site.ok_or_else(missing)).map_err(WrongInput)?)
+}
+
+fn parsed(source: impl io::Read, name: &str) -> anyhow::Result<Site> {
+    let refusal = |findings| WrongInput(format!("{name} has mistakes:\n{}", lines(&findings).trim_end()));
+    Ok(Site::read(source).map_err(refusal)?)
+}
+
+fn name_of(file: &Path) -> String {
+    if file == Path::new("-") { TEXT.to_owned() } else { file.display().to_string() }
+}
+
+fn read(file: &Path) -> anyhow::Result<Site> {
+    match file.to_str() {
+        Some("-") => parsed(io::stdin(), TEXT),
+        _ => parsed(File::open(file).with_context(|| name_of(file))?, &name_of(file)),
+    }
+}
+
+fn lines(findings: &Findings) -> String {
+    let line = |one: &hafen_site_config::Finding| {
+        wrapped(if one.is_error { "ERROR   " } else { "warning " }, &one.text())
+            + &wrapped("        -> ", &one.fix)
+    };
+    findings.0.iter().map(line).collect()
+}
+
+fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
+    let prints = file == Path::new("-");
+    if !prints && file.exists() {
+        return Err(WrongInput(format!(
+            "{} exists already. Name another file, or - to print it",
+            file.display()
+        ))
+        .into());
+    }
+    let cib = site::cluster(host)?.cib(false)?;
+    let found = hafen_site_config::describe(&Survey::take(host, None)?.complete()?, &cib);
+    if cib.property(hafen_site_config::PROPERTY).is_some() {
+        eprintln!("note: the cluster has a site file already. `hafen site show` prints it.");
+    }
+    if prints {
+        out!("{}", found.text);
+        return Ok(());
+    }
+    for (path, password) in found.secrets.iter().filter(|(path, _)| !Path::new(path).exists()) {
+        disk::write_whole(path.as_ref(), format!("{password}\n").as_bytes(), 0o600)?;
+        outln!("Wrote the CHAP password to {path}.");
+    }
+    let written = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .open(file)
+        .and_then(|mut new| new.write_all(found.text.as_bytes()));
+    written.with_context(|| file.display().to_string())?;
+    if let Err(findings) = Site::read(found.text.as_bytes()) {
+        out!(
+            "The hosts have settings that a site file refuses. Correct or remove these lines:\n{}",
+            lines(&findings)
+        );
+    }
+    outln!("Wrote {}. Edit it, then run `hafen site plan`.", file.display());
+    Ok(())
+}
+
+fn check(host: &Host, file: Option<&Path>, json: bool) -> anyhow::Result<ExitCode> {
+    let cib = site::cluster(host)?.cib(false)?;
+    let findings = site::check(host, &file.map_or_else(|| stored(&cib), read)?, &cib)?;
+    if json {
+        outln!("{}", serde_json::to_string_pretty(&findings.0)?);
+    } else {
+        out!("{}", lines(&findings));
+        if !findings.has_errors() {
+            let is_partial = findings.0.iter().any(|one| one.what == site::NOT_CHECKED);
+            outln!("The {}hosts are as the site file says.", if is_partial { "other " } else { "" });
+        }
+    }
+    Ok(if findings.has_errors() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+fn of_command_line(
+    host: &Host,
+    change: &SiteChange,
+    overwrite: bool,
+    assent: Option<bool>,
+) -> anyhow::Result<()> {
+    let file = change.file.as_deref().or(Some(Path::new(DEFAULT_FILE)).filter(|file| file.exists()));
+    let (given, name) = (file.map(read).transpose()?, file.map(name_of));
+    let order = SiteOrder {
+        erase: change.erase.clone(),
+        overwrite,
+        origin: target::origin("site apply"),
+        ..SiteOrder::default()
+    };
+    plan_and_apply(host, given.zip(name.as_deref()), &order, assent)
+}
+
+/// Prints the plan for a site, and applies it. `given` is the site with its name for messages, or `None` for the stored one.
+/// `assent` is the value of `--yes`, or `None` to plan only.
+fn plan_and_apply(
+    host: &Host,
+    given: Option<(Site, &str)>,
+    order: &SiteOrder,
+    assent: Option<bool>,
+) -> anyhow::Result<()> {
+    let (given, name) = given.unzip();
+    let mut tell = |text: &str| outln!("{text}");
+    if assent.is_some() {
+        site::await_changes(host, &mut tell)?;
+    }
+    let mut cluster = site::cluster(host)?;
+    let cib = cluster.cib(false)?;
+    let mut site = given.map_or_else(|| stored(&cib), Ok)?;
+    let before = Site::stored(&cib).ok().flatten().unwrap_or_default();
+    // Windows accepts a CHAP password of at most 16 characters.
+    let password = hafen_setup::disk::sha256_hex(&hafen_setup::disk::random::<32>()?)[..16].to_owned();
+    if site.protect_san(&before, password) && site.text != before.text {
+        outln!(
+            "The SAN takes only the user hafen, with the password in {}. To leave it open, add chap = false.",
+            hafen_site_config::san::PASSWORD_FILE
+        );
+    }
+    site.new_drbd_secret = Some(site::drbd::new_secret()?);
+    let apply = Apply {
+        host,
+        site: &site,
+        erase: &order.erase,
+        overwrite: order.overwrite,
+        origin: order.origin.clone(),
+    };
+    let plan = apply.plan()?;
+    if plan.findings.has_errors() {
+        let name = name.unwrap_or("the stored site file");
+        return Err(WrongInput(format!(
+            "{name} cannot be applied. Nothing was changed.\n{}",
+            lines(&plan.findings).trim_end()
+        ))
+        .into());
+    }
+    let before = before.text;
+    if before != site.text && !before.is_empty() {
+        outln!("The site file differs from the stored one:\n{}", difference(&before, &site.text));
+    }
+    show(&mut cluster, &site, &cib, &plan)?;
+    out!("{}", lines(&plan.findings));
+    let is_empty = plan.works.is_empty() && plan.groups.is_empty() && plan.cib == cib;
+    match assent {
+        _ if is_empty && before == site.text => outln!("There is nothing to change."),
+        None if is_empty => {
+            outln!("The hosts are as the site file says. `hafen site apply` stores it in the cluster.")
+        }
+        None => outln!("Nothing was changed. `hafen site apply` does this."),
+        Some(yes) => {
+            apply.admit(&plan)?;
+            agree(yes || is_empty, "Go on?")?;
+            apply.run(plan, &mut tell)?;
+            outln!("Done. The hosts are as the site file says.");
+        }
+    }
+    Ok(())
+}
+
+fn indented(text: &str, by: usize) -> String {
+    text.lines().map(|line| format!("{:by$}{line}\n", "")).collect()
+}
+
+fn steps(work: &Work) -> String {
+    let step = |step: &Step| match step {
+        Step::Run(run) => format!("  $ {run}\n"),
+        Step::File(file) => {
+            let lost = if file.overwrites { "  (HAS LINES WRITTEN BY HAND: needs --overwrite)" } else { "" };
+            format!(
+                "  {} {}{lost}\n{}",
+                if file.after.is_some() { "write" } else { "remove" },
+                file.path,
+                indented(&file.diff(), 6)
+            )
+        }
+    };
+    work.steps.iter().map(step).collect()
+}
+
+fn show(cluster: &mut Cluster, site: &Site, cib: &Cib, plan: &Plan) -> anyhow::Result<()> {
+    let mut shown: Vec<(&String, String)> = Vec::new();
+    for (stage, host, work) in &plan.works {
+        let text =
+            work.reasons.iter().map(|reason| format!("  - {reason}\n")).collect::<String>() + &steps(work);
+        match shown.iter().find(|(_, same)| *same == text) {
+            Some((other, _)) => outln!("{host}, {}: as {other}", stage.name()),
+            None => out!("{host}, {}:\n{text}", stage.name()),
+        }
+        shown.push((host, text));
+        if !work.restarts.is_empty() {
+            outln!(
+                "  Interrupts {}. {host} leaves the cluster first, and rejoins afterwards.",
+                work.restarts.join(", ")
+            );
+            let ((), preview) = cluster.forecast(|draft| draft.set_host_mode(&[host], HostMode::Standby))?;
+            out!("{}", indented(&guard::lines(&preview).join("\n"), 2));
+        }
+        outln!();
+    }
+    for group in &plan.groups {
+        outln!("Pool {}: {}\n{}", group.pool, group.words, steps(&group.work));
+    }
+    let stored = Site::stored(cib).ok().flatten().unwrap_or_default().pools;
+    for (name, pool) in site.pools.iter().filter(|(name, _)| !stored.contains_key(*name)) {
+        outln!("New pool {name}, of type {}. Its disks are in {}.\n", pool.word(), pool.folder());
+    }
+    if plan.cib != *cib {
+        let [before, after] =
+            [cib, &plan.cib].map(|cib| hafen_crm_language::show(cib, &hafen_crm_language::Filter::default()));
+        let changed =
+            similar::TextDiff::from_lines(&before, &after).unified_diff().context_radius(0).to_string();
+        let changed: Vec<&str> = changed.lines().filter(|line| !line.starts_with("@@")).collect();
+        outln!("Cluster configuration:\n{}", indented(&changed.join("\n"), 2));
+    }
+    Ok(())
+}

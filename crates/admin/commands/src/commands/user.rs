@@ -1,0 +1,213 @@
+//! `hafen user`: grants predefined roles to the users and groups of the hosts.
+
+use std::process::ExitCode;
+
+use hafen_cib::acl::roles::{self, Grantee, Role};
+use hafen_cib::{Cib, Element};
+use hafen_operations::{Cluster, Failure, HostAccounts, administers, grant, without_role};
+use hafen_sys::tickets::SERVER_USER;
+use serde_json::json;
+
+use super::editing;
+use crate::arguments::{Connection, RoleName, UserCommand, UserGrant};
+use crate::exit::WrongInput;
+use crate::target;
+
+const NAME_BYTES_MAXIMUM: usize = 200;
+
+pub(super) fn run(command: UserCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let mut cluster = Cluster::of_daemon(target::connect(connection)?);
+    match command {
+        UserCommand::Add { grant, role, assent } => add(&mut cluster, &grant, role, assent.yes)?,
+        UserCommand::List { json } => list(&mut cluster, json)?,
+        UserCommand::Remove(grant) => remove(&mut cluster, &grant)?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn grantee(given: &UserGrant) -> Result<Grantee, WrongInput> {
+    let name = given.name.trim();
+    if name.is_empty()
+        || name.len() > NAME_BYTES_MAXIMUM
+        || name.contains(|sign: char| sign.is_control() || ":,".contains(sign))
+    {
+        return Err(WrongInput(format!("{name:?} is not the name of one user or group")));
+    }
+    if !given.group && ["root", "hacluster", SERVER_USER].contains(&name) {
+        return Err(WrongInput(format!("roles do not apply to {name}")));
+    }
+    Ok(Grantee { is_group: given.group, name: name.to_owned() })
+}
+
+fn scoped_roles(given: &UserGrant) -> Vec<Role> {
+    given.vm.iter().chain(&given.tag).map(|id| Role::OperatorOf(id.trim().to_owned())).collect()
+}
+
+fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<Role>, WrongInput> {
+    for id in &given.vm {
+        match cib.resource(id.trim()) {
+            None => {
+                return Err(WrongInput(format!("there is no VM or resource {id:?}. See `hafen vm list`")));
+            }
+            Some(one) if one.is_fencing_device() => {
+                return Err(WrongInput(format!("{id} is a fence device, which only administrators control")));
+            }
+            Some(_) => {}
+        }
+    }
+    let is_tag = |id: &str| {
+        cib.section("tags").into_iter().flat_map(Element::children).any(|tag| tag.id() == Some(id))
+    };
+    if let Some(id) = given.tag.iter().find(|id| !is_tag(id.trim())) {
+        return Err(WrongInput(format!(
+            "there is no tag {id:?}. Make it with `hafen crm configure tag NAME VM...`"
+        )));
+    }
+    let scoped = scoped_roles(given);
+    match (role, scoped.is_empty()) {
+        (RoleName::Operator, false) => Ok(scoped),
+        (_, false) => Err(WrongInput("--vm and --tag go only with --role operator".to_owned())),
+        (RoleName::Viewer, _) => Ok(vec![Role::Viewer]),
+        (RoleName::Operator, _) => Ok(vec![Role::Operator]),
+        (RoleName::Administrator, _) => Ok(vec![Role::Administrator]),
+    }
+}
+
+/// Refuses a change that would cost the caller the administrator's rights, and so the right to undo it.
+fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
+    let caller = hafen_terminal::guard::caller()?;
+    if !administers(before, &caller) || administers(after, &caller) {
+        return Ok(());
+    }
+    let fix = match before.property_boolean("enable-acl") {
+        true => "Have root or another administrator do it".to_owned(),
+        false => format!("Begin with `hafen user add {} --role administrator`", caller.name),
+    };
+    Err(WrongInput(format!("you would lose the right to grant roles. {fix}")).into())
+}
+
+fn role_names(roles: &[Role]) -> Vec<String> {
+    let is_scoped = roles.iter().any(|role| matches!(role, Role::OperatorOf(_)));
+    roles.iter().filter(|role| !is_scoped || **role != Role::Viewer).map(Role::to_string).collect()
+}
+
+fn print_roles(cib: &Cib, grantee: &Grantee) {
+    match roles::granted(cib).get(grantee) {
+        Some(roles) => outln!("Roles of {grantee}: {}", role_names(roles).join(", ")),
+        None => outln!("Roles of {grantee}: none"),
+    }
+}
+
+/// Prints the further roles that a user has through groups.
+fn print_inherited(cib: &Cib, user: &Grantee, accounts: &HostAccounts) {
+    let groups: Vec<String> =
+        accounts.known.values().filter_map(|host| host.get(&user.name)).flatten().cloned().collect();
+    for (group, roles) in roles::granted(cib).iter().filter(|(one, _)| one.is_group && !user.is_group) {
+        if group.covers(&user.name, &groups) {
+            outln!("Through {group}, {user} also is: {}", role_names(roles).join(", "));
+        }
+    }
+}
+
+fn add(cluster: &mut Cluster, given: &UserGrant, role: RoleName, yes: bool) -> anyhow::Result<()> {
+    let (grantee, before) = (grantee(given)?, cluster.cib(false)?);
+    let (wanted, mut after) = (wanted_roles(&before, given, role)?, before.clone());
+    grant(&mut after, &grantee, &wanted);
+    refuse_lockout(&before, &after)?;
+    let accounts = cluster.accounts()?;
+    if !before.property_boolean("enable-acl") {
+        outln!("This turns access control on. Members of haclient then need a role; root keeps all rights.");
+        let losers = Vec::from_iter(without_role(&after, &accounts));
+        if !losers.is_empty() {
+            outln!("These users lose their access: {}", losers.join(", "));
+        }
+        if !accounts.unknown.is_empty() {
+            outln!("The users on these hosts could not be checked: {}", accounts.unknown.join(", "));
+        }
+        editing::agree(yes || losers.is_empty() && accounts.unknown.is_empty(), "Go on?")?;
+    }
+    cluster.set_origin(target::origin(&format!("user add {}", grantee.name)));
+    cluster.change(|cib| {
+        grant(cib, &grantee, &wanted);
+        Ok::<_, Failure>(())
+    })?;
+    print_roles(&after, &grantee);
+    print_inherited(&after, &grantee, &accounts);
+    let (hosts, name) = (accounts.lacking(&grantee).join(", "), &grantee.name);
+    if !hosts.is_empty() {
+        let who = if grantee.is_group { format!("no member of {name} is") } else { format!("{name} is not") };
+        eprintln!(
+            "warning: {who} in the group haclient on {hosts}, so the role has no effect there. Check the name, or add the account with `usermod -aG haclient USER`"
+        );
+    }
+    Ok(())
+}
+
+fn remove(cluster: &mut Cluster, given: &UserGrant) -> anyhow::Result<()> {
+    let (grantee, before, scoped) = (grantee(given)?, cluster.cib(false)?, scoped_roles(given));
+    let held = roles::granted(&before).remove(&grantee).unwrap_or_default();
+    if held.is_empty() {
+        return Err(WrongInput(format!(
+            "{grantee} has no role. See `hafen user list`. A group needs --group"
+        ))
+        .into());
+    }
+    if let Some(role) = scoped.iter().find(|role| !held.contains(role)) {
+        return Err(WrongInput(format!("{grantee} was not made {role}. See `hafen user list`")).into());
+    }
+    let revoke = |cib: &mut Cib| {
+        let mut kept = roles::granted(cib).remove(&grantee).unwrap_or_default();
+        kept.retain(|role| !scoped.is_empty() && !scoped.contains(role));
+        roles::set(cib, &grantee, &kept);
+        Ok::<_, Failure>(())
+    };
+    let mut after = before.clone();
+    revoke(&mut after)?;
+    refuse_lockout(&before, &after)?;
+    cluster.set_origin(target::origin(&format!("user remove {}", grantee.name)));
+    cluster.change(revoke)?;
+    print_roles(&after, &grantee);
+    print_inherited(&after, &grantee, &cluster.accounts()?);
+    warn_if_off(&after);
+    Ok(())
+}
+
+fn warn_if_off(cib: &Cib) {
+    if !cib.property_boolean("enable-acl") {
+        outln!(
+            "Access control is off, so each member of haclient is root on all hosts. `hafen user add` turns it on."
+        );
+    }
+}
+
+fn list(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()> {
+    let (cib, accounts) = (cluster.cib(false)?, cluster.accounts()?);
+    let mut all = roles::granted(&cib);
+    all.extend(
+        without_role(&cib, &accounts)
+            .into_iter()
+            .map(|name| (Grantee { is_group: false, name: name.to_owned() }, Vec::new())),
+    );
+    let kind = |one: &Grantee| if one.is_group { "group" } else { "user" };
+    if as_json {
+        let rows = all.iter().map(|(one, roles)| {
+            let (scoped, plain): (Vec<_>, Vec<_>) = roles.iter().partition(|role| matches!(role, Role::OperatorOf(_)));
+            let word = |role: &Role| if let Role::OperatorOf(id) | Role::Custom(id) = role { id.clone() } else { role.to_string() };
+            let [operates, roles] = [scoped, plain].map(|all| Vec::from_iter(all.into_iter().map(word)));
+            json!({ "name": one.name, "type": kind(one), "roles": roles, "operates": operates, "missing_on": accounts.lacking(one) })
+        });
+        let report = json!({ "enabled": cib.property_boolean("enable-acl"), "users": Vec::from_iter(rows) });
+        outln!("{}", serde_json::to_string_pretty(&report)?);
+        return Ok(());
+    }
+    let width = all.keys().map(|one| one.name.chars().count()).fold("NAME".len(), usize::max);
+    outln!("{:<width$}  TYPE   ROLES", "NAME");
+    for (one, roles) in &all {
+        let roles = if roles.is_empty() { "none".to_owned() } else { role_names(roles).join(", ") };
+        let hosts = accounts.lacking(one).join(", ");
+        let note = if hosts.is_empty() { hosts } else { format!("  (not in haclient on {hosts})") };
+        outln!("{:<width$}  {:<5}  {roles}{note}", one.name, kind(one));
+    }
+    warn_if_off(&cib);
+    Ok(())
+}

@@ -1,0 +1,241 @@
+//! `hafen vm`.
+
+pub(super) mod adopt;
+mod consoles;
+mod life;
+mod setup;
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use hafen_api::{Edit, ResourceState};
+use hafen_cib::Cib;
+use hafen_client::Client;
+use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Way, Wish};
+use hafen_terminal::guard::Asks;
+use hafen_vm_config::{VmDefinition, parse_until, virtual_machine, virtual_machines};
+use hafen_vm_definition::Guest;
+
+use super::alarm::utc;
+use super::editing::{self, manner};
+use super::prospects;
+use crate::arguments::{Connection, VmCommand, VmCreate};
+use crate::exit::WrongInput;
+use crate::target;
+
+pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+    match command {
+        VmCommand::Create(options) if options.is_plain() => create(&options, connection)?,
+        VmCommand::Create(options) => life::create(*options, connection)?,
+        VmCommand::Import { guests, how, .. } => life::import(&guests, &how, connection)?,
+        VmCommand::Show { vm, history } => life::show(&vm, history, connection)?,
+        VmCommand::Edit { vm, file, how } => life::edit(&vm, file.as_deref(), &how, connection)?,
+        VmCommand::Resize { vm, disk: Some((name, mib)), how, .. } => {
+            life::change(&vm, "resize", &how, connection, |cluster| {
+                cluster.prepare_growth(&vm, name.as_deref(), mib)
+            })?;
+        }
+        VmCommand::Resize { vm, memory, max_memory, cpus, how, .. } => {
+            let wish = Resize { memory_mib: memory, max_memory_mib: max_memory, cpus };
+            life::change(&vm, "resize", &how, connection, |cluster| {
+                cluster.prepare_resize(&vm, wish, how.restrict)
+            })?;
+        }
+        VmCommand::Accept { vm, how } => {
+            life::change(&vm, "accept", &how, connection, |cluster| {
+                cluster.prepare_accept(&vm, how.restrict)
+            })?;
+        }
+        VmCommand::Resolve { vm, keep, how } => life::resolve(&vm, &keep, &how, connection)?,
+        VmCommand::Clone { vm, name, storage, how } => life::clone(&vm, &name, &storage, &how, connection)?,
+        VmCommand::Delete { vm, delete_disks, keep_disks, dry_run, assent } => {
+            life::delete(
+                &vm,
+                (delete_disks || keep_disks).then_some(delete_disks),
+                assent.yes,
+                dry_run,
+                connection,
+            )?;
+        }
+        VmCommand::Console { vm } => consoles::serial(&vm, connection)?,
+        VmCommand::Screen { vm, port } => consoles::screen(&vm, port.unwrap_or(0), connection)?,
+        VmCommand::Setup(arguments) => return setup::run(arguments),
+        VmCommand::Adopt { vm, drop_parameters } => {
+            let mut cluster = cluster_of(&vm, connection, &format!("vm adopt {vm}"))?;
+            adopt::run(&mut cluster, &vm, drop_parameters)?;
+        }
+        VmCommand::List => list(connection)?,
+        VmCommand::Start { vm } => switch(&vm, Switch::Start, "start", connection)?,
+        VmCommand::Stop { vm, until_boot: true } => {
+            cluster_of(&vm, connection, &format!("vm stop {vm} --until-boot"))?.stop_until_boot(&vm)?;
+        }
+        VmCommand::Stop { vm, .. } => switch(&vm, Switch::Stop, "stop", connection)?,
+        VmCommand::Hosts { vm, json } => {
+            prospects::show(&mut cluster_of(&vm, connection, "vm hosts")?, &vm, json)?;
+        }
+        VmCommand::Migrate { vm, clear: true, .. } => clear(&vm, connection)?,
+        VmCommand::Migrate { vm, to, until, assent, .. } => {
+            migrate(&vm, &to.unwrap_or_default(), until.as_deref(), assent.yes, connection)?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Applies edits for a command that names no particular resource.
+pub(super) fn change(client: Client, edits: Vec<Edit>, what: &str) -> anyhow::Result<()> {
+    editing::change(client, edits, manner(false, &[]), what)
+}
+
+fn configuration(client: &mut Client) -> anyhow::Result<Cib> {
+    let xml = client.cib(false)?;
+    Cib::parse(&xml).map_err(|error| anyhow::anyhow!("the daemon's configuration cannot be read: {error}"))
+}
+
+fn known(cib: &Cib, vm: &str) -> anyhow::Result<()> {
+    if virtual_machine(cib, vm).is_some() {
+        return Ok(());
+    }
+    let names: Vec<String> = virtual_machines(cib).into_iter().map(|one| one.id).collect();
+    let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    Err(WrongInput(format!("there is no virtual machine '{vm}': there are {names}")).into())
+}
+
+fn is_qcow2(path: &str) -> bool {
+    let mut magic = [0; 4];
+    Path::new(path).is_file()
+        && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
+        && magic == *b"QFI\xfb"
+}
+
+fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
+    let definition = options.template.clone().unwrap_or_else(|| definition(options));
+    // Validate the definition before the daemon is contacted.
+    definition.check().map_err(|error| WrongInput(error.to_string()))?;
+    if let Some(disk) = definition.disks.iter().find(|disk| is_qcow2(disk)) {
+        return Err(WrongInput(format!(
+            "{disk} is a qcow2 image, and a plain QEMU machine opens its disks as raw. Add --kvm"
+        ))
+        .into());
+    }
+    if options.how.dry_run {
+        outln!(
+            "Create {} as a plain QEMU machine without a network. For libvirt or Xen, add --kvm or --xen.",
+            options.name
+        );
+        return Ok(());
+    }
+    let what = format!("vm create {}", options.name);
+    let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[&options.name]), &what);
+    cluster.create_machine(&definition)?;
+    editing::tell(&mut cluster);
+    outln!("{} is part of the cluster; the cluster starts it: look with `hafen status`", options.name);
+    if options.template.is_none() {
+        eprintln!(
+            "It is a plain QEMU machine without a network. --kvm or --xen makes a guest of libvirt or Xen."
+        );
+    }
+    Ok(())
+}
+
+fn definition(options: &VmCreate) -> VmDefinition {
+    let text = |path: &std::path::PathBuf| path.display().to_string();
+    let mut definition = VmDefinition::new(&options.name, options.memory);
+    definition.cpus = options.cpus;
+    definition.disks = options.disks.iter().filter_map(DiskWish::path).map(str::to_owned).collect();
+    definition.kernel = options.kernel.as_ref().map(text);
+    definition.initrd = options.initrd.as_ref().map(text);
+    definition.append = options.append.clone();
+    definition.serial = options.serial.as_ref().map(text);
+    definition.migrate_dir = options.migrate_dir.as_ref().map(text);
+    definition
+}
+
+fn list(connection: &Connection) -> anyhow::Result<()> {
+    let mut client = target::connect(connection)?;
+    let (cib, status) = (configuration(&mut client)?, client.status()?);
+    let row = |[name, state, host, memory, cpus, live, since, used, load]: [&str; 9]| {
+        outln!(
+            "{name:<16} {state:<10} {host:<12} {memory:>10} {cpus:>4}  {live:<14}  {since:<23} {used:>10} {load:>5}"
+        );
+    };
+    row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);
+    for machine in virtual_machines(&cib) {
+        let report = status.resources.iter().find(|one| one.id == machine.id);
+        let state = report.map_or(ResourceState::Unknown, |report| report.resource_state());
+        let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
+        let stored = Guest::stored(&cib, &machine.id)
+            .and_then(Result::ok)
+            .map(|one| (one.sizes.memory_mib, one.sizes.cpus));
+        let sizes = stored.or(machine.definition.map(|one| (one.memory_mib, one.cpus.into())));
+        let [memory, cpus, since, used, load] = [
+            sizes.map(|(mib, _)| format!("{mib} MiB")),
+            sizes.map(|(_, cpus)| cpus.to_string()),
+            report.and_then(|one| one.since_ms).map(utc),
+            report.and_then(|one| one.memory_mib).map(|mib| format!("{mib} MiB")),
+            report.and_then(|one| one.cpu_percent).map(|percent| format!("{percent}%")),
+        ]
+        .map(|known| known.unwrap_or_else(|| "-".to_owned()));
+        let live = if machine.allow_migrate { "yes" } else { "no" };
+        row([&machine.id, state.as_str(), &hosts, &memory, &cpus, live, &since, &used, &load]);
+    }
+    Ok(())
+}
+
+/// Opens the cluster for a command on a VM. Fails if the VM does not exist.
+fn cluster_of(vm: &str, connection: &Connection, what: &str) -> anyhow::Result<Cluster> {
+    let mut client = target::connect(connection)?;
+    known(&configuration(&mut client)?, vm)?;
+    Ok(editing::cluster(client, manner(false, &[vm]), what))
+}
+
+fn switch(vm: &str, to: Switch, what: &str, connection: &Connection) -> anyhow::Result<()> {
+    let mut cluster = cluster_of(vm, connection, &format!("vm {what} {vm}"))?;
+    cluster.switch(&[vm], to)?;
+    editing::tell(&mut cluster);
+    Ok(())
+}
+
+fn migrate(
+    vm: &str,
+    to: &str,
+    until: Option<&str>,
+    yes: bool,
+    connection: &Connection,
+) -> anyhow::Result<()> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let now = i64::try_from(now).unwrap_or(i64::MAX);
+    let until = until.map(|text| parse_until(text, now)).transpose();
+    let until = until.map_err(|error| WrongInput(format!("--until: {error}")))?;
+    let cluster = cluster_of(vm, connection, &format!("vm migrate {vm} {to}"))?;
+    let mut cluster = cluster.asking(Asks::with(manner(yes, &[vm])));
+    let prospect = cluster.prospect(vm, to)?;
+    if matches!(&prospect, Prospect::Yes(outcome) if outcome.way == Way::Restart) {
+        cluster.check_move(vm, to)?;
+        eprintln!("warning: {vm} cannot migrate live. It is shut down, and started on {to}");
+        editing::agree(yes, "Go on?")?;
+    }
+    let made = cluster.move_to(vm, to, &Wish { until, keeps: true, ..Wish::default() })?;
+    editing::tell(&mut cluster);
+    let end = made.end.unwrap_or_else(|| format!("`hafen vm migrate {vm} --clear`"));
+    match prospect {
+        Prospect::No(why) => {
+            outln!("{vm} cannot go to {to} now: {}", why.join(" "));
+            outln!("The move holds until {end}: {vm} goes there as soon as that is possible");
+        }
+        Prospect::Here | Prospect::Yes(_) => outln!("{vm} goes to {to} and stays there until {end}"),
+    }
+    Ok(())
+}
+
+fn clear(vm: &str, connection: &Connection) -> anyhow::Result<()> {
+    let mut cluster = cluster_of(vm, connection, &format!("vm migrate {vm} --clear"))?;
+    match cluster.clear(vm, None)?.as_slice() {
+        [] => outln!("nothing is left over from moves of {vm}"),
+        ids => outln!("removes {}", ids.join(", ")),
+    }
+    editing::tell(&mut cluster);
+    Ok(())
+}

@@ -1,0 +1,4 @@
+//! The sequencer, and the bus contract that it keeps.
+
+mod conformance;
+mod sequencer;

@@ -1,0 +1,191 @@
+//! `hafen demo` and `hafen lab demo`: starts a lab, then shows its status or runs a scenario.
+
+mod consoles;
+mod requirements;
+
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use hafen_api::Event;
+use hafen_commands::arguments::Connection;
+use hafen_commands::target;
+use hafen_operations::Cluster;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::arguments::LabDemo;
+use super::lab;
+use crate::layout::FOLDER_DEFAULT;
+use crate::scenario::{Scenario, play};
+use crate::{Lab, Layout};
+
+/// Interval between refreshes of the status.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// Number of recent events shown below the status.
+const EVENTS_SHOWN: usize = 10;
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Set by Ctrl-C.
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Commands to try while the demo runs.
+const HINTS: &str = "\
+Try, in another terminal (as root):
+  hafen lab kill host2             cut the power of a host: its machines start elsewhere
+  hafen vm migrate vm1 host3       move a machine, live
+  hafen node standby host1         empty a host; back with: hafen node online host1
+  hafen lab cut host3              cut a host off; mend it with: hafen lab heal
+  hafen events --follow            what happens, and why
+Ctrl-C ends the lab and removes everything of it.
+";
+
+/// Runs `hafen demo`, which needs no source checkout.
+pub(super) fn standalone(mut demo: LabDemo, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let has_guest = demo.options.guest.is_some() || std::env::var_os(lab::GUEST_VARIABLE).is_some();
+    let builds_guest = demo.vms > 0 && !has_guest;
+    requirements::check(demo.vms > 0, builds_guest)?;
+    if builds_guest {
+        // Reject an unknown scenario before the download.
+        demo.scenario.as_deref().map(Scenario::load).transpose()?;
+        demo.options.guest = Some(requirements::guest()?);
+    }
+    run(&Layout::chosen(connection.lab.as_deref()), &demo)
+}
+
+pub(super) fn run(layout: &Layout, options: &LabDemo) -> anyhow::Result<ExitCode> {
+    let scenario = options.scenario.as_deref().map(Scenario::load).transpose()?;
+    let spec = lab::spec(&options.options, options.vms)?;
+    end_on_signal(layout.clone(), scenario.is_some())?;
+    let executable = super::product()?;
+    outln!(
+        "starting {} hosts and {} virtual machines in {}",
+        spec.hosts.len(),
+        spec.vms,
+        layout.root().display()
+    );
+    let (lab, _lease) = crate::up_leased(layout, spec, &executable)?;
+    match scenario {
+        Some(scenario) => play_and_report(&lab, &scenario),
+        None => show(&lab, &console(layout)),
+    }
+}
+
+/// Starts the web consoles and returns the log-in details. A failure, such as a port in use, does not end the demo.
+fn console(layout: &Layout) -> String {
+    consoles::serve(layout).unwrap_or_else(|error| format!("No web console: {error}\n"))
+}
+
+/// Runs the named scenario in a running lab.
+pub(super) fn scenario(lab: &Lab, name: &str) -> anyhow::Result<ExitCode> {
+    play_and_report(lab, &Scenario::load(name)?)
+}
+
+/// Runs a scenario and prints its report.
+pub(super) fn play_and_report(lab: &Lab, scenario: &Scenario) -> anyhow::Result<ExitCode> {
+    let began = Instant::now();
+    let report = play(lab, scenario, &mut |step| {
+        outln!("{:>7.1} s  {step}", began.elapsed().as_secs_f32());
+    });
+    outln!("\nScenario {}", report.name);
+    for finding in &report.findings {
+        outln!("  {finding}");
+    }
+    for reason in &report.skipped {
+        outln!("  SKIPPED, {reason}");
+    }
+    for line in report.events.iter().chain(&report.consoles) {
+        outln!("  {line}");
+    }
+    match report.failure {
+        None => {
+            outln!("PASSED in {:.1} s", report.took.as_secs_f32());
+            Ok(ExitCode::SUCCESS)
+        }
+        Some(failure) => {
+            outln!("FAILED after {:.1} s: {failure}", report.took.as_secs_f32());
+            Ok(ExitCode::FAILURE)
+        }
+    }
+}
+
+/// Shows the status and the last events until Ctrl-C.
+fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
+    let hints = console.to_owned() + &hints(lab.layout());
+    let mut last = String::new();
+    loop {
+        let shown = picture(lab) + "\n" + &hints;
+        if shown != last && !INTERRUPTED.load(Ordering::Relaxed) {
+            // Lock stdout only while writing: the thread that ends the lab prints a message too.
+            hafen_commands::show(&mut std::io::stdout().lock(), &shown, true)?;
+            last = shown;
+        }
+        std::thread::sleep(LOOK_INTERVAL);
+    }
+}
+
+/// Returns the hints, with a shell alias if `hafen` is not in `PATH`. The commands get `--lab` if they could otherwise
+/// reach another cluster.
+fn hints(layout: &Layout) -> String {
+    let mut hints = HINTS.to_owned();
+    if target::has_own_cluster() || layout.root() != Path::new(FOLDER_DEFAULT) {
+        let folder = layout.root().to_string_lossy();
+        let folder = shlex::try_quote(&folder).unwrap_or_default();
+        hints = hints.replace("hafen ", &format!("hafen --lab {folder} "));
+        hints += "Give --lab with every command, also those in the status above: without it, they do not address the demo.\n";
+    }
+    let own = super::product().unwrap_or_default();
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let is_known = std::env::split_paths(&folders).any(|folder| folder.join("hafen") == own);
+    if is_known { hints } else { format!("alias hafen={}\n{hints}", own.display()) }
+}
+
+/// Makes Ctrl-C, `SIGTERM` and `SIGHUP` end the lab and the process. If `unattended`, the exit status is 130, because an
+/// interrupted scenario has not passed.
+pub(super) fn end_on_signal(layout: Layout, unattended: bool) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
+    let mut signals = {
+        let _inside = runtime.enter();
+        let [interrupt, terminate, hangup] = kinds.map(signal);
+        [interrupt?, terminate?, hangup?]
+    };
+    std::thread::spawn(move || {
+        runtime.block_on(async {
+            let [interrupt, terminate, hangup] = &mut signals;
+            tokio::select! {
+                _ = interrupt.recv() => {}
+                _ = terminate.recv() => {}
+                _ = hangup.recv() => {}
+            }
+        });
+        INTERRUPTED.store(true, Ordering::Relaxed);
+        // The same signal may have killed the reader of the output. Ignore write errors, so that the lab still ends.
+        let _ = writeln!(std::io::stdout(), "\nthe lab ends");
+        if let Err(error) = crate::down(&layout) {
+            let _ = writeln!(std::io::stderr(), "hafen: {error}");
+            std::process::exit(1);
+        }
+        std::process::exit(if unattended { 130 } else { 0 });
+    });
+    Ok(())
+}
+
+fn picture(lab: &Lab) -> String {
+    let (host, client) = match lab.any_client(ANSWER_TIMEOUT) {
+        Ok(answer) => answer,
+        Err(error) => return format!("no host answers yet: {error}\n"),
+    };
+    let picture = match Cluster::of_daemon(client).look() {
+        Ok((picture, _)) => picture,
+        Err(error) => return format!("no host answers yet: {error}\n"),
+    };
+    let mut text = hafen_commands::status_text(&picture) + "\nRecent events\n";
+    let recent = lab.client(&host, ANSWER_TIMEOUT).and_then(|client| Ok(client.events(None, false)?));
+    let recent: Vec<Event> = recent.map(|stream| stream.map_while(Result::ok).collect()).unwrap_or_default();
+    for event in recent.iter().skip(recent.len().saturating_sub(EVENTS_SHOWN)) {
+        let line: String = hafen_commands::event_line(event).chars().take(80).collect();
+        text += &(line + "\n");
+    }
+    text
+}
