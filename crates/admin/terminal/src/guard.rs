@@ -2,7 +2,6 @@
 //! change interrupts a running resource or removes protection, a user at a terminal must confirm it.
 
 use std::io::{IsTerminal, Write};
-use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use hafen_cib::acl::User;
@@ -51,14 +50,14 @@ pub fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_forced: bo
 }
 
 /// Returns the user who runs this process, with the current group memberships.
-pub fn caller() -> std::io::Result<User> {
-    let id = |arguments: &[&str]| -> std::io::Result<Vec<String>> {
-        let output = Command::new("id").args(arguments).output()?.stdout;
-        Ok(String::from_utf8_lossy(&output).split_terminator('\0').map(str::to_owned).collect())
-    };
-    let name = id(&["-unz"])?.concat();
-    let groups = [id(&["-gnz"])?, id(&["-Gnz", "--", &name])?].concat();
-    Ok(User { name, groups })
+pub fn caller() -> User {
+    let (users, uid) = (hafen_sys::UserDatabase::default(), rustix::process::geteuid().as_raw());
+    let entry = users.user_with_id(uid);
+    let gids = Vec::from_iter(
+        std::iter::once(rustix::process::getegid().as_raw()).chain(entry.as_ref().map(|entry| entry.gid)),
+    );
+    let name = entry.map_or_else(|| uid.to_string(), |entry| entry.name);
+    User { groups: users.groups_with(&name, &gids), name }
 }
 
 /// Holds the previous settings, and restores them when dropped.
@@ -133,7 +132,7 @@ impl Consent for Asks {
     }
 
     fn user(&self) -> Option<User> {
-        if rustix::process::geteuid().is_root() { None } else { caller().ok() }
+        (!rustix::process::geteuid().is_root()).then(caller)
     }
 }
 

@@ -6,13 +6,13 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
 use hafen_setup::accounts;
 use hafen_sys::tickets::{self, SERVER_USER};
-use hafen_sys::{PamError, authenticate};
+use hafen_sys::{Capture, PamError, Runner, UserDatabase, authenticate};
 use serde::{Deserialize, Serialize};
 
 use crate::logins::Logins;
@@ -30,7 +30,6 @@ const SERVICE: &str = "hafen";
 const LINE_BYTES_MAXIMUM: u64 = 1 << 20;
 /// Timeout of a password check. A PAM module may wait for a server that does not reply.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
-const CHECK_LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval for expiring tickets, and for checking whether an empty group has its first member.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -165,8 +164,10 @@ fn serve(
 
 /// Returns the server's user ID, and the ID of the group that may open the daemon's socket.
 fn server_account() -> Option<(u32, u32)> {
-    let account = |name| ids(&said("getent", &["passwd", name]));
-    let group = said("getent", &["group", GROUP]).split(':').nth(2).and_then(|number| number.parse().ok());
+    // No timeout: without an account, the server would run as root.
+    let users = UserDatabase { timeout: Duration::MAX };
+    let account = |name| users.user(name).map(|user| (user.uid, user.gid));
+    let group = users.group(GROUP).map(|group| group.gid);
     account(SERVER_USER).map(|(user, own)| (user, group.unwrap_or(own))).or_else(|| {
         tracing::warn!("the console has all rights in the cluster, because its user is missing. Run `adduser --system {SERVER_USER}`");
         account(USER)
@@ -209,31 +210,12 @@ fn write_line(stream: &Mutex<UnixStream>, what: &impl Serialize) -> std::io::Res
 
 /// Runs the check in a helper process, so that side effects of PAM modules end with it.
 fn ask(program: &std::path::Path, check: &[String], question: &Question) -> std::io::Result<Verdict> {
-    let mut child = Command::new(program).args(check).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-    if let Some(mut input) = child.stdin.take() {
-        input.write_all(&serde_json::to_vec(question)?)?;
-    }
-    if !has_ended(&mut child)? {
-        child.kill()?;
-        child.wait()?;
-        return Ok(Verdict::Unknown(format!("PAM did not answer within {} s", CHECK_TIMEOUT.as_secs())));
-    }
-    let mut said = String::new();
-    if let Some(output) = child.stdout.take() {
-        output.take(LINE_BYTES_MAXIMUM).read_to_string(&mut said)?;
-    }
-    Ok(serde_json::from_str(&said)?)
-}
-
-fn has_ended(child: &mut Child) -> std::io::Result<bool> {
-    let began = Instant::now();
-    while began.elapsed() < CHECK_TIMEOUT {
-        if child.try_wait()?.is_some() {
-            return Ok(true);
-        }
-        std::thread::sleep(CHECK_LOOK_INTERVAL);
-    }
-    Ok(false)
+    let (input, stdout) = (serde_json::to_vec(question)?, Capture::Pipe(LINE_BYTES_MAXIMUM as usize));
+    let runner = Runner { timeout: Some(CHECK_TIMEOUT), input: Some(&input), stdout, ..Runner::default() };
+    Ok(match runner.run(Command::new(program).args(check))? {
+        Some(ended) => serde_json::from_str(&ended.stdout.text)?,
+        None => Verdict::Unknown(format!("PAM did not answer within {} s", CHECK_TIMEOUT.as_secs())),
+    })
 }
 
 /// Runs as the helper that checks one password. Reads the request from standard input, and writes the verdict to standard output.
@@ -242,7 +224,11 @@ pub fn check_password() -> std::io::Result<()> {
     std::io::stdin().take(LINE_BYTES_MAXIMUM).read_to_string(&mut text)?;
     let question: Question = serde_json::from_str(&text)?;
     let Question { user, password, address, .. } = &question;
-    let is_member = said("id", &["-Gnz", "--", user]).split_terminator('\0').any(|group| group == GROUP);
+    // The guard ends this process at its timeout, so a slow lookup is never taken for a missing membership.
+    let users = UserDatabase { timeout: Duration::MAX };
+    let is_member = users
+        .user(user)
+        .is_some_and(|found| users.groups_with(&found.name, &[found.gid]).iter().any(|group| group == GROUP));
     // The passwords of accounts outside the group must not be tried, nor those accounts locked by failures. PAM is still called,
     // so that the reply takes equally long.
     let asked = if is_member { user } else { NO_USER };
@@ -250,24 +236,9 @@ pub fn check_password() -> std::io::Result<()> {
         _ if !is_member => Verdict::NotInGroup,
         Err(PamError::Refused) => Verdict::Wrong,
         Err(PamError::Unusable(why)) => Verdict::Unknown(why),
-        Ok(()) => {
-            Verdict::welcome(said("getent", &["shadow", "--", user]).split(':').nth(1).unwrap_or_default())
-        }
+        Ok(()) => Verdict::welcome(&users.stored_password(user).unwrap_or_default()),
     };
     writeln!(std::io::stdout(), "{}", serde_json::to_string(&verdict)?)
-}
-
-/// Returns a program's standard output, or an empty string if it fails.
-pub(crate) fn said(program: &str, words: &[&str]) -> String {
-    let output = Command::new(program).args(words).stdin(Stdio::null()).stderr(Stdio::null()).output();
-    let output = output.ok().filter(|output| output.status.success());
-    output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
-}
-
-/// Parses the user ID and group ID from a passwd line.
-fn ids(line: &str) -> Option<(u32, u32)> {
-    let mut fields = line.split(':').skip(2);
-    Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
 }
 
 #[cfg(test)]
@@ -285,12 +256,6 @@ mod tests {
             others: Vec::new(),
             private_metrics: false,
         }
-    }
-
-    #[test]
-    fn the_numbers_of_a_user_are_read() {
-        assert_eq!(ids("hacluster:x:107:112::/var/lib/pacemaker:/usr/sbin/nologin\n"), Some((107, 112)));
-        assert_eq!(ids(""), None);
     }
 
     #[test]

@@ -186,10 +186,9 @@ pub(super) fn replace(path: &Path, text: &str) -> std::io::Result<()> {
     hafen_sys::write_private(path, text.as_bytes())
 }
 
-/// Looks up a user and the user's groups in `/etc/passwd` and `/etc/group`.
+/// Looks up a user and the user's groups.
 pub(super) fn user_named(name: &str) -> User {
-    let table = |path| std::fs::read_to_string(path).unwrap_or_default();
-    User::named(name, &table("/etc/passwd"), &table("/etc/group"))
+    User { name: name.to_owned(), groups: hafen_sys::UserDatabase::default().groups_of(name) }
 }
 
 /// Returns the error for an operation that the CIB's ACLs deny.

@@ -10,7 +10,6 @@
 mod changes;
 mod operators;
 pub mod roles;
-mod system;
 mod view;
 
 use std::collections::BTreeSet;

@@ -76,22 +76,16 @@ impl Alerts {
 
 /// Returns the UID and GID for alert agents. `None` if this process is not root.
 pub(crate) fn user() -> Option<(u32, u32)> {
-    let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let user = USERS.iter().find_map(|name| user_of(&passwd, name)).unwrap_or(NOBODY);
-    rustix::process::geteuid().is_root().then_some(user)
+    rustix::process::geteuid().is_root().then(|| USERS.into_iter().find_map(ids_of).unwrap_or(NOBODY))
 }
 
 /// Like [`user`], for curl. It connects to outside servers, so it gets an account without rights in the cluster.
 pub(crate) fn network_user() -> Option<(u32, u32)> {
-    let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-    user().map(|_| user_of(&passwd, "hafen-alerts").unwrap_or(NOBODY))
+    rustix::process::geteuid().is_root().then(|| ids_of("hafen-alerts").unwrap_or(NOBODY))
 }
 
-/// Looks up the UID and GID of a user name.
-fn user_of(passwd: &str, name: &str) -> Option<(u32, u32)> {
-    let line = passwd.lines().find(|line| line.split(':').next() == Some(name))?;
-    let mut fields = line.split(':').skip(2);
-    Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
+fn ids_of(name: &str) -> Option<(u32, u32)> {
+    hafen_sys::UserDatabase::default().user(name).map(|user| (user.uid, user.gid))
 }
 
 fn environment(call: &AlertCall, sequence: u64) -> Vec<(String, String)> {
@@ -164,12 +158,5 @@ mod tests {
         assert_eq!(utc("%"), "%");
         assert_eq!(utc("%3"), "%3");
         assert_eq!(utc("%Ö").len(), "%Ö".len());
-    }
-
-    #[test]
-    fn users_are_read_off_passwd() {
-        let passwd = "root:x:0:0::/:/bin/sh\nhacluster:x:101:102::/x:/y\n";
-        assert_eq!(user_of(passwd, "hacluster"), Some((101, 102)));
-        assert_eq!(user_of(passwd, "haclus"), None);
     }
 }

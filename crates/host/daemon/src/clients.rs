@@ -151,22 +151,18 @@ pub(crate) fn start(
 
 /// Sets the socket's permissions: root only, plus the group [`GROUP`] if it exists and the daemon runs as root.
 fn permit(socket: &Path) -> io::Result<()> {
-    let groups = fs::read_to_string("/etc/group").unwrap_or_default();
-    let group = group_of(&groups, GROUP).filter(|_| rustix::process::geteuid().is_root());
+    let group = rustix::process::geteuid()
+        .is_root()
+        .then(|| hafen_sys::UserDatabase::default().group(GROUP))
+        .flatten();
     let mode = match group {
         Some(group) => {
-            chown(socket, None, Some(group))?;
+            chown(socket, None, Some(group.gid))?;
             0o660
         }
         None => 0o600,
     };
     fs::set_permissions(socket, fs::Permissions::from_mode(mode))
-}
-
-/// Looks up a group's ID in the text of `/etc/group`.
-fn group_of(groups: &str, name: &str) -> Option<u32> {
-    let line = groups.lines().find(|line| line.split(':').next() == Some(name))?;
-    line.split(':').nth(2)?.parse().ok()
 }
 
 async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundings) {

@@ -12,6 +12,7 @@ use hafen_api::{Event, Reply, ResourceState};
 use hafen_cib::Cib;
 use hafen_node::api::ConfigurationChanged;
 use hafen_node::status_xml::Absences;
+use hafen_sys::Fsync;
 
 use crate::times::Times;
 use crate::{changes, private};
@@ -190,7 +191,7 @@ fn append(folder: &Path, event: &Event) -> io::Result<()> {
 fn save(folder: &Path, number: u64, xml: &str) -> io::Result<()> {
     let inputs = folder.join("pengine");
     hafen_sys::closed_folder(&inputs)?;
-    crate::memory::replace(&input_path(folder, number), xml.as_bytes())?;
+    private::replace(&input_path(folder, number), xml.as_bytes(), Fsync::Nothing)?;
     let known = fs::read_dir(&inputs)?.filter_map(Result::ok);
     let mut known: Vec<_> =
         known.filter_map(|file| Some((file.metadata().ok()?.modified().ok()?, file.path()))).collect();

@@ -3,10 +3,11 @@
 //! distinguish a daemon from its earlier runs.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use hafen_protocol::{Incarnation, Now};
+use hafen_sys::Fsync;
 
 use crate::private;
 
@@ -39,17 +40,8 @@ impl Memory {
         whole.extend_from_slice(self.boot_id.as_bytes());
         whole.push(b'\n');
         whole.extend_from_slice(bytes);
-        replace(&self.path, &whole)
+        private::replace(&self.path, &whole, Fsync::Nothing)
     }
-}
-
-/// Replaces a file atomically, by a rename. Does not sync.
-pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let new = path.with_extension("new");
-    let mut file = private::create(&new)?;
-    file.write_all(bytes)?;
-    drop(file);
-    fs::rename(&new, path)
 }
 
 /// Returns an incarnation above those of all earlier runs on this host. It is the wall-clock time, unless the files have a higher
@@ -60,7 +52,7 @@ pub(crate) fn next_incarnation(run_dir: &Path, store_dir: &Path, now: Now) -> In
         files.iter().filter_map(|path| fs::read_to_string(path).ok()?.trim().parse::<u64>().ok()).max();
     let next = now.wall_ms.max(last.map_or(1, |last| last.saturating_add(1)));
     for path in files {
-        if let Err(error) = replace(&path, next.to_string().as_bytes()) {
+        if let Err(error) = private::replace(&path, next.to_string().as_bytes(), Fsync::Nothing) {
             tracing::error!("the number of this run is not kept in {}: {error}", path.display());
         }
     }

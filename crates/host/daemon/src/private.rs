@@ -5,11 +5,18 @@ use std::io;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use hafen_sys::{Fsync, write_atomic};
+
 const MODE: u32 = 0o600;
 
 /// Creates or truncates a file.
 pub(crate) fn create(path: &Path) -> io::Result<File> {
     closed(OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(path)?)
+}
+
+/// Replaces a file atomically.
+pub(crate) fn replace(path: &Path, bytes: &[u8], fsync: Fsync) -> io::Result<()> {
+    write_atomic(path, &path.with_extension("new"), MODE, fsync, bytes)
 }
 
 /// Opens a file for appending, and creates it if needed.

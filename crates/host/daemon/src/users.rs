@@ -1,15 +1,10 @@
 //! Identifies the user at the other end of the daemon's socket.
 
-use std::fs;
-use std::io;
-use std::time::Duration;
+use std::{io, iter};
 
 use hafen_cib::acl::User;
+use hafen_sys::UserDatabase;
 use tokio::net::UnixStream;
-use tokio::process::Command;
-
-/// Timeout for looking up a user who is not in `/etc/passwd`, such as one from a directory service.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client's UID and GID, as the kernel reports them.
 #[derive(Debug, Clone, Copy)]
@@ -45,38 +40,38 @@ impl Peer {
             return None;
         }
         let Self { uid, gid } = self;
-        let mut user = User::numbered(uid, gid, &table("/etc/passwd"), &table("/etc/group"));
-        if user.name.starts_with('#') {
-            let passwd = said("getent", &["passwd", &uid.to_string()]).await;
-            user = User::numbered(uid, gid, &passwd, &table("/etc/group"));
-            let groups = said("id", &["-Gnz", &uid.to_string()]).await;
-            user.groups.extend(groups.split_terminator('\0').map(str::to_owned));
-        }
-        Some(user).filter(|user| !user.is_almighty())
+        // The `#` keeps a UID without an entry from matching another user's numeric name.
+        let unnamed = format!("#{uid}");
+        look_up(unnamed.clone(), move |users| {
+            let entry = users.user_with_id(uid).filter(|entry| !entry.name.is_empty());
+            let gids = Vec::from_iter(iter::once(gid).chain(entry.as_ref().map(|entry| entry.gid)));
+            (entry.map_or(unnamed, |entry| entry.name), gids)
+        })
+        .await
     }
 }
 
 /// Looks up a user by name, with the current groups. `None` if no ACL applies to that user.
 pub(crate) async fn named(name: &str) -> Option<User> {
-    let passwd = table("/etc/passwd");
-    let mut user = User::named(name, &passwd, &table("/etc/group"));
-    let is_local = passwd.lines().any(|line| line.split(':').next() == Some(name));
-    if !is_local {
-        let groups = said("id", &["-Gnz", "--", name]).await;
-        user.groups.extend(groups.split_terminator('\0').map(str::to_owned));
-    }
-    Some(user).filter(|user| !user.is_almighty())
+    let name = name.to_owned();
+    look_up(name.clone(), move |users| {
+        let gids = Vec::from_iter(users.user(&name).map(|entry| entry.gid));
+        (name, gids)
+    })
+    .await
 }
 
-fn table(path: &str) -> String {
-    fs::read_to_string(path).unwrap_or_default()
-}
-
-/// Returns a program's standard output. Empty if it fails or times out.
-async fn said(program: &str, words: &[&str]) -> String {
-    let output = Command::new(program).args(words).kill_on_drop(true).output();
-    match tokio::time::timeout(LOOKUP_TIMEOUT, output).await {
-        Ok(Ok(output)) if output.status.success() => String::from_utf8_lossy(&output.stdout).into_owned(),
-        _ => String::new(),
-    }
+/// Runs `identify` and looks up the groups, in another thread because a directory service may hang. `identify` returns the
+/// user's name and primary groups. If that thread fails, the user is `fallback` and has no groups.
+async fn look_up(
+    fallback: String,
+    identify: impl FnOnce(UserDatabase) -> (String, Vec<u32>) + Send + 'static,
+) -> Option<User> {
+    let found = tokio::task::spawn_blocking(move || {
+        let users = UserDatabase::default();
+        let (name, gids) = identify(users);
+        let user = Some(User { name, groups: Vec::new() }).filter(|user| !user.is_almighty())?;
+        Some(User { groups: users.groups_with(&user.name, &gids), ..user })
+    });
+    found.await.unwrap_or(Some(User { name: fallback, groups: Vec::new() }))
 }

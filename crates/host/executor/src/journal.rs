@@ -170,8 +170,7 @@ impl Journal {
 
     /// Replaces the journal by the shortest one for `state`. If that fails, the old one stays in use.
     pub fn compact(&mut self, state: &JournalState) -> io::Result<()> {
-        let new = suffixed(&self.path, ".new");
-        let written = self.write_new(&new, state);
+        let written = self.rewrite(state);
         match &written {
             Ok(file) => {
                 let length = file.metadata()?.len();
@@ -183,25 +182,29 @@ impl Journal {
                 // Retry when the journal has doubled in size.
                 let length = self.file.metadata()?.len();
                 self.compact_at_bytes = (length * 2).max(COMPACTION_MINIMUM_BYTES);
-                let _ = fs::remove_file(&new);
             }
         }
         written.map(drop)
     }
 
-    fn write_new(&self, new: &Path, state: &JournalState) -> io::Result<File> {
-        let _ = fs::remove_file(new);
-        let mut file = File::options().create_new(true).read(true).append(true).mode(PRIVATE).open(new)?;
+    fn rewrite(&self, state: &JournalState) -> io::Result<File> {
         let mut bytes = Vec::new();
         for record in state.to_records(&self.boot) {
             serde_json::to_writer(&mut bytes, &record)?;
             bytes.push(b'\n');
         }
-        file.write_all(&bytes)?;
-        // A file system without `fallocate` gets no reserve.
-        let _ = fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes.len() as u64 + RESERVE_BYTES);
-        fs::rename(new, &self.path)?;
-        Ok(file)
+        hafen_sys::write_atomic_with(
+            &self.path,
+            &suffixed(&self.path, ".new"),
+            PRIVATE,
+            hafen_sys::Fsync::Nothing,
+            |file| {
+                file.write_all(&bytes)?;
+                // A file system without `fallocate` gets no reserve.
+                let _ = fallocate(&*file, FallocateFlags::KEEP_SIZE, 0, bytes.len() as u64 + RESERVE_BYTES);
+                Ok(())
+            },
+        )
     }
 }
 

@@ -1,14 +1,12 @@
 //! Runs external programs with a deadline.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use hafen_sys::{CommandHooks, Deadline, PidFd, Signal};
-use rustix::fs::{MemfdFlags, memfd_create};
+use hafen_sys::{Capture, Captured, CommandHooks, Deadline, Runner, Signal};
 
-const OUTPUT_LIMIT_BYTES: u64 = 16 << 20;
+/// Not a pipe: `xl create` leaves processes behind, which keep their output.
+const OUTPUT: Capture = Capture::File(16 << 20);
 /// Limit of the lines of a program's standard error that go into an error message.
 const REASON_LINES: usize = 3;
 
@@ -19,33 +17,21 @@ pub fn run(command: &mut Command, deadline: Deadline) -> Result<String, String> 
 
 /// Like [`run`], but returns an `io::Error`. It has an OS error code only if the system could not run the program.
 pub fn output(command: &mut Command, deadline: Deadline) -> io::Result<String> {
-    // Not pipes: `xl create` leaves processes behind, which could keep them open.
-    let file = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
-    let (stdout, stderr) = (file()?, file()?);
-    command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
+    let runner =
+        Runner { timeout: Some(deadline.left()), stdout: OUTPUT, stderr: OUTPUT, ..Runner::default() };
     // An `xl create` that outlived the agent could start the VM after the next stop.
-    let mut child = command.die_with_parent(Signal::KILL).spawn()?;
-    if !PidFd::open(child.id())?.wait(Some(deadline.left()))? {
-        // Do not wait for it to exit: it may hang in the kernel.
-        child.kill()?;
-        return Err(io::Error::other("no answer in time"));
+    let ended = runner
+        .run(command.die_with_parent(Signal::KILL))?
+        .ok_or_else(|| io::Error::other("no answer in time"))?;
+    if ended.status.success() {
+        return whole(ended.stdout);
     }
-    let status = child.wait()?;
-    if status.success() {
-        return text(&stdout);
-    }
-    let said = summary(&text(&stderr)?);
-    Err(io::Error::other(if said.is_empty() { status.to_string() } else { said }))
+    let said = summary(&whole(ended.stderr)?);
+    Err(io::Error::other(if said.is_empty() { ended.status.to_string() } else { said }))
 }
 
-fn text(file: &File) -> io::Result<String> {
-    let size = file.metadata()?.len();
-    if size > OUTPUT_LIMIT_BYTES {
-        return Err(io::Error::other("it printed too much"));
-    }
-    let mut bytes = vec![0; size as usize];
-    file.read_exact_at(&mut bytes, 0)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+fn whole(output: Captured) -> io::Result<String> {
+    if output.is_truncated { Err(io::Error::other("it printed too much")) } else { Ok(output.text) }
 }
 
 /// Returns a few lines from the first error on, which usually names the cause, or else the last lines.

@@ -4,11 +4,11 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_sys::Deadline;
+use hafen_sys::{Capture, Deadline, Runner};
 use rustix::fs::FlockOperation;
 
 use crate::qemu::parameters::Parameters;
@@ -47,7 +47,7 @@ pub fn kvm_works(binary: &str, kernel: Option<&Path>, folder: &Path) -> bool {
     if let Some(verdict) = fs::read_to_string(&path).ok().and_then(|text| known(&text, &boot_id)) {
         return verdict;
     }
-    let verdict = boots(binary, "kvm", kernel, folder, BOOT_LIMIT).unwrap_or(false);
+    let verdict = boots(binary, "kvm", kernel, BOOT_LIMIT).unwrap_or(false);
     let word = if verdict { "yes" } else { "no" };
     let keep = || -> io::Result<()> {
         let mut file = File::options().create(true).append(true).mode(0o644).open(&path)?;
@@ -74,26 +74,16 @@ fn lock(folder: &Path) -> Option<File> {
         .map(|()| file)
 }
 
-/// Whether QEMU boots with this accelerator: the guest prints the expected text, and QEMU exits within `limit`. The output goes
-/// to a file in `folder`. Fails if QEMU cannot be started or that file cannot be written.
+/// Whether QEMU boots with this accelerator: the guest prints the expected text, and QEMU exits within `limit`. Fails if QEMU
+/// cannot be started.
 ///
 /// A kernel without a root file system panics at the end of its boot, and `-no-reboot` then makes QEMU exit. So any kernel will
 /// do, without its initramfs. The firmware alone prints on its debug port that it found nothing to boot.
-pub fn boots(
-    binary: &str,
-    accel: &str,
-    kernel: Option<&Path>,
-    folder: &Path,
-    limit: Duration,
-) -> io::Result<bool> {
-    let output_path = folder.join("kvm-verdict.log");
-    let output = File::options().create(true).write(true).truncate(true).mode(0o600).open(&output_path)?;
+pub fn boots(binary: &str, accel: &str, kernel: Option<&Path>, limit: Duration) -> io::Result<bool> {
     let mut command = Command::new(binary);
     command
         .args(["-accel", accel, "-m", "96", "-nodefaults", "-no-user-config", "-display", "none"])
         .args(["-nic", "none", "-no-reboot", "-chardev", "stdio,id=out,signal=off"])
-        .stdin(Stdio::null())
-        .stdout(output)
         .stderr(Stdio::null());
     let proof = match kernel {
         Some(kernel) => {
@@ -107,19 +97,11 @@ pub fn boots(
             "No bootable device"
         }
     };
-    let mut child = command.spawn()?;
-    let ended = Deadline::after(limit).poll(|| child.try_wait().ok().flatten());
-    end(&mut child);
-    let output = fs::read(&output_path)?;
-    let said = String::from_utf8_lossy(&output[..output.len().min(OUTPUT_BYTES_LIMIT)]).contains(proof);
-    fs::remove_file(&output_path)?;
-    Ok(ended.is_some_and(|status| status.success()) && said)
-}
-
-fn end(child: &mut Child) {
-    // An error only means that the child has already exited and been reaped.
-    let _ = child.kill();
-    let _ = child.wait();
+    let runner =
+        Runner { timeout: Some(limit), stdout: Capture::Pipe(OUTPUT_BYTES_LIMIT), ..Runner::default() };
+    Ok(runner
+        .run(&mut command)?
+        .is_some_and(|ended| ended.status.success() && ended.stdout.text.contains(proof)))
 }
 
 /// Prints whether KVM works for a kernel, or for the firmware if the path is empty. Returns the exit status.
@@ -145,10 +127,9 @@ mod tests {
 
     #[test]
     fn a_qemu_that_hangs_does_not_work() {
-        let folder = tempfile::tempdir().expect("folder");
-        let never = boots("/nonexistent", "kvm", None, folder.path(), BOOT_LIMIT);
+        let never = boots("/nonexistent", "kvm", None, BOOT_LIMIT);
         assert!(never.is_err());
-        let silent = boots("true", "kvm", None, folder.path(), BOOT_LIMIT).expect("starts");
+        let silent = boots("true", "kvm", None, BOOT_LIMIT).expect("starts");
         assert!(!silent, "ends well, but says nothing");
     }
 }

@@ -1,45 +1,38 @@
 //! Lists the users of this host who can reach the daemon, including those from a directory service.
 
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::time::Duration;
 
 use hafen_operations::Accounts;
-
-use crate::services;
+use hafen_sys::{GroupEntry, UserDatabase, UserEntry};
 
 /// The group that may use the daemon's socket and the web console.
 pub const GROUP: &str = "haclient";
-const TIMEOUT: Duration = Duration::from_secs(5);
-
-fn output(program: &str, arguments: &[&str]) -> String {
-    services::output(Path::new(program), arguments, TIMEOUT).unwrap_or_default()
-}
 
 /// Whether a user of this name exists on this host.
 pub(crate) fn exists(name: &str) -> bool {
-    !output("getent", &["passwd", name]).is_empty()
+    UserDatabase::default().user(name).is_some()
 }
 
 /// The members of [`GROUP`], without the cluster's own user.
 pub fn members() -> BTreeSet<String> {
-    members_in(&output("getent", &["group", GROUP]), &output("getent", &["passwd"]))
+    let database = UserDatabase::default();
+    database.group(GROUP).map(|group| members_of(group, database.users())).unwrap_or_default()
 }
 
-/// Parses `getent` output. A group's line omits users who have it as their primary group, so `passwd` is searched too.
-fn members_in(group: &str, passwd: &str) -> BTreeSet<String> {
-    let [_, _, number, listed] = group.trim_end().split(':').collect::<Vec<_>>()[..] else {
-        return BTreeSet::new();
-    };
-    let primary = passwd.lines().filter(|line| line.split(':').nth(3) == Some(number));
-    let names = listed.split(',').chain(primary.filter_map(|line| line.split(':').next()));
-    names.filter(|name| !["", "hacluster"].contains(name)).map(str::to_owned).collect()
+/// Adds the users who have the group as their primary one, since its entry omits them.
+fn members_of(group: GroupEntry, users: Vec<UserEntry>) -> BTreeSet<String> {
+    let primary = users.into_iter().filter(|user| user.gid == group.gid).map(|user| user.name);
+    group
+        .members
+        .into_iter()
+        .chain(primary)
+        .filter(|name| !["", "hacluster"].contains(&name.as_str()))
+        .collect()
 }
 
 /// The members to whom ACLs apply, each with their groups.
 pub fn clients() -> Accounts {
-    let groups =
-        |name: &str| output("id", &["-Gnz", "--", name]).split_terminator('\0').map(str::to_owned).collect();
+    let groups = |name: &str| UserDatabase::default().groups_of(name);
     members().into_iter().filter(|name| name != "root").map(|name| (name.clone(), groups(&name))).collect()
 }
 
@@ -49,8 +42,13 @@ mod tests {
 
     #[test]
     fn members_are_listed_or_have_it_as_their_primary_group() {
-        let passwd = "hacluster:x:107:112::/:\nann:x:1000:112::/:\neve:x:112:1000::/:\n";
-        assert_eq!(Vec::from_iter(members_in("haclient:x:112:hacluster,bob\n", passwd)), ["ann", "bob"]);
-        assert!(members_in("", passwd).is_empty());
+        let users = [("hacluster", 107, 112), ("ann", 1000, 112), ("eve", 112, 1000)];
+        let users = users.map(|(name, uid, gid)| UserEntry { name: name.to_owned(), uid, gid });
+        let group = GroupEntry {
+            name: GROUP.to_owned(),
+            gid: 112,
+            members: vec!["hacluster".to_owned(), "bob".to_owned()],
+        };
+        assert_eq!(Vec::from_iter(members_of(group, users.into())), ["ann", "bob"]);
     }
 }

@@ -1,10 +1,12 @@
 //! File helpers. Writes are atomic: a temporary file beside the target is synced, then renamed over it.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use hafen_sys::{Fsync, write_atomic_with};
 
 use crate::SetupError;
 
@@ -26,12 +28,13 @@ pub fn write_whole(path: &Path, bytes: &[u8], mode: u32) -> Result<(), SetupErro
     remove_leftovers(folder, &name);
     let (process, number) = (std::process::id(), WRITES.fetch_add(1, Ordering::Relaxed));
     let partial = folder.join(format!("{name}.{process}-{number}{PARTIAL_SUFFIX}"));
-    let written = write_new(&partial, bytes, mode).and_then(|()| fs::rename(&partial, path));
-    if let Err(error) = written {
-        let _ = fs::remove_file(&partial);
-        return Err(SetupError::system("write", path)(error));
-    }
-    sync_folder(folder)
+    // The umask must not narrow the mode.
+    let fill = |file: &mut File| {
+        file.set_permissions(fs::Permissions::from_mode(mode)).and_then(|()| file.write_all(bytes))
+    };
+    write_atomic_with(path, &partial, mode, Fsync::FileAndFolder, fill)
+        .map(drop)
+        .map_err(SetupError::system("write", path))
 }
 
 /// Removes the temporary files of killed writers. Errors are ignored, since a leftover is harmless.
@@ -48,18 +51,6 @@ fn remove_leftovers(folder: &Path, name: &str) {
             let _ = fs::remove_file(entry.path());
         }
     }
-}
-
-fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    // A file left by a killed run may have the wrong mode.
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
-    file.set_permissions(fs::Permissions::from_mode(mode))?;
-    file.write_all(bytes)?;
-    file.sync_all()
 }
 
 /// Syncs a directory, which makes its entries durable.

@@ -23,6 +23,11 @@ impl Paths {
         &self.root
     }
 
+    /// The host's users and groups. A host below another root has none.
+    pub fn users(&self) -> Option<hafen_sys::UserDatabase> {
+        (self.root == Path::new("/")).then(Default::default)
+    }
+
     /// Maps an absolute path of the host to its location below the root.
     pub fn at(&self, path: impl AsRef<Path>) -> PathBuf {
         let path = path.as_ref();

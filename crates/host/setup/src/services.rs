@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
-use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::mpsc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hafen_client::Waiting;
+use hafen_sys::{Capture, Finished, Runner};
 
 use crate::corosync_conf::NodeEntry;
 use crate::{Paths, SetupError, disk};
@@ -24,10 +24,8 @@ const FIRST_TRY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of retries of a reload while Corosync is busy. `RELOAD_PAUSE` precedes each.
 const RELOAD_RETRIES: u32 = 60;
 const RELOAD_PAUSE: Duration = Duration::from_millis(500);
-/// Interval for polling a child process.
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 /// Limit of the output read from a program (64 MiB, since it may be a CIB).
-const OUTPUT_BYTES_MAXIMUM: u64 = 64 << 20;
+const OUTPUT: Capture = Capture::Pipe(64 << 20);
 
 /// A system service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -401,30 +399,20 @@ pub(crate) fn output(program: &Path, arguments: &[&str], timeout: Duration) -> R
 /// Runs a program to completion, and kills it on a timeout.
 fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Result<Said, SetupError> {
     let path = PathBuf::from(program.as_ref());
-    let child = Command::new(&path)
-        .args(arguments)
-        // With these variables, Pacemaker's tools would work on a file instead of the live cluster.
-        .env_remove("CIB_file")
-        .env_remove("CIB_shadow")
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn();
-    let mut child = child.map_err(SetupError::system("run", &path))?;
-    let output = gather(child.stdout.take());
-    let errors = gather(child.stderr.take());
+    let mut command = Command::new(&path);
+    // With these variables, Pacemaker's tools would work on a file instead of the live cluster.
+    command.args(arguments).env_remove("CIB_file").env_remove("CIB_shadow");
+    let runner = Runner { timeout: Some(timeout), stdout: OUTPUT, stderr: OUTPUT, ..Runner::default() };
     let _waiting = Waiting::new(format!("`{} {}`", path.display(), arguments.join(" ")));
-    let status = wait(&mut child, timeout).map_err(SetupError::system("await", &path))?;
-    let Some(status) = status else {
+    let Some(Finished { status, stdout, stderr }) =
+        runner.run(&mut command).map_err(SetupError::system("run", &path))?
+    else {
         return Err(SetupError::unreachable(
             format!("{} {} did not end within {} s", path.display(), arguments.join(" "), timeout.as_secs()),
             "Look whether it hangs, then try again",
         ));
     };
-    let take =
-        |reader: mpsc::Receiver<String>| reader.recv_timeout(Duration::from_secs(1)).unwrap_or_default();
-    let output = take(output);
-    Ok(Said { status, output_bytes: output.len(), text: output + &take(errors) })
+    Ok(Said { status, output_bytes: stdout.text.len(), text: stdout.text + &stderr.text })
 }
 
 /// Runs work that may hang on shared storage, with a timeout. After a timeout, its thread is left to end by itself.
@@ -439,34 +427,6 @@ pub(crate) fn in_time<T: Send + 'static>(
         let what = format!("{what} took more than {} s", timeout.as_secs());
         Err(SetupError::unreachable(what, "Check whether the shared storage hangs"))
     })
-}
-
-/// Reads a pipe in a separate thread, since a service may keep it open after the program that started it has exited.
-fn gather(pipe: Option<impl Read + Send + 'static>) -> mpsc::Receiver<String> {
-    let (sender, receiver) = mpsc::channel();
-    thread::spawn(move || {
-        let mut bytes = Vec::new();
-        if let Some(pipe) = pipe {
-            let _ = pipe.take(OUTPUT_BYTES_MAXIMUM).read_to_end(&mut bytes);
-        }
-        let _ = sender.send(String::from_utf8_lossy(&bytes).into_owned());
-    });
-    receiver
-}
-
-fn wait(child: &mut Child, timeout: Duration) -> std::io::Result<Option<ExitStatus>> {
-    let end = Instant::now() + timeout;
-    loop {
-        if let Some(status) = child.try_wait()? {
-            return Ok(Some(status));
-        }
-        if Instant::now() >= end {
-            child.kill()?;
-            child.wait()?;
-            return Ok(None);
-        }
-        thread::sleep(LOOK_INTERVAL);
-    }
 }
 
 #[cfg(test)]

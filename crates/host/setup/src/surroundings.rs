@@ -128,8 +128,7 @@ pub fn warnings(host: &Host) -> Vec<String> {
     if let Err(error) = port_is_free(&host.paths, "tcp", host.peer_port, "hafen") {
         all.push(error.to_string());
     }
-    let groups = fs::read_to_string(host.paths.at("/etc/group"));
-    if groups.is_ok_and(|groups| !groups.lines().any(|line| line.starts_with("haclient:"))) {
+    if host.paths.users().is_some_and(|users| users.group("haclient").is_none()) {
         all.push(
             "the group haclient is missing, so only root can use the cluster. Run `dpkg-reconfigure hafen`, or add \
              the group and restart hafen"

@@ -1,11 +1,14 @@
 //! Creates files and folders whose permissions matter: lock files, and files that may hold passwords.
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, XattrFlags};
+
+use crate::{Fsync, write_atomic_with};
 
 /// Mode of a file that only its owner can access.
 const PRIVATE: u32 = 0o600;
@@ -104,7 +107,7 @@ fn is_own(found: &Metadata) -> bool {
     found.uid() == rustix::process::geteuid().as_raw()
 }
 
-fn folder_of(path: &Path) -> &Path {
+pub(crate) fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
@@ -152,11 +155,10 @@ fn replacing_failed(kind: io::ErrorKind) -> bool {
 
 /// Writes a private temporary file in the same folder, calls `complete` on it, syncs it, and renames it to `path`.
 fn replace(path: &Path, bytes: &[u8], complete: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    let mut new = tempfile::Builder::new().prefix(".hafen-").tempfile_in(folder_of(path))?;
-    new.write_all(bytes)?;
-    complete(new.as_file())?;
-    new.as_file().sync_all()?;
-    new.persist(path).map(drop).map_err(|error| error.error)
+    // A random name, since other users or other hosts may write to the folder.
+    let temporary = folder_of(path).join(format!(".hafen-{:016x}", RandomState::new().hash_one(path)));
+    let fill = |new: &mut File| new.write_all(bytes).and_then(|()| complete(new));
+    write_atomic_with(path, &temporary, PRIVATE, Fsync::File, fill).map(drop)
 }
 
 /// Copies the owner, mode and ACL of the replaced file to the new one.

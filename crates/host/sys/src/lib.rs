@@ -1,10 +1,11 @@
 //! Shell: the only crate with `unsafe` code. It has namespaces, pidfds, the subreaper, start hooks, tap devices, process data
-//! from `/proc`, and private files.
+//! from `/proc`, private files, atomic writes, users and groups, and a runner for programs.
 //!
 //! Process IDs are `u32`, as in [`std::process::Child::id`]. Everything here takes a [`std::process::Command`]. For a
 //! `tokio::process::Command`, use `as_std_mut()`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+mod atomic;
 mod corosync;
 mod deadline;
 mod descriptor;
@@ -15,10 +16,13 @@ mod pam;
 mod pidfd;
 mod priority;
 mod process;
+mod run;
 mod tap;
 pub mod tickets;
+mod users;
 mod watchdog;
 
+pub use atomic::{Fsync, write_atomic, write_atomic_with};
 pub use corosync::corosync_library_failure;
 pub use deadline::Deadline;
 pub use descriptor::ReadableDescriptor;
@@ -32,6 +36,8 @@ pub use process::{
     ProcessIdentity, ProcessState, ProcessStatus, become_subreaper, boot_id, children_of, group_members,
     is_running, kill_group, kill_process, process_ids, process_status, reap_child, session_members,
 };
+pub use run::{Capture, Captured, Finished, Runner, memory_file};
 pub use rustix::process::Signal;
 pub use tap::create_tap;
+pub use users::{GroupEntry, UserDatabase, UserEntry};
 pub use watchdog::WatchdogDevice;

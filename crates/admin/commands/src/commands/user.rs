@@ -75,7 +75,7 @@ fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<Role
 
 /// Refuses a change that would cost the caller the administrator's rights, and so the right to undo it.
 fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
-    let caller = hafen_terminal::guard::caller()?;
+    let caller = hafen_terminal::guard::caller();
     if !administers(before, &caller) || administers(after, &caller) {
         return Ok(());
     }

@@ -15,7 +15,6 @@ use utoipa::ToSchema;
 
 use crate::access::User;
 use crate::answers::{RefusalCode, Refused};
-use crate::guard::said;
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::Console;
 
@@ -135,7 +134,7 @@ fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, propo
         || Some(considered.preview.clone()),
     ));
     if [&considered.before, &considered.after].iter().any(|cib| cib.property_boolean("enable-acl")) {
-        let groups = said("id", &["-Gnz", "--", name]).split_terminator('\0').map(str::to_owned).collect();
+        let groups = hafen_sys::UserDatabase::default().groups_of(name);
         let user = acl::User { name: name.to_owned(), groups };
         outcome.denied = considered.denied_to(&user);
         if considered.locks_out(&user) {

@@ -171,18 +171,6 @@ fn a_bump_is_a_change_of_the_whole() {
 }
 
 #[test]
-fn users_are_read_off_the_tables_of_the_system() {
-    let (passwd, group) =
-        ("root:x:0:0::/:\nann:x:1001:100::/:\n", "root:x:0:\nusers:x:100:\nhaclient:x:107:bob,ann\n");
-    let ann = User { name: "ann".to_owned(), groups: vec!["users".to_owned(), "haclient".to_owned()] };
-    assert_eq!(User::named("ann", passwd, group), ann);
-    assert_eq!(User::numbered(1001, 100, passwd, group), ann);
-    let unknown = User { name: "#12345".to_owned(), groups: vec!["haclient".to_owned()] };
-    assert_eq!(User::numbered(12345, 107, passwd, group), unknown);
-    assert_eq!(User::named("eve", passwd, group).groups, Vec::<String>::new());
-}
-
-#[test]
 fn a_definition_needs_the_right_to_all_resources() {
     let body = |own: &str, note: &str| {
         format!(

@@ -10,13 +10,6 @@ use crate::log::EventLog;
 /// A timeout that only a hung test reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-#[test]
-fn groups_are_read_off_their_file() {
-    let groups = "root:x:0:\nhaclient:x:107:joe\n";
-    assert_eq!(group_of(groups, "haclient"), Some(107));
-    assert_eq!(group_of(groups, "haclien"), None);
-}
-
 fn event(kind: &str) -> Event {
     Event { wall_ms: 1, host: "host1".to_owned(), kind: kind.into(), ..Event::default() }
 }

@@ -90,7 +90,7 @@ fn curl(options: &[(&str, &str)], payload: &str) -> Result<String, String> {
     }
     let mut command = program::command("curl");
     command.args(["-q", "--config", "-"]);
-    command.stdout(program::memory_file(payload).map_err(|error| error.to_string())?);
+    command.stdout(hafen_sys::memory_file(payload.as_bytes()).map_err(|error| error.to_string())?);
     let ca_file = options.iter().find(|(name, _)| *name == "cacert");
     run(command, curl_user(ca_file.map(|(_, path)| *path)), &config, "install it with `apt install curl`")
 }

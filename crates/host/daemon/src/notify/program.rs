@@ -1,32 +1,20 @@
 //! Runs a program that delivers an alert: unprivileged, with a timeout, and without files on a disk that may be full.
 
-use std::fs::File;
-use std::io::{self, Read, Seek, Write};
-use std::os::unix::process::CommandExt;
+use std::io;
 use std::process::{Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use hafen_sys::{CommandHooks, Signal};
-use rustix::fs::{MemfdFlags, memfd_create};
+use hafen_sys::{Capture, Runner};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Limit of a program's captured standard error, and the size of one read.
+/// Limit of a program's captured standard error.
 const ERROR_BYTES_MAXIMUM: usize = 64 << 10;
 
 /// Builds a command with the minimal environment for deliveries.
 pub(super) fn command(program: &str) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("PATH", hafen_agent_runner::TOOL_PATH).env("LC_ALL", "C.UTF-8");
-    command.current_dir("/").stdout(Stdio::null()).new_process_group();
+    command.current_dir("/").stdout(Stdio::null());
     command
-}
-
-/// Creates an in-memory file with this content.
-pub(super) fn memory_file(text: &str) -> io::Result<File> {
-    let mut file = File::from(memfd_create("alert", MemfdFlags::CLOEXEC)?);
-    file.write_all(text.as_bytes())?;
-    file.rewind()?;
-    Ok(file)
 }
 
 /// Runs a command as this user and group, with this standard input. Returns its status and its standard error.
@@ -36,35 +24,11 @@ pub(super) fn run(
     input: &str,
     limit: Duration,
 ) -> io::Result<(ExitStatus, String)> {
-    let (mut reader, writer) = io::pipe()?;
-    rustix::io::ioctl_fionbio(&reader, true)?;
-    if let Some((uid, gid)) = user {
-        // Scripts may reopen /dev/stderr, so the user must own the pipe.
-        std::os::unix::fs::fchown(&writer, Some(uid), Some(gid))?;
-        command.uid(uid).gid(gid);
-    }
-    let mut child = command.stdin(memory_file(input)?).stderr(writer).spawn()?;
-    let deadline = Instant::now() + limit;
-    let (mut said, mut buffer) = (Vec::new(), vec![0; ERROR_BYTES_MAXIMUM]);
-    loop {
-        let status = child.try_wait()?;
-        let count = reader.read(&mut buffer).unwrap_or(0).min(ERROR_BYTES_MAXIMUM - said.len());
-        said.extend_from_slice(&buffer[..count]);
-        if let Some(status) = status {
-            return Ok((status, String::from_utf8_lossy(&said).into_owned()));
-        }
-        if Instant::now() >= deadline {
-            // The program may have left its process group, so it is also killed directly.
-            let _ = hafen_sys::kill_group(child.id(), Signal::KILL);
-            child.kill()?;
-            child.wait()?;
-            return Err(io::Error::new(
-                io::ErrorKind::TimedOut,
-                format!("killed after {} s", limit.as_secs()),
-            ));
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
+    let (input, stderr) = (Some(input.as_bytes()), Capture::Pipe(ERROR_BYTES_MAXIMUM));
+    let runner =
+        Runner { timeout: Some(limit), input, stdout: Capture::None, stderr, user, has_own_group: true };
+    let killed = || io::Error::new(io::ErrorKind::TimedOut, format!("killed after {} s", limit.as_secs()));
+    runner.run(&mut command)?.map(|ended| (ended.status, ended.stderr.text)).ok_or_else(killed)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The thread that runs the notifier. It is a client of its own daemon, and starts a thread for each delivery.
 
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
@@ -14,6 +14,7 @@ use hafen_operations::alerts::{
 use hafen_operations::{Cluster, Picture};
 use hafen_setup::alerts::deliver_from;
 use hafen_setup::{Host, Paths};
+use hafen_sys::Fsync;
 
 use super::deliver;
 use crate::config::DaemonConfig;
@@ -160,11 +161,6 @@ impl Worker {
 
     /// Saves the notifier's state and syncs it, since a host without quorum is about to lose power.
     fn save(&self, saved: &Saved) -> io::Result<()> {
-        let new = self.file.with_extension("new");
-        let mut file = private::create(&new)?;
-        file.write_all(&serde_json::to_vec(saved)?)?;
-        file.sync_all()?;
-        fs::rename(&new, &self.file)?;
-        self.file.parent().map_or(Ok(()), |folder| fs::File::open(folder)?.sync_all())
+        private::replace(&self.file, &serde_json::to_vec(saved)?, Fsync::FileAndFolder)
     }
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use hafen_sys::{Fsync, write_atomic};
 use serde::{Deserialize, Serialize};
 
 use super::{WatchdogConfig, Wish};
@@ -72,10 +73,8 @@ impl Memory {
             watchdog: left.watchdog,
             fed_until_uptime_ms: left.fed_until_uptime_ms,
         };
-        // Write and rename, so that an executor that is killed meanwhile leaves the previous file intact.
         let new = self.path.with_extension("watchdog-new");
-        fs::write(&new, serde_json::to_vec(&remembered)?)?;
-        fs::rename(new, &self.path)
+        write_atomic(&self.path, &new, 0o644, Fsync::Nothing, &serde_json::to_vec(&remembered)?)
     }
 }
 

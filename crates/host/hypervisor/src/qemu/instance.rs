@@ -15,12 +15,12 @@
 //! one, by the command line, and decides by what QEMU says.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use hafen_sys::{Deadline, PidFd, ProcessIdentity, Signal};
+use hafen_sys::{Deadline, Fsync, PidFd, ProcessIdentity, Signal, write_atomic};
 use rustix::fs::FlockOperation;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -193,13 +193,10 @@ impl Instance {
     /// Writes a note atomically.
     pub fn write_note<T: Serialize>(&self, note: Note, content: &T) -> Result<(), AgentError> {
         let path = self.folder.join(note.file_name());
-        let write = || -> io::Result<()> {
-            let new = path.with_extension("new");
-            let mut file = File::options().create(true).write(true).truncate(true).mode(0o600).open(&new)?;
-            file.write_all(&serde_json::to_vec(content)?)?;
-            fs::rename(&new, &path)
-        };
-        write().map_err(|error| self.io_error("cannot write a note", &error))
+        let write =
+            |json: Vec<u8>| write_atomic(&path, &path.with_extension("new"), 0o600, Fsync::Nothing, &json);
+        let written = serde_json::to_vec(content).map_err(io::Error::from).and_then(write);
+        written.map_err(|error| self.io_error("cannot write a note", &error))
     }
 
     /// Removes a note, if it exists.

@@ -1,7 +1,5 @@
 //! Hafen's settings in libvirt's configuration files.
 
-use std::fs;
-
 use super::Leases;
 use super::certificates::{LIBVIRT, QEMU_FOLDER};
 use super::conf_file::ConfFile;
@@ -130,11 +128,7 @@ impl Settings {
 
     /// Returns the UID that QEMU runs as.
     pub(super) fn qemu_user(&self, paths: &Paths) -> Option<u32> {
-        let users = fs::read_to_string(paths.at("/etc/passwd")).unwrap_or_default();
-        let id = |name: &str| {
-            let rest = users.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-            rest.split(':').nth(1)?.parse().ok()
-        };
+        let id = |name: &str| Some(paths.users()?.user(name)?.uid);
         match self.qemu.get("user") {
             Some(user) => id(user).or_else(|| user.parse().ok()),
             None => id("libvirt-qemu").or_else(|| id("qemu")),

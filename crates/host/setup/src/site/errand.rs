@@ -2,7 +2,7 @@
 //! process and writes its output to a file.
 
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::ErrorKind;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_operations::{Mend, Printed, SiteOrder};
-use hafen_sys::CommandHooks;
+use hafen_sys::{Capture, CommandHooks, Runner};
 use serde::{Deserialize, Serialize};
 
 use crate::services::{self, Manager};
@@ -52,18 +52,13 @@ fn hafen() -> Command {
 
 /// Runs a command with `input`, and returns its output. Standard error is included only if it fails.
 fn printed(command: &mut Command, input: &str) -> Result<Printed, SetupError> {
-    let output =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().and_then(
-            |mut child| {
-                // Ignore a write error: a command that exits early prints the reason itself.
-                let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
-                child.wait_with_output()
-            },
-        );
-    let output = output.map_err(SetupError::system("run", "hafen site"))?;
-    let succeeded = output.status.success();
-    let text = if succeeded { output.stdout } else { [output.stdout, output.stderr].concat() };
-    Ok(Printed { text: String::from_utf8_lossy(&text).into_owned(), succeeded: Some(succeeded) })
+    let all = Capture::Pipe(usize::MAX);
+    let runner = Runner { input: Some(input.as_bytes()), stdout: all, stderr: all, ..Runner::default() };
+    let ended = runner.run(command).and_then(|ended| ended.ok_or(ErrorKind::TimedOut.into()));
+    let ended = ended.map_err(SetupError::system("run", "hafen site"))?;
+    let succeeded = ended.status.success();
+    let text = if succeeded { ended.stdout.text } else { ended.stdout.text + &ended.stderr.text };
+    Ok(Printed { text, succeeded: Some(succeeded) })
 }
 
 /// Generates a site file from the hosts' current state.

@@ -194,18 +194,13 @@ fn a_start_that_is_killed_in_the_middle_is_taken_up() {
 #[test]
 fn an_acceleration_that_works_is_told_by_a_boot() {
     let Some(guest) = guest() else { return };
-    let folder = tempfile::tempdir().expect("a folder");
     let kernel = guest.join("kernel");
     for kernel in [Some(kernel.as_path()), None] {
-        let boots =
-            hafen_resource_agents::accel::boots("qemu-system-x86_64", "tcg", kernel, folder.path(), PATIENCE);
+        let boots = hafen_resource_agents::accel::boots("qemu-system-x86_64", "tcg", kernel, PATIENCE);
         assert!(boots.expect("QEMU starts"), "emulation always works: {kernel:?}");
     }
-    let refused =
-        hafen_resource_agents::accel::boots("qemu-system-x86_64", "nonsense", None, folder.path(), PATIENCE);
+    let refused = hafen_resource_agents::accel::boots("qemu-system-x86_64", "nonsense", None, PATIENCE);
     assert!(!refused.expect("QEMU starts"));
-    let left = fs::read_dir(folder.path()).expect("the folder").count();
-    assert_eq!(left, 0);
 }
 
 /// Validates the detector that the other tests for double runs rely on: two guests on one disk report a conflict.
