@@ -413,7 +413,7 @@ fn stopping(cib: &Cib, running: &BTreeSet<String>, own: &str) -> Vec<String> {
 
 fn stopped(action: &Action) -> Option<&str> {
     match &action.kind {
-        ActionKind::Resource { resource, task, .. } if task == "stop" => Some(resource.id.as_str()),
+        ActionKind::Resource { resource, task, .. } if task.as_str() == "stop" => Some(resource.id.as_str()),
         _ => None,
     }
 }

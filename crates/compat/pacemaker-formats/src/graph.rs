@@ -77,7 +77,7 @@ fn element(text: &mut String, action: &Action, plan: Option<&Plan>) {
         ActionKind::Fence { .. } => ("crm_event", None),
     };
     let _ = write!(text, "<{tag} id=\"{}\"", action.id);
-    attribute(text, "operation", action.task());
+    attribute(text, "operation", action.task().as_str());
     attribute(text, "operation_key", &action.operation_key());
     if let ActionKind::Resource { internal_operation_key: Some(key), .. } = &action.kind {
         attribute(text, "internal_operation_key", key);
@@ -111,7 +111,7 @@ fn element(text: &mut String, action: &Action, plan: Option<&Plan>) {
         }
         text.push_str("        </downed>\n");
     }
-    if action.task() == "maintenance_nodes" {
+    if action.task().as_str() == "maintenance_nodes" {
         text.push_str("        <maintenance>\n");
         for (node, value) in &plan.maintenance {
             text.push_str("          <node");

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hafen_cib::metadata::AgentMetadata;
 use hafen_protocol::message::OperationResult;
+use hafen_task::Task;
 
 use hafen_executor_core::wire;
 use hafen_node::Input;
@@ -106,7 +107,10 @@ fn name_of(result: &OperationResult) -> Option<String> {
     let order = &result.order;
     let counts = order.interval_ms == 0
         && !calls_a_node(order)
-        && matches!(order.task.as_str(), "start" | "monitor" | "promote" | "reload-agent" | "migrate_from");
+        && matches!(
+            order.task,
+            Task::Start | Task::Monitor | Task::Promote | Task::ReloadAgent | Task::MigrateFrom
+        );
     let provider = order.provider.as_deref().filter(|_| counts && order.class == "ocf")?;
     Some(format!("{provider}:{}", order.agent))
 }
@@ -132,7 +136,7 @@ mod tests {
             class: class.to_owned(),
             provider,
             agent: agent.to_owned(),
-            task: "monitor".to_owned(),
+            task: Task::Monitor,
             host: hafen_protocol::HostId(1),
             place: None,
             resource: "vm1".to_owned(),

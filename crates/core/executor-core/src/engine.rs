@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use hafen_task::Task;
+
 use crate::{OcfExitCode, OpStatus};
 
 use crate::state::{AnyResult, JournalState, Record, RunOfAgent};
@@ -86,7 +88,7 @@ struct Resource {
     /// The number of the run in progress.
     running: Option<u64>,
     queue: VecDeque<Queued>,
-    recurring: BTreeMap<(String, u64), Recurring>,
+    recurring: BTreeMap<(Task, u64), Recurring>,
 }
 
 #[derive(Debug)]
@@ -153,14 +155,14 @@ impl Engine {
             let end = End::bare(OcfExitCode::ERROR, OpStatus::Error, Some(reason), now);
             if let Some(operation) = self.state.operations.get(&call_id).cloned() {
                 interrupted.push(operation.key());
-                if operation.interval_ms > 0 || matches!(operation.task.as_str(), "monitor" | "stop") {
+                if operation.interval_ms > 0 || matches!(operation.task, Task::Monitor | Task::Stop) {
                     self.record(Record::Ended { run });
                 } else {
                     let seconds = now.wall_seconds;
                     self.finish_operation(Some(run), call_id, operation, end, (0, seconds));
                 }
             } else if let Some(operation) = self.state.fencings.get(&call_id).cloned() {
-                let (resource, task) = (operation.id.clone(), operation.action.clone());
+                let (resource, task) = (operation.id.clone(), operation.action.as_str().into());
                 interrupted.push(OperationKey { resource, task, interval_ms: 0 });
                 self.finish_fencing(Some(run), call_id, operation, end);
             } else {
@@ -272,7 +274,7 @@ impl Engine {
         }
         // Stop a resource with the agent and parameters that it runs with. Its configuration may have changed or been deleted
         // since.
-        if matches!(operation.task.as_str(), "stop" | "demote")
+        if matches!(operation.task, Task::Stop | Task::Demote)
             && let Some(known) = self.state.operation_in_force(&operation.resource, &operation.agent)
         {
             operation.agent.clone_from(&known.agent);
@@ -346,8 +348,8 @@ impl Engine {
         let full = self.state.fencings.len() + self.recording.len() >= FENCINGS_LIMIT;
         let reason = self.refusal().or(full.then_some("too many fencings are under way"));
         if let Some(reason) = reason {
-            let FenceOperation { id, action: task, .. } = operation;
-            let transition_key = String::new();
+            let FenceOperation { id, action, .. } = operation;
+            let (task, transition_key) = (action.as_str().into(), String::new());
             return self.send(Output::Send(Event::Refused {
                 id,
                 task,
@@ -402,7 +404,10 @@ impl Engine {
 
     /// Cancels a resource's recurring operations if `operation` changes its state or role, since they monitor the previous one.
     fn cancel_what_is_void(&mut self, operation: &Operation) {
-        if !matches!(operation.task.as_str(), "start" | "stop" | "promote" | "demote" | "migrate_from") {
+        if !matches!(
+            operation.task,
+            Task::Start | Task::Stop | Task::Promote | Task::Demote | Task::MigrateFrom
+        ) {
             return;
         }
         self.cancel_all_recurring(&operation.resource);
@@ -419,7 +424,7 @@ impl Engine {
     fn recurring_keys(&self, resource: &str) -> Vec<OperationKey> {
         let recurring =
             self.resources.get(resource).into_iter().flat_map(|resource| resource.recurring.keys());
-        let key = |(task, interval_ms): &(String, u64)| OperationKey {
+        let key = |(task, interval_ms): &(Task, u64)| OperationKey {
             resource: resource.to_owned(),
             task: task.clone(),
             interval_ms: *interval_ms,
@@ -439,7 +444,7 @@ impl Engine {
         true
     }
 
-    fn forget(&mut self, resource: String, only: Option<(String, u64)>) {
+    fn forget(&mut self, resource: String, only: Option<(Task, u64)>) {
         match &only {
             None => self.cancel_all_recurring(&resource),
             Some((task, interval_ms)) => {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::{AgentName, OcfExitCode, OpStatus};
+use hafen_task::Task;
 use serde::{Deserialize, Serialize};
 
 use crate::wire::{AgentResult, FenceAgentResult, FenceOperation, Operation, OperationKey};
@@ -62,7 +63,7 @@ pub enum Record {
     Forgotten {
         resource: String,
         /// Only this task and interval in milliseconds.
-        only: Option<(String, u64)>,
+        only: Option<(Task, u64)>,
     },
     /// A result that is carried over into a rewritten journal.
     Remembered {
@@ -220,7 +221,7 @@ impl JournalState {
         }
     }
 
-    fn forget(&mut self, resource: &str, only: Option<&(String, u64)>) {
+    fn forget(&mut self, resource: &str, only: Option<&(Task, u64)>) {
         let covered = |key: &OperationKey| {
             key.resource == resource
                 && only.is_none_or(|(task, interval_ms)| (&key.task, key.interval_ms) == (task, *interval_ms))
@@ -235,7 +236,7 @@ impl JournalState {
     /// Returns the operation that made a resource active or found it active. If its agent is not the configured one, it counts
     /// only if the resource has not since been found stopped, or been started or probed by a different agent.
     pub fn operation_in_force(&self, resource: &str, configured: &AgentName) -> Option<&Operation> {
-        let first = OperationKey { resource: resource.to_owned(), task: String::new(), interval_ms: 0 };
+        let first = OperationKey { resource: resource.to_owned(), task: "".into(), interval_ms: 0 };
         let its = self.history.range(first..).take_while(|(key, _)| key.resource == resource);
         let mut once =
             its.filter(|(key, _)| key.interval_ms == 0).filter_map(|(_, history)| history.last.as_ref());
@@ -245,11 +246,11 @@ impl JournalState {
             .max_by_key(|result| result.call_id)?;
         let supersedes = |later: &AgentResult| {
             later.call_id > latest.call_id
-                && matches!(later.operation.task.as_str(), "start" | "migrate_from" | "monitor")
+                && matches!(later.operation.task, Task::Start | Task::MigrateFrom | Task::Monitor)
                 && (later.operation.agent != latest.operation.agent || later.end.finds_nothing())
         };
         let is_current = latest.operation.agent == *configured || !once.any(supersedes);
-        (latest.operation.task != "stop" && is_current).then_some(&latest.operation)
+        (latest.operation.task != Task::Stop && is_current).then_some(&latest.operation)
     }
 
     /// The shortest journal with this state as its fold.
@@ -302,8 +303,11 @@ impl JournalState {
 impl AgentResult {
     /// Whether this result shows that the resource is either active with this operation's parameters, or stopped by it.
     fn tells_what_is_active(&self) -> bool {
-        let task = self.operation.task.as_str();
-        let tells = matches!(task, "start" | "stop" | "migrate_from" | "reload" | "reload-agent" | "monitor");
+        let task = &self.operation.task;
+        let tells = matches!(
+            task,
+            Task::Start | Task::Stop | Task::MigrateFrom | Task::Reload | Task::ReloadAgent | Task::Monitor
+        );
         tells && self.end.finds_running()
     }
 
@@ -315,7 +319,7 @@ impl AgentResult {
         }
         let healthy =
             [OcfExitCode::OK, OcfExitCode::PROMOTED, OcfExitCode::DEGRADED, OcfExitCode::DEGRADED_PROMOTED];
-        let is_probe = self.operation.task == "monitor" && self.operation.interval_ms == 0;
+        let is_probe = self.operation.task == Task::Monitor && self.operation.interval_ms == 0;
         let rc = self.end.rc;
         match self.operation.expected_rc() {
             Some(expected) if !is_probe => {

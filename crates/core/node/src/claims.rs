@@ -6,6 +6,7 @@
 use hafen_ownership::{Claims, Evidence};
 use hafen_protocol::handover::{Found, Step};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
+use hafen_task::Task;
 
 use crate::history::{
     RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_CANCELLED, STATUS_DONE,
@@ -17,9 +18,9 @@ const RC_FAILED_PROMOTED: i32 = 9;
 /// Pacemaker's `op-status` for an agent that does not exist on the host.
 const STATUS_NOT_INSTALLED: i32 = 7;
 
-fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evidence> {
+fn evidence(task: &Task, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evidence> {
     let status = (op_status == STATUS_DONE).then_some(rc);
-    if let Some(step) = Step::named(task) {
+    if let Some(step) = Step::of(task) {
         return match Found::of_status(status?)? {
             Found::Running => Some(Evidence::Present),
             Found::Held => (!step.is_on_target()).then_some(Evidence::Present),
@@ -28,19 +29,19 @@ fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evi
         };
     }
     match (task, status) {
-        ("stop" | "migrate_to", Some(0)) => Some(Evidence::Stopped),
-        ("stop", _) => Some(Evidence::Inconclusive),
-        ("demote", Some(0)) => Some(Evidence::Demoted),
-        ("monitor", Some(0 | RC_DEGRADED)) => Some(Evidence::Unpromoted),
-        ("monitor", Some(RC_PROMOTED | RC_FAILED_PROMOTED | RC_DEGRADED_PROMOTED)) => {
+        (Task::Stop | Task::MigrateTo, Some(0)) => Some(Evidence::Stopped),
+        (Task::Stop, _) => Some(Evidence::Inconclusive),
+        (Task::Demote, Some(0)) => Some(Evidence::Demoted),
+        (Task::Monitor, Some(0 | RC_DEGRADED)) => Some(Evidence::Unpromoted),
+        (Task::Monitor, Some(RC_PROMOTED | RC_FAILED_PROMOTED | RC_DEGRADED_PROMOTED)) => {
             Some(Evidence::Promoted)
         }
         // A resource that a recurring monitor finds dead may have left parts behind. A stop follows.
-        ("monitor", _) if interval_ms > 0 => None,
-        ("monitor", Some(RC_NOT_RUNNING)) => Some(Evidence::Stopped),
-        ("monitor", Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => Some(Evidence::NotInstalled),
-        ("monitor", _) if op_status == STATUS_NOT_INSTALLED => Some(Evidence::NotInstalled),
-        ("monitor", _) => Some(Evidence::Inconclusive),
+        (Task::Monitor, _) if interval_ms > 0 => None,
+        (Task::Monitor, Some(RC_NOT_RUNNING)) => Some(Evidence::Stopped),
+        (Task::Monitor, Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => Some(Evidence::NotInstalled),
+        (Task::Monitor, _) if op_status == STATUS_NOT_INSTALLED => Some(Evidence::NotInstalled),
+        (Task::Monitor, _) => Some(Evidence::Inconclusive),
         _ => None,
     }
 }
@@ -49,8 +50,8 @@ fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evi
 /// plan probes again.
 pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Option<Execute> {
     let order = &result.order;
-    let is_look = order.task == "monitor"
-        || (order.task.as_str(), result.rc, result.op_status) == ("stop", 0, STATUS_DONE);
+    let is_look = order.task == Task::Monitor
+        || (&order.task, result.rc, result.op_status) == (&Task::Stop, 0, STATUS_DONE);
     status
         .arriving
         .get(&order.resource)
@@ -62,7 +63,7 @@ pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Op
 pub(crate) fn apply_result(status: &mut HostStatus, result: &OperationResult) {
     let order = &result.order;
     let Some(HostStatus { claims, .. }) = status.of_order(order) else { return };
-    let never_ran = result.op_status == STATUS_NOT_INSTALLED && order.task != "monitor";
+    let never_ran = result.op_status == STATUS_NOT_INSTALLED && order.task != Task::Monitor;
     if result.op_status == STATUS_CANCELLED || never_ran {
         return claims.withdraw(order);
     }
@@ -85,16 +86,16 @@ pub(crate) fn derive_missing(status: &mut HostStatus) {
 }
 
 fn replay(claims: &mut Claims, resource: &str, record: &OperationRecord) {
-    let found = match record.task.as_str() {
-        "start" => Some(Evidence::Unpromoted),
-        "migrate_from" => Some(Evidence::Present),
-        "promote" => Some(Evidence::Promoted),
+    let found = match &record.task {
+        Task::Start => Some(Evidence::Unpromoted),
+        Task::MigrateFrom => Some(Evidence::Present),
+        Task::Promote => Some(Evidence::Promoted),
         // The history keeps only the last operation, so a failed one stands for the state before it, too.
-        "demote" if (record.rc, record.op_status) != (0, STATUS_DONE) => Some(Evidence::Promoted),
-        "demote" => Some(Evidence::Unpromoted),
+        Task::Demote if (record.rc, record.op_status) != (0, STATUS_DONE) => Some(Evidence::Promoted),
+        Task::Demote => Some(Evidence::Unpromoted),
         task => evidence(task, record.interval_ms, record.rc, record.op_status),
     };
-    let is_failed_migration = record.task == "migrate_to" && found.is_none();
+    let is_failed_migration = record.task == Task::MigrateTo && found.is_none();
     if let Some(found) = found.or(is_failed_migration.then_some(Evidence::Present)) {
         claims.observe(resource, found);
     }

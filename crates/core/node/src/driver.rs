@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
+use hafen_task::Task;
 
 pub use command::Command;
 pub(crate) use command::{probe_of, probe_order};
@@ -195,7 +196,7 @@ impl Driver {
 
     /// Whether the plan has an unfinished action with the task `wanted` for the resource `of`.
     #[must_use]
-    pub fn has_open(&self, wanted: &str, of: &str) -> bool {
+    pub fn has_open(&self, wanted: &Task, of: &str) -> bool {
         self.plan.actions.iter().any(|action| {
             matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == wanted && resource.id == of)
                 && !matches!(self.steps.get(&action.id), Some(Step::Done | Step::Failed(_)))
@@ -381,10 +382,10 @@ impl Driver {
         let told = action.priority >= PRIORITY_INFINITE;
         match &action.kind {
             ActionKind::Pseudo { .. } => told,
-            ActionKind::Resource { task, .. } => match task.as_str() {
-                "notify" => told,
-                "migrate_from" => true,
-                "stop" => self.ends_migration(action),
+            ActionKind::Resource { task, .. } => match task {
+                Task::Notify => told,
+                Task::MigrateFrom => true,
+                Task::Stop => self.ends_migration(action),
                 _ => false,
             },
             _ => false,
@@ -396,7 +397,7 @@ impl Driver {
         let ActionKind::Resource { resource: stopped, .. } = &stop.kind else { return false };
         stop.inputs.iter().filter_map(|&input| self.plan.action(input)).any(|input| {
             matches!(&input.kind, ActionKind::Resource { resource, task, .. }
-                if task == "migrate_from" && resource.id == stopped.id)
+                if *task == Task::MigrateFrom && resource.id == stopped.id)
         })
     }
 
@@ -472,7 +473,7 @@ impl Driver {
 
 /// Whether an action runs an agent once, and so ends by itself.
 fn runs_once(action: &Action) -> bool {
-    matches!(&action.kind, ActionKind::Resource { task, interval_ms: 0, .. } if !matches!(task.as_str(), "cancel" | "delete"))
+    matches!(&action.kind, ActionKind::Resource { task, interval_ms: 0, .. } if !matches!(task, Task::Cancel | Task::Delete))
 }
 
 /// The result of beginning an action.

@@ -238,7 +238,7 @@ pub(crate) fn overdue(key: &str) -> Event {
 fn of_order(order: &Execute, host: &str, event: Event) -> Event {
     let event = Event {
         about_host: Some(host.to_owned()),
-        operation: Some(order.task.clone()),
+        operation: Some(order.task.to_string()),
         interval_ms: Some(order.interval_ms).filter(|&interval_ms| interval_ms > 0),
         ..event
     };
@@ -281,7 +281,7 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
 
 /// Describes what a recovery step of a broken migration found.
 fn found(result: &OperationResult) -> Option<&'static str> {
-    Step::named(&result.order.task)?;
+    Step::of(&result.order.task)?;
     Some(match crate::replica::found_by(result)? {
         Found::Running => "it runs there",
         Found::Absent => "no copy there",

@@ -12,6 +12,7 @@ mod tests;
 
 use hafen_protocol::CopyOnChange;
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ResourceHistory};
+use hafen_task::Task;
 
 pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};
@@ -28,8 +29,6 @@ pub(crate) const RC_DEGRADED: i32 = 190;
 pub(crate) const RC_DEGRADED_PROMOTED: i32 = 191;
 /// The exit status for a generic error.
 const RC_ERROR: i32 = 1;
-/// The task under which a failure reported by a client is recorded.
-const ASSERTED: &str = "asyncmon";
 
 /// The effect of a result on the history.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -126,19 +125,19 @@ pub fn record_result(
         record.last_rc_change = latest + 1;
     }
     write_record(history, record, failed);
-    if order.task == "stop" {
+    if order.task == Task::Stop {
         forget_watches(history);
     }
-    if order.task == "monitor" && (result.rc, result.op_status) == (RC_NOT_RUNNING, STATUS_DONE) {
+    if order.task == Task::Monitor && (result.rc, result.op_status) == (RC_NOT_RUNNING, STATUS_DONE) {
         take_as_stopped(history, &order.resource);
     }
     if !failed {
         failures::end_degraded(history, order);
         tidy_after_success(history, order);
-    } else if order.task == "migrate_from" {
+    } else if order.task == Task::MigrateFrom {
         // Drop the previous record, which any other operation would overwrite. Otherwise it would count again once the failure
         // has expired, and the resource would not be probed here.
-        history.operations.remove(&record_id(&order.resource, "monitor", 0));
+        history.operations.remove(&record_id(&order.resource, &Task::Monitor, 0));
     }
     // A planned operation with on-fail=ignore is recorded but not counted. A later failure of a recurring one is counted.
     let is_allowed = was_pending && order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "ignore");
@@ -162,8 +161,8 @@ pub fn record_asserted_failure(
     let Some(history) = status.resources.get_mut(resource) else { return false };
     let latest = history.operations.values().max_by_key(|record| record.call_id);
     let record = OperationRecord {
-        operation_key: format!("{resource}_{ASSERTED}_0"),
-        task: ASSERTED.to_owned(),
+        operation_key: format!("{resource}_{}_0", Task::ReportedFailure),
+        task: Task::ReportedFailure,
         interval_ms: 0,
         transition_key: format!("{call_id}:-1:0:00000000-0000-0000-0000-000000000000"),
         call_id,
@@ -181,12 +180,12 @@ pub fn record_asserted_failure(
     };
     // The record of the last real operation is kept.
     history.operations.insert(last_failure_id(resource), record);
-    raise_count(status, &format!("{resource}#{ASSERTED}_0"), false, ended_wall_ms);
+    raise_count(status, &format!("{resource}#{}_0", Task::ReportedFailure), false, ended_wall_ms);
     true
 }
 
 /// Removes the records of a cancelled recurring operation.
-pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &str, interval_ms: u64) {
+pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &Task, interval_ms: u64) {
     if let Some(history) = status.resources.get_mut(resource) {
         let key = format!("{resource}_{task}_{interval_ms}");
         history.operations.remove(&key);
@@ -234,12 +233,16 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
     records.sort_by_key(|record| (record.call_id, record.last_rc_change));
     let mut active = false;
     for record in records {
-        active = match (record.task.as_str(), record.op_status, record.rc) {
+        active = match (&record.task, record.op_status, record.rc) {
             (_, STATUS_DONE, RC_NOT_RUNNING) => false,
-            ("stop" | "migrate_to", STATUS_DONE, 0) => false,
+            (Task::Stop | Task::MigrateTo, STATUS_DONE, 0) => false,
             (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
             // A failed start, stop, migration, promote or demote may have left the resource active.
-            ("start" | "stop" | "migrate_to" | "migrate_from" | "promote" | "demote", _, _) => true,
+            (
+                Task::Start | Task::Stop | Task::MigrateTo | Task::MigrateFrom | Task::Promote | Task::Demote,
+                _,
+                _,
+            ) => true,
             _ => active,
         };
     }
@@ -250,7 +253,7 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
 pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
     let has_recovered = |failure: &OperationRecord| {
         history.operations.values().any(|record| {
-            let is_up = matches!(record.task.as_str(), "start" | "promote" | "migrate_from");
+            let is_up = matches!(record.task, Task::Start | Task::Promote | Task::MigrateFrom);
             is_up && (record.rc, record.op_status) == (0, STATUS_DONE) && record.call_id > failure.call_id
         })
     };
@@ -268,14 +271,14 @@ pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
     records.sort_by_key(|record| (record.call_id, record.last_rc_change));
     let mut since = None;
     for record in records {
-        since = match (record.task.as_str(), record.op_status, record.rc) {
+        since = match (&record.task, record.op_status, record.rc) {
             (_, STATUS_DONE, RC_NOT_RUNNING) => None,
             (
-                "monitor" | "start" | "migrate_from",
+                Task::Monitor | Task::Start | Task::MigrateFrom,
                 STATUS_DONE,
                 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED,
             ) => since.or(Some(record.last_rc_change)),
-            ("monitor" | "promote" | "demote" | ASSERTED, ..) => since,
+            (Task::Monitor | Task::Promote | Task::Demote | Task::ReportedFailure, ..) => since,
             _ => None,
         };
     }
@@ -292,7 +295,7 @@ pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
 #[must_use]
 pub fn told_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
     last_failure(history).filter(|record| {
-        let is_probe = record.task == "monitor" && record.interval_ms == 0;
+        let is_probe = record.task == Task::Monitor && record.interval_ms == 0;
         let found =
             matches!(record.rc, 0 | RC_NOT_RUNNING | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED);
         !(is_probe && record.op_status == STATUS_DONE && found)
@@ -307,10 +310,10 @@ pub(crate) fn failed_operation(history: &CopyOnChange<ResourceHistory>, operatio
 }
 
 /// Returns the ID of the record for an operation that did not fail.
-pub(crate) fn record_id(resource: &str, task: &str, interval_ms: u64) -> String {
+pub(crate) fn record_id(resource: &str, task: &Task, interval_ms: u64) -> String {
     match (task, interval_ms) {
         // Migration records are kept beside `R_last_0`, because the scheduler needs both hosts' halves to judge a migration.
-        ("migrate_to" | "migrate_from", _) => format!("{resource}_{task}_0"),
+        (Task::MigrateTo | Task::MigrateFrom, _) => format!("{resource}_{task}_0"),
         (_, 0) => format!("{resource}_last_0"),
         _ => format!("{resource}_{task}_{interval_ms}"),
     }
@@ -327,7 +330,7 @@ pub(crate) fn migration_of(order: &Execute) -> Option<(String, String)> {
 /// have none.
 fn restart_of(result: &OperationResult) -> Option<(String, String)> {
     let order = &result.order;
-    if order.interval_ms > 0 || matches!(order.task.as_str(), "stop" | "demote") {
+    if order.interval_ms > 0 || matches!(order.task, Task::Stop | Task::Demote) {
         return None;
     }
     let names = result.restart_parameters.as_ref()?;
@@ -340,8 +343,8 @@ fn last_failure_id(resource: &str) -> String {
 }
 
 /// Whether a task is recorded. Notifications, queries of the agent, and tasks that only edit the history are not.
-fn is_recorded(task: &str) -> bool {
-    !matches!(task, "notify" | "cancel" | "delete" | "meta-data" | "validate-all")
+fn is_recorded(task: &Task) -> bool {
+    !matches!(task, Task::Notify | Task::Cancel | Task::Delete | Task::MetaData | Task::ValidateAll)
 }
 
 fn history_of<'a>(status: &'a mut HostStatus, order: &Execute) -> &'a mut ResourceHistory {
@@ -393,10 +396,11 @@ fn is_failure(result: &OperationResult) -> bool {
 pub(crate) fn record_of(result: &OperationResult, uname: &str, call_id: u64) -> OperationRecord {
     let order = &result.order;
     // A reload is recorded as a start with the new parameters, and a failed reload as a monitor.
-    let (task, operation_key) = match order.task.as_str() {
-        "reload" | "reload-agent" => {
-            let task = if is_failure(result) { "monitor" } else { "start" };
-            (task.to_owned(), format!("{}_{task}_0", order.resource))
+    let (task, operation_key) = match &order.task {
+        Task::Reload | Task::ReloadAgent => {
+            let task = if is_failure(result) { Task::Monitor } else { Task::Start };
+            let key = format!("{}_{task}_0", order.resource);
+            (task, key)
         }
         _ => (order.task.clone(), order.operation_key.clone()),
     };
@@ -448,31 +452,31 @@ fn forget_watches(history: &mut ResourceHistory) {
 /// Records a failed stop as successful, after a monitor has found the resource stopped. Otherwise, with fencing off, the resource
 /// would stay blocked.
 fn take_as_stopped(history: &mut ResourceHistory, resource: &str) {
-    let last = history.operations.get_mut(&record_id(resource, "stop", 0));
-    if let Some(stop) = last.filter(|last| last.task == "stop") {
+    let last = history.operations.get_mut(&record_id(resource, &Task::Stop, 0));
+    if let Some(stop) = last.filter(|last| last.task == Task::Stop) {
         (stop.rc, stop.op_status) = (0, STATUS_DONE);
         stop.exit_reason.clear();
     }
 }
 
 fn tidy_after_success(history: &mut ResourceHistory, order: &Execute) {
-    match order.task.as_str() {
-        "stop" => {
+    match &order.task {
+        Task::Stop => {
             // Earlier migrations to or from this host are over. If kept, their records would be taken for those of the next one.
-            forget_migration(history, "migrate_to");
-            forget_migration(history, "migrate_from");
+            forget_migration(history, &Task::MigrateTo);
+            forget_migration(history, &Task::MigrateFrom);
         }
-        "start" => history.operations.retain(|_, record| !record.task.starts_with("migrate_")),
+        Task::Start => history.operations.retain(|_, record| !record.task.belongs_to_migration()),
         // The other half of an earlier migration does not apply to this one.
-        "migrate_to" => forget_migration(history, "migrate_from"),
-        "migrate_from" => forget_migration(history, "migrate_to"),
+        Task::MigrateTo => forget_migration(history, &Task::MigrateFrom),
+        Task::MigrateFrom => forget_migration(history, &Task::MigrateTo),
         _ => {}
     }
 }
 
 /// Removes the record of one half of a migration, unless it is the failure record.
-fn forget_migration(history: &mut ResourceHistory, task: &str) {
-    history.operations.retain(|id, record| record.task != task || id.ends_with("_last_failure_0"));
+fn forget_migration(history: &mut ResourceHistory, task: &Task) {
+    history.operations.retain(|id, record| record.task != *task || id.ends_with("_last_failure_0"));
 }
 
 /// Drops the source's `migrate_to` record after the resource was started anywhere, or stopped on the target (`stopped_on`), if a
@@ -480,12 +484,14 @@ fn forget_migration(history: &mut ResourceHistory, task: &str) {
 pub fn forget_departure(status: &mut HostStatus, resource: &str, stopped_on: Option<&str>) {
     let Some(history) = status.resources.get(resource) else { return };
     let last = history.operations.get(&format!("{resource}_last_0"));
-    let Some(found) = last.filter(|last| last.task == "monitor" && last.rc == RC_NOT_RUNNING) else { return };
+    let Some(found) = last.filter(|last| last.task == Task::Monitor && last.rc == RC_NOT_RUNNING) else {
+        return;
+    };
     let found = found.call_id;
     let is_over = |record: &OperationRecord| {
         let went_there =
             record.migration.as_ref().is_some_and(|(_, to)| stopped_on.is_none_or(|host| to == host));
-        record.task == "migrate_to" && went_there && record.call_id < found
+        record.task == Task::MigrateTo && went_there && record.call_id < found
     };
     if history.operations.values().any(is_over)
         && let Some(history) = status.resources.get_mut(resource)

@@ -9,6 +9,7 @@
 //! arrived: it destroys it and boots the VM. `monitor` reports the source's copy as running, an incomplete copy as stopped, and a
 //! complete one that arrived and was not resumed as failed.
 
+use hafen_task::Task;
 use serde::{Deserialize, Serialize};
 
 use crate::message::OperationResult;
@@ -76,6 +77,24 @@ impl Step {
         Self::ALL.into_iter().find(|step| step.action() == action)
     }
 
+    /// The task of an order for this step.
+    #[must_use]
+    pub fn task(self) -> Task {
+        match self {
+            Self::Abort => Task::MigrateAbort,
+            Self::Inspect => Task::MigrateInspect,
+            Self::Release => Task::MigrateRelease,
+            Self::Discard => Task::MigrateDiscard,
+            Self::Resume => Task::MigrateResume,
+        }
+    }
+
+    /// Returns the step that an order with this task carries out.
+    #[must_use]
+    pub fn of(task: &Task) -> Option<Self> {
+        Self::ALL.into_iter().find(|step| step.task() == *task)
+    }
+
     /// Whether the step runs on the target.
     #[must_use]
     pub fn is_on_target(self) -> bool {
@@ -103,5 +122,17 @@ impl Found {
         [Self::Running, Self::Absent, Self::Held, Self::Left]
             .into_iter()
             .find(|found| *found as i32 == status)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_has_the_task_that_its_agent_expects() {
+        for step in Step::ALL {
+            assert_eq!(step.task().as_str(), step.action());
+        }
     }
 }

@@ -2,6 +2,7 @@
 //! that can bring up a copy needs an [`Act`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
 use hafen_ownership::{Act, Operation};
+use hafen_task::Task;
 
 use crate::handover::Step;
 use crate::message::Execute;
@@ -19,13 +20,15 @@ impl Operation for Execute {
     }
 
     fn act(&self) -> Option<Act> {
-        match (self.task.as_str(), Step::named(&self.task)) {
-            ("start", _) => Some(Act::Start),
-            ("promote", _) => Some(Act::Promote),
-            ("migrate_to", _) => Some(Act::Send),
-            ("migrate_from", _) => Some(Act::Receive),
+        match (&self.task, Step::of(&self.task)) {
+            (Task::Start, _) => Some(Act::Start),
+            (Task::Promote, _) => Some(Act::Promote),
+            (Task::MigrateTo, _) => Some(Act::Send),
+            (Task::MigrateFrom, _) => Some(Act::Receive),
             (_, Some(Step::Resume)) => Some(Act::Resume),
-            ("stop" | "demote" | "monitor", _) | (_, Some(_)) if self.interval_ms == 0 => Some(Act::Check),
+            (Task::Stop | Task::Demote | Task::Monitor, _) | (_, Some(_)) if self.interval_ms == 0 => {
+                Some(Act::Check)
+            }
             _ => None,
         }
     }

@@ -370,7 +370,7 @@ fn step(
                 "stop" | "demote" | "migrate_to" => PartKind::Stop,
                 _ => PartKind::Other,
             };
-            let took = seen.get(&(resource.id.clone(), task.clone())).copied().filter(|_| !worst);
+            let took = seen.get(&(resource.id.clone(), task.to_string())).copied().filter(|_| !worst);
             vec![Part {
                 kind,
                 what: format!("{task} of {}", resource.id),
@@ -398,7 +398,7 @@ fn longest_chains(plan: &Plan, begin: &Path, step: impl Fn(&Action) -> Vec<Part>
         };
         chains.insert(action.id, (until_ms.saturating_add(own.total_ms), previous, own.parts));
     }
-    let wanted = plan.actions.iter().filter(|action| matches!(action.task(), "start" | "promote"));
+    let wanted = plan.actions.iter().filter(|action| matches!(action.task().as_str(), "start" | "promote"));
     let mut paths = BTreeMap::new();
     for action in wanted {
         let mut steps: Vec<&[Part]> = Vec::new();

@@ -98,7 +98,7 @@ fn check_starts(plan: &Plan, problems: &mut Vec<Problem>) {
     let mut stops: BTreeMap<*const ResourceRef, Vec<u32>> = BTreeMap::new();
     for action in &plan.actions {
         if let ActionKind::Resource { resource, task, .. } = &action.kind
-            && task == "stop"
+            && task.as_str() == "stop"
             && resource.long_id.is_none()
         {
             stops.entry(Arc::as_ptr(resource)).or_default().push(action.id);
@@ -106,7 +106,7 @@ fn check_starts(plan: &Plan, problems: &mut Vec<Problem>) {
     }
     for action in &plan.actions {
         let ActionKind::Resource { resource, task, operation_key, .. } = &action.kind else { continue };
-        if task != "start" || resource.long_id.is_some() {
+        if task.as_str() != "start" || resource.long_id.is_some() {
             continue;
         }
         for stop in stops.get(&Arc::as_ptr(resource)).into_iter().flatten() {

@@ -127,8 +127,12 @@ impl Player<'_> {
         };
         let Some(node) = &action.node else { return false };
         let name = self.name_of(resource);
-        let operation =
-            |interval_ms| Event::Operation { resource: name, task, host: &node.uname, interval_ms };
+        let operation = |interval_ms| Event::Operation {
+            resource: name,
+            task: task.as_str(),
+            host: &node.uname,
+            interval_ms,
+        };
         if matches!(task.as_str(), "delete" | "meta-data") {
             (self.tell)(operation(0));
             return false;
@@ -142,7 +146,7 @@ impl Player<'_> {
         };
         let meta = |name: &str| action.attributes.get(&format!("CRM_meta_{name}"));
         let mut outcome = Outcome {
-            task,
+            task: task.as_str(),
             interval_ms: *interval_ms,
             rc: *expected_rc,
             target_rc: *expected_rc,

@@ -79,7 +79,7 @@ async fn probe(agents: &Agents, order: &Execute, cancelled: oneshot::Receiver<()
     let invocation = Invocation {
         agent: operation.agent,
         resource: operation.resource,
-        task: operation.task,
+        task: operation.task.to_string(),
         parameters: operation.parameters,
         meta: operation.meta,
         timeout: Duration::from_millis(operation.timeout_ms),

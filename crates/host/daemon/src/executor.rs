@@ -13,6 +13,7 @@ use hafen_executor::client::{EventReceiver, RequestSender, connect};
 use hafen_executor::wire;
 use hafen_protocol::remote::BUNDLE_NODE;
 use hafen_sys::{CommandHooks, PidFd, Signal};
+use hafen_task::Task;
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
@@ -99,7 +100,7 @@ pub(crate) fn equip_operation(operation: &mut wire::Operation) {
         && let Ok(program) = std::env::current_exe()
     {
         crate::bundles::equip(&mut operation.parameters, node, &program);
-        if operation.task == "start"
+        if operation.task == Task::Start
             && let Err(error) =
                 hafen_setup::remote::container::limit_folder(&hafen_setup::Paths::default(), node)
         {
@@ -180,7 +181,7 @@ impl Task {
                     (connection == self.connection).then_some(request)
                 }
                 // The ping: a request that has no effect, and that executors of all releases answer.
-                _ = pings.tick() => Some(wire::Request::CancelRecurring { resource: String::new(), task: String::new(), interval_ms: 0 }),
+                _ = pings.tick() => Some(wire::Request::CancelRecurring { resource: String::new(), task: "".into(), interval_ms: 0 }),
                 event = receiver.receive() => {
                     self.silence.store(0, Ordering::Relaxed);
                     match event.map(|event| session.read(event)) {

@@ -217,7 +217,7 @@ mod tests {
         let operation = Operation {
             resource: "vm1".to_owned(),
             agent: "ocf:test:x".parse().expect("a name"),
-            task: "start".to_owned(),
+            task: "start".into(),
             interval_ms: 0,
             timeout_ms: 1000,
             start_delay_ms: 0,

@@ -12,6 +12,7 @@ use hafen_agent_runner::{
     Agents, FenceInvocation, Invocation, NotStarted, OcfExitCode, OpStatus, RunningAgent, metadata_of,
 };
 use hafen_sys::{ProcessIdentity, become_subreaper, boot_id, reap_child};
+use hafen_task::Task;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -100,7 +101,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
 
 fn log_recovered(recovered: &[OperationKey]) {
     for OperationKey { resource, task, interval_ms } in recovered {
-        warn!(resource, task, interval_ms, "a lost executor left this operation under way");
+        warn!(resource, task = task.as_str(), interval_ms, "a lost executor left this operation under way");
     }
 }
 
@@ -326,7 +327,7 @@ impl Shell {
     }
 
     fn check_or_run(&mut self, run: u64, call_id: u64, operation: Operation) {
-        if operation.task == "monitor"
+        if operation.task == Task::Monitor
             && operation.interval_ms > 0
             && let Some(check) = (self.quick_check)(&operation)
         {
@@ -344,7 +345,7 @@ impl Shell {
         let may_run_unrecorded = operation.may_run_unrecorded();
         let Operation { resource, agent, task, timeout_ms, parameters, meta, .. } = operation;
         let timeout = Duration::from_millis(timeout_ms);
-        let invocation = Invocation { agent, resource, task, parameters, meta, timeout };
+        let invocation = Invocation { agent, resource, task: task.to_string(), parameters, meta, timeout };
         let agents = self.agents.clone();
         self.start(run, call_id, may_run_unrecorded, |announce| agents.start(&invocation, announce));
     }

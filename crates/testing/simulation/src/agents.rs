@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
+use hafen_task::Task;
 
 use crate::dice::{Bounds, Dice, bounds};
 
@@ -107,7 +108,7 @@ pub struct Agents {
 impl Agents {
     /// Draws the course of an operation.
     pub fn begin(order: &Execute, conduct: &Conduct, dice: &mut Dice) -> Course {
-        let migration = matches!(order.task.as_str(), "migrate_to" | "migrate_from");
+        let migration = matches!(order.task, Task::MigrateTo | Task::MigrateFrom);
         let honest_ms = dice.within(if migration { MIGRATION_MS } else { OPERATION_MS });
         let ends_after_ms = honest_ms.min(order.timeout_ms.max(1));
         let holds_after_ms = Some(dice.within(bounds(0, ends_after_ms)));
@@ -120,24 +121,28 @@ impl Agents {
         };
         let honest = Course { holds_after_ms, ends_after_ms, answer: Answer::Truth };
         let lie = Course { holds_after_ms: None, ends_after_ms, answer: Answer::Good };
-        let (hangs, failing, lying) = match order.task.as_str() {
-            "start" => (conduct.start_hangs, conduct.start_fails, conduct.start_lies),
-            "stop" => (conduct.stop_hangs, conduct.stop_fails, conduct.stop_lies),
-            "monitor" if order.interval_ms == 0 && conduct.probe_fails > 0 => (0, conduct.probe_fails, 0),
-            "promote" | "demote" => (0, conduct.role_change_fails, 0),
-            "monitor" => (conduct.monitor_hangs, conduct.monitor_fails, conduct.monitor_lies),
-            "migrate_to" => (conduct.migrate_hangs, conduct.migrate_fails, 0),
+        let (hangs, failing, lying) = match &order.task {
+            Task::Start => (conduct.start_hangs, conduct.start_fails, conduct.start_lies),
+            Task::Stop => (conduct.stop_hangs, conduct.stop_fails, conduct.stop_lies),
+            Task::Monitor if order.interval_ms == 0 && conduct.probe_fails > 0 => (0, conduct.probe_fails, 0),
+            Task::Promote | Task::Demote => (0, conduct.role_change_fails, 0),
+            Task::Monitor => (conduct.monitor_hangs, conduct.monitor_fails, conduct.monitor_lies),
+            Task::MigrateTo => (conduct.migrate_hangs, conduct.migrate_fails, 0),
             _ => (0, 0, 0),
         };
         if fails(hangs, dice) {
             return hang;
         }
         if fails(failing, dice) {
-            let holds_after_ms = holds_after_ms.filter(|_| half && order.task != "stop");
+            let holds_after_ms = holds_after_ms.filter(|_| half && order.task != Task::Stop);
             return Course { holds_after_ms, ends_after_ms, answer: Answer::Error };
         }
         if fails(lying, dice) {
-            return if order.task == "monitor" { Course { answer: Answer::Opposite, ..honest } } else { lie };
+            return if order.task == Task::Monitor {
+                Course { answer: Answer::Opposite, ..honest }
+            } else {
+                lie
+            };
         }
         honest
     }
@@ -145,14 +150,14 @@ impl Agents {
     /// Applies the effect of an operation. `reachable` holds the hosts that a migration from this host can reach.
     pub fn hold(&mut self, order: &Execute, now_ms: u64, reachable: &BTreeMap<String, HostId>) {
         let here = self.active.entry(order.host).or_default();
-        match order.task.as_str() {
-            "start" => self.run(order.host, &order.resource, now_ms),
-            "promote" if here.contains_key(&order.resource) => {
+        match &order.task {
+            Task::Start => self.run(order.host, &order.resource, now_ms),
+            Task::Promote if here.contains_key(&order.resource) => {
                 self.run(order.host, &promoted(&order.resource), now_ms)
             }
-            "demote" => drop(here.remove(&promoted(&order.resource))),
-            "stop" => drop(self.die(order.host, &order.resource)),
-            "migrate_to" => {
+            Task::Demote => drop(here.remove(&promoted(&order.resource))),
+            Task::Stop => drop(self.die(order.host, &order.resource)),
+            Task::MigrateTo => {
                 let target = migration_target(order).and_then(|name| reachable.get(name)).copied();
                 let Some(target) = target else { return };
                 if let Some(moved) = here.remove(&order.resource) {
@@ -173,12 +178,12 @@ impl Agents {
     /// instance.
     pub fn end(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
         let running = self.is_active(order.host, &order.resource);
-        let truth = match order.task.as_str() {
-            "monitor" if running && self.is_active(order.host, &promoted(&order.resource)) => RC_PROMOTED,
-            "monitor" if running => RC_OK,
-            "monitor" => RC_NOT_RUNNING,
-            "start" | "migrate_from" | "promote" if !running => RC_ERROR,
-            "stop" | "migrate_to" if running => RC_ERROR,
+        let truth = match &order.task {
+            Task::Monitor if running && self.is_active(order.host, &promoted(&order.resource)) => RC_PROMOTED,
+            Task::Monitor if running => RC_OK,
+            Task::Monitor => RC_NOT_RUNNING,
+            Task::Start | Task::MigrateFrom | Task::Promote if !running => RC_ERROR,
+            Task::Stop | Task::MigrateTo if running => RC_ERROR,
             _ => RC_OK,
         };
         let (rc, status) = match course.answer {
@@ -188,8 +193,8 @@ impl Agents {
             Answer::Error => (RC_ERROR, STATUS_DONE),
             Answer::Timeout => (RC_ERROR, STATUS_TIMEOUT),
         };
-        let probe = order.task == "monitor" && order.interval_ms == 0;
-        let stopped = order.task == "stop" && rc == RC_OK;
+        let probe = order.task == Task::Monitor && order.interval_ms == 0;
+        let stopped = order.task == Task::Stop && rc == RC_OK;
         let denied = (probe && rc == RC_NOT_RUNNING) || (stopped && status == STATUS_DONE);
         for name in [&order.resource, &promoted(&order.resource)] {
             if let Some(instance) = self.active.entry(order.host).or_default().get_mut(name) {

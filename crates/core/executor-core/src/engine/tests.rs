@@ -14,7 +14,7 @@ fn operation(resource: &str, task: &str, interval_ms: u64, key: &str) -> Operati
     Operation {
         resource: resource.to_owned(),
         agent: AgentName::new("ocf", Some("test"), "x").expect("a name"),
-        task: task.to_owned(),
+        task: task.into(),
         interval_ms,
         timeout_ms: 20_000,
         start_delay_ms: 0,
@@ -201,7 +201,7 @@ fn a_monitor_recurs_and_tells_changes_only() {
 fn a_cancelled_monitor_is_told_to_nobody() {
     let mut bench = Bench::new();
     bench.execute(0, operation("a", "monitor", 1000, ""));
-    let key = OperationKey { resource: "a".to_owned(), task: "monitor".to_owned(), interval_ms: 1000 };
+    let key = OperationKey { resource: "a".to_owned(), task: "monitor".into(), interval_ms: 1000 };
     let OperationKey { resource, task, interval_ms } = key.clone();
     let cancel = Request::CancelRecurring { resource, task, interval_ms };
     bench.handle(at(1), Input::Request(cancel.clone()));
@@ -416,7 +416,7 @@ fn what_runs_is_stopped_as_it_was_started() {
     ] {
         let mut bench = Bench::new();
         for one in before {
-            let name = one.task.clone();
+            let name = one.task.to_string();
             bench.execute(0, one);
             bench.end(1, &format!("a {name}"), end(0));
         }

@@ -160,7 +160,7 @@ fn clones_are_notified_although_the_plan_is_aborted() {
     assert!(!driver.is_finished());
     let commands = drain(&mut driver);
     let [Command::Execute(notify)] = commands.as_slice() else { panic!("{commands:?}") };
-    assert_eq!(notify.task, "notify");
+    assert_eq!(notify.task.as_str(), "notify");
     assert_eq!(driver.operation_ended(&key(3, 0), 0, 0), Matched::AsPlanned);
     assert!(drain(&mut driver).is_empty() && driver.is_finished());
     assert_eq!(driver.summary().not_begun, 2);
@@ -326,7 +326,7 @@ fn the_controllers_own_actions_become_orders() {
     let commands = drain(&mut driver);
     assert_eq!(commands.len(), 4);
     assert!(
-        matches!(&commands[0], Command::Forget { operation: Some((task, 10_000)), .. } if task == "monitor")
+        matches!(&commands[0], Command::Forget { operation: Some((task, 10_000)), .. } if task.as_str() == "monitor")
     );
     assert!(matches!(&commands[1], Command::Forget { operation: None, resource, .. } if resource == "a_b"));
     assert!(matches!(&commands[2], Command::ClearFailcount { host: HostId(2), .. }));

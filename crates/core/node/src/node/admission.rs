@@ -17,6 +17,7 @@ use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
+use hafen_task::Task;
 
 use super::Node;
 use super::replicated::InOrder;
@@ -109,7 +110,7 @@ impl Node {
     pub(super) fn record_evidence(&mut self, in_order: InOrder, host: HostId, result: &OperationResult) {
         let order = &result.order;
         let is_found = order.act() == Some(Act::Check)
-            && order.task == "monitor"
+            && order.task == Task::Monitor
             && result.rc != history::RC_NOT_RUNNING;
         let uuid = result.identity.clone().or_else(|| is_found.then(|| self.replica.identity_for(order))?);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
@@ -170,7 +171,7 @@ impl Node {
         if !matches!(order.act(), Some(Act::Start | Act::Promote)) {
             return;
         }
-        let plans = |wanted: &dyn Fn(&str, &str) -> bool| {
+        let plans = |wanted: &dyn Fn(&str, &Task) -> bool| {
             plan.actions.iter().any(|action| {
                 matches!(&action.kind, ActionKind::Resource { resource, task, .. } if wanted(&resource.id, task))
             })
@@ -178,10 +179,10 @@ impl Node {
         let is_same = |id: &str| id == order.resource || id.split(':').next() == Some(&order.resource);
         let remotes = &self.replica.properties().remotes;
         if !self.may_hand_over() {
-            let restarts = plans(&|id, task| is_same(id) && matches!(task, "stop" | "demote"));
+            let restarts = plans(&|id, task| is_same(id) && matches!(task, Task::Stop | Task::Demote));
             if restarts { Waiver::Restart } else { Waiver::NoQuorum }.write(order);
         } else if !remotes.is_empty()
-            && plans(&|id, task| task == "start" && remotes.contains_key(id) && self.is_doubted(id))
+            && plans(&|id, task| *task == Task::Start && remotes.contains_key(id) && self.is_doubted(id))
         {
             Waiver::BeforeConnection.write(order);
         } else if self.lost_hosts_are_known() {
@@ -207,7 +208,7 @@ impl Node {
         let (order, why) = (&refused.operation, self.refusal_reason(refused));
         let before = self.admission.refused.insert(order.resource.clone(), order.clone());
         // Without fencing, the VM of a broken migration may have been started elsewhere meanwhile. Its resume then has to wait.
-        let may_wait = Step::named(&order.task).is_some() && !self.fencing_enabled();
+        let may_wait = Step::of(&order.task).is_some() && !self.fencing_enabled();
         let is_plan_wrong =
             !may_wait && refused.obstacles.iter().any(|obstacle| self.plan_knew_of(order, obstacle));
         if is_plan_wrong || before.is_none() {
@@ -261,7 +262,7 @@ impl Node {
             remote.link.clone().write(&mut probe);
         }
         self.admission.probed_at.insert(key, now_ms);
-        self.order_outside_plan(probe, "monitor", history::RC_NOT_RUNNING);
+        self.order_outside_plan(probe, &Task::Monitor, history::RC_NOT_RUNNING);
     }
 
     fn refusal_reason(&self, refused: &Refused) -> String {
@@ -322,7 +323,7 @@ impl Node {
         let unconfirmed = sites.filter(|site| {
             let mut records =
                 site.status.resources.get(resource).into_iter().flat_map(|one| one.operations.values());
-            !records.any(|record| record.rc == history::RC_NOT_RUNNING || record.task != "monitor")
+            !records.any(|record| record.rc == history::RC_NOT_RUNNING || record.task != Task::Monitor)
         });
         unconfirmed.map(|site| site.name).collect()
     }
@@ -338,9 +339,10 @@ impl Node {
             status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
         let is_healthy =
             status.claims.may_run(&stop.resource) && !has_failed && self.drain_age_ms(stop.host).is_none();
-        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if task == "start" && resource.id == stop.resource);
-        let is_move =
-            stop.task == "stop" && self.quorate() && plan.actions.iter().any(|action| starts(&action.kind));
+        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if *task == Task::Start && resource.id == stop.resource);
+        let is_move = stop.task == Task::Stop
+            && self.quorate()
+            && plan.actions.iter().any(|action| starts(&action.kind));
         let is_checked = self.fencing_enabled() && self.replica.runs_once(&stop.resource);
         (is_move && is_healthy && is_checked).then(|| {
             format!("{} stays, since it could not start again until hafen runs on {away}", stop.resource)

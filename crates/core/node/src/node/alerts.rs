@@ -11,6 +11,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceResult, FenceStart, OperationResult};
 use hafen_scheduler::{execution_status, exit_status, rule_holds_at};
+use hafen_task::Task;
 
 use super::Node;
 use crate::api::{AlertCall, Output};
@@ -132,7 +133,7 @@ impl Node {
         let order = &result.order;
         let expected =
             order.transition_key.split(':').nth(2).and_then(|rc| rc.parse::<i32>().ok()).unwrap_or(0);
-        if order.task == "monitor" && order.interval_ms == 0 && result.rc == expected {
+        if order.task == Task::Monitor && order.interval_ms == 0 && result.rc == expected {
             return;
         }
         let described = match result.op_status {
@@ -142,7 +143,7 @@ impl Node {
         let facts = vec![
             ("node", order.place.clone().unwrap_or_else(|| self.replica.uname(order.host))),
             ("rsc", order.resource.clone()),
-            ("task", order.task.clone()),
+            ("task", order.task.to_string()),
             ("interval", order.interval_ms.to_string()),
             ("target_rc", expected.to_string()),
             ("status", result.op_status.to_string()),

@@ -9,6 +9,7 @@ use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Change, Execute, Message, OperationResult, Operator};
 use hafen_protocol::remote::executor_name;
 use hafen_protocol::{HostId, Incarnation, MemberId};
+use hafen_task::Task;
 
 use super::Node;
 use super::fence::OperatorFencing;
@@ -261,18 +262,18 @@ impl Node {
             self.remember();
             self.outputs.push_back(Output::AcknowledgeResults { through: result.sequence });
         }
-        if from == self.me() && Step::named(&result.order.task).is_none() {
+        if from == self.me() && Step::of(&result.order.task).is_none() {
             self.alert_operation(result);
         }
         let Some(consequence) = consequence else { return };
         let order = &result.order;
-        if matches!(order.task.as_str(), "start" | "stop") && (result.rc, result.op_status) == (0, 0) {
-            let stopped_on = (order.task == "stop").then_some(uname.as_str());
+        if matches!(order.task, Task::Start | Task::Stop) && (result.rc, result.op_status) == (0, 0) {
+            let stopped_on = (order.task == Task::Stop).then_some(uname.as_str());
             for record in self.replica.change(in_order).hosts.values_mut() {
                 history::forget_departure(&mut record.status, &order.resource, stopped_on);
             }
         }
-        if order.task == "migrate_to" {
+        if order.task == Task::MigrateTo {
             self.replica.change(in_order).migration_ended(order);
             self.local.mark_dirty();
             self.note_late_arrival(in_order, result);
@@ -311,7 +312,7 @@ impl Node {
         in_order: InOrder,
         host: HostId,
         resource: &str,
-        operation: Option<(String, u64)>,
+        operation: Option<(Task, u64)>,
         transition_key: Option<&str>,
         position: u64,
     ) {

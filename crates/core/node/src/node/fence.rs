@@ -13,7 +13,7 @@ use hafen_protocol::{HostId, Incarnation};
 use hafen_scheduler::FenceAction;
 
 use super::Node;
-use super::fencing_report::words_of;
+use super::fencing_report::{is_of_stop, words_of};
 use super::log::Cause;
 use super::plan::REPEAT_PAUSE_MAXIMUM_MS;
 use super::replicated::InOrder;
@@ -156,7 +156,7 @@ impl Node {
             Some(HostState::Unclean { .. }) if self.majority_is_here() => Some(FenceReason::Lost),
             Some(HostState::Unclean { .. }) => Some(FenceReason::Split),
             Some(HostState::Member) | None => {
-                let failure = self.failure_that_fences(target).filter(|failure| failure.task == "stop")?;
+                let failure = self.failure_that_fences(target).filter(is_of_stop)?;
                 Some(FenceReason::FailedStop(failure.resource.split(':').next()?.to_owned()))
             }
             Some(_) => None,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use hafen_api::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_devices};
 use hafen_protocol::HostId;
 use hafen_scheduler::date::Fields;
+use hafen_task::Task;
 
 use super::Node;
 use super::advice::AdviceList;
@@ -73,7 +74,7 @@ impl Node {
     pub(super) fn failure_that_fences(&self, host: HostId) -> Option<FailedOperation> {
         let name = self.replica.uname(host);
         let its = self.failed_operations().into_iter().filter(|failure| failure.host == name);
-        its.max_by_key(|failure| (failure.task == "stop", failure.at))
+        its.max_by_key(|failure| (is_of_stop(failure), failure.at))
     }
 
     /// Returns the failed attempts to fence a host since the last success, newest first.
@@ -162,6 +163,10 @@ impl Node {
         record.is_some_and(|record| !matches!(record.state, HostState::Member | HostState::Joining))
             || self.replica.remote_name(host).is_some_and(|name| self.is_doubted(name))
     }
+}
+
+pub(super) fn is_of_stop(failure: &FailedOperation) -> bool {
+    Task::from(failure.task.as_str()) == Task::Stop
 }
 
 /// Describes a failed operation as the reason for a fencing.

@@ -13,6 +13,7 @@ use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, Effect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
+use hafen_task::Task;
 
 use super::Node;
 use super::log::Cause;
@@ -44,7 +45,7 @@ fn target_name(broken: &BrokenMigration) -> &str {
 /// Returns the host to which a plan migrates a resource.
 pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
     let leaves = plan.actions.iter().find(|action| {
-        matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == "migrate_to" && resource.id == wanted)
+        matches!(&action.kind, ActionKind::Resource { resource, task, .. } if *task == Task::MigrateTo && resource.id == wanted)
     })?;
     leaves.migration_target()
 }
@@ -66,7 +67,7 @@ impl Node {
         let order = &result.order;
         self.local.mark_dirty();
         let event = self.log_result(result, &self.replica.uname(order.host));
-        if order.task == "migrate_to" {
+        if order.task == Task::MigrateTo {
             self.replica.change(in_order).migration_ended(order);
             self.planner.operation_ended(result);
         }
@@ -134,7 +135,7 @@ impl Node {
                 self.planner.handover_pauses.insert(key, due_ms);
                 continue;
             }
-            self.order_step(host, step.action(), order);
+            self.order_step(host, &step.task(), order);
         }
         // Finish completed transfers here. The next plan may come late, or want the VM elsewhere, and would then restart it.
         let current = self.planner.driver.as_ref().filter(|driver| driver.aborted().is_none());
@@ -143,11 +144,11 @@ impl Node {
         }
         let mut waiting = self.replica.handed_over();
         waiting.retain(|(_, order)| {
-            current.is_none_or(|driver| !driver.has_open("migrate_from", &order.resource))
+            current.is_none_or(|driver| !driver.has_open(&Task::MigrateFrom, &order.resource))
         });
         for (target, order) in waiting {
             if [order.host, target].iter().all(|&host| self.is_ready_for(host, &order.resource)) {
-                self.order_step(target, "migrate_from", order);
+                self.order_step(target, &Task::MigrateFrom, order);
             }
         }
     }
@@ -156,7 +157,7 @@ impl Node {
     /// a restart.
     pub(super) fn end_unplanned_migration(&mut self, result: &OperationResult) {
         let order = &result.order;
-        let has_arrived = order.task == "migrate_from" && (result.rc, result.op_status) == (0, 0);
+        let has_arrived = order.task == Task::MigrateFrom && (result.rc, result.op_status) == (0, 0);
         if has_arrived
             && is_kept_by(order.provider.as_deref(), &order.agent)
             && self.is_coordinator()
@@ -164,13 +165,13 @@ impl Node {
                 order.meta.get("migrate_source").and_then(|name| self.replica.host_by_name(name))
             && self.is_ready_for(source, &order.resource)
         {
-            self.order_step(source, "stop", Execute { meta: BTreeMap::new(), ..order.clone() });
+            self.order_step(source, &Task::Stop, Execute { meta: BTreeMap::new(), ..order.clone() });
         }
     }
 
     /// Orders an action outside of any plan, with the parameters of a migration.
-    fn order_step(&mut self, host: HostId, task: &str, migration: Execute) {
-        let mut order = Execute { host, task: task.to_owned(), ..migration };
+    fn order_step(&mut self, host: HostId, task: &Task, migration: Execute) {
+        let mut order = Execute { host, task: task.clone(), ..migration };
         order.meta.retain(|name, _| name.starts_with("migrate_"));
         // No plan paces these orders, so a refused one would be sent again at once.
         if self.check_before_sending(&order).is_none() {
@@ -179,11 +180,11 @@ impl Node {
     }
 
     /// Orders an action that belongs to no plan, with the host and the parameters of `like`.
-    pub(super) fn order_outside_plan(&mut self, like: Execute, task: &str, expected_rc: i32) {
+    pub(super) fn order_outside_plan(&mut self, like: Execute, task: &Task, expected_rc: i32) {
         self.planner.step_number += 1;
         let (number, transition) = (FIRST_STEP_NUMBER + self.planner.step_number, self.planner.transition);
         let mut order = Execute {
-            task: task.to_owned(),
+            task: task.clone(),
             timeout_ms: u64::from(Step::TIMEOUT_SECONDS) * 1000,
             operation_key: format!("{}_{task}_0", like.resource),
             transition_key: format!("{number}:{transition}:{expected_rc}:{}", self.settings.transition_uuid),
@@ -269,7 +270,7 @@ impl Node {
             FailedOperation {
                 resource: failure.order.resource.clone(),
                 host,
-                task: failure.order.task.clone(),
+                task: failure.order.task.to_string(),
                 interval_ms: 0,
                 rc: failure.rc,
                 op_status: failure.op_status,

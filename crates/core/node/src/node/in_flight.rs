@@ -10,14 +10,12 @@ use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::ActionKind;
+use hafen_task::Task;
 
 use super::Node;
 use crate::driver::{Driver, Others};
 use crate::history;
 use crate::status_xml::Absences;
-
-/// The task of an [`Operation`] that is a fencing.
-pub(super) const FENCING: &str = "fencing";
 
 /// An operation or a fencing in flight.
 #[derive(Debug)]
@@ -26,7 +24,8 @@ pub(super) struct Operation {
     pub(super) key: String,
     /// The resource, or the target of the fencing.
     pub(super) subject: String,
-    pub(super) task: String,
+    /// [`Task::Fence`] for a fencing.
+    pub(super) task: Task,
     /// The host that runs it.
     pub(super) host: HostId,
     /// The names of the hosts and remote nodes that it uses, with the target of a migration.
@@ -38,8 +37,8 @@ pub(super) struct Operation {
 impl Operation {
     /// Describes the operation, such as `stop of vm1 on host2`.
     pub(super) fn describe(&self) -> String {
-        match self.task.as_str() {
-            FENCING => format!("fencing of {}", self.subject),
+        match &self.task {
+            Task::Fence => format!("fencing of {}", self.subject),
             task => super::progress::operation(task, 0, &self.subject, &self.nodes[0]),
         }
     }
@@ -68,7 +67,7 @@ impl Node {
         found.extend(fencings.map(|start| Operation {
             key: start.id.clone(),
             subject: start.target_uname.clone(),
-            task: FENCING.to_owned(),
+            task: Task::Fence,
             host: start.by.host,
             nodes: vec![start.target_uname.clone()],
             target: None,
@@ -84,7 +83,7 @@ impl Node {
             task: order.task.clone(),
             host: order.host,
             nodes: order.place.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
-            target: order.meta.get("migrate_target").filter(|_| order.task == "migrate_to").cloned(),
+            target: order.meta.get("migrate_target").filter(|_| order.task == Task::MigrateTo).cloned(),
         }
     }
 
@@ -115,7 +114,7 @@ impl Node {
         let mut pins = Vec::new();
         for order in self.replica.awaited_orders(self.quorate()) {
             pins.extend(history::migration_of(order).map(|(_, target)| (&order.resource, target)));
-            if matches!(order.task.as_str(), "start" | "promote" | "migrate_from") {
+            if matches!(order.task, Task::Start | Task::Promote | Task::MigrateFrom) {
                 continue;
             }
             if let Some(record) = before.hosts.get_mut(&order.host) {
@@ -140,7 +139,7 @@ impl Node {
 /// Returns the slots that these operations use on their hosts.
 pub(super) fn load_of(operations: &[Operation]) -> Others {
     let mut others = Others::default();
-    for operation in operations.iter().filter(|one| one.task != FENCING) {
+    for operation in operations.iter().filter(|one| one.task != Task::Fence) {
         others.add(operation.host, &operation.task, &operation.subject);
         operation.target.iter().for_each(|target| others.add_arrival(target));
     }

@@ -11,6 +11,7 @@ use hafen_ownership::{Claim, Role};
 use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
 use hafen_scheduler::{Action, ActionKind, Plan};
+use hafen_task::Task;
 
 use super::Node;
 use super::graph::Graph;
@@ -27,7 +28,7 @@ impl Node {
     /// whatever they find. A shutdown that will be refused waits for all other actions, because the refusal would end the plan
     /// before they begin.
     pub(super) fn probe_before_leaving(&self, plan: &mut Plan) {
-        let shutdowns = plan.actions.iter().filter(|action| action.task() == "do_shutdown");
+        let shutdowns = plan.actions.iter().filter(|action| *action.task() == Task::Shutdown);
         let shutdowns: Vec<(u32, HostId)> = shutdowns
             .filter_map(|action| Some((action.id, self.replica.host_by_name(&action.node.as_ref()?.uname)?)))
             .collect();

@@ -10,6 +10,7 @@ use hafen_api::LEFT_RUNNING;
 use hafen_ownership::Admitted;
 use hafen_protocol::CopyOnChange;
 use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, OperationResult};
+use hafen_task::Task;
 use serde::{Deserialize, Serialize};
 
 use super::Node;
@@ -22,7 +23,7 @@ use crate::properties::watchdog_limit_ms;
 use crate::replica::{HostRecord, HostState, Replica, site_of};
 
 /// The executor's name for the resource, the task, and the interval in milliseconds.
-type RecurringKey = (String, String, u64);
+type RecurringKey = (String, Task, u64);
 
 /// The state that the daemon's next run in the same boot needs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -282,7 +283,7 @@ impl Node {
             self.local.runs.push_back(order);
             return;
         }
-        if matches!(order.task.as_str(), "stop" | "demote" | "promote" | "migrate_to") {
+        if matches!(order.task, Task::Stop | Task::Demote | Task::Promote | Task::MigrateTo) {
             self.cancel_recurring(&order.executor_name());
         }
         if order.interval_ms > 0 {
@@ -293,7 +294,7 @@ impl Node {
     }
 
     /// Cancels the recurring operations that a `Forget` removed from the history: one, or all of the resource.
-    pub(super) fn forget_here(&mut self, resource: &str, operation: Option<&(String, u64)>) {
+    pub(super) fn forget_here(&mut self, resource: &str, operation: Option<&(Task, u64)>) {
         match operation {
             Some((task, interval_ms)) => {
                 let key = (resource.to_string(), task.clone(), *interval_ms);
@@ -338,7 +339,7 @@ impl Node {
 
     /// Queues the result of a local operation for the bus.
     pub(super) fn operation_ended(&mut self, mut result: OperationResult) {
-        if result.order.is_of_connection() && result.order.task == "stop" {
+        if result.order.is_of_connection() && result.order.task == Task::Stop {
             // Nothing of a connection is left on its host, even if the agent was killed.
             (result.rc, result.op_status) = (0, 0);
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_api::Event;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, OperationResult};
+use hafen_task::Task;
 
 use super::Node;
 use crate::api::Output;
@@ -134,7 +135,7 @@ impl Node {
 
     pub(super) fn log_execute(&mut self, order: &Execute) {
         let plan = self.own_plan(&order.transition_key);
-        let waited = self.log.fenced.iter().filter(|_| plan.is_some() && order.task == "start");
+        let waited = self.log.fenced.iter().filter(|_| plan.is_some() && order.task == Task::Start);
         let causes = plan.into_iter().chain(waited.copied()).collect();
         let number = self.log_because(
             events::execute(order, order.place.as_ref().unwrap_or(&self.identity.uname)),
@@ -146,8 +147,12 @@ impl Node {
     pub(super) fn log_result(&mut self, result: &OperationResult, host: &str) -> u64 {
         let key = &result.order.transition_key;
         let began = self.log.begun.remove(key).or_else(|| self.own_plan(key));
-        let fencing =
-            self.log.to_recover.get(&result.order.resource).copied().filter(|_| result.order.task == "start");
+        let fencing = self
+            .log
+            .to_recover
+            .get(&result.order.resource)
+            .copied()
+            .filter(|_| result.order.task == Task::Start);
         self.log_because(events::result(result, host), began.into_iter().chain(fencing).collect())
     }
 

@@ -8,6 +8,7 @@ use hafen_cib::Cib;
 use hafen_protocol::handover;
 use hafen_protocol::message::{Change, Lineage, Message};
 use hafen_scheduler::Plan;
+use hafen_task::Task;
 
 use super::Node;
 use super::in_flight::{Operation, load_of};
@@ -98,20 +99,20 @@ impl Node {
             return None;
         }
         let hands_over = handover::is_kept_by(order.provider.as_deref(), &order.agent);
-        if hands_over && order.task.starts_with("migrate_") && !self.may_hand_over() {
+        if hands_over && order.task.belongs_to_migration() && !self.may_hand_over() {
             return Some(format!("{} is not handed over without quorum", order.resource));
         }
-        if self.is_alone() && order.task == "start" && order.class == "stonith" {
+        if self.is_alone() && order.task == Task::Start && order.class == "stonith" {
             return Some(format!("without the cluster's messaging {} would not be used", order.resource));
         }
-        let target = match order.task.as_str() {
-            "start" | "promote" => Some(order.host),
+        let target = match &order.task {
+            Task::Start | Task::Promote => Some(order.host),
             _ => self.replica.target_of(order),
         }?;
         let properties = self.replica.properties();
         // The scheduler recovers a failed instance to its old role, whatever the policy.
         let keeps_roles = matches!(properties.no_quorum_policy.as_deref(), Some("freeze" | "ignore"));
-        if order.task == "promote" && !keeps_roles {
+        if order.task == Task::Promote && !keeps_roles {
             return Some(format!("{} is not promoted without quorum", order.resource));
         }
         // A host that ran nothing has kept feeding its watchdog, so it would be reset only after the other hosts' wait has ended.
@@ -174,7 +175,7 @@ impl Node {
         #[cfg(feature = "mistakes")]
         self.sabotage_plan(&mut plan);
         if self.makes(Mistake::WaitForAll) && !operations.is_empty() {
-            plan.actions.retain(|action| action.task() == "stonith" && action.inputs.is_empty());
+            plan.actions.retain(|action| *action.task() == Task::Fence && action.inputs.is_empty());
             self.planner.has_held_back = true;
         }
         (cib, absences, plan)

@@ -2,9 +2,10 @@
 
 use hafen_api::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
 use hafen_scheduler::{Action, ActionKind, TransitionKey};
+use hafen_task::Task;
 
 use super::Node;
-use super::in_flight::{FENCING, Operation};
+use super::in_flight::Operation;
 use crate::driver::{Driver, WaitingFor};
 use crate::history;
 
@@ -18,7 +19,7 @@ impl Node {
                 report.under_way.extend(
                     self.earlier_operations()
                         .iter()
-                        .filter(|one| one.task != FENCING)
+                        .filter(|one| one.task != Task::Fence)
                         .map(Operation::describe),
                 );
                 report.under_way.truncate(UNDER_WAY_MAXIMUM);
@@ -63,7 +64,7 @@ impl Node {
             Some(FailedOperation {
                 resource: id.clone(),
                 host: host.to_owned(),
-                task: failure.task.clone(),
+                task: failure.task.to_string(),
                 interval_ms: failure.interval_ms,
                 rc: failure.rc,
                 op_status: failure.op_status,
@@ -109,7 +110,7 @@ fn fencing(target: &str, action: &str) -> String {
     format!("fencing of {target} ({action})")
 }
 
-pub(super) fn operation(task: &str, interval_ms: u64, resource: &str, host: &str) -> String {
-    let task = if task == "monitor" && interval_ms == 0 { "probe" } else { task };
+pub(super) fn operation(task: &Task, interval_ms: u64, resource: &str, host: &str) -> String {
+    let task = if *task == Task::Monitor && interval_ms == 0 { "probe" } else { task.as_str() };
     format!("{task} of {resource} on {host}")
 }

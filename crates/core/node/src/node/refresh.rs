@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use hafen_protocol::HostId;
 use hafen_scheduler::{Action, ActionKind, Plan};
+use hafen_task::Task;
 
 use super::Node;
 use crate::driver::probe_of;
@@ -32,7 +33,7 @@ impl Node {
             !self.planner.refreshing.iter().any(|(_, name)| name == id) && !histories.any(history::is_healthy)
         };
         let recovers = |action: &Action| match &action.kind {
-            ActionKind::Resource { resource, task, .. } => task == "start" && is_down(&resource.id),
+            ActionKind::Resource { resource, task, .. } => *task == Task::Start && is_down(&resource.id),
             _ => false,
         };
         if plan.actions.iter().any(recovers) {

@@ -1,6 +1,7 @@
 //! Corrupts plans and history, to test that the ownership ledger makes this harmless. Only built with the feature `mistakes`.
 
 use hafen_scheduler::{ActionKind, Plan};
+use hafen_task::Task;
 
 use super::Node;
 use super::replicated::InOrder;
@@ -37,7 +38,7 @@ impl Node {
             };
             let is_cloned = !self.replica.runs_once(&resource.id);
             (*task, *interval_ms) =
-                (if is_cloned && random(2) % 2 == 0 { "promote" } else { "start" }.to_owned(), 0);
+                (if is_cloned && random(2) % 2 == 0 { Task::Promote } else { Task::Start }, 0);
             plan.actions.push(added);
         }
         Some(())

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
 use hafen_scheduler::readable;
+use hafen_task::Task;
 
 use super::Node;
 use super::progress::words;
@@ -39,7 +40,7 @@ impl Node {
             let unit = dependencies.unit(&order.resource);
             // One instance of a clone blocks only its own host, unless a role changes.
             let holds_all =
-                !dependencies.has_instances(unit) || matches!(order.task.as_str(), "promote" | "demote");
+                !dependencies.has_instances(unit) || matches!(order.task, Task::Promote | Task::Demote);
             if busy.insert(unit, order).is_none() && holds_all {
                 for dependent in dependencies.dependents(unit) {
                     busy.entry(dependent).or_insert(order);

@@ -9,6 +9,7 @@ use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, BrokenMigration, Found, Step};
 use hafen_protocol::message::{Execute, OperationResult};
+use hafen_task::Task;
 
 use super::{HostRecord, Replica};
 use crate::history;
@@ -87,7 +88,7 @@ impl Replica {
 
     /// Records the resume of the source's copy when it is ordered, so that no later answer of the target counts.
     pub(crate) fn handover_ordered(&mut self, order: &Execute) {
-        if Step::named(&order.task) == Some(Step::Resume)
+        if Step::of(&order.task) == Some(Step::Resume)
             && let Some((_, broken)) = self.broken_by(order)
         {
             broken.next = Some(Step::Resume);
@@ -100,9 +101,10 @@ impl Replica {
         let order = Some(&result.order).filter(|order| order.place.is_none())?;
         let is_kept = handover::is_kept_by(order.provider.as_deref(), &order.agent);
         let has_failed = (result.rc, result.op_status) != (0, 0);
-        let breaks = is_kept && order.task == "migrate_to" && has_failed && self.runs_once(&order.resource);
+        let breaks =
+            is_kept && order.task == Task::MigrateTo && has_failed && self.runs_once(&order.resource);
         let status = &mut self.hosts.get_mut(&order.host)?.status;
-        if let Some(step) = Step::named(&order.task) {
+        if let Some(step) = Step::of(&order.task) {
             history::drop_pending(status, order);
             return Some(self.step_ended(step, result).unwrap_or(Progress::Open));
         }
@@ -121,7 +123,7 @@ impl Replica {
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
         }
-        if matches!(order.task.as_str(), "stop" | "migrate_to") || found_by(result) == Some(Found::Absent) {
+        if matches!(order.task, Task::Stop | Task::MigrateTo) || found_by(result) == Some(Found::Absent) {
             match &mut status.broken_migrations.get_mut(&order.resource)?.next {
                 None => drop(status.broken_migrations.remove(&order.resource)),
                 Some(Step::Resume) => {}

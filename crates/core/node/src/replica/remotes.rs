@@ -11,6 +11,7 @@ use hafen_ownership::Evidence;
 use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult};
 use hafen_protocol::remote::{Closed, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
+use hafen_task::Task;
 
 use super::{HostRecord, HostState, Replica};
 use crate::history;
@@ -154,7 +155,7 @@ impl Replica {
     /// the stops on the hosts.
     pub(crate) fn is_in_vain(&self, order: &Execute, has_quorum: bool) -> bool {
         let connection =
-            (!has_quorum && order.is_of_connection() && order.task == "stop").then_some(&order.resource);
+            (!has_quorum && order.is_of_connection() && order.task == Task::Stop).then_some(&order.resource);
         order.place.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
@@ -162,7 +163,7 @@ impl Replica {
     /// queue another one. The last would be overdue when quorum returns, and its healthy host would be fenced.
     pub(crate) fn is_under_way(&self, order: &Execute) -> bool {
         let is_same = |other: &Execute| other.place.is_none() && other.operation_key == order.operation_key;
-        order.task == "stop"
+        order.task == Task::Stop
             && order.is_of_connection()
             && self.hosts.get(&order.host).is_some_and(|record| record.status.orders().any(is_same))
     }
@@ -195,9 +196,9 @@ impl Replica {
     pub(crate) fn connection_ended(&mut self, host: HostId, result: &OperationResult) {
         let (order, name) = (&result.order, &result.order.resource);
         let Some(link) = Link::read(|name| order.meta.get(name).cloned()) else { return };
-        match (order.task.as_str(), result.rc, result.op_status) {
-            (task @ ("start" | "migrate_from"), 0, 0) => {
-                let last = self.take_remote(name, |other| other != host && task == "start");
+        match (&order.task, result.rc, result.op_status) {
+            (task @ (Task::Start | Task::MigrateFrom), 0, 0) => {
+                let last = self.take_remote(name, |other| other != host && *task == Task::Start);
                 let status = last.map(|last| history::inherited(last.status)).unwrap_or_default();
                 let remote =
                     RemoteStatus { link, unconfirmed: status.resources.keys().cloned().collect(), status };
@@ -205,7 +206,7 @@ impl Replica {
                     record.status.remotes.insert(name.clone(), remote);
                 }
             }
-            ("stop", ..) | ("monitor", history::RC_NOT_RUNNING, 0)
+            (Task::Stop, ..) | (Task::Monitor, history::RC_NOT_RUNNING, 0)
                 if order.interval_ms == 0 && self.last_session(name) == link.session =>
             {
                 let Some(last) = self.take_remote(name, |_| false) else { return };
@@ -284,7 +285,8 @@ impl Replica {
     pub(crate) fn release_remotes(&mut self, host: HostId) {
         let Some(record) = self.hosts.get_mut(&host) else { return };
         // A pending connection may have succeeded and started something, so the node must not count as empty.
-        for order in record.status.orders().filter(|order| order.is_of_connection() && order.task == "start")
+        for order in
+            record.status.orders().filter(|order| order.is_of_connection() && order.task == Task::Start)
         {
             self.closed.retain(|name, closed| *name != order.resource || matches!(closed, Closed::Lost(_)));
         }

@@ -6,6 +6,7 @@ use hafen_cib::xml::Shape;
 use hafen_cib::{Document, FEATURE_SET, NodeId};
 use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, OperationRecord, ResourceHistory};
+use hafen_task::Task;
 
 use super::ORIGIN;
 use crate::history;
@@ -47,7 +48,7 @@ pub(super) fn pending_of(
     uname: &str,
 ) -> BTreeMap<String, OperationRecord> {
     let id = |order: &Execute| history::record_id(resource, &order.task, order.interval_ms);
-    let recorded = history.pending.values().filter(|order| Step::named(&order.task).is_none());
+    let recorded = history.pending.values().filter(|order| Step::of(&order.task).is_none());
     recorded.map(|order| (id(order), pending_record(order, uname))).collect()
 }
 
@@ -60,10 +61,11 @@ pub(super) fn assumed_of(
     uname: &str,
 ) -> BTreeMap<String, OperationRecord> {
     let mut pending = pending_of(resource, history, uname);
-    pending.retain(|_, record| !matches!(record.task.as_str(), "stop" | "demote"));
+    pending.retain(|_, record| !matches!(record.task, Task::Stop | Task::Demote));
     let newest = history.operations.values().map(|record| record.call_id).max().unwrap_or(0);
-    let is_up =
-        |record: &&mut OperationRecord| matches!(record.task.as_str(), "start" | "migrate_from" | "promote");
+    let is_up = |record: &&mut OperationRecord| {
+        matches!(record.task, Task::Start | Task::MigrateFrom | Task::Promote)
+    };
     for record in pending.values_mut().filter(is_up) {
         (record.rc, record.op_status, record.call_id) = (0, 0, newest + 1);
     }
@@ -80,7 +82,7 @@ pub(super) fn write_as_started(
 ) {
     let record = OperationRecord {
         operation_key: format!("{}_start_0", order.resource),
-        task: "start".to_owned(),
+        task: Task::Start,
         call_id: 1,
         rc: 0,
         op_status: 0,
@@ -126,7 +128,7 @@ pub(super) fn write(
     let values = [
         id,
         &record.operation_key,
-        &record.task,
+        record.task.as_str(),
         ORIGIN,
         FEATURE_SET,
         transition_key,

@@ -206,7 +206,7 @@ fn what_runs_on_a_host_that_is_left_alone_starts_nowhere_else() {
             write(&mut cib, [lost, here]);
             let plan = hafen_scheduler::schedule(&cib, 1_687_308_400);
             let started = plan.actions.iter().any(|action| action.operation_key() == "dummy_start_0");
-            let fenced = plan.actions.iter().any(|action| action.task() == "stonith");
+            let fenced = plan.actions.iter().any(|action| action.task().as_str() == "stonith");
             assert_eq!(started && !fenced, starts, "fencing {fencing}, {host_state:?}: {plan:?}");
         }
     }

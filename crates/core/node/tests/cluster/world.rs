@@ -463,7 +463,7 @@ impl World {
                 }
                 Output::Event(event) => self.events.push(*event),
                 Output::Cancel { resource, task, interval_ms } => {
-                    self.agents.cancelled(host, resource, task, interval_ms);
+                    self.agents.cancelled(host, resource, task.to_string(), interval_ms);
                 }
                 Output::AcknowledgeResults { .. }
                 | Output::Copies(_)

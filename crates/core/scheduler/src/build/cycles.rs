@@ -19,7 +19,7 @@ pub(crate) fn migrations_on_cycles(plan: &Plan) -> Vec<String> {
         }
         reached.contains(&migration.id)
     };
-    let migrations = plan.actions.iter().filter(|action| action.task() == "migrate_to");
+    let migrations = plan.actions.iter().filter(|action| action.task().as_str() == "migrate_to");
     migrations.filter(is_on_cycle).filter_map(resource_of).map(str::to_owned).collect()
 }
 
@@ -70,11 +70,11 @@ pub(crate) fn break_cycles(actions: &mut [Action], warnings: &mut Vec<String>) {
 /// Whether `then` is a stop that waits for a probe on a remote node. Such a probe waits for the connection, the connection waits
 /// for fencings, and those may wait for this stop.
 fn is_stop_after_remote_probe(then: &Action, first: &Action) -> bool {
-    is_stop(then) && first.router.is_some() && first.task() == "monitor"
+    is_stop(then) && first.router.is_some() && first.task().as_str() == "monitor"
 }
 
 fn is_start(action: &Action) -> bool {
-    matches!(action.task(), "start" | "running" | "promote" | "promoted")
+    matches!(action.task().as_str(), "start" | "running" | "promote" | "promoted")
 }
 
 /// Returns the ID of an action's resource or instance.
@@ -92,9 +92,11 @@ fn resource_of(action: &Action) -> Option<&str> {
 /// from running twice. The others come from constraints.
 fn is_inner(then: &Action, first: &Action) -> bool {
     let opens = matches!(first.kind, ActionKind::Pseudo { .. })
-        && matches!(first.task(), "start" | "stop" | "promote" | "demote");
-    let closes =
-        matches!(then.task(), "running" | "stopped" | "promoted" | "demoted" | "notify" | "notified");
+        && matches!(first.task().as_str(), "start" | "stop" | "promote" | "demote");
+    let closes = matches!(
+        then.task().as_str(),
+        "running" | "stopped" | "promoted" | "demoted" | "notify" | "notified"
+    );
     let node = then.router.as_ref().and(then.node.as_ref()).map(|node| node.uname.as_str());
     opens
         || closes
@@ -116,9 +118,9 @@ fn weakest_link(actions: &[Action], done: &BTreeSet<u32>) -> Option<(usize, usiz
         let (then, first) = (&actions[at], &actions[input]);
         (
             !is_stop_after_remote_probe(then, first),
-            first.task() == "stonith",
+            first.task().as_str() == "stonith",
             is_inner(then, first),
-            !((is_stop(then) || then.task() == "migrate_to") && is_start(first)),
+            !((is_stop(then) || then.task().as_str() == "migrate_to") && is_start(first)),
             is_start(then) && !is_start(first),
             at,
         )

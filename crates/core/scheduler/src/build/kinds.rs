@@ -39,11 +39,11 @@ impl Cluster<'_> {
     pub(crate) fn kind_of(&self, action: ActionId, shared: &mut Shared) -> ActionKind {
         let known = self.act(action);
         let task = known.task;
-        let name = self.task_name(task).to_owned();
+        let name = self.task_name(task).into();
         if known.pseudo {
             return ActionKind::Pseudo {
                 task: if matches!(known.task, Task::LoadStopped | Task::OneOrMore) {
-                    self.key_of(action)
+                    self.key_of(action).as_str().into()
                 } else {
                     name
                 },

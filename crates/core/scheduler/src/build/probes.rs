@@ -63,10 +63,10 @@ fn behind_joints(actions: &[Action], probes: &BTreeMap<u32, Arc<NodeRef>>) -> BT
 
 fn probe(action: &Action) -> Option<(u32, Arc<NodeRef>)> {
     let ActionKind::Resource { task, interval_ms: 0, .. } = &action.kind else { return None };
-    (task == "monitor").then(|| Some((action.id, action.node.clone()?)))?
+    (task.as_str() == "monitor").then(|| Some((action.id, action.node.clone()?)))?
 }
 
 /// Whether an action is a stop or demotion, or a pseudo-action for one.
 pub(super) fn is_stop(action: &Action) -> bool {
-    matches!(action.task(), "stop" | "stopped" | "demote" | "demoted")
+    matches!(action.task().as_str(), "stop" | "stopped" | "demote" | "demoted")
 }

@@ -20,7 +20,7 @@ fn identity(action: &Action) -> Identity<'_> {
         ActionKind::Cluster { .. } | ActionKind::Fence { .. } => "crm_event",
     };
     let place = action.node.as_ref().map_or("", |node| node.uname.as_str());
-    (kind, action.task(), action.operation_key().into_owned(), place)
+    (kind, action.task().as_str(), action.operation_key().into_owned(), place)
 }
 
 fn name(action: &Identity<'_>) -> String {

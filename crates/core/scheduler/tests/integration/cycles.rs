@@ -82,7 +82,9 @@ fn clusters(kinds: [Kind; 3], moving: u8, orders: &[(usize, bool, usize, bool)])
 
 fn operations<'p>(plan: &'p Plan, wanted: &str) -> Vec<(&'p str, &'p Action)> {
     let of_agent = |action: &'p Action| match &action.kind {
-        ActionKind::Resource { resource, task, .. } if task == wanted => Some((resource.id.as_str(), action)),
+        ActionKind::Resource { resource, task, .. } if task.as_str() == wanted => {
+            Some((resource.id.as_str(), action))
+        }
         _ => None,
     };
     plan.actions.iter().filter_map(of_agent).collect()

@@ -34,7 +34,7 @@ fn plan_after(before: &str, key: &str) -> Vec<String> {
     let plan = schedule(&Cib::parse(&xml).expect("a CIB"), NOW);
     let resources = plan.actions.iter().filter(|action| matches!(action.kind, ActionKind::Resource { .. }));
     let place = |action: &Action| action.node.as_ref().map_or(String::new(), |node| node.uname.clone());
-    let actions = resources.map(|action| format!("{} on {}", action.task(), place(action)));
+    let actions = resources.map(|action| format!("{} on {}", action.task().as_str(), place(action)));
     let mut actions: Vec<String> = actions.filter(|action| !action.starts_with("monitor")).collect();
     actions.sort();
     actions
@@ -79,7 +79,7 @@ fn a_vm_gets_its_agents_timeouts_unless_it_has_its_own() {
         );
         let cib = Cib::parse(&xml).expect("a CIB");
         let planned = schedule(&cib, NOW).actions.into_iter().find_map(|action| match action.kind {
-            ActionKind::Resource { task, timeout_ms, .. } if task == "start" => Some(timeout_ms),
+            ActionKind::Resource { task, timeout_ms, .. } if task.as_str() == "start" => Some(timeout_ms),
             _ => None,
         });
         assert_eq!(planned, cib.resource("vm").map(|vm| vm.operation_timeout_ms("start", 0)));

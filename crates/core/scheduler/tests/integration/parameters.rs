@@ -14,6 +14,6 @@ fn a_parameter_may_have_a_number_as_its_name() {
          <status><node_state id='a' uname='a' in_ccm='1' crmd='1' join='member' expected='member'/></status></cib>";
     let plan = schedule(&Cib::parse(xml).expect("a CIB"), 1_700_000_000);
     let given: Vec<_> =
-        plan.actions.iter().map(|action| (action.task(), action.attributes.get("1"))).collect();
+        plan.actions.iter().map(|action| (action.task().as_str(), action.attributes.get("1"))).collect();
     assert!(given.contains(&("monitor", Some("r0"))) && given.contains(&("start", Some("r0"))), "{given:?}");
 }

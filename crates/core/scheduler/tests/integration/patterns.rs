@@ -20,7 +20,7 @@ fn host_under(pattern: &str, score: &str, expression: &str) -> Option<String> {
         state("b")
     );
     let plan = schedule(&Cib::parse(&xml).expect("a CIB"), 1_700_000_000);
-    let start = plan.actions.iter().find(|action| action.task() == "start")?;
+    let start = plan.actions.iter().find(|action| action.task().as_str() == "start")?;
     start.attributes.get("CRM_meta_on_node").map(str::to_owned)
 }
 

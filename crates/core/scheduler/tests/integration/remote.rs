@@ -28,7 +28,7 @@ fn touched(plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
             ActionKind::Cluster { resource: Some(resource), .. } => resource,
             _ => continue,
         };
-        touched.entry(base(&resource.id).to_owned()).or_default().insert(action.task().to_owned());
+        touched.entry(base(&resource.id).to_owned()).or_default().insert(action.task().as_str().to_owned());
     }
     touched
 }
@@ -102,13 +102,16 @@ fn maybe_there(cib: &Cib) -> BTreeSet<String> {
 /// Returns a bundle's primitive that the plan starts or promotes outside its containers, if there is one.
 fn started_outside(cib: &Cib, plan: &Plan) -> Option<String> {
     let insides: Vec<_> = bundles::replicas(cib).into_iter().filter_map(|replica| replica.inside).collect();
-    plan.actions.iter().filter(|action| matches!(action.task(), "start" | "promote")).find_map(|action| {
-        let ActionKind::Resource { resource, .. } = &action.kind else { return None };
-        let own: Vec<_> = insides.iter().filter(|inside| inside.primitive == base(&resource.id)).collect();
-        let is_inside =
-            action.node.as_ref().is_some_and(|node| own.iter().any(|inside| inside.node == node.uname));
-        (!own.is_empty() && !is_inside).then(|| resource.id.clone())
-    })
+    plan.actions.iter().filter(|action| matches!(action.task().as_str(), "start" | "promote")).find_map(
+        |action| {
+            let ActionKind::Resource { resource, .. } = &action.kind else { return None };
+            let own: Vec<_> =
+                insides.iter().filter(|inside| inside.primitive == base(&resource.id)).collect();
+            let is_inside =
+                action.node.as_ref().is_some_and(|node| own.iter().any(|inside| inside.node == node.uname));
+            (!own.is_empty() && !is_inside).then(|| resource.id.clone())
+        },
+    )
 }
 
 /// Runs on all of Pacemaker's cases that have such nodes.
@@ -211,7 +214,7 @@ fn every_second_start_is_refused() {
         let histories: Vec<_> =
             fresh.node_states().flat_map(|state| state.children_named("lrm")).map(Element::node).collect();
         histories.into_iter().for_each(|history| fresh.document_mut().remove(history));
-        let starts = |action: &hafen_scheduler::Action| action.task() == "start";
+        let starts = |action: &hafen_scheduler::Action| action.task().as_str() == "start";
         for action in schedule(&fresh, NOW).actions.iter().filter(|action| starts(action)) {
             if let ActionKind::Resource { resource, .. } = &action.kind
                 && held.contains(base(&resource.id))

@@ -183,7 +183,7 @@ fn nothing_is_stopped_while_an_nfs_server_is_away() {
             cib.document_mut().set_attribute(monitor, "rc-code", "1");
             cib.document_mut().set_attribute(monitor, "op-status", "2");
         }
-        hafen_scheduler::schedule(&cib, NOW).actions.iter().any(|action| action.task() == "stop")
+        hafen_scheduler::schedule(&cib, NOW).actions.iter().any(|action| action.task().as_str() == "stop")
     };
     assert!(!stops_after_timeouts(&cib));
     let mut released = Cib::parse(&cib.to_xml().replace(r#" on-fail="ignore""#, "")).expect("a CIB");

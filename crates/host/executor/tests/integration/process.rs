@@ -102,7 +102,7 @@ async fn an_executor_killed_in_a_start_and_a_monitor() {
     let mut told = Vec::new();
     for _ in 0..3 {
         let result = daemon.result().await;
-        if result.operation.task == "start" {
+        if result.operation.task.as_str() == "start" {
             assert!(
                 result.end.exit_reason.as_deref().is_some_and(|reason| reason.contains("lost")),
                 "{result:?}"
@@ -166,7 +166,7 @@ async fn whenever_an_executor_is_killed_nothing_runs_unknown_or_twice() {
     let mut told = 0;
     let started = log.iter().filter(|line| line.contains("start begin")).count();
     while told < started {
-        told += usize::from(daemon.result().await.operation.task == "start");
+        told += usize::from(daemon.result().await.operation.task.as_str() == "start");
     }
     assert_eq!(daemon.welcome.journal_records_lost, 0);
 }

@@ -43,7 +43,8 @@ impl World {
 
     /// Whether a migration is under way on a host.
     pub(super) fn migrates(&self, id: HostId) -> bool {
-        let migration = |task: &str| task.starts_with("migrate");
-        self.hosts.get(&id).is_some_and(|host| host.executor.running().any(|order| migration(&order.task)))
+        self.hosts
+            .get(&id)
+            .is_some_and(|host| host.executor.running().any(|order| order.task.belongs_to_migration()))
     }
 }

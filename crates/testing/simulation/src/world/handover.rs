@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, Found, Step};
 use hafen_protocol::message::Execute;
+use hafen_task::Task;
 
 use super::{Happening, World};
 use crate::agents::{Agents, Answer, Conduct, Course, RC_ERROR, RC_OK, STATUS_DONE, migration_target};
@@ -90,8 +91,8 @@ impl World {
     pub(super) fn guest_course(&mut self, order: &Execute, conduct: Conduct) -> Course {
         let honest = Conduct { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..conduct };
         let course = Agents::begin(order, &honest, &mut self.agent_dice);
-        let is_step = Step::named(&order.task).is_some();
-        let chance = if order.task == "migrate_to" {
+        let is_step = Step::of(&order.task).is_some();
+        let chance = if order.task == Task::MigrateTo {
             BREAKS
         } else if is_step {
             UNKNOWN
@@ -108,25 +109,25 @@ impl World {
     /// Applies the effect of an operation on a VM.
     pub(super) fn guest_holds(&mut self, order: &Execute, answer: Answer) {
         let here = (order.host, order.resource.clone());
-        let step = Step::named(&order.task);
+        let step = Step::of(&order.task);
         if step.is_some_and(|step| !step.is_on_target())
             && let Some((_, Job::GivesUp)) = self.copies.jobs.remove(&here)
         {
             self.run_guest(&here);
         }
-        match (order.task.as_str(), step, self.copies.at(&here)) {
-            ("start" | "stop", ..) => {
+        match (&order.task, step, self.copies.at(&here)) {
+            (Task::Start | Task::Stop, ..) => {
                 self.copies.jobs.remove(&here);
                 self.copies.remains.remove(&here);
                 self.agents.die(order.host, &order.resource);
-                if order.task == "start" {
+                if order.task == Task::Start {
                     self.run_guest(&here);
                 }
             }
-            ("migrate_to", ..) => {
+            (Task::MigrateTo, ..) => {
                 self.guest_leaves(here, migration_target(order).unwrap_or_default(), answer)
             }
-            ("migrate_from", _, Some(Remains::Arrived)) => {
+            (Task::MigrateFrom, _, Some(Remains::Arrived)) => {
                 let is_source =
                     |place: &&Place| place.1 == here.1 && self.copies.at(place) == Some(Remains::Outgoing);
                 if let Some((source, resource)) = self.copies.remains.keys().find(is_source).cloned() {
@@ -217,11 +218,11 @@ impl World {
     /// Ends an operation on a VM, and returns its exit code and op-status.
     pub(super) fn guest_answers(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
         let remains = self.copies.at(&(order.host, order.resource.clone()));
-        let rc = match (order.task.as_str(), remains) {
+        let rc = match (&order.task, remains) {
             _ if course.answer != Answer::Truth => return self.agents.end(order, course),
-            ("migrate_to", Some(Remains::Left)) | ("monitor", Some(Remains::Outgoing)) => RC_OK,
-            ("migrate_to", _) | ("monitor", Some(Remains::Arrived)) => RC_ERROR,
-            (task, _) if Step::named(task).is_none() => return self.agents.end(order, course),
+            (Task::MigrateTo, Some(Remains::Left)) | (Task::Monitor, Some(Remains::Outgoing)) => RC_OK,
+            (Task::MigrateTo, _) | (Task::Monitor, Some(Remains::Arrived)) => RC_ERROR,
+            (task, _) if Step::of(task).is_none() => return self.agents.end(order, course),
             (_, Some(Remains::Left)) => Found::Left as i32,
             (_, Some(_)) => Found::Held as i32,
             _ if self.agents.is_active(order.host, &order.resource) => Found::Running as i32,

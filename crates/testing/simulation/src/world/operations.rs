@@ -8,6 +8,7 @@ use hafen_executor_core::wire::End;
 use hafen_executor_core::{OcfExitCode, OpStatus};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
+use hafen_task::Task;
 
 use super::handover::is_for_guest;
 use super::remote::called;
@@ -35,7 +36,8 @@ impl World {
         let course = self.slow_down(&order, course);
         self.note_progress(&order);
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        let (boot, holds_after_ms) = (host.boot, course.holds_after_ms.filter(|_| order.task != "monitor"));
+        let (boot, holds_after_ms) =
+            (host.boot, course.holds_after_ms.filter(|_| order.task != Task::Monitor));
         if order.interval_ms == 0 {
             let text = format!("runs {}{} {}", order.operation_key, place_of(&order), order.transition_key);
             self.trace.note(now_ms, &host.uname, text);
@@ -121,7 +123,7 @@ impl World {
             result.op_status
         );
         self.note(Some(id), text);
-        if order.task != "monitor" && (result.rc, result.op_status) != (0, 0) {
+        if order.task != Task::Monitor && (result.rc, result.op_status) != (0, 0) {
             let text = format!("the {} of {} on host{id} fails", order.task, order.resource);
             self.tell_about(&order.resource, text);
         }
@@ -131,7 +133,7 @@ impl World {
 
     /// Records a failed stop on a host as a cause for fencing.
     pub(super) fn count_failed_stop(&mut self, id: HostId, result: &OperationResult) {
-        if result.order.task == "stop"
+        if result.order.task == Task::Stop
             && result.order.place.is_none()
             && (result.rc != 0 || result.op_status != 0)
         {
@@ -147,7 +149,7 @@ impl World {
     /// Records a cause for fencing the target of a migration that may have succeeded, if the target is in no other host's view.
     /// It may have been fenced meanwhile, and be up again with the VM.
     pub(super) fn count_late_arrival(&mut self, result: &OperationResult) {
-        let named = migration_target(&result.order).filter(|_| result.order.task == "migrate_to");
+        let named = migration_target(&result.order).filter(|_| result.order.task == Task::MigrateTo);
         let views =
             || self.hosts.values().filter_map(|host| Some((host.id, host.daemon.as_ref()?.view.as_ref()?)));
         let is_away =

@@ -76,7 +76,7 @@ impl Agents {
     }
 
     fn begins(&mut self, host: HostId, order: &Execute) {
-        let key = (order.resource.clone(), order.task.clone());
+        let key = (order.resource.clone(), order.task.to_string());
         self.parameters.insert(key, order.parameters.clone());
         if order.interval_ms > 0 {
             self.recurring.insert((host, order.operation_key.clone()), order.clone());
@@ -94,9 +94,9 @@ impl Agents {
 
 impl World {
     pub(super) fn agent_begins(&mut self, host: HostId, boot: Incarnation, order: Box<Execute>) {
-        self.ran.push((host.0, order.task.clone(), order.executor_name()));
+        self.ran.push((host.0, order.task.to_string(), order.executor_name()));
         self.agents.begins(host, &order);
-        let slow_ms = self.agents.slow.get(&(order.resource.clone(), order.task.clone())).copied();
+        let slow_ms = self.agents.slow.get(&(order.resource.clone(), order.task.to_string())).copied();
         let takes_ms = slow_ms.or(self.agents.takes_ms).unwrap_or(AGENT_MS);
         let limit_ms = order.meta.get(hafen_protocol::remote::CONNECT_LIMIT).and_then(|ms| ms.parse().ok());
         let takes_ms =
@@ -108,7 +108,7 @@ impl World {
         if let Some(under_way) = self.agents.under_way.get_mut(&host) {
             *under_way = under_way.saturating_sub(1);
         }
-        let told = (host.0, order.resource.clone(), order.task.clone());
+        let told = (host.0, order.resource.clone(), order.task.to_string());
         let failure =
             self.agents.fails.get(&told).copied().or(self.agents.is_unanswered(&order).then_some(1));
         let Some(state) = self.hosts.get_mut(&host) else { return };

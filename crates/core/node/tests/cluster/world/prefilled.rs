@@ -16,7 +16,7 @@ fn record(status: &mut HostStatus, host: HostId, vm: &str, task: &str, rc: i32) 
         class: "ocf".to_owned(),
         provider: Some("hafen".to_owned()),
         agent: "libvirt".to_owned(),
-        task: task.to_owned(),
+        task: task.into(),
         interval_ms: 0,
         timeout_ms: 20_000,
         operation_key: format!("{vm}_{task}_0"),

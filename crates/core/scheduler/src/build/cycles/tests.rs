@@ -32,7 +32,7 @@ fn operation(id: u32, task: &str, inputs: &[u32]) -> Action {
     };
     let kind = ActionKind::Resource {
         resource: Arc::new(resource),
-        task: task.to_owned(),
+        task: task.into(),
         interval_ms: 0,
         timeout_ms: 20_000,
         operation_key: format!("vm{id}_{task}_0"),

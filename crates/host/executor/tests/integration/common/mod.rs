@@ -218,7 +218,7 @@ impl Daemon {
         Operation {
             resource: resource.to_owned(),
             agent: "ocf:test:obedient".parse().expect("a name"),
-            task: task.to_owned(),
+            task: task.into(),
             interval_ms,
             timeout_ms: 60_000,
             start_delay_ms: 0,
