@@ -352,6 +352,7 @@ impl Fencing {
     }
 
     fn off_done(&mut self, now: Now) -> Next {
+        debug_assert!(!self.told, "after the result, devices are only switched on");
         let Some(device) = self.device() else { return self.all_failed(now) };
         let reads_back = self.agents.get(&device.agent).is_none_or(|facts| facts.has("status"));
         if Kind::of(device) != Kind::FenceAgents || !reads_back {
@@ -378,6 +379,7 @@ impl Fencing {
 
     /// All devices of a level succeeded.
     fn level_done(&mut self, now: Now) -> Next {
+        debug_assert!(!self.told, "a fencing has one result");
         self.device = self.start.levels.get(self.level).map_or(0, |level| level.len() - 1);
         let result = self.result(Ok(self.proof), now);
         if self.start.action != "reboot" {

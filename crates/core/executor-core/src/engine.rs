@@ -307,6 +307,10 @@ impl Engine {
                 reason: reason.to_owned(),
             }));
         }
+        debug_assert!(
+            self.start_refusal.is_none() || !operation.begins_something(),
+            "nothing starts while the watchdog cannot guard it"
+        );
         if operation.interval_ms > 0 {
             // The new operation replaces the old one, whose cancellation is not reported.
             self.cancel_recurring(&operation.key());
@@ -376,7 +380,11 @@ impl Engine {
                 let end = End::not_recorded(&reason, now);
                 self.finish_operation(None, call_id, operation.clone(), end, (0, now.wall_seconds));
             }
-            (Record::Accepted { operation, .. }, _) => {
+            (Record::Accepted { operation, .. }, written) => {
+                debug_assert!(
+                    written.is_ok() || !operation.begins_something(),
+                    "a start is in the journal before it runs"
+                );
                 self.state.apply(&record);
                 let operation = operation.clone();
                 self.cancel_what_is_void(&operation);

@@ -16,7 +16,7 @@ use hafen_task::Task;
 
 use crate::fence_devices::DeviceKnowledge;
 use crate::node::Checkpoint;
-pub use crate::node::copies::{CopyCommand, CopyResult};
+pub use crate::node::local::copies::{CopyCommand, CopyResult};
 use crate::replica::Configuration;
 
 /// Identity of this member.

@@ -238,11 +238,8 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
             (Task::Stop | Task::MigrateTo, STATUS_DONE, 0) => false,
             (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
             // A failed start, stop, migration, promote or demote may have left the resource active.
-            (
-                Task::Start | Task::Stop | Task::MigrateTo | Task::MigrateFrom | Task::Promote | Task::Demote,
-                _,
-                _,
-            ) => true,
+            (Task::Start | Task::Stop | Task::Promote | Task::Demote, ..) => true,
+            (Task::MigrateTo | Task::MigrateFrom, ..) => true,
             _ => active,
         };
     }

@@ -12,7 +12,7 @@ pub mod fence_devices;
 pub mod history;
 pub mod status_xml;
 pub mod store;
-#[doc(hidden)]
+#[cfg(feature = "test-doubles")]
 pub mod testing;
 
 mod edits;
@@ -20,6 +20,7 @@ pub mod events;
 pub mod membership;
 pub mod node;
 mod properties;
+mod released_texts;
 pub mod replica;
 mod stored;
 

@@ -4,151 +4,95 @@
 //! and acts on it only when the bus delivers it in the total order. `handle` passes an input to its module, then `step` lets each
 //! module react to the new state. A host failure goes through `view` (lost, unclean), `plan` (schedule, then `step_driver`),
 //! `fence` and `delivered` (fence, proof, execute, result), and `plan` again (nothing left to do).
+//!
+//! | Folder | Parts |
+//! |---|---|
+//! | `membership` | `Link` to the bus, the `Group` with its election, `Quorum`, and the `Witness` of absent hosts |
+//! | `state` | The `Replicated` state, its `Storage`, and the `Stopwatches` for its age |
+//! | `planning` | The `Planner`, the coordinator's other `Duties`, and `Retries` |
+//! | `fencing` | The `Fencer` |
+//! | `local` | `Local`: this host's orders, results, checkpoint and watchdog |
+//! | `clients` | `Requests`, and the status |
 
-mod access;
-mod admission;
-mod advice;
-mod alarms;
-mod alerts;
-mod attributes;
-mod change_queue;
-mod changes;
-pub(crate) mod copies;
-mod corrections;
-mod delivered;
-mod disarming;
-mod disk;
-mod election;
-mod failed_stops;
-mod fence;
-mod fencing_report;
-mod graph;
-mod greeting;
-mod handovers;
-mod holding;
-mod hosts;
-mod in_flight;
-mod leaving;
-mod live_cib;
-mod load;
-mod local;
+/// Whether a node has a deliberate bug.
+#[cfg(feature = "mutants")]
+macro_rules! makes {
+    ($node:expr, $mistake:ident) => {
+        $node.mistake == Some($crate::testing::Mistake::$mistake)
+    };
+}
+
+/// Without the feature `mutants` there are no deliberate bugs.
+#[cfg(not(feature = "mutants"))]
+macro_rules! makes {
+    ($node:expr, $mistake:ident) => {
+        false
+    };
+}
+
+mod clients;
+mod fencing;
+pub(crate) mod local;
 mod log;
-mod machines;
-mod operator;
-mod overdue;
-mod plan;
-mod planner;
-mod progress;
-mod pulse;
-mod quorum;
-mod recall;
-mod refresh;
-mod remote_report;
-mod remotes;
-mod replicated;
-mod report;
-mod requests;
-mod retries;
-mod room;
-#[cfg(feature = "mistakes")]
-mod sabotage;
-mod solo;
-mod starts;
-mod startup;
-mod steps;
-mod stopwatches;
-mod unfenced;
-mod view;
-mod waits;
-mod witness;
+mod membership;
+mod planning;
+mod state;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use hafen_cib::Cib;
-use hafen_protocol::transport::Decode;
-use hafen_protocol::{HostId, Machine, MemberId, Message, Now, QuorumJoiner, Transmission, Transport};
 
+use hafen_protocol::{Machine, MemberId, Message, Now, Transmission};
+
+use self::clients::requests::Requests;
+use self::fencing::fencer::Fencer;
+use self::local::host::Local;
+use self::log::Log;
+use self::membership::group::Group;
+use self::membership::link::Link;
+use self::membership::quorum::Quorum;
+use self::membership::witness::Witness;
+use self::planning::duties::Duties;
+use self::planning::planner::Planner;
+use self::planning::retries::Retries;
+use self::state::replicated::Replicated;
+use self::state::stopwatches::Stopwatches;
+use self::state::storage::Storage;
 use crate::api::{Identity, Input, Output, Settings, StoredFiles};
 use crate::events;
-use crate::fence_devices::Learned;
 use crate::membership::{Membership, Phase};
-use crate::replica::{Follow, Replica};
+use crate::replica::Replica;
 use crate::store::Store;
-use crate::testing::Mistake;
 
-pub use local::Checkpoint;
+pub use local::host::Checkpoint;
 
-/// Minimum delay before a retry after the bus had no room for a message, in milliseconds.
-const SEND_AGAIN_MS: u64 = 100;
-
-/// One member of a cluster.
+/// One member of a cluster. Each part keeps its fields private, and the node's methods coordinate the parts.
 pub struct Node {
     identity: Identity,
     settings: Settings,
     now: Now,
     outputs: VecDeque<Output>,
-    transport: Transport,
-    quorum: QuorumJoiner,
-    membership: Membership,
-    replica: replicated::Replicated,
-    /// Time at which quorum was lost, on the monotonic clock. `None` once it is back.
-    quorum_lost_at: Option<u64>,
-    /// Time at which quorum returned after a longer loss, on the monotonic clock.
-    quorum_back_at: Option<u64>,
-    /// When the ring last gained a host, on the monotonic clock.
-    ring_grown_at: Option<u64>,
-    /// Sequence number of the last quorate ring in which this member was synchronised.
-    quorate_ring: u64,
-    /// Whether this run of the daemon was synchronised with a majority of the configured hosts at least once.
-    met_majority: bool,
-    /// The configured hosts as the bus reports them (Corosync's node list). `None` if the bus has not reported any.
-    nodelist: Option<BTreeMap<HostId, String>>,
-    /// Absent hosts that an operator has given up with `proceed-without`. Their votes are not expected.
-    gone_for_good: BTreeSet<HostId>,
-    /// Whether this member has evidence that absent hosts are still off.
-    witness: witness::Witness,
-    /// When the bus last had no room for a message, on the monotonic clock.
-    refused_at: Option<u64>,
-    /// Set while the connection to the bus is lost.
-    lost: Option<solo::LostBus>,
-    /// Number of local views that this host has formed without a bus.
-    alone_views: u64,
-    /// The timer for the other members' hellos.
-    greeting_wait: greeting::GreetingWait,
-    /// The hosts' load.
-    load: load::Load,
-    /// Whether resources may start on this host.
-    starts: starts::Starts,
-    /// The search for copies that the cluster did not start.
-    copies: copies::Copies,
-    /// The liveness of the view's members.
-    pulse: pulse::Pulse,
-    /// Hosts whose daemons use another protocol version, with that version. An entry is removed when the host sends a compatible
-    /// hello.
-    foreigners: BTreeMap<HostId, u32>,
-    /// Deadline for sending this member's own hello, on the monotonic clock.
-    greet_by: Option<u64>,
-    /// Time at which this member began to wait for a copy of the state, on the monotonic clock.
-    copying_since: Option<u64>,
-    /// Whether this member's state is usable. False if the store was damaged or the replicas diverged, which calls for a full
-    /// copy.
-    complete: bool,
-    store: Store,
-    disk: disk::Disk,
-    local: local::Local,
-    admission: admission::Admission,
-    planner: planner::Planner,
-    retries: retries::Retries,
-    stopwatches: stopwatches::Stopwatches,
-    requests: requests::Requests,
-    /// The change requests that this member has queued as the coordinator.
-    change_queue: change_queue::ChangeQueue,
-    /// Bookkeeping for the event log.
-    log: log::Log,
-    /// The fence devices' reports to this host.
-    learned: Learned,
-    /// A deliberate bug, for testing the simulation.
-    pub(crate) mistake: Option<Mistake>,
+    log: Log,
+
+    link: Link,
+    membership: Group,
+    quorum: Quorum,
+    witness: Witness,
+
+    replica: Replicated,
+    storage: Storage,
+    stopwatches: Stopwatches,
+
+    planner: Planner,
+    duties: Duties,
+    retries: Retries,
+
+    fencer: Fencer,
+    local: Local,
+    requests: Requests,
+
+    #[cfg(feature = "mutants")]
+    pub(crate) mistake: Option<crate::testing::Mistake>,
 }
 
 impl Node {
@@ -176,48 +120,28 @@ impl Node {
         let mut replica = Replica::new(recovered.state, recovered.lineage, &configured);
         replica.alarms = recovered.alarms;
         replica.fence_history = recovered.fencings;
-        let local = local::Local::recall(remembered, &identity, &mut replica);
+        let local = Local::recall(remembered, &identity, &mut replica);
         let me = MemberId { host: identity.host, incarnation: identity.incarnation };
         let mut node = Node {
             identity,
             settings,
             now,
             outputs: VecDeque::new(),
-            transport: Transport::new(me),
-            quorum: QuorumJoiner::new(),
-            membership: Membership::default(),
-            replica: replicated::Replicated::new(replica),
-            quorum_lost_at: None,
-            quorum_back_at: None,
-            ring_grown_at: None,
-            quorate_ring: 0,
-            met_majority: false,
-            nodelist: None,
-            gone_for_good: BTreeSet::new(),
-            witness: witness::Witness::default(),
-            refused_at: None,
-            lost: None,
-            alone_views: 0,
-            greeting_wait: greeting::GreetingWait::default(),
-            load: load::Load::default(),
-            starts: starts::Starts::default(),
-            copies: copies::Copies::default(),
-            pulse: pulse::Pulse::default(),
-            foreigners: BTreeMap::new(),
-            greet_by: None,
-            copying_since: None,
-            complete: !recovered.damaged,
-            store,
-            disk: disk::Disk::default(),
+            log: Log::default(),
+            link: Link::new(me),
+            membership: Group::default(),
+            quorum: Quorum::new(),
+            witness: Witness::default(),
+            replica: Replicated::new(replica),
+            storage: Storage::new(store, recovered.damaged),
+            stopwatches: Stopwatches::default(),
+            planner: Planner::default(),
+            duties: Duties::default(),
+            retries: Retries::default(),
+            fencer: Fencer::default(),
             local,
-            admission: admission::Admission::default(),
-            planner: planner::Planner::default(),
-            retries: retries::Retries::default(),
-            stopwatches: stopwatches::Stopwatches::default(),
-            requests: requests::Requests::default(),
-            change_queue: change_queue::ChangeQueue::default(),
-            log: log::Log::default(),
-            learned: Learned::default(),
+            requests: Requests::default(),
+            #[cfg(feature = "mutants")]
             mistake: None,
         };
         for note in recovered.notes {
@@ -228,15 +152,15 @@ impl Node {
     }
 
     /// Replaces the message decoder with an equivalent one. The simulation uses this to decode each message once for all members.
-    #[doc(hidden)]
-    pub fn decode_with(&mut self, decode: Decode) {
-        self.transport.decode_with(decode);
+    #[cfg(feature = "test-doubles")]
+    pub fn decode_with(&mut self, decode: hafen_protocol::transport::Decode) {
+        self.link.decode_with(decode);
     }
 
     /// Replaces the function that builds each state of the configuration with an equivalent one. The simulation uses this to
     /// build each state once for all members.
-    #[doc(hidden)]
-    pub fn follow_with(&mut self, follow: Follow) {
+    #[cfg(feature = "test-doubles")]
+    pub fn follow_with(&mut self, follow: crate::replica::Follow) {
         self.replica.follow_with(follow);
     }
 
@@ -272,12 +196,34 @@ impl Node {
     /// `delivered.rs` when the bus delivers it. Returns false if there is no room or no view; the caller must then retry.
     fn multicast(&mut self, message: &Message) -> bool {
         let Some(view) = &self.membership.view else { return false };
-        let sent = self.transport.send(message, view.id()).is_ok();
-        self.membership.unheard_orders += usize::from(sent && message.is_order());
-        if !sent {
-            self.refused_at = Some(self.now.monotonic_ms);
+        debug_assert!(
+            self.is_coordinator() || !needs_coordinator(message),
+            "only the coordinator sends {message:?}"
+        );
+        let sent = self.link.send(message, view.id(), self.now.monotonic_ms);
+        if sent && message.is_order() {
+            self.membership.order_sent();
         }
         sent
+    }
+
+    /// Discards all that this member has begun as the coordinator.
+    fn forget_plans(&mut self) {
+        self.planner.forget_plan();
+        self.duties = Duties::default();
+        self.fencer.forget_plan();
+    }
+
+    /// Asserts what must hold after every input. Like all assertions of the node, these run only in tests and in the simulation,
+    /// because a panic would stop the daemons of all hosts at once.
+    fn check_invariants(&self) {
+        self.membership.check_invariants();
+        self.local.check_invariants();
+        let has_plan = self.planner.driver().is_some() || !self.planner.earlier().is_empty();
+        debug_assert!(
+            !has_plan || self.is_coordinator() || self.membership.phase == Phase::Detached,
+            "only the coordinator has plans"
+        );
     }
 
     /// Lets each module react to the current state. Runs after every input.
@@ -297,13 +243,12 @@ impl Node {
         self.step_dampings();
         self.step_pulse();
         self.step_requests();
-        self.store.keep_records(&self.replica.alarms, &self.replica.fence_history, self.replica.cib());
+        self.storage.keep_records(&self.replica);
         self.step_disk();
-        while let Some(frame) = self.transport.poll_frame() {
-            if !self.keep_to_oneself(&frame) {
-                self.outputs.push_back(Output::Bus(Transmission::Multicast(frame)));
-            }
+        while let Some(frame) = self.link.poll_frame() {
+            self.outputs.push_back(Output::Bus(Transmission::Multicast(frame)));
         }
+        self.check_invariants();
     }
 }
 
@@ -321,20 +266,19 @@ impl Machine for Node {
             }
             Input::ExecutorLost => self.executor_lost(),
             Input::OperationEnded(result) => self.operation_ended(*result),
-            Input::FenceEnded(result) => self.fence_ended_here(*result),
+            Input::FenceEnded(result) => self.local.fencing_ended(*result),
             Input::FenceDeviceLearned { device, knowledge } => {
-                self.learned.devices.insert(device, knowledge);
-                self.learned.devices.retain(|id, _| self.replica.cib().resource(id).is_some());
+                self.fencer.device_reported(device, knowledge, self.replica.cib());
             }
             Input::Load { load_hundredths, cores } => self.load_measured(load_hundredths, cores),
-            Input::Usage(usage) => self.load.measured_usage(*usage),
+            Input::Usage(usage) => self.usage_measured(usage),
             Input::Starts { refused } => self.starts_told(refused),
             Input::Copies(result) => self.copy_result(result),
             Input::Removed(removed) => self.local.set_removed(removed),
-            Input::FenceDevicesChecked { failures } => self.learned.failures = failures,
+            Input::FenceDevicesChecked { failures } => self.fencer.devices_checked(failures),
             Input::Client { request, body } => self.client_asks(request, body),
             Input::ClientAs { request, user, body } => self.user_asks(request, user, body),
-            Input::ClientGone { request } => self.client_gone(request),
+            Input::ClientGone { request } => self.requests.client_gone(request),
         }
         self.step();
     }
@@ -350,10 +294,15 @@ impl Machine for Node {
     }
 
     fn poll_timeout(&self) -> Option<u64> {
-        let own = [self.store.poll_timeout(), self.plan_timeout(), self.requests_timeout(), self.greet_by];
+        let own = [
+            self.storage.poll_timeout(),
+            self.plan_timeout(),
+            self.requests.timeout(),
+            self.membership.hello_timeout(),
+        ];
         let waits = [
             self.copy_timeout(),
-            self.alone_timeout(),
+            self.link.timeout(self.now.monotonic_ms),
             self.greeting_wait_timeout(),
             self.damping_timeout(),
             self.pulse_timeout(),
@@ -361,9 +310,26 @@ impl Machine for Node {
             self.retries_timeout(),
         ];
         let due = own.into_iter().chain(waits).flatten().min()?;
-        // A timer whose message could not be sent stays due, so delay the retry.
-        Some(self.refused_at.map_or(due, |at| due.max(at + SEND_AGAIN_MS)))
+        Some(self.link.delay_retry(due))
     }
+}
+
+/// Whether members ignore a message from anyone but the coordinator.
+fn needs_coordinator(message: &Message) -> bool {
+    matches!(
+        message,
+        Message::Term { .. }
+            | Message::Change(_)
+            | Message::ChangeAnswered { .. }
+            | Message::Started
+            | Message::Settled { .. }
+            | Message::Shutdown { .. }
+            | Message::Execute(_)
+            | Message::Undamp { .. }
+            | Message::DeclareUnclean { .. }
+            | Message::UnknownHost { .. }
+            | Message::FenceStart(_)
+    )
 }
 
 /// Clears the status section, except for ticket state. All other status comes from the hosts, and is never stored.

@@ -9,6 +9,7 @@ mod configuration;
 pub(crate) mod copies;
 mod fence_records;
 mod handovers;
+mod host_state;
 mod merging;
 mod ownership;
 mod remotes;
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use hafen_api::{Alarm, ProofLevel};
 use hafen_cib::Cib;
 use hafen_protocol::message::{
-    Change, Execute, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationResult,
+    Change, Execute, FenceResult, FenceStart, Hello, HostChange, Lineage, OperationResult,
 };
 use hafen_protocol::remote::Closed;
 use hafen_protocol::{HostId, Incarnation, MemberId, View};
@@ -30,78 +31,13 @@ use serde::{Deserialize, Serialize};
 pub use arrivals::{Arrival, Arrivals};
 pub use configuration::{Configuration, Follow};
 pub(crate) use handovers::{Progress, found_by};
+pub(crate) use host_state::HostEvent;
+pub use host_state::{HostRecord, HostState};
 pub(crate) use ownership::{Refused, Waiver, site_of};
 pub(crate) use remotes::Standing;
 
 use crate::claims;
 use crate::events::Loss;
-
-/// Prefix of the error of a fencing whose result will never be reported.
-pub(crate) const OUTCOME_UNKNOWN: &str = "its outcome is unknown";
-
-/// The state of a host, as the cluster sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum HostState {
-    /// Configured, and not seen since the cluster's start.
-    Unseen,
-    /// In the view, but not yet synchronised with the coordinator.
-    Joining,
-    /// In the view, and synchronised with the coordinator.
-    Member,
-    /// Its daemon is gone or hangs, but the host is in the ring or is expected to return to it.
-    DaemonLost,
-    /// The state of its resources is unknown.
-    Unclean { cause: String },
-    /// The host runs nothing: it left cleanly, or it is proven off.
-    Down {
-        /// The proof of fencing, or `None` if the host left cleanly.
-        proof: Option<ProofLevel>,
-    },
-}
-
-/// The cluster's record of a host.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct HostRecord {
-    pub uname: String,
-    /// The last incarnation of its daemon that was in a view.
-    pub incarnation: Option<Incarnation>,
-    /// The ID of the boot in which it was last seen.
-    pub boot_id: String,
-    /// The incarnation that reported `boot_id`. A newer one that was in a view without a hello may belong to another boot.
-    #[serde(default)]
-    pub booted_as: Option<Incarnation>,
-    #[serde(rename = "standing")]
-    pub state: HostState,
-    /// Its operation history, claims and transient attributes.
-    pub status: HostStatus,
-    /// The sequence number of the last ring in which this record was current. When partitions merge, the higher one is newer.
-    #[serde(default)]
-    pub heard_in: u64,
-    /// Whether the host was out of sight since its last report. Another partition may then have started anything on it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub outdated: bool,
-}
-
-impl HostRecord {
-    /// Creates a record with only a name and a state.
-    pub fn new(uname: &str, state: HostState) -> HostRecord {
-        HostRecord {
-            uname: uname.to_owned(),
-            incarnation: None,
-            boot_id: String::new(),
-            booted_as: None,
-            state,
-            status: HostStatus::default(),
-            heard_in: 0,
-            outdated: false,
-        }
-    }
-
-    /// Whether the host is a member, is joining, or has lost only its daemon.
-    pub(crate) fn is_present(&self) -> bool {
-        matches!(self.state, HostState::Joining | HostState::Member | HostState::DaemonLost)
-    }
-}
 
 /// A finished fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -181,7 +117,7 @@ fn only_by_watchdog(start: &FenceStart) -> bool {
 
 impl Replica {
     /// Everything that must be equal on all members. A new field does not compile until it is listed here.
-    #[cfg(feature = "mistakes")]
+    #[cfg(feature = "mutants")]
     pub fn comparable(&self) -> impl std::hash::Hash {
         let Replica {
             configuration: _,
@@ -255,7 +191,7 @@ impl Replica {
         // Drop hosts that are in neither list: they were removed meanwhile, or have not joined yet.
         let known = |host: &HostId| shared.configured.contains_key(host) || shared.absent.contains_key(host);
         let has_greeted =
-            |record: &HostRecord| matches!(record.state, HostState::Joining | HostState::Member);
+            |record: &HostRecord| matches!(record.state(), HostState::Joining | HostState::Member);
         self.hosts.retain(|host, record| known(host) || has_greeted(record));
         self.configured = shared.configured;
         self.hosts.extend(shared.absent);
@@ -272,32 +208,29 @@ impl Replica {
         self.ring = view.ring.sequence;
         let were_in_ring = std::mem::replace(&mut self.in_ring, view.hosts.clone());
         for (&host, record) in &mut self.hosts {
-            record.outdated |= matches!(record.state, HostState::Unclean { .. } | HostState::Unseen);
-            let running =
-                matches!(record.state, HostState::Joining | HostState::Member | HostState::DaemonLost);
+            record.outdated |= matches!(record.state(), HostState::Unclean { .. } | HostState::Unseen);
+
             if let Some(&incarnation) = view.members.get(&host) {
                 // Its earlier state is void. Even if it is lost before its hello arrives here, members that got the hello may
                 // have started something on it.
-                if !matches!(record.state, HostState::Joining | HostState::Member) {
-                    record.state = HostState::Joining;
-                }
+                record.apply(HostEvent::DaemonInView);
                 record.incarnation = Some(incarnation);
                 continue;
             }
             if !view.hosts.contains(&host) {
                 // A host that is expected back, and was not in the previous ring, has not left it.
-                let awaited = record.state == HostState::DaemonLost && !were_in_ring.contains(&host);
-                if running && !awaited {
-                    let cause = "lost from the view".to_string();
-                    told.push((host, Loss::LeftRing));
-                    record.state = HostState::Unclean { cause };
-                }
-            } else if matches!(record.state, HostState::Joining | HostState::Member | HostState::Unseen) {
+                let event = if were_in_ring.contains(&host) {
+                    HostEvent::LeftRing
+                } else {
+                    HostEvent::StillOutOfRing
+                };
+                told.extend(record.apply(event).then_some((host, Loss::LeftRing)));
+            } else {
                 // While the cluster starts, a daemon that has not joined yet is no loss.
-                if record.state != HostState::Unseen {
-                    told.push((host, Loss::Daemon));
-                }
-                record.state = HostState::DaemonLost;
+                let was_seen = *record.state() != HostState::Unseen;
+                told.extend(
+                    (record.apply(HostEvent::DaemonMissing) && was_seen).then_some((host, Loss::Daemon)),
+                );
             }
         }
         let left = |replica: &Replica, start: &FenceStart| {
@@ -336,18 +269,12 @@ impl Replica {
     ) {
         let arrivals = if knows { self.arrivals(|_| true) } else { Arrivals::new() };
         for (member, hello) in hellos {
-            let state =
-                if synchronised.contains(&member.host) { HostState::Member } else { HostState::Joining };
-            let mut record = HostRecord {
-                uname: hello.uname.clone(),
-                incarnation: Some(member.incarnation),
-                boot_id: hello.boot_id.clone(),
-                booted_as: Some(member.incarnation),
-                state,
-                status: hello.status.clone(),
-                heard_in: self.hosts.get(&member.host).map_or(0, |record| record.heard_in),
-                outdated: false,
-            };
+            let mut record = HostRecord::new(&hello.uname, HostState::Unseen);
+            let is_current = synchronised.contains(&member.host);
+            record.apply(if is_current { HostEvent::GreetedCurrent } else { HostEvent::GreetedBehind });
+            (record.incarnation, record.booted_as) = (Some(member.incarnation), Some(member.incarnation));
+            (record.boot_id, record.status) = (hello.boot_id.clone(), hello.status.clone());
+            record.heard_in = self.hosts.get(&member.host).map_or(0, |record| record.heard_in);
             claims::derive_missing(&mut record.status);
             self.hosts.insert(member.host, record);
         }
@@ -387,8 +314,9 @@ impl Replica {
                 Some(record) if record.is_present() && !record.boot_id.is_empty() => {}
                 Some(record) => record.uname.clone_from(uname),
                 None => {
-                    let record = HostRecord::new(uname, HostState::Down { proof: None });
-                    self.hosts.insert(*host, HostRecord { heard_in: self.ring, ..record });
+                    let mut record = HostRecord::new(uname, HostState::Down { proof: None });
+                    record.heard_in = self.ring;
+                    self.hosts.insert(*host, record);
                 }
             },
             HostChange::Remove { host } => {
@@ -415,7 +343,7 @@ impl Replica {
             let uname = self.configured.get(&host).cloned().unwrap_or_else(|| host.to_string());
             let record =
                 self.hosts.entry(host).or_insert_with(|| HostRecord::new(&uname, HostState::DaemonLost));
-            record.state = HostState::DaemonLost;
+            record.apply(HostEvent::FellSilent);
         }
         self.void_fencings(
             |start| silent.contains(&start.by.host),
@@ -448,7 +376,8 @@ impl Replica {
 
     /// Returns the pending one-time operations on hosts that can still report a result.
     pub fn awaited_orders(&self, has_quorum: bool) -> impl Iterator<Item = &Execute> {
-        let answering = |record: &&HostRecord| matches!(record.state, HostState::Member | HostState::Joining);
+        let answering =
+            |record: &&HostRecord| matches!(record.state(), HostState::Member | HostState::Joining);
         let orders = self.hosts.values().filter(answering).flat_map(|record| record.status.orders());
         orders.filter(move |order| order.interval_ms == 0 && !self.is_in_vain(order, has_quorum))
     }

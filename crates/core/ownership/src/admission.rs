@@ -130,6 +130,10 @@ pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
     if obstacles.is_empty() || obstacles.len() < limit {
         return Ok(Permit(operation));
     }
+    debug_assert!(
+        obstacles.iter().all(|one| one.claim != Some(Claim::Clear) || one.site == at),
+        "another site that is known to be clear is no obstacle"
+    );
     Err(Refusal { operation, obstacles })
 }
 

@@ -151,6 +151,10 @@ impl Claims {
     /// Records the claim of a permitted operation, which may then run.
     pub fn grant<T: Operation>(&mut self, permit: Permit<T>) -> Admitted<T> {
         self.assume(&permit.0);
+        debug_assert!(
+            permit.0.act().is_none() || self.position(&permit.0).is_some(),
+            "a claim counts from the order"
+        );
         Admitted(permit.0)
     }
 
@@ -181,11 +185,15 @@ impl Claims {
         if let Some(entry) = &entry {
             self.keep_claim(resource, entry.act);
         }
+        let must_stay = cfg!(debug_assertions)
+            && self.may_run(resource)
+            && (evidence.is_none() || entry.as_ref().is_none_or(|entry| entry.is_stale));
         match evidence {
             Some(evidence) if entry.is_some_and(|entry| !entry.is_stale) => self.observe(resource, evidence),
             Some(evidence) => self.raise_by(resource, evidence),
             None => {}
         }
+        debug_assert!(!must_stay || self.may_run(resource), "only current evidence clears a claim");
     }
 
     /// Applies evidence that is known to be current.
@@ -212,6 +220,7 @@ impl Claims {
         for entry in self.in_flight.get_mut(resource).into_iter().flatten() {
             entry.is_stale = true;
         }
+        debug_assert!(self.may_run(resource), "the target of a migration may have the copy");
     }
 
     /// Forgets the evidence that a resource is absent or unpromoted, as for a refresh. Raised claims stay.
@@ -260,6 +269,8 @@ impl Claims {
     }
 
     fn raise(&mut self, resource: &str, role: Role, claim: Claim) {
+        debug_assert!(claim.is_raised());
+        debug_assert!(role == Role::Started || self.may_run(resource), "a promoted copy is a copy");
         if self.recorded(resource, role) >= claim {
             return;
         }

@@ -172,7 +172,7 @@ impl GuestWatch {
     }
 
     fn inputs(&self, node: &Node) -> Inputs {
-        let members = || node.replica().hosts.values().filter(|record| record.state == HostState::Member);
+        let members = || node.replica().hosts.values().filter(|record| *record.state() == HostState::Member);
         let definitions: Vec<_> = self.vms.1.iter().map(|vm| (&vm.id, &vm.stored, &vm.file)).collect();
         let of_hosts = members().map(|record| {
             let running =
@@ -212,7 +212,7 @@ impl GuestWatch {
     }
 
     fn start_after_boot(&mut self, node: &Node) {
-        let members = node.replica().hosts.values().filter(|record| record.state == HostState::Member);
+        let members = node.replica().hosts.values().filter(|record| *record.state() == HostState::Member);
         let attributes = members.map(|record| &record.status.attributes);
         if !self.boot_check.is_running()
             && node.is_settled()

@@ -110,7 +110,7 @@ fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
             let is_asked =
                 replica.fencings.values().any(|start| start.target == id && start.origin.is_some());
             let is_lost =
-                event.kind == EventKind::FenceStart || matches!(record.state, HostState::Unclean { .. });
+                event.kind == EventKind::FenceStart || matches!(record.state(), HostState::Unclean { .. });
 
             let mut fencings = replica.fence_history.iter().map(|entry| &entry.start);
             let before = fencings.rfind(|start| start.target == id && start.action != "on");

@@ -63,7 +63,7 @@ impl SiteWatch {
             .replica()
             .hosts
             .values()
-            .filter(|record| record.state == hafen_node::replica::HostState::Member)
+            .filter(|record| *record.state() == hafen_node::replica::HostState::Member)
         {
             let told = record.status.attributes.get(SITE_TROUBLES).into_iter().flat_map(|text| text.lines());
             let changing = record.status.attributes.get(CHANGING).map(|origin| {
@@ -104,7 +104,7 @@ impl SiteWatch {
         // The hosts of a SAN have no pools.
         let san = &self.site.1.san_hosts;
         let mut others = replica.hosts.iter().filter(|(_, one)| {
-            one.state == hafen_node::replica::HostState::Member && !san.contains(&one.uname)
+            *one.state() == hafen_node::replica::HostState::Member && !san.contains(&one.uname)
         });
         let measures = if san.is_empty() {
             node.is_coordinator()

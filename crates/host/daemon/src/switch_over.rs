@@ -14,8 +14,9 @@ pub(crate) fn refusal(node: &Node, request: &Request) -> Option<Failure> {
     }
     let view = node.membership().view.as_ref()?;
     // A daemon that has left stays in the view for a moment.
-    let has_left =
-        |host| node.replica().hosts.get(host).is_some_and(|one| matches!(one.state, HostState::Down { .. }));
+    let has_left = |host| {
+        node.replica().hosts.get(host).is_some_and(|one| matches!(one.state(), HostState::Down { .. }))
+    };
     let other = view.hosts.iter().find(|host| !view.members.contains_key(host) || has_left(*host))?;
     Paths::default().at(UNFINISHED).exists().then(|| {
         let message = format!(

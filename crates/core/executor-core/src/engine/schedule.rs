@@ -97,6 +97,7 @@ impl Engine {
             let run = Run { call_id, operation: Some(operation.clone()), queue_time_ms, dropped: false };
             let run = self.take_run(run);
             if let Some(resource) = self.resources.get_mut(name) {
+                debug_assert!(resource.running.is_none(), "a resource runs one operation at a time");
                 resource.running = Some(run);
             }
             self.send(Output::Run(run, call_id, operation));

@@ -321,7 +321,7 @@ fn what_is_forgotten_is_gone_and_its_monitors_end() {
     bench.end(1, "a start", end(1));
     bench.execute(1, operation("a", "monitor", 1000, ""));
     bench.end(2, "a monitor", end(7));
-    let only = Some(("start".to_owned(), 0));
+    let only = Some(("start".into(), 0));
     bench.handle(at(3), Input::Request(Request::ForgetResource { resource: "a".to_owned(), only }));
     assert_eq!(bench.engine.state().history.len(), 1);
     bench.handle(at(4), Input::Request(Request::ForgetResource { resource: "a".to_owned(), only: None }));

@@ -214,7 +214,7 @@ impl Replica {
             .flat_map(|(resource, doubt)| doubt.unasked.iter().map(move |&host| (host, resource.as_str())));
         unasked.filter_map(|(host, resource)| {
             let record = self.hosts.get(&host).filter(|record| speaks_for_itself(record))?;
-            Some((host, resource, record.state == HostState::Member))
+            Some((host, resource, *record.state() == HostState::Member))
         })
     }
 
@@ -328,7 +328,7 @@ impl Replica {
 
 /// Whether a host's record comes from its own reports in this view.
 fn speaks_for_itself(record: &HostRecord) -> bool {
-    matches!(record.state, HostState::Joining | HostState::Member)
+    matches!(record.state(), HostState::Joining | HostState::Member)
 }
 
 #[cfg(test)]
@@ -386,7 +386,7 @@ mod tests {
         .expect("a CIB");
         let mut replica = Replica::new(cib, Lineage::default(), &hosts);
         for (host, record) in &mut replica.hosts {
-            record.state = state.clone();
+            record.set_state(state.clone());
             record.status = started(resource, 100 + u64::from(host.0));
         }
         replica

@@ -13,7 +13,7 @@ use hafen_protocol::{HostId, handover};
 use hafen_task::Task;
 use serde::{Deserialize, Serialize};
 
-use super::{HostRecord, HostState, Replica};
+use super::{HostEvent, HostRecord, HostState, Replica};
 use crate::history;
 
 /// A resource that may have migrated to a host. The host itself may have lost that record in a restart of its daemon.
@@ -92,7 +92,7 @@ impl Replica {
             return;
         };
         record.status.open_migrations.retain(|_, other| other.transition_key != order.transition_key);
-        if !matches!(record.state, HostState::Down { .. }) {
+        if !matches!(record.state(), HostState::Down { .. }) {
             history::record_arriving(&mut record.status, order);
         }
     }
@@ -102,7 +102,7 @@ impl Replica {
         let Some(source) = self.hosts.get(&order.host) else { return false };
         let is_it = |other: &Execute| other.transition_key == order.transition_key;
         let history = source.status.resources.get(&order.resource);
-        match source.state {
+        match *source.state() {
             HostState::Down { .. } => false,
             HostState::Member | HostState::Joining => {
                 history.is_some_and(|one| one.pending.values().any(is_it))
@@ -116,10 +116,11 @@ impl Replica {
     /// Records that a host runs nothing. It keeps the migrations to it that may still be running: they need its hypervisor, and not its daemon.
     pub(crate) fn mark_down(&mut self, host: HostId, proof: Option<ProofLevel>) {
         let Some(record) = self.hosts.get_mut(&host) else { return };
-        record.state = HostState::Down { proof };
+        record.apply(HostEvent::Off { proof });
         let mut open = std::mem::take(&mut record.status).open_migrations;
         open.retain(|_, order| self.may_be_running(order));
         self.hosts.entry(host).and_modify(|record| record.status.open_migrations = open);
+        debug_assert!(self.hosts[&host].status.claims.is_empty(), "a host that is off has no claim");
     }
 
     /// Records on each target the migrations that are open in their source's record. The target may have rebooted since, or
@@ -130,7 +131,7 @@ impl Replica {
             let may_be_running = self.may_be_running(&order);
             let record = self.target_of(&order).and_then(|target| self.hosts.get_mut(&target));
             if let Some(record) =
-                record.filter(|one| may_be_running || !matches!(one.state, HostState::Down { .. }))
+                record.filter(|one| may_be_running || !matches!(one.state(), HostState::Down { .. }))
             {
                 record.status.open_migrations.entry(order.resource.clone()).or_insert(order);
             }
@@ -140,7 +141,7 @@ impl Replica {
     /// Ends the migrations whose source has recorded their end in another partition, or is off. No result will come for them, and the
     /// VM may have arrived after its target was probed, was fenced or has left. While a source is lost, its migration may still go on.
     pub(crate) fn end_unreported_migrations(&mut self) {
-        let may_go_on = |order: &Execute| match self.hosts.get(&order.host).map(|source| &source.state) {
+        let may_go_on = |order: &Execute| match self.hosts.get(&order.host).map(|source| source.state()) {
             None | Some(HostState::Down { .. }) => false,
             Some(HostState::Member | HostState::Joining) => {
                 self.migrations_from(order.host).iter().any(|one| one.transition_key == order.transition_key)
@@ -153,14 +154,13 @@ impl Replica {
             ended.extend(open.filter(|order| !may_go_on(order)).map(|order| (target, order.clone())));
         }
         for (target, order) in ended {
-            let Some(HostRecord { state, status, .. }) = self.hosts.get_mut(&target) else { continue };
-            status.open_migrations.remove(&order.resource);
-            match state {
-                // An operator confirms that a host is off and stays off.
-                HostState::Down { proof: Some(ProofLevel::Human) } => continue,
-                HostState::Down { .. } => (*state, status.was_down) = (HostState::DaemonLost, true),
-                _ => {}
+            let Some(record) = self.hosts.get_mut(&target) else { continue };
+            record.status.open_migrations.remove(&order.resource);
+            record.status.was_down |= record.apply(HostEvent::UnreportedArrival);
+            if matches!(record.state(), HostState::Down { .. }) {
+                continue;
             }
+            let status = &mut record.status;
             let is_known_to_run = status.claims.claim(&order.resource, Role::Started) == Claim::Held
                 && !status.claims.is_busy(&order.resource);
             if !is_known_to_run {

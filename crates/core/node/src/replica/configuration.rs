@@ -66,6 +66,7 @@ impl Replica {
     }
 
     /// Replaces the function that applies patchsets. It must have the same results as [`Configuration::follow`].
+    #[cfg(feature = "test-doubles")]
     pub(crate) fn follow_with(&mut self, follow: Follow) {
         self.follow = follow;
     }

@@ -2,7 +2,7 @@
 //!
 //! A foreign copy must stay out of the operation history. There it would count as a second active instance, and the scheduler would
 //! stop the rightful one too. Each host therefore publishes what it finds in a transient attribute, which no plan reads and which
-//! older releases pass on unchanged. `node/copies.rs` writes it.
+//! older releases pass on unchanged. `node/local/copies.rs` writes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

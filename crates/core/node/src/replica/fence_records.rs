@@ -9,8 +9,9 @@ use hafen_protocol::message::{FenceResult, FenceStart};
 use hafen_protocol::{HostId, Incarnation};
 
 use crate::events::Loss;
+use crate::released_texts;
 
-use super::{FenceEntry, OUTCOME_UNKNOWN, Replica};
+use super::{FenceEntry, Replica};
 
 /// Limit of the entries in the fencing history.
 const FENCE_HISTORY_MAXIMUM: usize = 50;
@@ -38,7 +39,7 @@ impl Replica {
         for id in gone {
             if let Some(start) = self.fencings.remove(&id) {
                 let why = why(self, &start);
-                let error = format!("{OUTCOME_UNKNOWN}: {why}");
+                let error = released_texts::void_fencing(&why);
                 told.push((start.target, Loss::FencingUnknown(why)));
                 let (id, wall_ms) = (start.id.clone(), start.wall_ms);
                 let outcome = Err(error);

@@ -12,12 +12,12 @@ use hafen_protocol::{HostId, Incarnation, MemberId};
 
 use crate::events::Loss;
 
-use super::{FenceEntry, HostRecord, HostState, Replica, by_watchdog, only_by_watchdog};
+use super::{FenceEntry, HostEvent, HostRecord, HostState, Replica, by_watchdog, only_by_watchdog};
 
 impl Replica {
     /// Returns the hosts that are proven off, each with the incarnation to which the proof applies, and its level.
     pub fn all_proven_off(&self) -> BTreeMap<HostId, (Option<Incarnation>, ProofLevel)> {
-        let proven = |record: &HostRecord| match record.state {
+        let proven = |record: &HostRecord| match *record.state() {
             HostState::Down { proof: Some(proof) } => Some((record.incarnation, proof)),
             _ => None,
         };
@@ -53,7 +53,7 @@ impl Replica {
                 continue;
             }
             let lost = |record: &HostRecord| {
-                matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost)
+                matches!(record.state(), HostState::Unclean { .. } | HostState::DaemonLost)
                     && record.incarnation == meant
                     && meant.is_some()
                     && !(all_have_ledger && proof != ProofLevel::Human && record.has_ended_arrival())
@@ -79,9 +79,8 @@ impl Replica {
         }
         let mut forgotten = Vec::new();
         for (host, record) in &mut self.hosts {
-            let is_off = matches!(record.state, HostState::Down { .. }) && self.configured.contains_key(host);
-            if is_off && !reports.iter().any(|still_off| still_off.contains(host)) {
-                record.state = HostState::Unseen;
+            let is_witnessed = reports.iter().any(|still_off| still_off.contains(host));
+            if self.configured.contains_key(host) && !is_witnessed && record.apply(HostEvent::WitnessLost) {
                 forgotten.push(*host);
             }
         }
@@ -111,7 +110,9 @@ impl Replica {
                 && !by_watchdog(start)
                 && result.outcome.as_ref().is_ok_and(|proof| *proof > ProofLevel::Human)
         };
-        self.hosts.get(&host).is_some_and(|record| matches!(record.state, HostState::Down { proof: Some(_) }))
+        self.hosts
+            .get(&host)
+            .is_some_and(|record| matches!(record.state(), HostState::Down { proof: Some(_) }))
             && !seen.boot_id.is_empty()
             && seen.booted_as == seen.incarnation
             && !self.properties().ignores_quorum()
@@ -123,12 +124,11 @@ impl Replica {
     /// split. `silent` means that the host's daemon is in the view, but hangs.
     pub fn take_last_seen(&mut self, host: HostId, seen: HostRecord, silent: bool) {
         let record = self.hosts.entry(host).or_insert_with(|| seen.clone());
-        let is_off = matches!(record.state, HostState::Down { proof: Some(_) });
+        let is_off = matches!(record.state(), HostState::Down { proof: Some(_) });
         if is_off && record.incarnation == seen.incarnation {
             return;
         }
-        let state = if silent { record.state.clone() } else { seen.state.clone() };
-        *record = HostRecord { uname: record.uname.clone(), state, ..seen };
+        record.adopt(seen, silent);
         crate::claims::derive_missing(&mut record.status);
     }
 

@@ -95,11 +95,11 @@ pub(super) fn configured_promoted_max(top: Resource<'_>) -> usize {
 impl HostRecord {
     /// Whether a lost host was a member until the current view began.
     pub(crate) fn has_complete_claims(&self) -> bool {
-        matches!(self.state, HostState::Unclean { .. }) && !self.outdated
+        matches!(self.state(), HostState::Unclean { .. }) && !self.outdated
     }
 
     fn trust(&self) -> Trust {
-        match self.state {
+        match *self.state() {
             HostState::Member | HostState::Joining => Trust::Known,
             HostState::DaemonLost if !self.outdated => Trust::Known,
             HostState::DaemonLost | HostState::Unclean { .. } | HostState::Unseen => Trust::Lost,
@@ -183,9 +183,9 @@ impl Replica {
         let subject = self.subject(&order.resource, order);
         let Subject { is_probed, is_in_bundle, .. } = subject;
         let hosts = self.hosts.iter().map(|(&id, record)| {
-            let is_assumed_off = record.state == HostState::Unseen && !properties.startup_fencing;
+            let is_assumed_off = *record.state() == HostState::Unseen && !properties.startup_fencing;
             // Without fencing, plans do not wait for the probes of a host whose daemon is away.
-            let is_awaited = record.state == HostState::Member || properties.fencing_enabled;
+            let is_awaited = *record.state() == HostState::Member || properties.fencing_enabled;
             Site {
                 id,
                 claims: &record.status.claims,

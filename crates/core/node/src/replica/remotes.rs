@@ -42,7 +42,8 @@ pub(crate) struct Place<'a, S> {
 impl Replica {
     /// Returns all hosts, each followed by the remote nodes that it is connected to.
     pub(crate) fn places(&self) -> impl Iterator<Item = Place<'_, &HostStatus>> {
-        self.hosts.iter().flat_map(|(&host, HostRecord { uname, state, status, .. })| {
+        self.hosts.iter().flat_map(|(&host, record)| {
+            let (uname, state, status) = (&record.uname, record.state(), &record.status);
             let place = move |id, name, status| Place { id, name, host, state, status };
             let remotes = status.remotes.iter();
             let remotes = remotes
@@ -59,7 +60,7 @@ impl Replica {
     /// Like `place`, with a mutable status.
     pub(crate) fn place_mut(&mut self, id: HostId) -> Option<Place<'_, &mut HostStatus>> {
         let host = if self.hosts.contains_key(&id) { id } else { self.place(id)?.host };
-        let HostRecord { uname, state, status, .. } = self.hosts.get_mut(&host)?;
+        let (uname, state, status) = self.hosts.get_mut(&host)?.parts_mut();
         if host == id {
             return Some(Place { id, name: uname, host, state, status });
         }
@@ -228,7 +229,7 @@ impl Replica {
         let present = self
             .hosts
             .values_mut()
-            .filter(|record| matches!(record.state, HostState::Joining | HostState::Member));
+            .filter(|record| matches!(record.state(), HostState::Joining | HostState::Member));
         let mut doubted = Vec::new();
         for (name, remote) in present.flat_map(|record| &mut record.status.remotes) {
             let active = remote.status.resources.iter().filter(|(_, history)| history::is_active(history));

@@ -1,6 +1,8 @@
 use super::*;
 
-use hafen_protocol::message::{Execute, FenceDevice, OperationRecord, ResourceHistory, StateVersion};
+use hafen_protocol::message::{
+    Execute, FenceDevice, HostStatus, OperationRecord, ResourceHistory, StateVersion,
+};
 use hafen_protocol::view::RingId;
 
 fn member(host: u32, incarnation: u64) -> MemberId {
@@ -144,7 +146,7 @@ fn hosts_join_as_off_and_go_with_their_records() {
     let join = HostChange::Join { host: HostId(4), uname: "host4".into() };
     replica.change_hosts(&join);
     assert_eq!(replica.configured.len(), 4);
-    assert_eq!(replica.hosts[&HostId(4)].state, HostState::Down { proof: None });
+    assert_eq!(*replica.hosts[&HostId(4)].state(), HostState::Down { proof: None });
     replica.change_hosts(&HostChange::Remove { host: HostId(4) });
     assert!(!replica.hosts.contains_key(&HostId(4)) && replica.configured.len() == 3);
     replica.change_hosts(&HostChange::Remove { host: HostId(3) });
@@ -180,9 +182,9 @@ fn a_fencing_whose_member_falls_silent_is_on_record_as_of_unknown_outcome() {
     replica.fencings.insert("f1".into(), start);
     let told = replica.go_without(&BTreeSet::from([HostId(3)]));
     assert_eq!(told.len(), 1);
-    assert_eq!(replica.hosts[&HostId(3)].state, HostState::DaemonLost);
+    assert_eq!(*replica.hosts[&HostId(3)].state(), HostState::DaemonLost);
     let error = replica.fence_history[0].result.outcome.as_ref().expect_err("unknown");
-    assert!(error.starts_with(OUTCOME_UNKNOWN), "{error}");
+    assert!(error.starts_with("its outcome is unknown"), "{error}");
 }
 
 #[test]
@@ -194,12 +196,12 @@ fn a_proof_says_nothing_of_a_newer_run_that_is_lost_again() {
     replica.take_fencings(&BTreeMap::from([(member(3, 1), fencer)]));
     assert_eq!(replica.fencings.len(), 1, "it was begun in another part");
     let lost = HostState::Unclean { cause: "lost from the view".into() };
-    replica.hosts.get_mut(&HostId(2)).expect("host2").state = lost.clone();
+    replica.hosts.get_mut(&HostId(2)).expect("host2").set_state(lost.clone());
     let outcome = Ok(ProofLevel::OffVerified);
     let result =
         FenceResult { id: "f1".into(), outcome, device: None, tried: Vec::new(), took_ms: 1, wall_ms: 8 };
     assert_eq!(replica.fence_ended(&result, ProofLevel::OffVerified, Some(Incarnation(1))), None);
-    assert_eq!(replica.hosts[&HostId(2)].state, lost);
+    assert_eq!(*replica.hosts[&HostId(2)].state(), lost);
 }
 
 #[test]
@@ -244,10 +246,8 @@ fn a_watchdog_s_time_proves_nothing_to_a_part_that_is_not_the_majority() {
 /// Other members report that they saw a later incarnation of the target.
 #[test]
 fn a_watchdog_s_time_is_waited_out_from_when_the_host_was_heard_last() {
-    let later = HostRecord {
-        incarnation: Some(Incarnation(2)),
-        ..HostRecord::new("host2", HostState::Unclean { cause: "lost from the view".into() })
-    };
+    let mut later = HostRecord::new("host2", HostState::Unclean { cause: "lost from the view".into() });
+    later.incarnation = Some(Incarnation(2));
     let device = FenceDevice { agent: "fence_ipmilan".into(), ..watchdog() };
     for (levels, run, stays) in [
         (vec![vec![watchdog()]], 1, false),
@@ -277,7 +277,7 @@ fn a_host_that_was_never_heard_gets_its_name_when_it_is_configured() {
 fn where_nothing_says_how_a_host_is_known_to_be_off_it_may_have_been_waited_for() {
     let mut replica = replica();
     let record = replica.hosts.get_mut(&HostId(3)).expect("host3");
-    record.state = HostState::Down { proof: Some(ProofLevel::OffVerified) };
+    record.set_state(HostState::Down { proof: Some(ProofLevel::OffVerified) });
     assert_eq!(replica.all_waited_out(), BTreeSet::from([HostId(3)]));
 }
 
@@ -287,7 +287,7 @@ fn a_watchdog_s_time_does_not_end_what_began_after_it() {
     let outcome = |waited_out: bool, heard_there: u64| {
         let mut replica = replica();
         let record = replica.hosts.get_mut(&HostId(3)).expect("host3");
-        record.state = HostState::DaemonLost;
+        record.set_state(HostState::DaemonLost);
         record.incarnation = Some(Incarnation(5));
         record.heard_in = 52;
         let mut hello = hello(1, "boot", HostStatus::default());
@@ -298,7 +298,7 @@ fn a_watchdog_s_time_does_not_end_what_began_after_it() {
             MemberId { host: HostId(1), incarnation: Incarnation(1) },
             hello,
         )]));
-        matches!(replica.hosts[&HostId(3)].state, HostState::Down { .. })
+        matches!(replica.hosts[&HostId(3)].state(), HostState::Down { .. })
     };
     assert!(!outcome(true, 50));
     assert!(outcome(true, 52), "nobody heard it since");
@@ -314,7 +314,7 @@ fn a_member_of_an_earlier_term_stays_a_witness_while_a_release_counts_it_as_one(
         let options = format!(r#"<cluster_property_set id="options">{policy}</cluster_property_set>"#);
         let cib = format!("<cib><configuration><crm_config>{options}</crm_config></configuration></cib>");
         let mut replica = Replica::new(Cib::parse(&cib).expect("a CIB"), Lineage::default(), &hosts);
-        replica.hosts.get_mut(&HostId(3)).expect("host3").state = HostState::Down { proof: None };
+        replica.hosts.get_mut(&HostId(3)).expect("host3").set_state(HostState::Down { proof: None });
         let earlier = Hello { promised_term: 1, still_off: Some([HostId(3)].into()), ..greeting() };
         let later = Hello { promised_term: 2, still_off: Some([].into()), has_ledger, ..greeting() };
         replica.forget_unwitnessed(&[(member(1, 1), earlier), (member(2, 1), later)].into())
@@ -335,12 +335,8 @@ fn a_device_ends_every_run_of_the_boot_that_it_fenced() {
         replica.fence_history.push(FenceEntry { start, result });
         replica.mark_down(HostId(2), Some(proof));
         let (run, state) = (Some(Incarnation(2)), HostState::Unclean { cause: String::new() });
-        let seen = HostRecord {
-            incarnation: run,
-            booted_as: run,
-            boot_id: seen_boot.into(),
-            ..HostRecord::new("host2", state)
-        };
+        let mut seen = HostRecord::new("host2", state);
+        (seen.incarnation, seen.booted_as, seen.boot_id) = (run, run, seen_boot.into());
         replica.is_boot_fenced(HostId(2), &seen)
     };
     assert!(is_fenced("fence_ipmilan", "boot", ProofLevel::OffVerified));

@@ -47,7 +47,7 @@ fn is_absent(history: &ResourceHistory) -> bool {
 /// The primitives outside of clones that run on a member with their configured agent, and have no fail count anywhere.
 fn steady(replica: &Replica) -> BTreeMap<&str, [&str; 3]> {
     let mut found = BTreeMap::new();
-    for record in replica.hosts.values().filter(|record| record.state == HostState::Member) {
+    for record in replica.hosts.values().filter(|record| *record.state() == HostState::Member) {
         found.extend(record.status.claims.raised().filter_map(|id| {
             let (resource, history) = (replica.cib().resource(id)?, record.status.resources.get(id)?);
             let mut parents = std::iter::successors(resource.parent(), |one| one.parent());
@@ -85,7 +85,7 @@ impl Absences {
                 record.status.resources.iter().partition(|(id, history)| {
                     while steady.next_if(|(other, _)| **other < id.as_str()).is_some() {}
                     steady.next_if(|(other, _)| **other == id.as_str()).is_some_and(|(_, configured)| {
-                        record.state == HostState::Member
+                        *record.state() == HostState::Member
                             && is_absent(history)
                             && *configured == agent(history)
                     })

@@ -18,7 +18,7 @@ pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
         match replica.standing(name) {
             Standing::Connected(_, record, remote) => {
                 said[0].1 = "true".to_owned();
-                write_state(cib, name, &said, &remote.status, record.state != HostState::Member);
+                write_state(cib, name, &said, &remote.status, *record.state() != HostState::Member);
             }
             Standing::Empty(proof, wall_ms) => {
                 said.extend(proof.map(|_| ("node_fenced", (wall_ms / 1000).to_string())));

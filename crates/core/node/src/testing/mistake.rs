@@ -1,5 +1,5 @@
 //! Deliberate bugs (mutants) for a node, to test that the simulation catches them or that the ledger makes them harmless. Only a
-//! build with the feature `mistakes` has them.
+//! build with the feature `mutants` has them.
 
 use crate::Node;
 
@@ -34,13 +34,7 @@ pub enum Mistake {
 
 impl Node {
     /// Enables a deliberate bug in this node.
-    #[cfg(feature = "mistakes")]
     pub fn give(&mut self, mistake: Mistake) {
         self.mistake = Some(mistake);
-    }
-
-    /// Whether that deliberate bug is enabled.
-    pub(crate) fn makes(&self, mistake: Mistake) -> bool {
-        cfg!(feature = "mistakes") && self.mistake == Some(mistake)
     }
 }

@@ -200,5 +200,5 @@ fn a_member_of_a_view_is_not_taken_for_off_afterwards() {
     replica.proven_off(HostId(3), None, ProofLevel::OffVerified);
     replica.enter_view(&view(1, &[1, 2, 3]));
     replica.enter_view(&view(2, &[1, 2]));
-    assert!(matches!(replica.hosts[&HostId(3)].state, HostState::Unclean { .. }));
+    assert!(matches!(replica.hosts[&HostId(3)].state(), HostState::Unclean { .. }));
 }

@@ -9,7 +9,7 @@ use crate::world::World;
 use crate::{MACHINES, all_synchronised, running_on, settled};
 
 fn state(world: &World, host: u32, of: u32) -> HostState {
-    world.node(host).replica().hosts[&HostId(of)].state.clone()
+    world.node(host).replica().hosts[&HostId(of)].state().clone()
 }
 
 /// Returns three hosts, where host3's daemon hangs while host2's daemon restarts.

@@ -389,7 +389,7 @@ fn fewer_than_half_acknowledge_a_change_only_when_all_others_are_given_up() {
         world.pass(1_000);
     }
     world.until("host3 is fenced", |world| {
-        matches!(world.node(1).replica().hosts[&HostId(3)].state, HostState::Down { .. }) && both_run(world)
+        matches!(world.node(1).replica().hosts[&HostId(3)].state(), HostState::Down { .. }) && both_run(world)
     });
     let early = changes(&mut world, 1, "7");
     world.pass(40_000);

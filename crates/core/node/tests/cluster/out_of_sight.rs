@@ -32,7 +32,7 @@ fn never_runs_twice(world: &mut World, seconds: u32) {
 }
 
 fn state(world: &World, seen_by: u32, host: u32) -> &HostState {
-    &world.node(seen_by).replica().hosts[&HostId(host)].state
+    world.node(seen_by).replica().hosts[&HostId(host)].state()
 }
 
 fn is_off(world: &World, seen_by: u32, host: u32) -> bool {

@@ -39,7 +39,7 @@ fn what_a_daemon_that_hangs_runs_is_known_from_who_was_with_it_last() {
         world.pass(250);
         assert_eq!(running_on(&world, "vm1"), [2], "{}", world.story());
     }
-    assert_eq!(world.node(1).replica().hosts[&HostId(2)].state, HostState::DaemonLost);
+    assert_eq!(*world.node(1).replica().hosts[&HostId(2)].state(), HostState::DaemonLost);
     let elsewhere = |world: &World| running_on(world, "vm1").iter().any(|&host| host != 2);
     world.until("host2 is fenced, and it runs elsewhere", elsewhere);
     assert_eq!(running_on(&world, "vm1").len(), 1, "{}", world.story());

@@ -179,7 +179,7 @@ impl World {
             let was_heard = |earlier: &FenceStart| {
                 replica.hosts.get(&start.target).is_some_and(|record| {
                     let is_from_before = record.incarnation == earlier.target_incarnation
-                        && !matches!(record.state, HostState::Down { .. });
+                        && !matches!(record.state(), HostState::Down { .. });
                     !record.boot_id.is_empty() && !is_from_before
                 })
             };
@@ -210,7 +210,7 @@ impl World {
             present: is_present,
             names_a_run: start.target_incarnation.is_some(),
             is_active: self.agents.active_on(start.target).any(|(name, _)| exclusive.contains(name)),
-            unseen: target.is_some_and(|record| record.state == HostState::Unseen),
+            unseen: target.is_some_and(|record| *record.state() == HostState::Unseen),
             migrations: arriving.map(|order| order.transition_key.clone()).collect(),
         }
     }

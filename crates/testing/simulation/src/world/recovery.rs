@@ -139,7 +139,7 @@ impl World {
 
 /// Whether a member has quorum, and every host is a member or off.
 fn is_calm(node: &Node) -> bool {
-    let mut states = node.replica().hosts.values().map(|record| &record.state);
+    let mut states = node.replica().hosts.values().map(|record| record.state());
     node.quorate()
         && node.replica().fencings.is_empty()
         && states.all(|state| matches!(state, HostState::Member | HostState::Down { .. }))

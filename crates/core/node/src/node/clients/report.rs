@@ -1,0 +1,420 @@
+//! Builds the status report for clients.
+
+use hafen_api::{
+    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel, ProtectionGap,
+    ResourceReport, ResourceState, StatusReport,
+};
+use hafen_cib::{Cib, Element};
+use hafen_protocol::HostId;
+use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION};
+use hafen_scheduler::{Extent, Gap, left_alone, leftovers, protection};
+use hafen_task::Task;
+use hafen_vm_config::VmAgent;
+
+use super::advice::AdviceList;
+use crate::fence_devices;
+use crate::history;
+use crate::membership::Phase;
+use crate::node::Node;
+use crate::replica::{HostRecord, HostState};
+
+impl Node {
+    /// The state of the cluster as this member sees it.
+    pub fn report(&self) -> StatusReport {
+        let mut advice_list = AdviceList::default();
+        let waiting_for = self.waiting_for(&mut advice_list);
+        let hosts = self.replica.hosts.iter();
+        let hosts = hosts.map(|(id, record)| self.host_report(*id, record)).collect();
+        // Every member can compute these gaps. Only the coordinator knows the other problems that a plan finds.
+        let live = self.live_cib();
+        let mut gaps = self.unfenced_hosts(&mut advice_list);
+        gaps.extend(protection(&live, self.now.epoch_seconds()).into_iter().map(to_report));
+        let warnings = self.warning_lines(&live, &gaps, &mut advice_list);
+        StatusReport {
+            host: self.identity.uname.clone(),
+            cluster: self.settings.cluster.clone(),
+            coordinator: self.membership.coordinator.map(|member| self.replica.uname(member.host)),
+            quorate: self.quorate(),
+            bus_lost: self.link.outage().map(str::to_owned),
+            stops_in_seconds: self.stops_in_seconds(),
+            waiting_for,
+            version: self.replica.cib().version().to_string(),
+            digest: self.replica.digest().to_string(),
+            on_disk: self.storage.failure().is_none().then(|| self.storage.is_durable()),
+            transition: self.transition_report(),
+            hosts,
+            remote_nodes: self.remote_reports(),
+            resources: self.resource_reports(),
+            fencings: self.fencing_lines(),
+            failures: self.failure_lines(),
+            failed_operations: self.failed_operations(),
+            leftovers: self.leftover_lines(),
+            warnings,
+            protection: gaps,
+            alarms: self.open_alarms(),
+            advice: advice_list.0,
+        }
+    }
+
+    /// Returns only the advice of the status report.
+    pub fn advice(&self) -> Vec<Advice> {
+        let mut advice_list = AdviceList::default();
+        self.waiting_for(&mut advice_list);
+        self.unfenced_hosts(&mut advice_list);
+        self.member_warnings(&mut advice_list);
+        advice_list.0
+    }
+
+    fn waiting_for(&self, advice_list: &mut AdviceList) -> Option<String> {
+        if let Some(reason) = self.link.outage() {
+            let doing = if self.link.is_alone() {
+                "; meanwhile this host does what no-quorum-policy says"
+            } else {
+                ""
+            };
+            return Some(format!("the cluster's messaging: {reason}{doing}"));
+        }
+        let text = match self.membership.phase {
+            Phase::Detached => "the cluster's messaging".to_string(),
+            Phase::Greeting => {
+                let missing = self.membership.missing();
+                let names: Vec<String> =
+                    missing.iter().map(|member| self.replica.uname(member.host)).collect();
+                format!("the greeting of {}", names.join(", "))
+            }
+            Phase::Copying => "the coordinator's copy of the cluster's state".to_string(),
+            Phase::Synchronised if self.membership.coordinator.is_none() => {
+                "a disk that takes writes: nobody can coordinate".to_string()
+            }
+            Phase::Synchronised if self.requests.is_settled() => return None,
+            Phase::Synchronised if self.quorum.quorate() == Some(false) && !self.replica.seasoned => {
+                format!("quorum: {}", self.without_quorum(advice_list))
+            }
+            Phase::Synchronised if let Some(name) = self.awaited_host() => {
+                format!("the daemon of {name} to tell what runs there")
+            }
+            Phase::Synchronised if !self.fencer.held_back().is_empty() => {
+                let held = self.fencer.held_back().iter();
+                let told = held.map(|(&host, why)| {
+                    let host = self.replica.uname(host);
+                    format!(
+                        "{why}. Start {host}. {}",
+                        advice_list.add(Advice::ProceedWithout { host: host.clone() })
+                    )
+                });
+                told.collect::<Vec<String>>().join("; ")
+            }
+            Phase::Synchronised => match (self.replica.fencings.values().next(), self.lost_host()) {
+                (Some(start), _) => format!("fencing of {}", start.target_uname),
+                (None, Some(name)) => format!("{name} to be fenced, or known to be off"),
+                (None, None) => self.plan_wait(),
+            },
+        };
+        Some(text)
+    }
+
+    /// Returns an unclean host, if it blocks the start of resources.
+    fn lost_host(&self) -> Option<&str> {
+        let lost = |record: &&HostRecord| matches!(record.state(), HostState::Unclean { .. });
+        let record = self.replica.hosts.values().find(lost);
+        record.filter(|_| self.fencing_enabled() && self.quorate()).map(|record| record.uname.as_str())
+    }
+
+    fn host_report(&self, host: HostId, record: &HostRecord) -> HostReport {
+        let permanent = self.node_attributes(&record.uname);
+        let has = |name: &str| {
+            let mut values = permanent.get(name).into_iter().chain(record.status.attributes.get(name));
+            values.any(|value| hafen_cib::values::parse_boolean(value) == Some(true))
+        };
+        let hangs = self.membership.silent.contains(&host);
+        let (state, reason) = match record.state() {
+            HostState::Unseen => (NodeState::Offline, "not seen since the cluster started".to_string()),
+            HostState::Joining => (NodeState::Joining, "it catches up with the coordinator".to_string()),
+            HostState::Member if has("standby") => (NodeState::Standby, String::new()),
+            HostState::Member if has("maintenance") => (NodeState::Maintenance, String::new()),
+            HostState::Member => (NodeState::Online, String::new()),
+            HostState::DaemonLost if hangs => {
+                (NodeState::DaemonLost, "its daemon hangs, and is restarted within a minute".to_string())
+            }
+            HostState::DaemonLost if let Some(left) = record.status.attributes.get(LEFT_RUNNING) => (
+                NodeState::DaemonLost,
+                format!(
+                    "its daemon was stopped while it ran {left}, which nothing monitors or recovers now: start hafen on it again"
+                ),
+            ),
+            HostState::DaemonLost if self.membership.in_ring(host) => {
+                (NodeState::DaemonLost, "its host is in the ring, its daemon is not".to_string())
+            }
+            HostState::DaemonLost => (
+                NodeState::DaemonLost,
+                "it may be on again with a VM that migrated to it, and its daemon is not here yet"
+                    .to_string(),
+            ),
+            HostState::Unclean { cause } => {
+                let mend = if hangs { ": restart hafen on it" } else { "" };
+                let trouble = self.fencing_trouble(host).map_or("", |_| "; it could not be fenced");
+                (NodeState::Unclean, format!("{cause}{mend}{trouble}"))
+            }
+            HostState::Down { proof: None } => (NodeState::Offline, "it left in good order".to_string()),
+            HostState::Down { proof: Some(ProofLevel::None) } => {
+                (NodeState::Offline, "its fence device says that it is off, and proves nothing".to_string())
+            }
+            HostState::Down { proof: Some(ProofLevel::Human) } => {
+                (NodeState::Offline, "somebody has vouched that it is off".to_string())
+            }
+            HostState::Down { proof: Some(_) } => {
+                (NodeState::Offline, "it was fenced and has not come back".to_string())
+            }
+        };
+        let mut attributes = permanent;
+        attributes.extend(record.status.attributes.clone());
+        let reason = match (self.membership.other_protocol(host), self.membership.failed_disks.get(&host)) {
+            (Some(version), _) => format!(
+                "its daemon speaks protocol {version}, this cluster {PROTOCOL_VERSION}: install the cluster's version of \
+                 hafen on it"
+            ),
+            (None, Some(why)) => format!("its disk does not take writes: {why}"),
+            (None, None) => reason,
+        };
+        let usage = self.usage_of(host);
+        HostReport {
+            name: record.uname.clone(),
+            id: host.0,
+            state,
+            reason,
+            attributes,
+            up_seconds: usage.map(|usage| usage.up_seconds),
+            cpu_percent: usage.map(|usage| usage.cpu_percent),
+            memory_mib: usage.map(|usage| usage.memory_mib),
+            available_mib: usage.map(|usage| usage.available_mib),
+            links: Vec::new(),
+        }
+    }
+
+    pub(super) fn node_attributes(&self, uname: &str) -> std::collections::BTreeMap<String, String> {
+        let Some(nodes) = self.replica.cib().nodes() else { return std::collections::BTreeMap::new() };
+        nodes
+            .children()
+            .filter(|node| node.attribute("uname") == Some(uname))
+            .flat_map(|node| node.children_named("instance_attributes"))
+            .flat_map(|set| set.children_named("nvpair"))
+            .filter_map(|pair| {
+                Some((pair.attribute("name")?.to_string(), pair.attribute("value")?.to_string()))
+            })
+            .collect()
+    }
+
+    fn resource_reports(&self) -> Vec<ResourceReport> {
+        let Some(resources) = self.replica.cib().resources() else { return Vec::new() };
+        let primitives = resources.descendants().filter(|element| element.name() == "primitive");
+        let (unseen, waits) = (self.unseen_hosts(), self.waits(0));
+        let findings: Vec<_> =
+            self.replica.copy_reports().filter(|(_, report)| !report.paused.is_empty()).collect();
+        let configured = primitives.map(|primitive| {
+            let agent = hafen_vm_config::agent_name(self.replica.cib(), primitive);
+            let report = self.resource_report(primitive.id().unwrap_or_default(), agent, &unseen);
+            let used = self.usage_of_machine(primitive, &report.hosts);
+            let (cpu_percent, memory_mib) =
+                (used.map(|used| used.cpu_percent), used.map(|used| used.memory_mib));
+            let is_wanted = || {
+                let role = self.replica.cib().resource(&report.id).and_then(|one| one.meta("target-role"));
+                !role.is_some_and(|role| role.eq_ignore_ascii_case("Stopped"))
+            };
+            let is_idle = matches!(
+                report.state,
+                ResourceState::Stopped | ResourceState::Failed | ResourceState::Unknown
+            );
+            let waits_for = waits.get(report.id.as_str()).filter(|_| is_idle && is_wanted()).cloned();
+            let here = findings.iter().filter(|(host, _)| report.hosts.contains(&self.replica.uname(*host)));
+            let paused = here.filter_map(|(_, found)| found.paused.get(&report.id).copied()).next();
+            let paused = paused.filter(|_| report.state == ResourceState::Running);
+            ResourceReport { cpu_percent, memory_mib, waits_for, paused, ..report }
+        });
+        let implied = self.replica.properties().replicas.iter().flat_map(|replica| {
+            let address = replica.address.iter().map(|address| (address, "IPaddr2"));
+            std::iter::once((&replica.container, replica.agent.as_str())).chain(address)
+        });
+        let implied =
+            implied.map(|(id, agent)| self.resource_report(id, format!("ocf:heartbeat:{agent}"), &unseen));
+        configured.chain(implied).collect()
+    }
+
+    /// Returns the hosts that may run anything unknown to this one: those that it does not see while it has no quorum.
+    fn unseen_hosts(&self) -> Vec<&str> {
+        let is_unseen = |record: &&HostRecord| {
+            matches!(record.state(), HostState::Unseen | HostState::Unclean { .. }) && !self.quorate()
+        };
+        self.replica.hosts.values().filter(is_unseen).map(|record| record.uname.as_str()).collect()
+    }
+
+    /// Whether a host is gone, and not known to be off.
+    fn is_lost(&self, uname: &str) -> bool {
+        let mut lost =
+            self.replica.hosts.values().filter(|record| matches!(record.state(), HostState::Unclean { .. }));
+        lost.any(|record| record.uname == uname)
+    }
+
+    fn resource_report(&self, id: &str, agent: String, unseen: &[&str]) -> ResourceReport {
+        let id = id.to_owned();
+        let virtual_machine = VmAgent::named(&agent).is_some();
+        let mut hosts = Vec::new();
+        let mut doing = None;
+        let mut failed = None;
+        let mut blocked = false;
+        for place in
+            self.replica.places().filter(|place| place.id == place.host || !self.is_doubted(place.name))
+        {
+            let histories = place.status.resources.iter();
+            let its = histories.filter(|(name, _)| {
+                **name == id || name.strip_prefix(&id).is_some_and(|rest| rest.starts_with(':'))
+            });
+            for (_, history) in its {
+                // Nobody knows how an operation on a lost host has ended.
+                let may_have_started = || history.pending.values().any(|order| order.task != Task::Monitor);
+                if history::is_active(history) || may_have_started() && self.is_lost(place.name) {
+                    hosts.push(place.name.to_owned());
+                }
+                if let Some(order) = history.pending.values().next().filter(|_| !self.is_lost(place.name)) {
+                    doing = Some(&order.task);
+                }
+                if let Some(record) = history::told_failure(history) {
+                    blocked |= record.task == Task::Stop
+                        && (!self.fencing_enabled() || self.failing_everywhere().contains(id.as_str()));
+                    let why = because(&record.exit_reason);
+                    let text = format!("{} ended with {} on {}{why}", record.task, record.rc, record.on_node);
+                    // Prefer a failed action to a failed probe, such as one whose agent is not installed.
+                    let is_probe = record.task == Task::Monitor && record.interval_ms == 0;
+                    failed = failed.max(Some((!is_probe, record.last_rc_change, text)));
+                }
+            }
+        }
+        let is_unsettled = self
+            .replica
+            .broken_migrations()
+            .any(|(_, broken)| broken.next.is_some() && broken.failure.order.resource == id);
+        let lost_node = self.last_seen_on_remote(&id).filter(|_| hosts.is_empty());
+        hosts.extend(lost_node.map(str::to_owned));
+        let claimed = if hosts.is_empty() { self.unconfirmed_sites(&id) } else { Vec::new() };
+        let state = match doing {
+            Some(Task::Start) => ResourceState::Starting,
+            Some(Task::Stop) => ResourceState::Stopping,
+            Some(task) if task.belongs_to_migration() => ResourceState::Migrating,
+            _ if is_unsettled => ResourceState::Migrating,
+            // The state after a failed stop is unknown, and fencing may not be used to resolve it.
+            _ if blocked => ResourceState::Blocked,
+            _ if lost_node.is_some() => ResourceState::Unknown,
+            _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => {
+                ResourceState::Unknown
+            }
+            _ if !hosts.is_empty() && hosts.iter().all(|host| self.is_lost(host)) => ResourceState::Unknown,
+            _ if !hosts.is_empty() => ResourceState::Running,
+            _ if !claimed.is_empty() => ResourceState::Unknown,
+            _ if failed.is_some() => ResourceState::Failed,
+            _ => ResourceState::Stopped,
+        };
+        let reason = match state {
+            ResourceState::Unknown if !claimed.is_empty() => {
+                format!("it may run on {}, where no probe has shown that it is stopped", claimed.join(", "))
+            }
+            ResourceState::Unknown if hosts.is_empty() => {
+                format!("it may run on {}, not seen from here", unseen.join(", "))
+            }
+            ResourceState::Unknown if self.quorate() => {
+                format!("last seen on {}, which is lost", hosts.join(", "))
+            }
+            ResourceState::Unknown => "last seen there".to_owned(),
+            _ => failed.map(|(_, _, text)| text).unwrap_or_default(),
+        };
+        ResourceReport { id, agent, virtual_machine, state, hosts, reason, ..ResourceReport::default() }
+    }
+
+    fn usage_of_machine(&self, primitive: Element<'_>, hosts: &[String]) -> Option<&MachineUsage> {
+        let name = hafen_vm_config::process_name(self.replica.cib(), primitive)?;
+        let mut records = self.replica.hosts.iter().filter(|(_, record)| hosts.contains(&record.uname));
+        records.find_map(|(&host, _)| self.usage_of(host)?.machines.get(&name))
+    }
+
+    fn failure_lines(&self) -> Vec<String> {
+        let line = |FailedOperation { task, resource, host, rc, reason, .. }| {
+            format!("{task} of {resource} on {host} ended with {rc}{}", because(&reason))
+        };
+        self.failed_operations().into_iter().map(line).collect()
+    }
+
+    fn leftover_lines(&self) -> Vec<String> {
+        let now = i64::try_from(self.now.epoch_seconds()).unwrap_or(i64::MAX);
+        leftovers(self.replica.cib()).iter().map(|one| one.text(now)).collect()
+    }
+
+    fn warning_lines(&self, live: &Cib, gaps: &[ProtectionGap], advice_list: &mut AdviceList) -> Vec<String> {
+        let mut lines: Vec<String> = gaps.iter().map(ProtectionGap::to_string).collect();
+        lines.extend(self.member_warnings(advice_list));
+        for line in self.planner.warnings() {
+            if !lines.contains(line) {
+                lines.push(line.clone());
+            }
+        }
+        lines.extend(fence_devices::warnings(self.replica.cib()));
+        lines.extend(self.failed_devices());
+        lines.extend(self.refusal_lines());
+        lines.extend(self.blocked_stop_warnings());
+        lines.extend(self.copy_warnings());
+        lines.extend(self.delay_warnings());
+        if has_remote_nodes(self.replica.cib()) || !self.replica.closed.is_empty() {
+            lines.extend(left_alone(live, self.now.epoch_seconds()));
+        }
+        lines.extend(self.fencer.learned().failures.iter().cloned());
+        lines
+    }
+
+    /// Returns the warnings about quorum, disks, hosts and their releases.
+    fn member_warnings(&self, advice_list: &mut AdviceList) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.membership.phase == Phase::Synchronised
+            && self.quorum.quorate() == Some(false)
+            && self.replica.seasoned
+            && self.link.outage().is_none()
+        {
+            let patience = self.patience_without_quorum();
+            lines.push(format!("no quorum: {}{patience}", self.without_quorum(advice_list)));
+        }
+        for (host, reason) in &self.membership.failed_disks {
+            lines.push(format!("the disk of {} does not take writes: {reason}", self.replica.uname(*host)));
+        }
+        lines.extend(self.majority_warning(advice_list));
+        lines.extend(self.host_warnings(advice_list));
+        lines.extend(self.refusing_hosts());
+        lines.extend(self.hosts_without_remotes());
+        lines.extend(self.strangers().iter().map(|(_, name)| {
+            format!("{name} is in the configuration, but is no host of this cluster: `hafen crm node delete {name}`")
+        }));
+        lines
+    }
+}
+
+/// Formats a reason as the suffix of a message. It is empty if the reason is.
+pub(crate) fn because(reason: &str) -> String {
+    if reason.is_empty() { String::new() } else { format!(": {reason}") }
+}
+
+/// Converts a protection gap to the type for clients.
+fn to_report(gap: Gap) -> ProtectionGap {
+    let extent = match gap.extent {
+        Extent::Part => GapExtent::Part,
+        Extent::Weak => GapExtent::Weak,
+        Extent::Off => GapExtent::Off,
+    };
+    ProtectionGap { extent, what: gap.what, fix: gap.fix, host: None }
+}
+
+/// Whether remote nodes or guest nodes are configured.
+fn has_remote_nodes(cib: &Cib) -> bool {
+    let mut elements = cib.resources().into_iter().flat_map(Element::descendants);
+    elements.any(|element| match element.name() {
+        "primitive" | "template" => {
+            element.attribute("type") == Some("remote") && element.attribute("provider") == Some("pacemaker")
+        }
+        "nvpair" => element.attribute("name") == Some("remote-node"),
+        _ => false,
+    })
+}

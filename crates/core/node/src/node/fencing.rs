@@ -1,0 +1,9 @@
+//! Fencing: who fences a lost host, what counts as proof, and what waits for it.
+
+mod disarming;
+mod failed_stops;
+pub(super) mod fence;
+pub(super) mod fencer;
+mod fencing_report;
+pub(super) mod operator;
+mod unfenced;

@@ -1,0 +1,91 @@
+//! Records which hosts have disarmed their watchdogs.
+//!
+//! A host that stops Hafen and keeps its resources, as in maintenance mode, disarms its watchdog. The watchdog's timeout then
+//! proves nothing about that host, and relying on it would start its resources twice. So the fact is stored in the configuration
+//! first: the other daemons may restart, and only a majority can rely on a watchdog.
+
+use hafen_api::{Edit, LEFT_RUNNING};
+use hafen_cib::Element;
+use hafen_protocol::HostId;
+
+use crate::node::Node;
+use crate::replica::{HostRecord, HostState};
+
+/// The node attribute of a host whose watchdog may be disarmed.
+const DISARMED: &str = "watchdog-disarmed";
+
+impl Node {
+    /// Whether the configuration marks a host's watchdog as possibly disarmed.
+    fn is_marked_disarmed(&self, uname: &str) -> bool {
+        let node = self.replica.cib().configured_node(uname);
+        node.is_some_and(|node| node.attributes().get(DISARMED).is_some())
+    }
+
+    /// Returns the reason why a host's watchdog might not reset it, if there is one.
+    pub(super) fn why_disarmed(&self, uname: &str) -> Option<String> {
+        if self.is_marked_disarmed(uname) {
+            return Some("its watchdog was disarmed when hafen was stopped there".to_owned());
+        }
+        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        let record = self.replica.hosts.get(&self.replica.host_by_name(uname)?).filter(|_| is_armed)?;
+        let resource = record.unguarded_arrival()?;
+        Some(format!(
+            "{resource} may have migrated to it while hafen was not running there to arm its watchdog"
+        ))
+    }
+
+    /// Whether this host may keep running without its daemon and its watchdog.
+    #[must_use]
+    pub fn may_disarm_watchdog(&self) -> bool {
+        let record = self.replica.hosts.get(&self.me().host);
+        let has_left = record.is_some_and(|record| record.status.attributes.contains_key(LEFT_RUNNING));
+        self.runs_nothing_for_certain()
+            || has_left && self.all_have_ledger() && self.is_marked_disarmed(&self.identity.uname)
+    }
+
+    /// Whether a host that leaves with resources must wait until its attribute is on enough disks.
+    pub(crate) fn awaits_disarming(&mut self, host: HostId) -> bool {
+        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        let can_record = self.quorate() && self.membership.term_open && self.all_have_ledger();
+        let name = self.replica.uname(host);
+        if !is_armed || self.left_behind(host).is_empty() || !can_record && !self.is_marked_disarmed(&name) {
+            return false;
+        }
+        self.fencer.expect_disarming(host);
+        can_record && (!self.is_marked_disarmed(&name) || self.own_change_is_open())
+    }
+
+    /// Returns the edits that bring the `watchdog-disarmed` attributes up to date. A daemon arms its watchdog when it joins.
+    pub(crate) fn watchdog_edits(&self) -> Vec<Edit> {
+        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        if !is_armed {
+            return Vec::new();
+        }
+        let edit = |(host, record): (&HostId, &HostRecord)| {
+            let has = |name: &str| record.status.attributes.contains_key(name);
+            let is_wanted = match *record.state() {
+                HostState::Member if has("shutdown") => self.fencer.is_disarming(*host).then_some(true),
+                HostState::Member => crate::node::local::starts::refusal(record).is_none().then_some(false),
+                // A configuration that was loaded meanwhile may lack the attribute.
+                _ => has(LEFT_RUNNING).then_some(true),
+            }?;
+            let node = self.replica.cib().configured_node(&record.uname)?;
+            if is_wanted == node.attributes().get(DISARMED).is_some() {
+                return None;
+            }
+            // Delete the whole set if this is its only attribute. An empty set would stay in the configuration.
+            let is_only =
+                |set: &Element<'_>| set.children().all(|pair| pair.attribute("name") == Some(DISARMED));
+            let own_set =
+                node.element().children_named("instance_attributes").find(is_only).and_then(Element::id);
+            Some(match own_set.filter(|_| !is_wanted) {
+                Some(id) => Edit::Delete { id: id.to_owned(), missing_ok: true },
+                None => {
+                    let value = is_wanted.then(|| "true".to_owned());
+                    Edit::NodeAttribute { node: record.uname.clone(), name: DISARMED.to_owned(), value }
+                }
+            })
+        };
+        self.replica.hosts.iter().filter_map(edit).collect()
+    }
+}
