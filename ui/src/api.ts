@@ -22,7 +22,7 @@ export class ApiError extends Error {
   readonly status: number;
 
   constructor(status: number, refusal: Partial<Refusal>) {
-    super(refusal.message || 'This host does not answer.');
+    super(refusal.form?.message || refusal.message || 'This host does not answer.');
     this.status = status;
     this.refusal = refusal;
   }

@@ -3,6 +3,7 @@ import { untrack } from 'svelte';
 
 import { ApiError } from './api';
 import { desk } from './desk.svelte';
+import type { Refusal } from './model/types';
 
 export function messageOf(error: unknown): string {
   if (error instanceof ApiError && error.status === 401) desk.leave();
@@ -13,6 +14,8 @@ export interface Asked<T> {
   /** The last answer. It stays while the next one is on its way. */
   value: T | undefined;
   error: string;
+  /** The error as data, if the server sent one. */
+  refusal?: Partial<Refusal> | undefined;
   isWaiting: boolean;
 }
 
@@ -27,15 +30,15 @@ export function asked<Q, T>(question: () => Q | null, ask: (question: Q) => Prom
   $effect(() => {
     const now = key === 'null' ? null : untrack(question);
     let isCurrent = true;
-    const answer = (value: T | undefined, error: string) =>
-      isCurrent && Object.assign(state, { value, error, isWaiting: false });
+    const answer = (value: T | undefined, error: string, refusal?: Partial<Refusal>) =>
+      isCurrent && Object.assign(state, { value, error, refusal, isWaiting: false });
     if (now === null) return void answer(undefined, '');
     state.isWaiting = true;
     const send = () =>
       isCurrent &&
       ask(now).then(
         (value) => answer(value, ''),
-        (error: unknown) => answer(undefined, messageOf(error)),
+        (error: unknown) => answer(undefined, messageOf(error), error instanceof ApiError ? error.refusal : undefined),
       );
     const timer = setTimeout(() => (last = last.then(send)), pauseMs);
     return () => {

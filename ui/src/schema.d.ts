@@ -790,6 +790,8 @@ export interface components {
             host: string;
             /** @description What becomes of those that do not. */
             outlook?: string | null;
+            /** @description The same for a sentence that goes on about machines that are stopped on purpose. */
+            partial_headline?: string | null;
             quorate: boolean;
             /** @description The version of the configuration. */
             version: string;
@@ -1011,6 +1013,8 @@ export interface components {
             fix: string;
             /** @description `ok`, `advice`, `warning` or `error`. */
             level: string;
+            /** @description The step of `fix`, as data: `do` names it, and the other fields are its arguments. */
+            remedy?: Record<string, never> | null;
             topic: string;
             what: string;
         };
@@ -1028,14 +1032,25 @@ export interface components {
              */
             mend: Record<string, never>;
         };
+        /** @description A refusal as a form shows it. */
+        FormHelp: {
+            /** @description The message with the fields of a form in place of options. */
+            message: string;
+            /** @description The step of `message`, as data: `do` names it, and the other fields are its arguments. */
+            remedy?: Record<string, never> | null;
+        };
         /** @description What a wish leads to. */
         GuestPreview: {
             /** @description The guests that it is about. */
             names: string[];
             next_failure?: null | components["schemas"]["NextFailure"];
+            /** @description Whether `restrict` would admit one of them. */
+            offers_restrict: boolean;
             outcome?: null | components["schemas"]["Outcome"];
             /** @description The guests that an import leaves out, with the reasons. */
             refused: string[];
+            /** @description The same with the fields of a form in place of options. */
+            refused_in_form: string[];
             seen: string;
             /** @description What will be done; empty if there is nothing to do. */
             steps: string[];
@@ -1231,6 +1246,8 @@ export interface components {
             denied?: string | null;
             /** @description What the crm shell would refuse to commit without force. */
             errors: string[];
+            /** @description Whether an edit brings in old names of agents or options, for which `translate` is offered. */
+            has_old_names: boolean;
             /** @description Whether something that runs is interrupted. */
             interrupts: boolean;
             /** @description What interrupts comes first. */
@@ -1335,6 +1352,8 @@ export interface components {
             kind: string;
             /** @description What takes it away, for the list of changes. */
             proposal?: Record<string, never> | null;
+            /** @description The step of `fix`, as data: `do` names it, and the other fields are its arguments. */
+            remedy?: Record<string, never> | null;
             resource?: string | null;
             /** Format: int64 */
             since_ms?: number | null;
@@ -1389,6 +1408,8 @@ export interface components {
             /** @description The resource that runs again last; none if nothing starts elsewhere. */
             last?: string | null;
             parts: components["schemas"]["PartOfRecovery"][];
+            /** @description The step of `advice`, as data: `do` names it, and the other fields are its arguments. */
+            remedy?: Record<string, never> | null;
             /** Format: int64 */
             worst_ms: number;
         };
@@ -1396,6 +1417,7 @@ export interface components {
         Refused: {
             /** @description What somebody else has changed, too. */
             conflicts?: components["schemas"]["ConflictView"][];
+            form?: null | components["schemas"]["FormHelp"];
             /** @description A stable word for programs. */
             kind: string;
             /** @description What is wrong, in a sentence. */
@@ -1498,6 +1520,8 @@ export interface components {
             seen: string;
             /** @description None while it runs. */
             succeeded?: boolean | null;
+            /** @description A plan as data: `effect`, `warnings`, `steps`, `changes_resources`, `needs_erase`, `needs_overwrite` and `details`. */
+            summary?: Record<string, never> | null;
             text: string;
         };
         /** @description What the hosts have. */

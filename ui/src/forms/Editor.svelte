@@ -105,7 +105,7 @@
         <p class="step"><b>{outcome.value.changes.at(-1 - more.length)?.words}</b></p>
         <Consequences outcome={outcome.value} />
       {:else if !outcome.isWaiting}<p class="soft">{hasGaps ? 'Fill in the form.' : 'Nothing is changed yet.'}</p>{/if}
-      {#if translates || draft.notes.some((note) => /config translate|\btoday\b/.test(note))}
+      {#if translates || outcome.value?.has_old_names}
         <label class="tick">
           <input type="checkbox" bind:checked={translates} /> Translate old names to those of today
         </label>

@@ -2,8 +2,8 @@
   import { api } from '../api';
   import { asked, messageOf } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
-  import { sitePlan } from '../model/site';
-  import type { SiteOutput } from '../model/types';
+  import { inFull, overview } from '../model/site';
+  import type { PlanSummary, SiteOutput } from '../model/types';
   import Diff from '../parts/Diff.svelte';
   import Waiting from '../parts/Waiting.svelte';
   import EXAMPLE from './site-example.toml?raw';
@@ -26,11 +26,7 @@
   const isCurrent = $derived(
     !plan.isWaiting && planned?.text === wish.text && String(planned.erase) === String(wish.erase),
   );
-  const shown = $derived(
-    plan.value?.text.replace(/^.*`hafen site apply` (does this|stores it).*\n/m, (line) =>
-      line.includes('stores') ? 'The hosts are as the site file says. Apply stores it.' : '',
-    ),
-  );
+  const summary = $derived(plan.value?.summary as PlanSummary | undefined);
   let progress = $state<SiteOutput>();
   let isSending = $state(false);
   let error = $state('');
@@ -119,20 +115,19 @@
     </div>
     {#if planned}
       <Waiting on={plan} />
-      {#if shown && plan.value?.succeeded}
-        {const { findings, summary } = $derived(sitePlan(shown))}
-        {#each findings as finding, at (at)}<p class="step red">{finding}</p>{/each}
-        <pre class="text">{summary}</pre>
-        <details><summary>With all commands and files</summary><Diff text={shown} /></details>
-      {:else if shown}<Diff text={shown} />{/if}
-      {#if erase || shown?.includes('--erase')}
+      {#if summary && plan.value?.succeeded}
+        {#each summary.warnings as warning, at (at)}<p class="step red">warning {warning}</p>{/each}
+        <pre class="text">{overview(summary)}</pre>
+        <details><summary>With all commands and files</summary><Diff text={inFull(summary)} /></details>
+      {:else if plan.value}<Diff text={plan.value.text} />{/if}
+      {#if erase || summary?.needs_erase}
         <Input
           label="Erase"
           bind:value={erase}
           about="Type the names of the LUNs whose data may be destroyed, then plan again."
         />
       {/if}
-      {#if shown?.includes('--overwrite')}
+      {#if summary?.needs_overwrite}
         <label class="tick">
           <input type="checkbox" bind:checked={overwrite} /> Drop the lines that were written by hand
         </label>

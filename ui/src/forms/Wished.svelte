@@ -4,8 +4,7 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { Job } from '../job.svelte';
-  import { inForm } from '../model/fixes';
-  import type { Wish } from '../model/types';
+  import type { Fix, Wish } from '../model/types';
   import Coded from '../parts/Coded.svelte';
   import Consequences from '../parts/Consequences.svelte';
   import Waiting from '../parts/Waiting.svelte';
@@ -24,6 +23,7 @@
   const job = new Job();
   /** While it is carried out, the hosts would answer that it exists already. */
   const found = asked(() => (wish && !job.isBusy ? { wish, restrict, round } : null), api.considerGuest, 500);
+  const remedy = $derived(found.refusal?.form?.remedy as Fix | undefined);
   const doomed = $derived(wish?.change === 'delete' ? wish.vm : '');
   const isReady = $derived(
     !!found.value?.steps.length && !found.isWaiting && !job.isBusy && typed === (doomed || typed),
@@ -48,18 +48,18 @@
     <h2>What comes of it</h2>
     <span>{found.isWaiting ? 'the hosts are asked …' : ''}</span>
   </div>
-  <Waiting on={{ ...found, error: inForm(found.error) }} />
+  <Waiting on={found} />
   {#if found.value}
     {#each found.value.steps as step, at (at)}<p class="step"><Coded text={step} /></p>{:else}<p class="step">
         There is nothing to do.
       </p>{/each}
-    {#each found.value.refused as why, at (at)}<p class="step red">Left out: <Coded text={inForm(why)} /></p>{/each}
+    {#each found.value.refused_in_form as why, at (at)}<p class="step red">Left out: <Coded text={why} /></p>{/each}
     {#if found.value.outcome}<Consequences
         outcome={found.value.outcome}
         next={found.value.next_failure ?? undefined}
       />{/if}
   {:else if !wish}<p class="soft">{idle}</p>{/if}
-  {#if restrict || [found.error, ...(found.value?.refused ?? [])].some((why) => why.includes('--restrict'))}
+  {#if restrict || found.value?.offers_restrict || remedy?.do === 'restrict'}
     <label class="tick">
       <input type="checkbox" bind:checked={restrict} /> Keep it off the hosts that lack something
     </label>
@@ -72,7 +72,7 @@
         This is being done. It goes on if you leave the page.
       </p>{/if}
     {#each [job.error, ...(job.now?.notes ?? [])].filter(Boolean) as note, at (at)}<p class="step red">
-        <Coded text={inForm(note)} />
+        <Coded text={note} />
       </p>{/each}
   </div>
   <div class="buttons">

@@ -124,6 +124,7 @@ test('the headline counts machines that are stopped on purpose', () => {
   expect(headline(view({ old }))).toBe('All machines are stopped');
   const two = view({ old, wiki: machine(['host1']) });
   two.about.headline = 'The machine runs';
+  two.about.partial_headline = '1 machine runs';
   expect(headline(two)).toBe('1 machine runs, 1 is stopped');
 });
 

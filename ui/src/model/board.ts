@@ -141,7 +141,7 @@ export function headline(view: View): string {
   const others = down && about.quorate ? `; ${down} other ${down === 1 ? 'resource is' : 'resources are'} down` : '';
   if (!about.headline) return (stopped ? 'All machines are stopped' : 'There are no virtual machines yet') + others;
   if (!stopped || !about.quorate) return about.headline + others;
-  return `${about.headline.replace(/^All /, '').replace(/^The /, '1 ')}, ${stopped} ${stopped === 1 ? 'is' : 'are'} stopped${others}`;
+  return `${about.partial_headline ?? about.headline}, ${stopped} ${stopped === 1 ? 'is' : 'are'} stopped${others}`;
 }
 
 /** Columns of rows are for small clusters; more are shown as tiles with dots. */

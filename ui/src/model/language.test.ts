@@ -2,7 +2,6 @@ import { readdirSync, readFileSync, existsSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
 
-import { fixOf } from './fixes';
 import {
   edit,
   idOf,
@@ -134,13 +133,4 @@ test('a constraint is a sentence that says the same again, or else stays text', 
     'location l a rule defined x rule defined y',
   ])
     expect(said(text)).toBeNull();
-});
-
-test('a fix that names a command becomes a proposal or a page', () => {
-  expect(fixOf('Switch it on with `hafen crm configure property stonith-enabled=true`')?.proposal).toMatchObject({
-    text: 'property stonith-enabled=true',
-  });
-  expect(fixOf('See `hafen status`, then `hafen fence add AGENT`')?.href).toBe('/config/new/device');
-  expect(fixOf('Run `hafen vm import NAME`')?.href).toBe('/machines/import');
-  expect(fixOf('Check its cable')).toBeUndefined();
 });

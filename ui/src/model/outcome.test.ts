@@ -14,6 +14,7 @@ const outcome = (stopped: number, ...lines: Line[]): Outcome => ({
   lines,
   errors: [],
   interrupts: stopped > 0,
+  has_old_names: false,
   stopped,
   version: '0.7.0',
   seen: '',

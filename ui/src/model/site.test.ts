@@ -1,26 +1,32 @@
 import { expect, test } from 'vitest';
 
-import { sitePlan } from './site';
+import { inFull, overview } from './site';
+import type { PlanSummary } from './types';
 
-test('a plan begins with its warnings, and its summary has no commands and files', () => {
-  const text = [
-    'host1, network:',
-    '  - br0 is missing',
-    '  $ ifup br0',
-    '  write /etc/network/interfaces.d/hafen',
-    '      +auto br0',
-    '',
+const plan: PlanSummary = {
+  effect: 'changes',
+  warnings: [],
+  steps: [
+    { title: 'host1, network:', reasons: ['br0 is missing'], interruptions: ['Interrupts br0.'] },
+    { title: 'New pool images, of type directory.', reasons: [], interruptions: [] },
+  ],
+  changes_resources: true,
+  needs_erase: false,
+  needs_overwrite: false,
+  details: 'host1, network:\n  $ ifup br0\n',
+};
+
+test('the overview of a plan has no commands and files', () => {
+  expect(overview(plan).split('\n\n')).toEqual([
+    'host1, network:\n  - br0 is missing\n  Interrupts br0.',
     'New pool images, of type directory.',
-    'Cluster configuration:',
-    '  +primitive pool-images',
-    'warning line 4: the LUN vms',
-    '        has one path',
-    '        -> Add a portal',
-    '',
-  ].join('\n');
-  expect(sitePlan(text)).toEqual({
-    findings: ['warning line 4: the LUN vms has one path. Add a portal'],
-    summary:
-      'host1, network:\n  - br0 is missing\n\nNew pool images, of type directory.\nThe cluster gets other resources for its pools.',
-  });
+    'The cluster gets other resources for its pools.',
+  ]);
+  expect(inFull(plan)).toContain('$ ifup br0');
+});
+
+test('a plan that only stores the file names the button, and not the command', () => {
+  expect(overview({ ...plan, effect: 'stores', steps: [], changes_resources: false })).toBe(
+    'The hosts are as the site file says. Apply stores it.',
+  );
 });

@@ -1,29 +1,20 @@
-/** What `hafen site plan` prints, in the order in which one wants to know it. */
+/** The texts for the plan of a site file. */
+import type { PlanSummary } from './types';
 
-export interface SitePlan {
-  /** Errors and warnings, each with its fix. */
-  findings: string[];
-  /** What changes, without commands and files. */
-  summary: string;
+const CONCLUSIONS: Record<PlanSummary['effect'], string> = {
+  nothing: 'There is nothing to change.',
+  stores: 'The hosts are as the site file says. Apply stores it.',
+  changes: '',
+};
+
+/** Describes what changes, without commands and files. */
+export function overview(plan: PlanSummary): string {
+  const steps = plan.steps.map(({ title, reasons, interruptions }) =>
+    [title, ...reasons.map((reason) => `- ${reason}`), ...interruptions].join('\n  '),
+  );
+  const resources = plan.changes_resources ? 'The cluster gets other resources for its pools.' : '';
+  return [...steps, resources, CONCLUSIONS[plan.effect]].filter(Boolean).join('\n\n');
 }
 
-export function sitePlan(text: string): SitePlan {
-  const finding = /^(?:ERROR|warning) .*(?:\n {8}.*)*\n?/gm;
-  const rest = text.replace(finding, '').replace(/^The site file differs from the stored one:\n(?:[-+@ \\].*\n)*/m, '');
-  const isDetail = (line: string) => /^ {2}(\$|write|remove) |^ {6}/.test(line);
-  return {
-    findings: (text.match(finding) ?? []).map((one) =>
-      one
-        .replace(/\n {8}-> /, '. ')
-        .replace(/\s+/g, ' ')
-        .trim(),
-    ),
-    summary: rest
-      .replace(/^Cluster configuration:\n(?: {2}.*\n)*/m, 'The cluster gets other resources for its pools.\n')
-      .split('\n')
-      .filter((line) => !isDetail(line))
-      .join('\n')
-      .replace(/\n{3,}/g, '\n\n')
-      .trim(),
-  };
-}
+/** Describes what changes, with all commands and files. */
+export const inFull = (plan: PlanSummary) => plan.details + CONCLUSIONS[plan.effect];

@@ -17,7 +17,16 @@ test('the later change of the same thing counts', () => {
 
 test('what was applied is taken back', () => {
   const line = { kind: 'moves-live' as const, subject: 'wiki', from: 'host1', to: 'host2', is_blocked: false };
-  const made = { changes: [], lines: [line], errors: [], interrupts: false, stopped: 0, version: '0.7.0', seen: '' };
+  const made = {
+    changes: [],
+    lines: [line],
+    errors: [],
+    interrupts: false,
+    stopped: 0,
+    version: '0.7.0',
+    seen: '',
+    has_old_names: false,
+  };
   expect(opposite([move('host2')], made, '0.8.0')).toEqual([move('host1')]);
   const stop: Proposal = { change: 'stop', resource: 'git' };
   expect(opposite([stop], made, '0.8.0')).toEqual([{ change: 'undo', version: '0.8.0' }]);

@@ -60,3 +60,29 @@ export interface Mend {
   fix: string;
   about?: string;
 }
+
+/** The `remedy` of a problem, finding or refusal. It mirrors `Fix` in the crate hafen-fix. */
+export type Fix =
+  | { do: 'set-property'; name: string; value: string }
+  | { do: 'add-monitor' | 'start' | 'manage' | 'clear' | 'clean-up' | 'end-maintenance' | 'explain'; resource: string }
+  | { do: 'keep-off'; resource: string; host: string }
+  | { do: 'edit'; id: string }
+  | { do: 'end-standby' | 'end-host-maintenance' | 'real-drill' | 'show-fencings'; host: string }
+  | { do: 'add-fence-device'; target: string | null }
+  | { do: 'import'; vm: string | null }
+  | { do: 'accept' | 'adopt'; vm: string }
+  | { do: 'erase'; lun: string }
+  | { do: 'edit-properties' | 'translate' | 'drill' | 'restrict' | 'check-site' | 'cancel-shutdown' }
+  | { do: 'set-up-migration' | 'replace-tls' | 'renew-certificates' | 'push-files' | 'tune-quorum' | 'add-link' }
+  | { do: 'show-configuration' | 'show-status' | 'show-quorum' | 'show-capacity' };
+
+/** The `summary` of a site plan. It mirrors `PlanSummary` in the crate hafen-operations. */
+export interface PlanSummary {
+  effect: 'nothing' | 'stores' | 'changes';
+  warnings: string[];
+  steps: { title: string; reasons: string[]; interruptions: string[] }[];
+  changes_resources: boolean;
+  needs_erase: boolean;
+  needs_overwrite: boolean;
+  details: string;
+}

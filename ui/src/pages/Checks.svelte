@@ -119,7 +119,7 @@
               </li>
             {/each}
           </ul>
-          {#if one.advice}<p class="step"><Coded text={one.advice} /> <Fix text={one.advice} /></p>{/if}
+          {#if one.advice}<p class="step"><Coded text={one.advice} /> <Fix remedy={one.remedy} /></p>{/if}
           {#each one.gaps as gap, at (at)}<p class="step soft">Not counted: {gap}.</p>{/each}
         </details>
       {/each}

@@ -63,7 +63,9 @@
       ? TABS[tab]
       : route.page === 'edit'
         ? `Edit ${route.name}`
-        : NEW[route.kind][0].replace(/^Run it/, 'Run a resource'),
+        : route.kind === 'clone'
+          ? 'Run a resource on all hosts (clone)'
+          : NEW[route.kind][0],
   );
   const back = $derived(list || route.page === 'config' ? '/changes' : `/config/${tab}`);
 </script>

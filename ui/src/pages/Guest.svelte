@@ -58,7 +58,7 @@
   <p>Its place, operations and options are <a href={toEdit(vm)}>in the configuration</a>.</p>
 </div>
 <Waiting on={found} />
-<Fix text={found.error} />
+<Fix remedy={found.refusal?.form?.remedy} />
 {#if found.value ?? found.error}
   <div class="split editor">
     <div>

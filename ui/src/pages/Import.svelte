@@ -5,7 +5,6 @@
   import { asked } from '../asked.svelte';
   import Row from '../forms/Row.svelte';
   import Wished from '../forms/Wished.svelte';
-  import { inForm } from '../model/fixes';
   import Coded from '../parts/Coded.svelte';
 
   let { given }: { given: string } = $props();
@@ -36,8 +35,8 @@
         <label><input type="checkbox" checked={chosen.includes(name)} onchange={() => toggle(name)} /> {name}</label>
       {:else}{found.isWaiting ? 'The hosts are asked …' : 'There are none that could be imported.'}{/each}
     </fieldset>
-    {#each found.value?.refused ?? [] as why, at (at)}<p class="step soft">
-        Not offered: <Coded text={inForm(why)} />
+    {#each found.value?.refused_in_form ?? [] as why, at (at)}<p class="step soft">
+        Not offered: <Coded text={why} />
       </p>{/each}
     <Row label="Or a definition" about="The XML of a libvirt domain, or a file of xl.">
       {#snippet children(id)}<textarea {id} class="code" rows="14" bind:value={definition} spellcheck="false"

@@ -13,13 +13,13 @@
 </script>
 
 <ul class="rows findings">
-  {#each findings.toSorted((one, other) => rank(one) - rank(other)) as { level, what, fix }, at (at)}
+  {#each findings.toSorted((one, other) => rank(one) - rank(other)) as { level, what, fix, remedy }, at (at)}
     <li>
       <Mark mark={MARKS[level] ?? 'unknown'} label={level} />
       <div>
         <b><Coded text={cluster.told(what)} /></b>{#if fix}<p><Coded text={fix} /></p>{/if}
       </div>
-      {#if hasButtons}<Fix text={fix} />{/if}
+      {#if hasButtons}<Fix {remedy} />{/if}
     </li>
   {/each}
 </ul>

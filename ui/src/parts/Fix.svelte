@@ -1,10 +1,10 @@
 <script lang="ts">
   import { desk } from '../desk.svelte';
-  import { fixOf } from '../model/fixes';
+  import { buttonFor } from '../model/fixes';
 
   /** The button for a fix, if the console has one. */
-  let { text }: { text: string } = $props();
-  const item = $derived(fixOf(text));
+  let { remedy }: { remedy: unknown } = $props();
+  const item = $derived(buttonFor(remedy));
 </script>
 
 {#if item?.proposal}<button onclick={() => desk.choose(item)}>{item.label}</button>

@@ -2,7 +2,7 @@
   import { api } from '../api';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { fixOf } from '../model/fixes';
+  import { buttonFor } from '../model/fixes';
   import { duration } from '../model/format';
   import { markOf, type Mark as Kind } from '../model/marks';
   import { inSentences } from '../model/problem';
@@ -48,6 +48,7 @@
   <ul class="wrong" aria-label="What is wrong">
     {#each shown as problem, at (at)}
       {const { cause, rest } = $derived(inSentences(problem))}
+      {const button = $derived(buttonFor(problem.remedy))}
       <li>
         <Mark mark={mark(problem)} label={problem.urgency} />
         <div>
@@ -79,8 +80,8 @@
           <button onclick={() => desk.propose(proposal)}>{LABELS[proposal.change] ?? 'Mend it'}</button>
         {:else if problem.acknowledges}
           <button onclick={() => acknowledge(problem)}>Take note</button>
-        {:else if fixOf(problem.fix)?.proposal || (!problem.resource && !problem.host && fixOf(problem.fix))}
-          <Fix text={problem.fix} />
+        {:else if button?.proposal || (!problem.resource && !problem.host && button)}
+          <Fix remedy={problem.remedy} />
         {:else if problem.resource}
           <a class="button" href={toResource(problem.resource)}>Why?</a>
         {:else if problem.host}<a class="button" href={toHost(problem.host)}>Look at {problem.host}</a>

@@ -2,6 +2,7 @@
 
 use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_cib::Cib;
+use hafen_fix::{Fix, Hint};
 use hafen_scheduler::budget::{Budget, Part, PartKind, Timings, budget};
 use hafen_scheduler::{Whereabouts, whereabouts};
 
@@ -12,7 +13,7 @@ use crate::{Cluster, Detection, Failure};
 const NAMES_MAXIMUM: usize = 10;
 
 /// The entry in a budget's `gaps` if losing the host ends quorum.
-pub const ENDS_QUORUM: &str = "the other hosts would have no quorum, so nothing would be recovered";
+const ENDS_QUORUM: &str = "the other hosts would have no quorum, so nothing would be recovered";
 
 /// Whether fewer than half of the hosts would be left. With exactly half, Corosync's settings decide.
 fn ends_quorum(cib: &Cib, lost: &str) -> bool {
@@ -58,6 +59,7 @@ impl Cluster {
             let is_host = cib.configured_node(&budget.host).is_some_and(|node| node.node_type() != "remote");
             budget.gaps.extend(detection.clone().err().filter(|_| is_host));
             if is_host && ends_quorum(&cib, &budget.host) {
+                budget.ends_quorum = true;
                 budget.recoveries.clear();
                 budget.gaps.push(ENDS_QUORUM.to_owned());
             } else {
@@ -89,10 +91,11 @@ fn stays_down(resources: &[Whereabouts], budget: &Budget) -> Option<String> {
 
 /// Returns advice on how to shorten a part of a budget.
 #[must_use]
-pub fn shortening(part: &Part) -> String {
-    match part.kind {
+pub fn shortening(part: &Part) -> Hint {
+    let text = match part.kind {
         PartKind::Detection => {
-            "`hafen quorum tune` proposes shorter timings where the links allow them.".to_owned()
+            return Fix::TuneQuorum
+                .hint(|command| format!("{command} proposes shorter timings where the links allow them."));
         }
         PartKind::Monitor => {
             format!("the {} may be shorter, if no network outage lasts that long.", part.setting)
@@ -102,14 +105,16 @@ pub fn shortening(part: &Part) -> String {
         }
         PartKind::Fencing if part.seen => "a faster device, or a shorter power cycle, would help.".to_owned(),
         PartKind::Fencing => {
-            format!(
-                "it was never seen; {} allows so much. `hafen fence drill HOST --real` measures it.",
-                part.setting
-            )
+            let drill = Fix::RealDrill { host: "HOST".to_owned() };
+            return Hint::new(
+                format!("it was never seen; {} allows so much. {drill} measures it.", part.setting),
+                Fix::Drill,
+            );
         }
         _ if part.seen => "the agent itself takes so long.".to_owned(),
         _ => format!("it was never seen; {} allows so much.", part.setting),
-    }
+    };
+    text.into()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hafen_cib::{Cib, Element};
 use hafen_client::{Client, Waiting};
+use hafen_fix::Hint;
 use hafen_scheduler::balance::{Balance, Shift, balance};
 use hafen_scheduler::capacity::{self, CASES_MAXIMUM, CPU, Capacity, HostLoad, MEMORY, Shortfall};
 use hafen_vm_config::{free_id, virtual_machines};
@@ -28,7 +29,7 @@ pub struct CapacityReport {
     /// The number of hosts assumed lost.
     pub hosts_lost: usize,
     /// The smallest sets of lost hosts that cause a shortfall, each with advice.
-    pub shortfalls: Vec<(Shortfall, Vec<String>)>,
+    pub shortfalls: Vec<(Shortfall, Vec<Hint>)>,
     /// VMs whose size is not known.
     pub unsized_vms: Vec<String>,
     /// The number of hosts that would be left, and the number of all hosts.
@@ -140,7 +141,7 @@ impl Cluster {
         };
         let cases = capacity.cases(hosts_lost).ok_or_else(too_many)?;
         let _waiting = Waiting::new(format!("{} plans", cases.len()));
-        let mut shortfalls: Vec<(Shortfall, Vec<String>)> = Vec::new();
+        let mut shortfalls: Vec<(Shortfall, Vec<Hint>)> = Vec::new();
         for lost in &cases {
             if !shortfalls.iter().any(|(known, _)| known.lost.iter().all(|host| lost.contains(host)))
                 && let Some(shortfall) = capacity.shortfall(lost)

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use hafen_cib::merge::Conflict;
 use hafen_client::ClientError;
+use hafen_fix::Objection;
 use hafen_vm_config::DefinitionError;
 
 /// The error of an operation.
@@ -76,6 +77,9 @@ pub enum Failure {
     /// An operation on a VM is not possible: the causes with their fixes, one per line.
     #[error("{0}")]
     Machine(String),
+    /// The same, with a fix or with another wording for forms.
+    #[error("{}", .0.text)]
+    Objected(Box<Objection>),
     /// A host that must be queried does not reply.
     #[error("{0}")]
     Silent(String),
@@ -172,4 +176,10 @@ fn undo_first(version: Option<&str>) -> String {
         || "Undo that first".to_owned(),
         |version| format!("First: `hafen config undo {version}`"),
     )
+}
+
+impl From<Objection> for Failure {
+    fn from(objection: Objection) -> Self {
+        Self::Objected(Box::new(objection))
+    }
 }

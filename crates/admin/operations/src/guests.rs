@@ -16,6 +16,7 @@ mod ties;
 use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
+use hafen_fix::{Fix, Objection};
 use hafen_scheduler::{Preview, preview};
 use hafen_vm_config::{VmAgent, virtual_machine, virtual_machines};
 use hafen_vm_definition::Guest;
@@ -43,7 +44,7 @@ pub struct Prepared {
     /// The actions that the cluster will then take.
     pub preview: Preview,
     /// The VMs that are left out, with causes and fixes.
-    pub refused: Vec<String>,
+    pub refused: Vec<Objection>,
     /// The CIB with its status, before and after the change.
     states: (Cib, Cib),
     base: Cib,
@@ -82,22 +83,26 @@ impl Prepared {
     }
 }
 
-fn refuse<T>(why: impl Into<String>) -> Result<T, Failure> {
-    Err(Failure::Machine(why.into()))
+fn refuse<T>(why: impl Into<Objection>) -> Result<T, Failure> {
+    Err(Failure::Objected(Box::new(why.into())))
 }
 
 fn stored(cib: &Cib, vm: &str) -> Result<Guest, Failure> {
     if virtual_machine(cib, vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?.agent
         == VmAgent::HafenQemu
     {
-        return refuse(format!(
-            "{vm} is a plain QEMU machine. Its definition is its parameters: `hafen crm configure edit {vm}`"
-        ));
+        let edit = Fix::Edit { id: vm.to_owned() };
+        return refuse(edit.hint(|command| {
+            format!("{vm} is a plain QEMU machine. Its definition is its parameters: {command}")
+        }));
     }
-    let missing = || {
-        Err(format!("the cluster does not keep the definition of {vm}. `hafen vm import {vm}` changes that"))
+    let Some(guest) = Guest::stored(cib, vm) else {
+        let import = Fix::Import { vm: Some(vm.to_owned()) };
+        return refuse(import.hint(|command| {
+            format!("the cluster does not keep the definition of {vm}. {command} changes that")
+        }));
     };
-    Guest::stored(cib, vm).unwrap_or_else(missing).map_err(Failure::Machine)
+    guest.map_err(Failure::Machine)
 }
 
 fn all_stored(cib: &Cib) -> impl Iterator<Item = (String, Guest)> {

@@ -23,7 +23,7 @@ pub enum Inquiry {
     Site,
     /// The output of `hafen site init`: [`Printed`].
     SiteInit,
-    /// The output of `hafen site plan`: [`Printed`].
+    /// The result of `hafen site plan`: [`SitePlan`].
     SitePlan(SiteOrder),
     /// Start `hafen site apply`. It outlasts the session and the daemon.
     SiteApply(SiteOrder),
@@ -139,6 +139,54 @@ pub struct Printed {
     pub text: String,
     /// `None` while the command runs.
     pub succeeded: Option<bool>,
+}
+
+/// The output of `hafen site plan`, and the same as data.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SitePlan {
+    #[serde(flatten)]
+    pub printed: Printed,
+    #[serde(default)]
+    pub summary: PlanSummary,
+}
+
+/// What a site file would change. Only `needs_erase` is set if the file cannot be applied.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct PlanSummary {
+    pub effect: PlanEffect,
+    /// The warnings, each with its hint.
+    pub warnings: Vec<String>,
+    pub steps: Vec<PlanStep>,
+    /// Whether the resources of the pools change.
+    pub changes_resources: bool,
+    /// Whether a LUN holds data that the site file would destroy.
+    pub needs_erase: bool,
+    /// Whether lines that were written by hand would be lost.
+    pub needs_overwrite: bool,
+    /// The plan with all commands and files.
+    pub details: String,
+}
+
+/// What applying a site file does.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PlanEffect {
+    Nothing,
+    /// The hosts match the file, so it is only stored.
+    Stores,
+    /// The hosts or the cluster change. Also an effect of a newer release.
+    #[default]
+    #[serde(other)]
+    Changes,
+}
+
+/// A change of one host or pool, without its commands and files.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct PlanStep {
+    pub title: String,
+    pub reasons: Vec<String>,
+    /// What the step interrupts, line by line.
+    pub interruptions: Vec<String>,
 }
 
 /// Corosync's times, in milliseconds.

@@ -47,7 +47,7 @@ mod values;
 
 pub use adopt::adoption;
 pub use attributes::{Attribute, Holder, Host, Scope};
-pub use budgets::{ENDS_QUORUM, shortening};
+pub use budgets::shortening;
 pub use capacity::CapacityReport;
 pub use cluster::{Cluster, read_plain, read_text, read_within, valid_cib};
 pub use commit::merged;
@@ -63,7 +63,9 @@ pub use guests::{
 pub use hindsight::Regret;
 pub use history::{ChangedObject, PastChange};
 pub use hosts::{HostMode, POWER_OFF, Transient, known as known_host};
-pub use inquiry::{Detection, Inquiry, Mend, Printed, SiteOrder};
+pub use inquiry::{
+    Detection, Inquiry, Mend, PlanEffect, PlanStep, PlanSummary, Printed, SiteOrder, SitePlan,
+};
 pub use moves::{Move, Wish, clear_moves};
 pub use passing::Passing;
 pub use picture::{Picture, condition_of_host, word_of_host};

@@ -152,6 +152,17 @@ impl Picture {
     /// Returns the first line of the status: whether the VMs run. `None` if no VM should run.
     #[must_use]
     pub fn headline(&self) -> Option<String> {
+        self.headline_with("The", "All ")
+    }
+
+    /// Returns [`Self::headline`] for a sentence that goes on about further VMs.
+    #[must_use]
+    pub fn partial_headline(&self) -> Option<String> {
+        self.headline_with("1", "")
+    }
+
+    /// `only` precedes a single VM, and `every` the number of all VMs.
+    fn headline_with(&self, only: &str, every: &str) -> Option<String> {
         let is_vm =
             |name: &str| self.status.resources.iter().any(|one| one.id == name && one.virtual_machine);
         let unknown = self.resources.iter().filter(|one| self.awaits_probe(one) && is_vm(&one.name)).count();
@@ -170,7 +181,7 @@ impl Picture {
             (_, 0) if unknown > 1 => {
                 Some(format!("The state of {unknown} VMs is unknown until they are probed"))
             }
-            (1, 1) if unfenced == 1 => Some("The machine is on a lost host, and may still run".to_owned()),
+            (1, 1) if unfenced == 1 => Some(format!("{only} machine is on a lost host, and may still run")),
             (all, affected) if unfenced > 0 => {
                 let verb = |count| if count == 1 { "is" } else { "are" };
                 let down = Some(affected.saturating_sub(unfenced)).filter(|down| *down > 0);
@@ -182,9 +193,9 @@ impl Picture {
             }
             (_, 0) if paused == 1 => Some("1 VM is paused".to_owned()),
             (_, 0) if paused > 1 => Some(format!("{paused} VMs are paused")),
-            (1, 0) => Some("The machine runs".to_owned()),
-            (1, 1) => Some("The machine is down".to_owned()),
-            (all, 0) => Some(format!("All {all} machines run")),
+            (1, 0) => Some(format!("{only} machine runs")),
+            (1, 1) => Some(format!("{only} machine is down")),
+            (all, 0) => Some(format!("{every}{all} machines run")),
             (all, 1) => Some(format!("1 of {all} machines is down")),
             (all, down) => Some(format!("{down} of {all} machines are down")),
         }

@@ -7,6 +7,7 @@ pub(crate) mod remotes;
 mod resources;
 
 use hafen_api::{Advice, GapExtent, NodeState, ProtectionGap, StatusReport};
+use hafen_fix::{Fix, Hint};
 use hafen_scheduler::Leftover;
 use serde::Serialize;
 
@@ -86,6 +87,9 @@ pub struct Problem {
     /// The next step, in a sentence. Empty if the cluster recovers by itself.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub fix: String,
+    /// The command that `fix` names, as data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Fix>,
     /// The action that resolves the problem immediately.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub act: Option<Act>,
@@ -113,9 +117,14 @@ impl Problem {
             holds_up: Vec::new(),
             since_ms: None,
             fix: String::new(),
+            remedy: None,
             act: None,
             details: Vec::new(),
         }
+    }
+
+    fn with_hint(self, hint: Hint) -> Self {
+        Self { fix: hint.text, remedy: hint.remedy, ..self }
     }
 
     /// Returns [`Self::text`] followed by the next step.
@@ -143,6 +152,10 @@ pub(crate) fn names(ids: &[impl AsRef<str>]) -> String {
     let told: Vec<&str> = ids.iter().take(NAMES_MAXIMUM).map(AsRef::as_ref).collect();
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     told.join(", ") + &more
+}
+
+fn explain(resource: &str) -> Hint {
+    Fix::Explain { resource: resource.to_owned() }.hint(|command| format!("{command} tells why"))
 }
 
 /// The state of the cluster for programs: the daemon's status, and the problems as users see them.
@@ -219,11 +232,9 @@ fn standing_still(halt: &Halt, moment: &dyn Fn(u64) -> String) -> Problem {
     let name = &halt.resource;
     let why = format!("it starts again by itself at {}", moment(halt.end.saturating_mul(1000)));
     let cause = format!("{name} is stopped for a restart");
-    Problem {
-        fix: format!("`hafen crm resource clear {name}` starts it now"),
-        resource: Some(name.clone()),
-        ..Problem::new(Urgency::Mending, Condition::Busy, "restart", cause, why)
-    }
+    let hint = Fix::Clear { resource: name.clone() }.hint(|command| format!("{command} starts it now"));
+    let problem = Problem::new(Urgency::Mending, Condition::Busy, "restart", cause, why);
+    Problem { resource: Some(name.clone()), ..problem.with_hint(hint) }
 }
 
 /// A constraint that a move or a ban left behind.
@@ -248,7 +259,7 @@ fn unprotected(gap: &ProtectionGap) -> Problem {
         }
         GapExtent::Weak | GapExtent::Part => Problem::new(urgency, condition, "weakness", &gap.what, ""),
     };
-    Problem { fix: gap.fix.clone(), ..problem }
+    Problem { fix: gap.fix.clone(), remedy: gap.remedy.clone(), ..problem }
 }
 
 /// Returns the problem that blocks the whole cluster: no contact, no quorum or no coordinator.

@@ -60,12 +60,11 @@ impl Cluster {
         if named.primitives(false).iter().any(|one| one.is_unmanaged && !one.hosts.is_empty()) {
             for place in all.iter_mut().filter(|place| !place.runs_here) {
                 place.obstacles = vec!["it is unmanaged, or it or its host is in maintenance".to_owned()];
+                place.is_barred_by_colocation = false;
             }
         }
         // A resource that it is colocated with may move along, or be promoted there. Only a plan with the move shows that.
-        for place in
-            all.iter_mut().filter(|place| place.obstacles.iter().any(|why| why.starts_with("colocation ")))
-        {
+        for place in all.iter_mut().filter(|place| place.is_barred_by_colocation) {
             if gets_there(&cib, &named, &place.host) {
                 place.obstacles.clear();
             }

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use hafen_api::ErrorCode;
+use hafen_fix::{Fix, Objection};
 use hafen_operations::{Disputed, Failure};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -51,6 +52,9 @@ pub(crate) struct Refused {
     pub(crate) kind: RefusalCode,
     /// What is wrong, in a sentence.
     pub(crate) message: String,
+    /// Help for a form, if there is any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) form: Option<Box<FormHelp>>,
     /// The place in the list of the change that cannot be made.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) proposal: Option<usize>,
@@ -63,6 +67,16 @@ pub(crate) struct Refused {
     /// What the changes would lead to now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outcome: Option<Box<Outcome>>,
+}
+
+/// A refusal as a form shows it.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct FormHelp {
+    /// The message with the fields of a form in place of options.
+    message: String,
+    /// The step of `message`, as data: `do` names it, and the other fields are its arguments.
+    #[schema(value_type = Option<Object>)]
+    remedy: Option<Fix>,
 }
 
 /// An object that two have changed.
@@ -150,6 +164,10 @@ impl From<Failure> for Refused {
             Failure::WouldLeave { .. } => (StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::WouldLeave),
             _ => (StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Invalid),
         };
-        Self::new(status, kind, failure.to_string())
+        let refused = Self::new(status, kind, failure.to_string());
+        let Failure::Objected(objection) = failure else { return refused };
+        let Objection { text, in_form, remedy } = *objection;
+        let helps = in_form != text || remedy.is_some();
+        Self { form: helps.then(|| Box::new(FormHelp { message: in_form, remedy })), ..refused }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hafen_cib::old_names;
 use hafen_cib::views::ResourceKind;
 use hafen_operations::{Considered, Proposal};
 use hafen_scheduler::{Consequence, Hindrance, Idle};
@@ -31,6 +32,8 @@ pub(crate) struct Outcome {
     pub(crate) version: String,
     /// Names this outcome: to apply the changes, say which one was seen.
     pub(crate) seen: String,
+    /// Whether an edit brings in old names of agents or options, for which `translate` is offered.
+    pub(crate) has_old_names: bool,
 }
 
 /// A change in words.
@@ -130,7 +133,24 @@ impl Outcome {
             stopped,
             version,
             seen,
+            has_old_names: is_edited && has_old_names(considered, proposals),
         }
+    }
+}
+
+/// Whether an old name is new, or is in an object that is edited.
+fn has_old_names(Considered { before, after, .. }: &Considered, proposals: &[Proposal]) -> bool {
+    let is_edited = |id: &String| {
+        proposals
+            .iter()
+            .any(|one| matches!(one, Proposal::Configure { replaces, .. } if replaces.contains(id)))
+    };
+    let (_, notes) = old_names::translate(after);
+    !notes.is_empty() && {
+        let (_, known) = old_names::translate(before);
+        notes.iter().any(|note| {
+            is_edited(&note.id) || known.iter().all(|old| old.id != note.id || old.was != note.was)
+        })
     }
 }
 
@@ -201,8 +221,7 @@ fn line(one: &Consequence) -> Line {
         _ => Kind::Changes,
     };
     let verb = (kind == Kind::Changes).then(|| one.verb.to_lowercase());
-    // The scheduler gives this reason for every stop, even for a requested one.
-    let reason = match (verb, one.reason.clone().filter(|reason| reason != "node availability")) {
+    let reason = match (verb, one.specific_reason().map(str::to_owned)) {
         (Some(verb), Some(reason)) => Some(format!("{verb}: {reason}")),
         (verb, reason) => verb.or(reason),
     };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Advice, Event, FenceOutcome, NodeState};
 use hafen_cib::Cib;
+use hafen_fix::Fix;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
 use hafen_scheduler::capacity::{CPU, MEMORY};
 use hafen_scheduler::{Fate, Whereabouts, forecast};
@@ -72,6 +73,8 @@ pub(crate) struct About {
     waiting_for: Option<String>,
     /// Whether the machines run, in a sentence.
     headline: Option<String>,
+    /// The same for a sentence that goes on about machines that are stopped on purpose.
+    partial_headline: Option<String>,
     /// What becomes of those that do not.
     outlook: Option<String>,
 }
@@ -154,6 +157,9 @@ pub(crate) struct ProblemView {
     holds_up: Vec<String>,
     since_ms: Option<u64>,
     fix: String,
+    /// The step of `fix`, as data: `do` names it, and the other fields are its arguments.
+    #[schema(value_type = Option<Object>)]
+    remedy: Option<Fix>,
     /// What takes it away, for the list of changes.
     #[schema(value_type = Option<Object>)]
     proposal: Option<Proposal>,
@@ -236,6 +242,7 @@ impl View {
                 version: status.version.clone(),
                 waiting_for: status.waiting_for.clone(),
                 headline: picture.headline(),
+                partial_headline: picture.partial_headline(),
                 outlook: outlook(picture, &machines, &asks),
             },
             hosts: hosts.collect(),
@@ -393,6 +400,7 @@ fn last_fencing(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Option<Pro
         holds_up: Vec::new(),
         since_ms: Some(record.began_ms),
         fix: String::new(),
+        remedy: None,
         proposal: None,
         acknowledges: None,
         asks_about: None,
@@ -411,8 +419,9 @@ fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
             proposal = found.resource.clone().map(|resource| Proposal::Clear { resource });
         }
         None => {
-            let host = found.fix.split('`').find_map(|command| command.strip_prefix("hafen node ready "));
-            proposal = host.map(|host| Proposal::Online { host: host.to_owned() });
+            if let Some(Fix::EndHostMaintenance { host }) = &found.remedy {
+                proposal = Some(Proposal::Online { host: host.clone() });
+            }
         }
     }
     let is_about = |host: &&str| match &found.host {
@@ -437,6 +446,7 @@ fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
         holds_up: found.holds_up,
         since_ms: found.since_ms,
         fix: found.fix,
+        remedy: found.remedy,
         proposal,
         acknowledges,
         details: found.details,

@@ -286,6 +286,7 @@ impl From<Failure> for Failed {
             | Failure::NoRestart { .. }
             | Failure::NotAdopted { .. }
             | Failure::Machine(_)
+            | Failure::Objected(_)
             | Failure::Mistakes(_)
             | Failure::Silent(_)
             | Failure::NoCapacity(_)

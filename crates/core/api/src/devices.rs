@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use hafen_fix::{Fix, Hint};
+
 use super::FenceTry;
 
 /// A fence device that failed in the last fencing that needed it.
@@ -11,7 +13,7 @@ pub struct FailedDevice {
     /// The problem, as a sentence without its full stop.
     pub what: String,
     /// A hint on how to fix the problem.
-    pub mend: String,
+    pub mend: Hint,
 }
 
 /// Returns the devices whose last real attempt failed. Each item of `fencings` is a target and the attempts on it, oldest first.
@@ -42,9 +44,9 @@ impl FailedDevice {
                 "the fence device {device} failed when it was needed last ({} of {target}{answer}), and has fenced nothing since",
                 failed.action
             ),
-            mend: format!(
-                "Mend it, then prove it with `hafen fence drill {target} --real`, or, once {target} is back, accept it with `hafen fence forget {target}`"
-            ),
+            mend: Fix::RealDrill { host: target.to_owned() }.hint(|drill| {
+format!("Mend it, then prove it with {drill}, or, once {target} is back, accept it with `hafen fence forget {target}`")
+}),
         }
     }
 }

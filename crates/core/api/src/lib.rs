@@ -25,7 +25,7 @@ pub use event::{Event, EventKind, EventResult};
 pub use failure::{ErrorCode, Failure};
 pub use fencing::{FenceCheck, FenceOutcome, FenceRecord, FenceTry, ProofLevel};
 pub use report::{
-    FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
+    Absence, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
     ResourceReport, StatusReport, TransitionReport, UNDER_WAY_MAXIMUM,
 };
 pub use rights::{NodeRight, Required, UserRight};

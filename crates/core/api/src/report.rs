@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hafen_fix::Fix;
 use serde::{Deserialize, Serialize};
 
 use super::{Advice, Alarm, NodeState, ResourceState};
@@ -84,6 +85,8 @@ pub struct ProtectionGap {
     pub what: String,
     /// A hint on how to close the gap.
     pub fix: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Fix>,
     /// The lost host, if the gap is that nothing can fence it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
@@ -161,6 +164,8 @@ pub struct HostReport {
     pub state: NodeState,
     /// The reason for the state. May be empty.
     pub reason: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub absence: Option<Absence>,
     /// Transient and permanent attributes.
     pub attributes: BTreeMap<String, String>,
     /// Uptime.
@@ -178,6 +183,19 @@ pub struct HostReport {
     /// The links from the reporting host to this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkReport>,
+}
+
+/// Why a host is offline, if it was not fenced and has no known defect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Absence {
+    /// It has not been seen since the cluster started.
+    Unseen,
+    /// It was shut down cleanly.
+    ShutDown,
+    /// A reason of a newer release.
+    #[serde(other)]
+    Other,
 }
 
 impl HostReport {

@@ -99,6 +99,8 @@ pub struct Budget {
     pub recoveries: Vec<Recovery>,
     /// Descriptions of the problems that make the estimate invalid or incomplete.
     pub gaps: Vec<String>,
+    /// Whether the other hosts would have no quorum.
+    pub ends_quorum: bool,
 }
 
 impl Budget {
@@ -174,7 +176,7 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
     if !plan.have_quorum {
         gaps.push("the cluster has no quorum now, so nothing would be recovered".to_owned());
     }
-    Some(Budget { host: uname.to_owned(), recoveries, gaps })
+    Some(Budget { host: uname.to_owned(), recoveries, gaps, ends_quorum: false })
 }
 
 /// Returns the time that the connection's monitor needs to detect an unresponsive node. For a guest node, also returns the time

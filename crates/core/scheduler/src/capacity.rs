@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use hafen_cib::Cib;
+use hafen_fix::{Fix, Hint};
 
 use crate::date::Seconds;
 use crate::explain::names;
@@ -195,7 +196,7 @@ impl Capacity {
 
     /// Returns the causes of the shortfall after losing these hosts, and remedies. Each remedy is simulated on a copy of the CIB.
     #[must_use]
-    pub fn advice(&self, lost: &[String]) -> Vec<String> {
+    pub fn advice(&self, lost: &[String]) -> Vec<Hint> {
         let mut cib = self.without(lost);
         let is_fine = |cib: &Cib| Planned::of(cib, self.now, false).shortfall(lost).is_none();
         let mut advice = Vec::new();
@@ -205,8 +206,10 @@ impl Capacity {
         };
         if ignores_sizes(Planned::of(&cib, self.now, false)) {
             cib.set_property("placement-strategy", "balanced");
-            let set = "`hafen crm configure property placement-strategy=balanced`";
-            advice.push(format!("The cluster ignores sizes when it places VMs. Change that with {set}"));
+            let fix = Fix::set_property("placement-strategy", "balanced");
+            advice.push(fix.hint(|command| {
+                format!("The cluster ignores sizes when it places VMs. Change that with {command}")
+            }));
         }
         let planned = Planned::of(&cib, self.now, true);
         let Some(first) = planned.stranded.keys().next() else { return advice };
@@ -218,12 +221,12 @@ impl Capacity {
             lacks.iter().find(|(host, lack)| !lack.is_empty() && is_fine(&enlarged(&cib, host, lack)));
         match (helps, planned.cluster.fate(first, None, &[])) {
             (Some((host, lack)), _) => {
-                advice.push(format!("It would help to add {} to {}", in_words(lack), host.host))
+                advice.push(format!("It would help to add {} to {}", in_words(lack), host.host).into())
             }
             (None, Fate::Nowhere { reasons }) => {
                 let others =
                     reasons.iter().filter(|one| one.host.as_ref().is_none_or(|host| !lost.contains(host)));
-                advice.extend(others.map(|reason| format!("{first}: {reason}")));
+                advice.extend(others.map(|reason| format!("{first}: {reason}").into()));
             }
             (None, _) => {}
         }

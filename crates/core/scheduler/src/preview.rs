@@ -28,6 +28,9 @@ pub struct Preview {
     pub warnings: Vec<String>,
 }
 
+/// The reason of a stop that has no other, as `crm_simulate` prints it.
+pub(crate) const DEFAULT_STOP_REASON: &str = "node availability";
+
 /// A planned action on a host or a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consequence {
@@ -77,6 +80,14 @@ impl Preview {
             && self.idle.is_empty()
             && self.gaps.is_empty()
             && self.warnings.is_empty()
+    }
+}
+
+impl Consequence {
+    /// Returns the reason, unless it is the one that every stop gets, even a requested one.
+    #[must_use]
+    pub fn specific_reason(&self) -> Option<&str> {
+        self.reason.as_deref().filter(|reason| *reason != DEFAULT_STOP_REASON)
     }
 }
 

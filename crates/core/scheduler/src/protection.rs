@@ -6,12 +6,13 @@ use std::fmt;
 
 use hafen_cib::Cib;
 use hafen_cib::views::FencingDevice;
+use hafen_fix::{Fix, Hint};
 
 use crate::date::Seconds;
 use crate::explain::names;
 use crate::model::{Cluster, NoQuorumPolicy, NodeIndex, ResourceId};
 use crate::run::{self, Options};
-use crate::standstill::NO_FENCE_DEVICE;
+use crate::standstill::no_fence_device;
 
 /// Severity of a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +33,7 @@ pub struct Gap {
     pub what: String,
     /// The suggested fix, without a full stop.
     pub fix: String,
+    pub remedy: Option<Fix>,
     /// The affected hosts, resources and settings. Gaps are compared by these keys.
     about: Vec<String>,
 }
@@ -80,7 +82,8 @@ pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
     gaps.extend(crate::capacity::broken_by(before, after, now).map(|shortfall| Gap {
         extent: Extent::Weak,
         what: shortfall.to_string(),
-        fix: "`hafen capacity` shows what would help".to_owned(),
+        fix: format!("{} shows what would help", Fix::ShowCapacity),
+        remedy: Some(Fix::ShowCapacity),
         about: vec!["capacity".to_owned()],
     }));
     gaps
@@ -90,8 +93,9 @@ pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
 struct Gaps(Vec<Gap>);
 
 impl Gaps {
-    fn add(&mut self, extent: Extent, about: Vec<String>, what: impl Into<String>, fix: impl Into<String>) {
-        self.0.push(Gap { extent, what: what.into(), fix: fix.into(), about });
+    fn add(&mut self, extent: Extent, about: Vec<String>, what: impl Into<String>, hint: impl Into<Hint>) {
+        let Hint { text: fix, remedy } = hint.into();
+        self.0.push(Gap { extent, what: what.into(), fix, remedy, about });
     }
 
     fn remote_without_device(&mut self, name: &str, has_watchdogs: bool) {
@@ -102,7 +106,7 @@ impl Gaps {
             format!(
                 "no device can fence the remote node {name}{though}: if it is lost, what it ran stays down"
             ),
-            format!("Add a device with `hafen fence add AGENT --target {name} name=value...`"),
+            add_device(Some(name), ""),
         );
     }
 }
@@ -147,9 +151,13 @@ fn fencing_of(host: &str) -> String {
     format!("fencing of {host}")
 }
 
-/// The command that sets a property of the cluster.
-fn set(property: &str) -> String {
-    format!("`hafen crm configure property {property}`")
+fn add_device(target: Option<&str>, ending: &str) -> Hint {
+    Fix::AddFenceDevice { target: target.map(str::to_owned) }
+        .hint(|command| format!("Add a device with {command}{ending}"))
+}
+
+fn switch_on(property: &str) -> Hint {
+    Fix::set_property(property, "true").hint(|command| format!("Switch it on with {command}"))
 }
 
 impl Judge<'_> {
@@ -173,19 +181,19 @@ impl Judge<'_> {
         if properties.maintenance {
             // Hosts that were stopped for an upgrade count as lost.
             let lost = self.hosts_that_are_lost();
-            let end = set("maintenance-mode=false");
+            let end = Fix::set_property("maintenance-mode", "false");
             gaps.add(
                 Extent::Off,
                 vec!["maintenance-mode".to_owned()],
                 "maintenance mode is on: the cluster monitors nothing, and what fails or loses its host stays down",
-                match lost.is_empty() {
+                end.hint(|end| match lost.is_empty() {
                     true => format!("End it with {end}"),
                     false => format!(
                         "First start Corosync and hafen on {} again: when the mode ends, hosts that are away are fenced. Then end it \
                          with {end}",
                         names(&lost)
-                    ),
-                },
+),
+}),
             );
         }
         if self.cluster.shuts_down() {
@@ -194,14 +202,15 @@ impl Judge<'_> {
                 Extent::Off,
                 vec![SHUTDOWN_ALL.to_owned()],
                 what,
-                "To undo that, run `hafen shutdown --cancel`",
+                Fix::CancelShutdown.hint(|command| format!("To undo that, run {command}")),
             );
         } else if properties.stop_all {
             gaps.add(
                 Extent::Off,
                 vec!["stop-all-resources".to_owned()],
                 "stop-all-resources is true: the cluster keeps all resources stopped",
-                format!("Start them with {}", set("stop-all-resources=false")),
+                Fix::set_property("stop-all-resources", "false")
+                    .hint(|command| format!("Start them with {command}")),
             );
         }
         let online: Vec<NodeIndex> =
@@ -214,7 +223,8 @@ impl Judge<'_> {
                 Extent::Off,
                 vec![STANDBY.to_owned()],
                 format!("no resource can run: every host that is up is in standby ({})", names(&all)),
-                format!("Bring one back with `hafen node online {}`", self.name(*first)),
+                Fix::EndStandby { host: self.name(*first) }
+                    .hint(|command| format!("Bring one back with {command}")),
             );
         }
         if !properties.probe {
@@ -222,7 +232,7 @@ impl Judge<'_> {
                 Extent::Weak,
                 vec!["enable-startup-probes".to_owned()],
                 "enable-startup-probes is false: a resource that runs already on a host that joins can start a second time",
-                format!("Switch it on with {}", set("enable-startup-probes=true")),
+                switch_on("enable-startup-probes"),
             );
         }
     }
@@ -238,14 +248,14 @@ impl Judge<'_> {
         let devices: Vec<FencingDevice<'_>> =
             self.cib.fencing_devices().filter(|device| !device.is_watchdog()).collect();
         if !properties.stonith {
-            let enable = set("stonith-enabled=true");
+            let enable = Fix::set_property("stonith-enabled", "true");
             gaps.add(
                 if self.hosts.len() > 1 { Extent::Off } else { Extent::Weak },
                 self.fencing_of_all(),
                 "fencing is off (stonith-enabled is false): what a lost host ran starts elsewhere while it may still run there",
                 match devices.is_empty() {
-                    true => format!("Add a device with `hafen fence add`, then {enable}"),
-                    false => format!("Switch it on with {enable}"),
+                    true => add_device(None, &format!(", then {enable}")),
+                    false => switch_on("stonith-enabled"),
                 },
             );
             return;
@@ -255,12 +265,12 @@ impl Judge<'_> {
                 Extent::Weak,
                 vec!["startup-fencing".to_owned()],
                 "startup-fencing is false: a host that was not seen since the cluster started is taken for off, and may run resources",
-                format!("Switch it on with {}", set("startup-fencing=true")),
+                switch_on("startup-fencing"),
             );
         }
         if properties.lacks_fence_device(!devices.is_empty()) && !self.cib.counts_on_watchdog() {
-            let (what, fix) = NO_FENCE_DEVICE.split_once(". ").unwrap_or((NO_FENCE_DEVICE, ""));
-            return gaps.add(Extent::Off, self.fencing_of_all(), what, fix);
+            let (what, hint) = no_fence_device();
+            return gaps.add(Extent::Off, self.fencing_of_all(), what, hint);
         }
         self.devices(&devices, gaps);
     }
@@ -300,7 +310,6 @@ impl Judge<'_> {
         let about: Vec<String> = hosts.iter().map(|host| fencing_of(host)).collect();
         let Some((id, health)) = broken.first() else {
             let first = hosts.first().map_or("HOST", String::as_str);
-            let add = format!("Add a device with `hafen fence add AGENT --target {first} name=value...`");
             return match self.cib.property_timeout_ms("stonith-watchdog-timeout") > 0 {
                 // With two hosts, neither has a majority alone.
                 true => gaps.add(
@@ -310,13 +319,13 @@ impl Judge<'_> {
                         "only its watchdog would fence {who}, which does not count where there are two hosts: what a lost host \
                          ran stays down"
                     ),
-                    format!("{add}, or a third host"),
+                    add_device(Some(first), ", or a third host"),
                 ),
                 false => gaps.add(
                     Extent::Off,
                     about,
                     format!("no device can fence {who}: if a host is lost, what it ran stays down"),
-                    add,
+add_device(Some(first), ""),
                 ),
             };
         };
@@ -368,7 +377,7 @@ impl Judge<'_> {
             extent,
             about,
             format!("no-quorum-policy is ignore: {follows}"),
-            format!("Change it with {}", set("no-quorum-policy=stop")),
+            Fix::set_property("no-quorum-policy", "stop").hint(|command| format!("Change it with {command}")),
         );
     }
 
@@ -379,7 +388,8 @@ impl Judge<'_> {
                 Extent::Part,
                 vec![format!("definition of {vm}")],
                 format!("{vm} differs from its definition. After a failover or restart it would {how}"),
-                format!("To keep it as it runs now, use `hafen vm accept {vm}`"),
+                Fix::Accept { vm: vm.to_owned() }
+                    .hint(|command| format!("To keep it as it runs now, use {command}")),
             );
         }
     }
@@ -388,7 +398,7 @@ impl Judge<'_> {
         let online = self.cluster.nodes.iter().filter(|node| node.online);
         let told = online.filter_map(|node| node.attributes.get(SITE_TROUBLES));
         for (what, fix) in told.flat_map(|text| text.lines()).filter_map(|line| line.split_once(" -> ")) {
-            gaps.add(Extent::Part, vec![what.to_owned()], what, fix);
+            gaps.add(Extent::Part, vec![what.to_owned()], what, Hint::new(fix, Fix::CheckSite));
         }
     }
 
@@ -405,7 +415,7 @@ impl Judge<'_> {
                 format!(
                     "{host} is in maintenance: what runs there is not monitored, and a resource that fails stays down"
                 ),
-                format!("End it with `hafen node ready {host}`"),
+                Fix::EndHostMaintenance { host: host.clone() }.hint(|command| format!("End it with {command}")),
             );
         }
     }
@@ -433,11 +443,12 @@ impl Judge<'_> {
                 kind.push(name);
             }
         }
+        let manage: fn(String) -> Fix = |resource| Fix::Manage { resource };
         let kinds = [
-            (unmanaged, "not managed (is-managed is false)", "resource manage", ""),
-            (in_maintenance, "in maintenance", "resource maintenance", " off"),
+            (unmanaged, "not managed (is-managed is false)", manage),
+            (in_maintenance, "in maintenance", |resource| Fix::EndMaintenance { resource }),
         ];
-        for (found, state, command, end) in kinds {
+        for (found, state, fix) in kinds {
             let Some(first) = found.first() else { continue };
             let (are, they) = if found.len() == 1 { ("is", "it") } else { ("are", "they") };
             let stay = if found.len() == 1 { "stays" } else { "stay" };
@@ -445,24 +456,28 @@ impl Judge<'_> {
                 Extent::Part,
                 found.iter().map(|resource| format!("management of {resource}")).collect(),
                 format!("{} {are} {state}: {they} {stay} down after a failure", names(&found)),
-                format!("End it with `hafen crm {command} {first}{end}`"),
+                fix(first.clone()).hint(|command| format!("End it with {command}")),
             );
         }
     }
 }
 
 /// Returns the problem and the fix for a device that does not work.
-fn trouble(id: &str, health: &Health) -> (String, String) {
+fn trouble(id: &str, health: &Health) -> (String, Hint) {
+    let resource = id.to_owned();
     match health {
         Health::Fails(how) => (
             format!("the fence device {id} fails ({how})"),
-            format!(
-                "`hafen fence drill` shows what it answers. When it works again, run `hafen crm resource cleanup {id}`"
-            ),
+            Fix::Drill.hint(|drill| {
+                format!(
+                    "{drill} shows what it answers. When it works again, run {}",
+                    Fix::CleanUp { resource }
+                )
+            }),
         ),
         _ => (
             format!("the fence device {id} is stopped"),
-            format!("Start it with `hafen crm resource start {id}`"),
+            Fix::Start { resource }.hint(|command| format!("Start it with {command}")),
         ),
     }
 }

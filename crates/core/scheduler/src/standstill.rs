@@ -1,10 +1,16 @@
 //! Detects the configuration that prevents all starts and stops: fencing without a fence device.
 
+use hafen_fix::{Fix, Hint};
+
 use crate::model::Properties;
 
-/// Warning that fencing is enabled without a fence device.
-pub(crate) const NO_FENCE_DEVICE: &str = "Nothing is started or stopped: fencing is enabled, but there is no fence device. \
-                                          Add one with `hafen fence add`, or set stonith-enabled=false where nothing is shared";
+/// Returns the warning that fencing is enabled without a fence device, and its hint.
+pub(crate) fn no_fence_device() -> (&'static str, Hint) {
+    let hint = Fix::AddFenceDevice { target: None }.hint(|command| {
+        format!("Add one with {command}, or set stonith-enabled=false where nothing is shared")
+    });
+    ("Nothing is started or stopped: fencing is enabled, but there is no fence device", hint)
+}
 
 impl Properties {
     /// Whether fencing is enabled with neither a fence device nor a watchdog.

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use hafen_fix::{Fix, Hint};
+
 const FINDINGS_MAXIMUM: usize = 100;
 
 /// One problem, with a hint for fixing it.
@@ -17,6 +19,8 @@ pub struct Finding {
     pub what: String,
     /// The hint, without a full stop.
     pub fix: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Fix>,
 }
 
 impl Finding {
@@ -40,16 +44,17 @@ pub struct Findings(pub Vec<Finding>);
 
 impl Findings {
     /// Adds an error. A `line` of 0 means no line, and an empty `host` means no host.
-    pub fn error(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<String>) {
+    pub fn error(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<Hint>) {
         self.add(true, line, host, what.into(), fix.into());
     }
 
     /// Adds a warning. The arguments are those of [`Findings::error`].
-    pub fn warning(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<String>) {
+    pub fn warning(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<Hint>) {
         self.add(false, line, host, what.into(), fix.into());
     }
 
-    fn add(&mut self, is_error: bool, line: usize, host: &str, what: String, fix: String) {
+    fn add(&mut self, is_error: bool, line: usize, host: &str, what: String, hint: Hint) {
+        let Hint { text: fix, remedy } = hint;
         let [what, fix] = [what, fix].map(|text| hafen_cib::text::printable(&text));
         let line = Some(line).filter(|line| *line > 0);
         let hosts = Vec::from_iter(Some(host.to_owned()).filter(|host| !host.is_empty()));
@@ -58,7 +63,7 @@ impl Findings {
             Some(same) if same.hosts.iter().any(|one| one == host) => {}
             Some(same) => same.hosts.extend(hosts),
             None if is_dropped => {}
-            None => self.0.push(Finding { is_error, line, hosts, what, fix }),
+            None => self.0.push(Finding { is_error, line, hosts, what, fix, remedy }),
         }
     }
 

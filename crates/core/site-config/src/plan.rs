@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
+use hafen_fix::Fix;
 
 use crate::facts::Facts;
 use crate::finding::listed;
@@ -150,7 +151,8 @@ pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
             first_pool,
             "",
             format!("{what} needs fencing"),
-            "Add a device with `hafen fence add`, and keep stonith-enabled true",
+            Fix::AddFenceDevice { target: None }
+                .hint(|command| format!("Add a device with {command}, and keep stonith-enabled true")),
         );
     }
     if let Err(why) = san::configure(site, &mut plan.cib).and_then(|()| pools::configure(site, &mut plan.cib))

@@ -5,6 +5,7 @@ mod resources;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use hafen_fix::{Fix, Hint};
 use hafen_vm_config::format_mib;
 
 pub(crate) use resources::{MARK, statements};
@@ -229,7 +230,10 @@ pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut F
                     line,
                     host,
                     format!("the LUN {lun} holds {what}"),
-                    format!("Choose another LUN, or destroy that with --erase {lun}"),
+                    Hint::new(
+                        format!("Choose another LUN, or destroy that with --erase {lun}"),
+                        Fix::Erase { lun: lun.to_owned() },
+                    ),
                 );
             }
             _ if facts.groups.contains(group)

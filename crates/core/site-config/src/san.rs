@@ -11,6 +11,8 @@ use std::collections::BTreeSet;
 pub use resources::configure;
 pub(crate) use resources::keep_off;
 
+use hafen_fix::{Fix, Hint};
+
 use crate::drbd::{self, Guard};
 use crate::facts::{Content, Facts};
 use crate::plan::{Secrets, needs_package};
@@ -258,7 +260,10 @@ pub(crate) fn guard_disks(site: &Site, facts: &Facts, erase: &[String], findings
                 line,
                 &facts.host,
                 format!("{disk} holds {holds}"),
-                format!("Choose another disk, or destroy that with --erase {name}"),
+                Hint::new(
+                    format!("Choose another disk, or destroy that with --erase {name}"),
+                    Fix::Erase { lun: name.to_owned() },
+                ),
             );
         }
     }

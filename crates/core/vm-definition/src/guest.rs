@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use hafen_cib::{Cib, Document, NodeId};
+use hafen_fix::Objection;
 use hafen_vm_config::{
     DEFINITION, DEFINITION_BYTES_MAXIMUM, DomainId, XlConfig, append_operations, append_set, format_mib,
     free_id, pack, unpack,
@@ -50,16 +51,17 @@ pub struct Sizes {
 
 impl Sizes {
     /// Refuses sizes with which no VM can run.
-    pub fn check(self) -> Result<(), String> {
+    pub fn check(self) -> Result<(), Objection> {
         let [memory, maximum] = [self.memory_mib, self.max_memory_mib].map(format_mib);
         match () {
             () if self.memory_mib < 16 => {
-                Err(format!("{memory} of memory are too little. Give a unit, as in 4G"))
+                Err(format!("{memory} of memory are too little. Give a unit, as in 4G").into())
             }
             () if self.memory_mib > self.max_memory_mib => {
-                Err(format!("the memory, {memory}, is above its maximum, {maximum}. Raise --max-memory"))
+                let problem = format!("the memory, {memory}, is above its maximum, {maximum}. Raise ");
+                Err(Objection::new(&problem, "--max-memory", "Maximum memory"))
             }
-            () if !(1..=1024).contains(&self.cpus) => Err("a VM has 1 to 1024 CPUs".to_owned()),
+            () if !(1..=1024).contains(&self.cpus) => Err("a VM has 1 to 1024 CPUs".into()),
             () => Ok(()),
         }
     }
@@ -256,12 +258,12 @@ impl Guest {
     }
 
     /// Returns this definition with other sizes.
-    pub fn resized(&self, sizes: Sizes) -> Result<Self, String> {
+    pub fn resized(&self, sizes: Sizes) -> Result<Self, Objection> {
         sizes.check()?;
-        Self::parse(&match self.hypervisor {
+        Ok(Self::parse(&match self.hypervisor {
             Hypervisor::Xl => xl::resized(self, sizes),
             _ => domain::resized(self, sizes)?,
-        })
+        })?)
     }
 
     /// Returns a copy with its own name, UUID and MAC addresses. `files` pairs each old path with its replacement.

@@ -1,6 +1,7 @@
 //! Builds the definition of a new VM.
 
 use hafen_cib::xml::escaped_value as escaped;
+use hafen_fix::Objection;
 use hafen_vm_config::check_name;
 
 use crate::xl::{list, quoted};
@@ -65,25 +66,29 @@ impl Recipe {
         has_hardware: bool,
         disks: &[(String, String)],
         identities: Identities,
-    ) -> Result<Guest, String> {
+    ) -> Result<Guest, Objection> {
         check_name(&self.name).map_err(|error| error.to_string())?;
         self.sizes.check()?;
         if disks.len() > DISKS_MAXIMUM {
-            return Err(format!("a new VM has at most {DISKS_MAXIMUM} disks"));
+            return Err(format!("a new VM has at most {DISKS_MAXIMUM} disks").into());
         }
         if disks.is_empty() && self.iso.is_none() && self.kernel.is_none() {
-            return Err("nothing to boot: give --disk, --iso or --kernel".to_owned());
+            return Err(Objection::new(
+                "nothing to boot: give ",
+                "--disk, --iso or --kernel",
+                "it a disk, an ISO or a kernel",
+            ));
         }
         let is_odd = |name: &&String| {
             name.is_empty() || name.contains(|sign: char| sign.is_whitespace() || ",=/".contains(sign))
         };
         if let Some(name) = self.bridges.iter().find(is_odd) {
-            return Err(format!("'{name}' is not the name of a bridge"));
+            return Err(format!("'{name}' is not the name of a bridge").into());
         }
-        Guest::parse(&match hypervisor {
+        Ok(Guest::parse(&match hypervisor {
             Hypervisor::Xl => self.for_xl(has_hardware, disks, identities)?,
             _ => self.for_libvirt(has_hardware, disks, identities),
-        })
+        })?)
     }
 
     fn for_libvirt(&self, has_kvm: bool, disks: &[(String, String)], identities: Identities) -> String {
@@ -143,15 +148,22 @@ impl Recipe {
         has_hvm: bool,
         disks: &[(String, String)],
         identities: Identities,
-    ) -> Result<String, String> {
+    ) -> Result<String, Objection> {
         let kind = match (&self.kernel, has_hvm) {
-            _ if self.serial.is_some() => return Err("--serial is not available with Xen".to_owned()),
+            _ if self.serial.is_some() => return Err("--serial is not available with Xen".into()),
             (Some(_), true) => "type = \"pvh\"",
             (Some(_), false) => "type = \"pv\"",
             (None, true) => {
                 "type = \"hvm\"\nboot = \"cd\"\nserial = \"pty\"\nvnc = 1\nvnclisten = \"127.0.0.1\"\nusbdevice = [ \"tablet\" ]"
             }
-            (None, false) => return Err("without hardware virtualization, Xen needs --kernel".to_owned()),
+            (None, false) => {
+                let in_form = "a kernel: see \"Boot a kernel directly\"";
+                return Err(Objection::new(
+                    "without hardware virtualization, Xen needs ",
+                    "--kernel",
+                    in_form,
+                ));
+            }
         };
         // The BIOS sees only the first four drives.
         let letters = ('a'..).filter(|letter| *letter != 'd');

@@ -56,6 +56,9 @@ pub(crate) enum SiteCommand {
         /// Apply the site file that the web console has sent
         #[arg(long, conflicts_with = "boot")]
         order: bool,
+        /// Print the plan as JSON for the web console, which sends its order on standard input
+        #[arg(long, conflicts_with_all = ["boot", "order"])]
+        plan: bool,
     },
 }
 

@@ -117,6 +117,7 @@ mod tests {
                 worst: path,
             }],
             gaps: vec!["the cluster has no quorum now".into()],
+            ends_quorum: false,
         };
         let text = render(&budget);
         for wanted in [

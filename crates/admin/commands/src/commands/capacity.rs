@@ -32,7 +32,7 @@ fn to_json(report: &CapacityReport) -> Value {
         report.hosts.iter().map(|one| json!({ "host": one.host, "total": one.total, "used": one.used }));
     let shortfalls = report.shortfalls.iter().map(|(one, advice)| {
         let overloaded = one.overloaded.iter().map(|(host, lacks)| json!({ "host": host, "lacks": lacks }));
-        json!({ "lost": one.lost, "stranded": one.stranded, "overloaded": Value::from_iter(overloaded), "advice": advice })
+        json!({ "lost": one.lost, "stranded": one.stranded, "overloaded": Value::from_iter(overloaded), "advice": Value::from_iter(advice.iter().map(|hint| hint.text.as_str())) })
     });
     json!({
         "holds": report.holds(),

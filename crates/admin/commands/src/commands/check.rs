@@ -25,6 +25,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
         level: Level::Warning,
         what,
         mend: fix.to_owned(),
+        remedy: None,
     }));
     lines.sort_by_key(|line| (line.topic, std::cmp::Reverse(line.level)));
     let worst = worst(&lines);
@@ -78,6 +79,7 @@ mod tests {
             level,
             what: "there is one link: its switch or a cable takes the cluster with it".into(),
             mend: mend.into(),
+            remedy: None,
         };
         let text = render(&[line(Level::Warning, "Give all hosts a second network"), line(Level::Ok, "")]);
         assert!(text.contains("warning single   there is one link"), "{text}");

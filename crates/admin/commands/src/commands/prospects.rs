@@ -70,7 +70,9 @@ fn with_host_checks(
     prospect: Prospect,
 ) -> Result<Prospect, Failure> {
     let why = match cluster.check_move(vm, host) {
-        Err(Failure::Machine(why)) => why.split_whitespace().collect::<Vec<_>>().join(" "),
+        Err(why @ (Failure::Machine(_) | Failure::Objected(_))) => {
+            why.to_string().split_whitespace().collect::<Vec<_>>().join(" ")
+        }
         other => return other.map(|()| prospect),
     };
     let known = if let Prospect::No(known) = prospect { known } else { Vec::new() };

@@ -7,7 +7,9 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use hafen_cib::Cib;
-use hafen_operations::{Cluster, HostMode, SiteOrder};
+use hafen_cib::text::printable;
+use hafen_fix::Fix;
+use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, Printed, SiteOrder, SitePlan};
 use hafen_setup::site::{self, Apply, Survey, errand, worker};
 use hafen_setup::{Host, disk};
 use hafen_site_config::{Findings, Plan, Site, Step, Work};
@@ -62,6 +64,7 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
                 .and_then(|site| plan_and_apply(&host, Some((site, TEXT)), order, Some(true)));
             applied.inspect_err(|error| eprintln!("{}", error_text(error))).is_ok()
         })?,
+        SiteCommand::Worker { plan: true, .. } => plan_as_json(&host)?,
         SiteCommand::Worker { boot: true, .. } => worker::restore_at_boot(&host)?,
         SiteCommand::Worker { .. } => worker::run(&host)?,
     }
@@ -139,13 +142,15 @@ fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
 
 fn check(host: &Host, file: Option<&Path>, json: bool) -> anyhow::Result<ExitCode> {
     let cib = site::cluster(host)?.cib(false)?;
-    let findings = site::check(host, &file.map_or_else(|| stored(&cib), read)?, &cib)?;
+    let site = file.map_or_else(|| stored(&cib), read)?;
+    let survey = Survey::take(host, Some(&site))?;
+    let findings = site::judged(host, &site, &cib, &survey);
     if json {
         outln!("{}", serde_json::to_string_pretty(&findings.0)?);
     } else {
         out!("{}", lines(&findings));
         if !findings.has_errors() {
-            let is_partial = findings.0.iter().any(|one| one.what == site::NOT_CHECKED);
+            let is_partial = !survey.silent.is_empty();
             outln!("The {}hosts are as the site file says.", if is_partial { "other " } else { "" });
         }
     }
@@ -177,11 +182,65 @@ fn plan_and_apply(
     order: &SiteOrder,
     assent: Option<bool>,
 ) -> anyhow::Result<()> {
-    let (given, name) = given.unzip();
     let mut tell = |text: &str| outln!("{text}");
     if assent.is_some() {
         site::await_changes(host, &mut tell)?;
     }
+    let mut summary = PlanSummary::default();
+    let planned = plan(host, given, order, &mut summary);
+    out!("{}", summary.details);
+    let (site, plan) = planned?;
+    let Some(yes) = assent.filter(|_| summary.effect != PlanEffect::Nothing) else {
+        outln!("{}", conclusion(summary.effect));
+        return Ok(());
+    };
+    let apply = apply(host, &site, order);
+    apply.admit(&plan)?;
+    agree(yes || summary.effect == PlanEffect::Stores, "Go on?")?;
+    apply.run(plan, &mut tell)?;
+    outln!("Done. The hosts are as the site file says.");
+    Ok(())
+}
+
+/// Plans the order on standard input, and prints the result as a [`SitePlan`].
+fn plan_as_json(host: &Host) -> anyhow::Result<()> {
+    let order: SiteOrder = serde_json::from_reader(io::stdin().lock())?;
+    let mut summary = PlanSummary::default();
+    let planned = parsed(order.text.as_bytes(), TEXT)
+        .and_then(|site| plan(host, Some((site, TEXT)), &order, &mut summary));
+    let ending = match &planned {
+        Ok(_) => conclusion(summary.effect).to_owned(),
+        Err(error) => format!("hafen: {}", printable(&error_text(error))),
+    };
+    let text = format!("{}{ending}\n", summary.details);
+
+    let printed = Printed { text, succeeded: Some(planned.is_ok()) };
+    outln!("{}", serde_json::to_string(&SitePlan { printed, summary })?);
+    Ok(())
+}
+
+fn conclusion(effect: PlanEffect) -> &'static str {
+    match effect {
+        PlanEffect::Nothing => "There is nothing to change.",
+        PlanEffect::Stores => {
+            "The hosts are as the site file says. `hafen site apply` stores it in the cluster."
+        }
+        PlanEffect::Changes => "Nothing was changed. `hafen site apply` does this.",
+    }
+}
+
+fn apply<'a>(host: &'a Host, site: &'a Site, order: &'a SiteOrder) -> Apply<'a> {
+    Apply { host, site, erase: &order.erase, overwrite: order.overwrite, origin: order.origin.clone() }
+}
+
+/// Returns the site as it would be stored, and its plan. `summary` describes the plan, or what is known of it after an error.
+fn plan(
+    host: &Host,
+    given: Option<(Site, &str)>,
+    order: &SiteOrder,
+    summary: &mut PlanSummary,
+) -> anyhow::Result<(Site, Plan)> {
+    let (given, name) = given.unzip();
     let mut cluster = site::cluster(host)?;
     let cib = cluster.cib(false)?;
     let mut site = given.map_or_else(|| stored(&cib), Ok)?;
@@ -189,20 +248,16 @@ fn plan_and_apply(
     // Windows accepts a CHAP password of at most 16 characters.
     let password = hafen_setup::disk::sha256_hex(&hafen_setup::disk::random::<32>()?)[..16].to_owned();
     if site.protect_san(&before, password) && site.text != before.text {
-        outln!(
+        let title = format!(
             "The SAN takes only the user hafen, with the password in {}. To leave it open, add chap = false.",
             hafen_site_config::san::PASSWORD_FILE
         );
+        add_step(summary, title, "");
     }
     site.new_drbd_secret = Some(site::drbd::new_secret()?);
-    let apply = Apply {
-        host,
-        site: &site,
-        erase: &order.erase,
-        overwrite: order.overwrite,
-        origin: order.origin.clone(),
-    };
-    let plan = apply.plan()?;
+    let plan = apply(host, &site, order).plan()?;
+    let findings = &plan.findings.0;
+    summary.needs_erase = findings.iter().any(|one| matches!(one.remedy, Some(Fix::Erase { .. })));
     if plan.findings.has_errors() {
         let name = name.unwrap_or("the stored site file");
         return Err(WrongInput(format!(
@@ -213,25 +268,24 @@ fn plan_and_apply(
     }
     let before = before.text;
     if before != site.text && !before.is_empty() {
-        outln!("The site file differs from the stored one:\n{}", difference(&before, &site.text));
+        summary.details +=
+            &format!("The site file differs from the stored one:\n{}\n", difference(&before, &site.text));
     }
-    show(&mut cluster, &site, &cib, &plan)?;
-    out!("{}", lines(&plan.findings));
-    let is_empty = plan.works.is_empty() && plan.groups.is_empty() && plan.cib == cib;
-    match assent {
-        _ if is_empty && before == site.text => outln!("There is nothing to change."),
-        None if is_empty => {
-            outln!("The hosts are as the site file says. `hafen site apply` stores it in the cluster.")
-        }
-        None => outln!("Nothing was changed. `hafen site apply` does this."),
-        Some(yes) => {
-            apply.admit(&plan)?;
-            agree(yes || is_empty, "Go on?")?;
-            apply.run(plan, &mut tell)?;
-            outln!("Done. The hosts are as the site file says.");
-        }
-    }
-    Ok(())
+    describe_hosts(&mut cluster, &plan, summary)?;
+    describe_pools(&site, &cib, &plan, summary);
+    summary.details += &lines(&plan.findings);
+    summary.warnings = findings.iter().map(ToString::to_string).collect();
+    summary.effect = match plan.works.is_empty() && plan.groups.is_empty() && plan.cib == cib {
+        true if before == site.text => PlanEffect::Nothing,
+        true => PlanEffect::Stores,
+        false => PlanEffect::Changes,
+    };
+    Ok((site, plan))
+}
+
+fn add_step(summary: &mut PlanSummary, title: String, details: &str) {
+    summary.details += &format!("{title}\n{details}");
+    summary.steps.push(PlanStep { title, ..PlanStep::default() });
 }
 
 fn indented(text: &str, by: usize) -> String {
@@ -254,40 +308,54 @@ fn steps(work: &Work) -> String {
     work.steps.iter().map(step).collect()
 }
 
-fn show(cluster: &mut Cluster, site: &Site, cib: &Cib, plan: &Plan) -> anyhow::Result<()> {
+fn describe_hosts(cluster: &mut Cluster, plan: &Plan, summary: &mut PlanSummary) -> anyhow::Result<()> {
     let mut shown: Vec<(&String, String)> = Vec::new();
     for (stage, host, work) in &plan.works {
         let text =
             work.reasons.iter().map(|reason| format!("  - {reason}\n")).collect::<String>() + &steps(work);
-        match shown.iter().find(|(_, same)| *same == text) {
-            Some((other, _)) => outln!("{host}, {}: as {other}", stage.name()),
-            None => out!("{host}, {}:\n{text}", stage.name()),
+        let mut step = PlanStep { title: format!("{host}, {}:", stage.name()), ..PlanStep::default() };
+        if let Some((other, _)) = shown.iter().find(|(_, same)| *same == text) {
+            step.title += &format!(" as {other}");
+            summary.details += &format!("{}\n", step.title);
+        } else {
+            step.reasons = work.reasons.iter().map(ToString::to_string).collect();
+            summary.details += &format!("{}\n{text}", step.title);
         }
         shown.push((host, text));
         if !work.restarts.is_empty() {
-            outln!(
-                "  Interrupts {}. {host} leaves the cluster first, and rejoins afterwards.",
-                work.restarts.join(", ")
-            );
+            let restarts = work.restarts.join(", ");
+            step.interruptions.push(format!(
+                "Interrupts {restarts}. {host} leaves the cluster first, and rejoins afterwards."
+            ));
             let ((), preview) = cluster.forecast(|draft| draft.set_host_mode(&[host], HostMode::Standby))?;
-            out!("{}", indented(&guard::lines(&preview).join("\n"), 2));
+            step.interruptions.extend(guard::lines(&preview));
         }
-        outln!();
+        summary.details += &(indented(&step.interruptions.join("\n"), 2) + "\n");
+        summary.needs_overwrite |= work.files().any(|file| file.overwrites);
+        summary.steps.push(step);
     }
+    Ok(())
+}
+
+fn describe_pools(site: &Site, cib: &Cib, plan: &Plan, summary: &mut PlanSummary) {
     for group in &plan.groups {
-        outln!("Pool {}: {}\n{}", group.pool, group.words, steps(&group.work));
+        add_step(summary, format!("Pool {}: {}", group.pool, group.words), &(steps(&group.work) + "\n"));
     }
     let stored = Site::stored(cib).ok().flatten().unwrap_or_default().pools;
     for (name, pool) in site.pools.iter().filter(|(name, _)| !stored.contains_key(*name)) {
-        outln!("New pool {name}, of type {}. Its disks are in {}.\n", pool.word(), pool.folder());
+        add_step(
+            summary,
+            format!("New pool {name}, of type {}. Its disks are in {}.", pool.word(), pool.folder()),
+            "\n",
+        );
     }
-    if plan.cib != *cib {
+    summary.changes_resources = plan.cib != *cib;
+    if summary.changes_resources {
         let [before, after] =
             [cib, &plan.cib].map(|cib| hafen_crm_language::show(cib, &hafen_crm_language::Filter::default()));
         let changed =
             similar::TextDiff::from_lines(&before, &after).unified_diff().context_radius(0).to_string();
         let changed: Vec<&str> = changed.lines().filter(|line| !line.starts_with("@@")).collect();
-        outln!("Cluster configuration:\n{}", indented(&changed.join("\n"), 2));
+        summary.details += &format!("Cluster configuration:\n{}\n", indented(&changed.join("\n"), 2));
     }
-    Ok(())
 }

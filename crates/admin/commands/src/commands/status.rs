@@ -277,6 +277,7 @@ mod tests {
             extent,
             what: what.into(),
             fix: "mend it".into(),
+            remedy: None,
             host: None,
         };
         let protection = vec![

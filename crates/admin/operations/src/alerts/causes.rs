@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
+use hafen_api::{Absence, FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
 use hafen_scheduler::Whereabouts;
 
 use super::message::utc;
@@ -60,7 +60,7 @@ fn configured_name(resource: &str) -> &str {
 }
 
 fn was_shut_down(host: &HostReport) -> bool {
-    host.reason == "it left in good order" || host.attributes.contains_key(LEFT_RUNNING)
+    host.absence == Some(Absence::ShutDown) || host.attributes.contains_key(LEFT_RUNNING)
 }
 
 /// Returns the defects of a member host.
@@ -141,7 +141,7 @@ impl<'a> Scene<'a> {
             let (kind, grace_ms) = match host.state {
                 NodeState::Unclean if !self.last_fencing(&host.name).is_some_and(is_asked) => (HOST, 0),
                 NodeState::DaemonLost => (HOST, START_GRACE_MS),
-                NodeState::Offline if host.reason.starts_with("not seen") => (HOST, START_GRACE_MS),
+                NodeState::Offline if host.absence == Some(Absence::Unseen) => (HOST, START_GRACE_MS),
                 _ if host.is_member() && !defects(host).is_empty() => (DEGRADED, GRACE_MS),
                 _ => continue,
             };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
+use hafen_api::{Absence, HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
 use hafen_cib::Cib;
 use hafen_protocol::Now;
 
@@ -66,6 +66,11 @@ impl World {
     fn set(&mut self, name: &str, state: &str, reason: &str) {
         let host = self.picture.status.hosts.iter_mut().find(|host| host.name == name).expect("a host");
         (host.state, host.reason) = (state.into(), reason.into());
+        host.absence = match reason {
+            "it left in good order" => Some(Absence::ShutDown),
+            "not seen since the cluster started" => Some(Absence::Unseen),
+            _ => None,
+        };
     }
 
     fn boot(&mut self, host: &str) {

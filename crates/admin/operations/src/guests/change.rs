@@ -2,6 +2,7 @@
 
 use hafen_api::ChangeRecord;
 use hafen_cib::Cib;
+use hafen_fix::Objection;
 use hafen_scheduler::GUESTS_DIFFER;
 use hafen_vm_config::format_mib;
 use hafen_vm_definition::{Followed, Guest, Hypervisor, Sizes};
@@ -174,11 +175,8 @@ impl Cluster {
                 [one] => (*one).clone(),
                 _ if all.is_empty() => return refuse(format!("{vm} has no disk of its own")),
                 _ => {
-                    return refuse(format!(
-                        "{vm} has the disks {}. Name one, as in --disk {}=30G",
-                        names(&all),
-                        all[0]
-                    ));
+                    let problem = format!("{vm} has the disks {}. Name one", names(&all));
+                    return refuse(Objection::new(&problem, &format!(", as in --disk {}=30G", all[0]), ""));
                 }
             };
         let (host, now) = change.disk_size(vm, &guest, &target)?;
@@ -224,12 +222,12 @@ impl Cluster {
             max_memory_mib: wish.max_memory_mib.unwrap_or(old.sizes.max_memory_mib),
             cpus: wish.cpus.unwrap_or(old.sizes.cpus),
         };
-        let new = change.redefine(vm, old.resized(sizes).map_err(Failure::Machine)?, false, restrict)?;
+        let new = change.redefine(vm, old.resized(sizes)?, false, restrict)?;
         if new.sizes != sizes {
-            return refuse(format!(
-                "{vm} cannot have that size. Without a balloon device, give --max-memory the same value. \
-                 NUMA cells are changed with `hafen vm edit {vm}`"
-            ));
+            let problem = format!("{vm} cannot have that size. Without a balloon device, give ");
+            let step =
+                |field| format!("{field} the same value. NUMA cells are changed with `hafen vm edit {vm}`");
+            return refuse(Objection::new(&problem, &step("--max-memory"), &step("Maximum memory")));
         }
         if let Some((host, found)) = change.hosts.running(&old.name)?.filter(|_| wish.memory_mib.is_some()) {
             let fits = sizes.memory_mib <= found.live.unwrap_or(old).sizes.max_memory_mib;

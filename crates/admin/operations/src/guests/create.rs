@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use hafen_fix::Objection;
 use hafen_vm_config::{check_name, format_mib, virtual_machine};
 use hafen_vm_definition::{Disk, Guest, Hypervisor, Need, Recipe, Role};
 
@@ -142,15 +143,17 @@ impl Prepared {
     fn new_path(&mut self, storage: &Storage, beside: Option<&str>, file: &str) -> Result<String, Failure> {
         let Some(folder) = storage.folder.as_deref().or(beside).or(self.base.property("vm-folder")) else {
             return match &Vec::from_iter(pools(&self.base).into_keys())[..] {
-                [] => refuse(
-                    "new disks need a folder that all hosts share. Add --folder PATH; it is remembered",
-                ),
-                [only] => self.path_in_pool(only, file),
-                all => refuse(format!(
-                    "name the pool of a new disk, as in --disk {}:20G. There are {}",
-                    all[0],
-                    names(all)
+                [] => refuse(Objection::new(
+                    "new disks need a folder that all hosts share. ",
+                    "Add --folder PATH; it is remembered",
+                    "Name it",
                 )),
+                [only] => self.path_in_pool(only, file),
+                all => {
+                    let choices = format!(". There are {}", names(all));
+                    let example = format!(", as in --disk {}:20G{choices}", all[0]);
+                    refuse(Objection::new("name the pool of a new disk", &example, &choices))
+                }
             };
         };
         if storage.folder.is_some() && self.work.property("vm-folder").is_none() {
@@ -167,8 +170,10 @@ impl Prepared {
                 Ok(format!("{}/{}", pool.folder(), file.trim_end_matches(".img")))
             }
             Some(pool) => Ok(format!("{}/{file}", pool.folder())),
-            None if all.is_empty() => refuse(format!(
-                "there is no pool '{name}'. Pools are defined in the site file: see `hafen site --help`"
+            None if all.is_empty() => refuse(Objection::new(
+                &format!("there is no pool '{name}'. Pools are defined in the site file"),
+                ": see `hafen site --help`",
+                ", on the page Site",
             )),
             None => {
                 refuse(format!("there is no pool '{name}', only {}", names(&Vec::from_iter(all.into_keys()))))
@@ -255,8 +260,7 @@ impl Cluster {
         let identities = identities();
         // A discard would release the reserved space of a preallocated disk.
         let recipe = Recipe { discards: wish.storage.is_thin, ..wish.recipe.clone() };
-        let define =
-            |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine);
+        let define = |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities);
         let mut fit = change.fit_new(&define(&disks)?, &files)?;
         let mut existing = Vec::new();
         for ((path, format), disk) in disks.iter_mut().zip(&wish.disks) {

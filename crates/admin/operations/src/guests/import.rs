@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hafen_fix::Objection;
 use hafen_vm_config::{VirtualMachine, VmAgent, process_name, virtual_machine, virtual_machines};
 use hafen_vm_definition::{Followed, Guest, Hypervisor};
 
@@ -56,9 +57,12 @@ impl Prepared {
             return refuse(match running {
                 Some((host, _)) => {
                     format!("{name} runs on {host}, but its file was not found. Run `hafen vm import FILE`")
+                        .into()
                 }
-                None => format!(
-                    "no host has a guest named '{name}'. `hafen vm import --all --dry-run` lists them"
+                None => Objection::new(
+                    &format!("no host has a guest named '{name}'"),
+                    ". `hafen vm import --all --dry-run` lists them",
+                    "",
                 ),
             });
         };
@@ -89,8 +93,11 @@ impl Prepared {
                 return refuse(format!("{id} needs Hafen's agent first: `hafen vm adopt {id}`"));
             }
             Some((id, _)) if stored.is_some() && given.is_some() => {
-                return refuse(format!(
-                    "the cluster has {name} already. Change it with `hafen vm edit {id} --file FILE`"
+                let problem = format!("the cluster has {name} already. Change it ");
+                return refuse(Objection::new(
+                    &problem,
+                    &format!("with `hafen vm edit {id} --file FILE`"),
+                    "from its menu",
                 ));
             }
             _ => {}
@@ -194,12 +201,8 @@ impl Cluster {
                 let steps = change.afterwards.len();
                 match change.import(&name, given, restrict).inspect_err(|_| change.afterwards.truncate(steps))
                 {
-                    Err(Failure::Machine(why))
-                        if why.split_whitespace().any(|word| word.trim_matches(['\'', '.', ',']) == name) =>
-                    {
-                        change.refused.push(why)
-                    }
-                    Err(Failure::Machine(why)) => change.refused.push(format!("{name} is left out. {why}")),
+                    Err(Failure::Machine(why)) => change.refused.push(naming(&name, why.into())),
+                    Err(Failure::Objected(why)) => change.refused.push(naming(&name, *why)),
                     other => other?,
                 }
             }
@@ -213,4 +216,10 @@ impl Cluster {
             None => Ok(change),
         }
     }
+}
+
+/// Adds the name of a guest to the reason why it is left out, unless that has it.
+fn naming(name: &str, why: Objection) -> Objection {
+    let is_named = why.text.split_whitespace().any(|word| word.trim_matches(['\'', '.', ',']) == name);
+    if is_named { why } else { why.after(&format!("{name} is left out. ")) }
 }

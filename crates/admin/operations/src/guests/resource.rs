@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
+use hafen_fix::{Fix, Objection};
 use hafen_scheduler::capacity::{CPU, Capacity, MEMORY};
 use hafen_scheduler::explain::names;
 use hafen_scheduler::{parameters_digest, preview};
@@ -87,10 +88,12 @@ impl Prepared {
             return refuse(format!("{name} cannot run:{}", fit.words()));
         }
         if !restrict && !unfit.iter().all(|host| is_banned(&self.work, id, host)) {
-            return refuse(format!(
-                "{name} cannot run on all hosts:{}\n  Or add --restrict, which keeps it off those hosts.",
-                fit.words()
-            ));
+            let objection = Objection::new(
+                &format!("{name} cannot run on all hosts:{}", fit.words()),
+                "\n  Or add --restrict, which keeps it off those hosts.",
+                " Or keep it off those hosts, with the box below.",
+            );
+            return refuse(Objection { remedy: Some(Fix::Restrict), ..objection });
         }
         self.check_formats(guest, fit)?;
         let mut sized = self.work.clone();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hafen_api::FailedOperation;
+use hafen_fix::Fix;
 use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::Pause;
 
@@ -81,14 +82,15 @@ fn of_failures(
     let waits =
         picture.waits_for(cleans).map(|what| format!(". {cleans} waits for {what}")).unwrap_or_default();
     let how = how + &waits;
+    let hint =
+        Fix::CleanUp { resource: cleans.clone() }.hint(|command| format!("{command} once it is mended"));
     Some(Problem {
-        fix: format!("`hafen crm resource cleanup {cleans}` once it is mended"),
         act: name.clone().map(|resource| Act::CleanUp { resource }),
         since_ms: failures.iter().map(|failure| failure.at.saturating_mul(1000)).min(),
         details,
         holds_up,
         resource: name,
-        ..Problem::new(urgency, condition, "failure", format!("{what} failed"), how)
+        ..Problem::new(urgency, condition, "failure", format!("{what} failed"), how).with_hint(hint)
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
+use hafen_fix::Fix;
 
 use super::{Act, Problem, Urgency, names};
 use crate::picture::condition_of_host;
@@ -76,8 +77,9 @@ fn last_one(hosts: &[HostReport]) -> Option<Problem> {
     let (Some(first), [last]) = (standby.first(), online.as_slice()) else { return None };
     let cause = format!("{last} is the only host that may run resources: if it fails, nothing runs");
     let why = format!("in standby: {}", names(&standby));
-    let fix = format!("`hafen node online {first}` when its maintenance is over");
-    Some(Problem { fix, ..Problem::new(Urgency::Risk, Condition::Warn, "last-host", cause, why) })
+    let hint = Fix::EndStandby { host: (*first).to_owned() }
+        .hint(|command| format!("{command} when its maintenance is over"));
+    Some(Problem::new(Urgency::Risk, Condition::Warn, "last-host", cause, why).with_hint(hint))
 }
 
 /// Returns the problem for a host that is gone and not known to be off, or whose daemon is gone.

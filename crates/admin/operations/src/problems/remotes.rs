@@ -1,9 +1,10 @@
 //! Remote nodes and guest nodes that are lost or offline. The failures of their connections are part of their rows.
 
 use hafen_api::{FailedOperation, FenceOutcome, HostReport, NodeState, RemoteReport};
+use hafen_fix::{Fix, Hint};
 
 use super::hosts::{is_seen_to, lost};
-use super::{Problem, Urgency, failure_words};
+use super::{Problem, Urgency, explain, failure_words};
 use crate::{Condition, Picture};
 
 pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
@@ -71,12 +72,11 @@ fn of_lost(
         .iter()
         .any(|record| record.target == *name && record.outcome == FenceOutcome::Pending);
     if problem.fix.is_empty() && !is_being_fenced {
-        problem.fix = match &node.machine {
-            Some(machine) => {
-                format!("If it stays so, `hafen explain {machine}` tells what becomes of its machine")
-            }
-            None => format!("If it stays so, check {name} and its network"),
-        };
+        return problem.with_hint(match &node.machine {
+            Some(machine) => Fix::Explain { resource: machine.clone() }
+                .hint(|command| format!("If it stays so, {command} tells what becomes of its machine")),
+            None => format!("If it stays so, check {name} and its network").into(),
+        });
     }
     problem
 }
@@ -92,9 +92,9 @@ fn of_offline(picture: &Picture, node: &RemoteReport) -> Option<Problem> {
     if holds_up.is_empty() && (is_disabled || node.machine.is_some()) {
         return None;
     }
-    let explain = format!("`hafen explain {name}` tells why");
+    let ask = explain(name);
     let has_failed = picture.status.failed_operations.iter().any(|one| is_part_of(node, one));
-    let (why, fix) = match &node.machine {
+    let (why, hint) = match &node.machine {
         _ if is_disabled => {
             let what = if node.machine.is_some() {
                 format!("its machine {needs}")
@@ -103,19 +103,19 @@ fn of_offline(picture: &Picture, node: &RemoteReport) -> Option<Problem> {
             };
             (
                 format!("{what} is configured to be stopped"),
-                format!("`hafen crm resource start {needs}` starts it"),
+                Fix::Start { resource: needs.clone() }.hint(|command| format!("{command} starts it")),
             )
         }
         Some(machine) if needed.is_some_and(|one| one.hosts.is_empty()) => {
-            (format!("its machine {machine} does not run"), format!("`hafen explain {machine}` tells why"))
+            (format!("its machine {machine} does not run"), explain(machine))
         }
-        Some(_) => ("no host is connected to it yet".to_owned(), explain),
-        None if is_unmanaged => ("its connection is not managed".to_owned(), explain),
+        Some(_) => ("no host is connected to it yet".to_owned(), ask),
+        None if is_unmanaged => ("its connection is not managed".to_owned(), ask),
         None if has_failed => (
             "it does not answer, and is tried again".to_owned(),
-            "Start it, or mend its network: it is connected by itself".to_owned(),
+            "Start it, or mend its network: it is connected by itself".into(),
         ),
-        None => (node.reason.clone(), format!("If it stays so though it is on, {explain}")),
+        None => (node.reason.clone(), Hint { text: format!("If it stays so though it is on, {ask}"), ..ask }),
     };
     let urgency = match () {
         () if holds_up.is_empty() => Urgency::Risk,
@@ -124,7 +124,7 @@ fn of_offline(picture: &Picture, node: &RemoteReport) -> Option<Problem> {
     };
     let cause = format!("the {} {name} is offline", kind_of(node));
     let problem = Problem::new(urgency, Condition::Warn, "host", cause, why);
-    Some(Problem { host: Some(name.clone()), holds_up, fix, ..problem })
+    Some(Problem { host: Some(name.clone()), holds_up, ..problem.with_hint(hint) })
 }
 
 #[cfg(test)]

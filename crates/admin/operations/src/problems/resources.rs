@@ -1,10 +1,11 @@
 //! Problems for resources that do not run as they should, if no other problem explains that.
 
 use hafen_api::{NodeState, ResourceReport};
+use hafen_fix::{Fix, Hint};
 use hafen_scheduler::Whereabouts;
 use hafen_vm_config::Pause;
 
-use super::{Act, Problem, Urgency, names};
+use super::{Act, Problem, Urgency, explain, names};
 use crate::picture::is_fence_device;
 use crate::{Condition, Picture};
 
@@ -38,23 +39,21 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
         None => (Urgency::Stuck, Condition::Wrong, "not-running"),
     };
     let why = waiting.as_ref().map(|what| format!("the cluster waits for {what}")).unwrap_or_default();
+    let hint_for = |name: &str| if waiting.is_some() { Hint::default() } else { explain(name) };
     if idle.len() > APART_MAXIMUM {
         let ids: Vec<&str> = idle.iter().map(|resource| resource.id.as_str()).collect();
         let cause = format!("{} resources do not run", ids.len());
-        let fix = match waiting {
-            Some(_) => String::new(),
-            None => format!("`hafen explain {}` tells why", ids.first().unwrap_or(&"ID")),
-        };
+        let hint = hint_for(ids.first().unwrap_or(&"ID"));
         let holds_up = ids.iter().map(|id| (*id).to_owned()).collect();
-        all.push(Problem { fix, holds_up, ..Problem::new(urgency, condition, kind, cause, why) });
+        all.push(Problem { holds_up, ..Problem::new(urgency, condition, kind, cause, why).with_hint(hint) });
         return;
     }
     all.extend(idle.into_iter().map(|resource| {
         let (id, name) = (&resource.id, resource.name.clone());
-        let fix = if waiting.is_some() { String::new() } else { format!("`hafen explain {name}` tells why") };
+        let hint = hint_for(&name);
         let why = picture.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
         let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why);
-        Problem { fix, resource: Some(name), ..problem }
+        Problem { resource: Some(name), ..problem.with_hint(hint) }
     }));
 }
 
@@ -87,10 +86,15 @@ fn nothing_may_run(picture: &Picture) -> bool {
 /// Returns the problem of a resource that runs, or may run. `None` if the row of a lost node or of a recorded failure covers it.
 fn of_active(picture: &Picture, resource: &Whereabouts) -> Option<Problem> {
     let (id, name, hosts) = (&resource.id, &resource.name, names(&resource.hosts));
-    let clean_up = format!("`hafen crm resource cleanup {name}`");
-    let (kind, cause, why, fix) = if resource.marks.contains(&"blocked") {
+    let clean_up = Fix::CleanUp { resource: name.clone() };
+    let (kind, cause, why, hint) = if resource.marks.contains(&"blocked") {
         let why = "the cluster leaves it alone until it is cleaned up";
-        ("blocked", format!("{id} is blocked on {hosts}"), why, format!("See to it there, then {clean_up}"))
+        (
+            "blocked",
+            format!("{id} is blocked on {hosts}"),
+            why,
+            clean_up.hint(|command| format!("See to it there, then {command}")),
+        )
     } else if resource.has_failed {
         let mut lost = picture.status.remote_nodes.iter().filter(|node| node.state == NodeState::Unclean);
         if picture.failures_of(resource).next().is_some()
@@ -98,14 +102,14 @@ fn of_active(picture: &Picture, resource: &Whereabouts) -> Option<Problem> {
         {
             return None;
         }
-        ("failed", format!("{id} has failed on {hosts}"), "", clean_up)
+        ("failed", format!("{id} has failed on {hosts}"), "", clean_up.hint(Fix::to_string))
     } else if resource.hosts.len() > 1 && !is_fence_device(resource) {
         let cause = format!("{id} runs on {} hosts at once: {hosts}", resource.hosts.len());
-        ("runs-twice", cause, "", String::new())
+        ("runs-twice", cause, "", Hint::default())
     } else {
         return None;
     };
     let act = (kind != "runs-twice").then(|| Act::CleanUp { resource: name.clone() });
     let problem = Problem::new(Urgency::Stuck, Condition::Wrong, kind, cause, why);
-    Some(Problem { resource: Some(name.clone()), fix, act, ..problem })
+    Some(Problem { resource: Some(name.clone()), act, ..problem.with_hint(hint) })
 }

@@ -102,8 +102,12 @@ fn fencing_fails_and_quorum_is_lost() {
 fn protection_that_is_off_comes_before_all_else() {
     let mut cluster = lost();
     cluster.status.quorate = false;
-    let gap =
-        |extent, what: &str| ProtectionGap { extent, what: what.into(), fix: "End it".into(), host: None };
+    let gap = |extent, what: &str| ProtectionGap {
+        extent,
+        what: what.into(),
+        fix: "End it".into(),
+        ..ProtectionGap::default()
+    };
     let gaps = [gap(GapExtent::Off, "maintenance mode is on"), gap(GapExtent::Part, "db is not managed")];
     cluster.status.warnings = gaps.iter().map(ProtectionGap::to_string).collect();
     cluster.status.protection = gaps.to_vec();

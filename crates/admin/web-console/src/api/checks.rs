@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use hafen_api::{FenceOutcome, ProofLevel};
-use hafen_operations::{Cluster, ENDS_QUORUM, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
+use hafen_fix::{Fix, Hint};
+use hafen_operations::{Cluster, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
 use hafen_scheduler::budget::Budget;
 use hafen_scheduler::capacity::{CPU, MEMORY};
 use hafen_setup::check::{Level, Line};
@@ -28,11 +29,20 @@ pub(crate) struct Finding {
     topic: &'static str,
     what: String,
     fix: String,
+    /// The step of `fix`, as data: `do` names it, and the other fields are its arguments.
+    #[schema(value_type = Option<Object>)]
+    remedy: Option<Fix>,
 }
 
 impl Finding {
     pub(crate) fn of_site(is_error: bool, what: String, fix: String) -> Self {
-        Self { level: if is_error { Level::Error } else { Level::Warning }, topic: "site", what, fix }
+        Self {
+            level: if is_error { Level::Error } else { Level::Warning },
+            topic: "site",
+            what,
+            fix,
+            remedy: None,
+        }
     }
 }
 
@@ -67,6 +77,9 @@ pub(crate) struct Recovery {
     parts: Vec<PartOfRecovery>,
     /// What would shorten the largest part.
     advice: Option<String>,
+    /// The step of `advice`, as data: `do` names it, and the other fields are its arguments.
+    #[schema(value_type = Option<Object>)]
+    remedy: Option<Fix>,
     /// What is not counted.
     gaps: Vec<String>,
     /// Its last fencing by devices, in a drill or in earnest.
@@ -100,7 +113,13 @@ pub(crate) async fn findings(
     Ok(Json(
         lines
             .into_iter()
-            .map(|one| Finding { level: one.level, topic: one.topic.name(), what: one.what, fix: one.mend })
+            .map(|one| Finding {
+                level: one.level,
+                topic: one.topic.name(),
+                what: one.what,
+                fix: one.mend,
+                remedy: one.remedy,
+            })
             .collect(),
     ))
 }
@@ -112,18 +131,29 @@ pub(crate) async fn capacity(
     user: User,
 ) -> Result<Json<CapacityView>, Refused> {
     let report = console.work(&user, |cluster| Ok(cluster.capacity(None)?)).await?;
-    let warning = |what, fix| Finding { level: Level::Warning, topic: "capacity", what, fix };
+    let warning = |what, hint: Hint| Finding {
+        level: Level::Warning,
+        topic: "capacity",
+        what,
+        fix: hint.text,
+        remedy: hint.remedy,
+    };
+    let joined = |advice: &[Hint]| Hint {
+        text: Vec::from_iter(advice.iter().map(|hint| hint.text.as_str())).join(". "),
+        remedy: advice.iter().find_map(|hint| hint.remedy.clone()),
+    };
     let mut findings: Vec<Finding> =
-        report.shortfalls.iter().map(|(one, advice)| warning(one.to_string(), advice.join(". "))).collect();
-    findings.extend(
-        report.unsized_vms.iter().map(|vm| {
-            warning(format!("the size of {vm} is not known"), format!("Run `hafen vm import {vm}`"))
-        }),
-    );
+        report.shortfalls.iter().map(|(one, advice)| warning(one.to_string(), joined(advice))).collect();
+    findings.extend(report.unsized_vms.iter().map(|vm| {
+        warning(
+            format!("the size of {vm} is not known"),
+            Fix::Import { vm: Some(vm.clone()) }.hint(|command| format!("Run {command}")),
+        )
+    }));
     if !report.keeps_quorum() {
         findings.push(warning(
             format!("after the loss of {} more, the remaining hosts would have no quorum", report.hosts_lost),
-            "See `hafen quorum`".to_owned(),
+            Fix::ShowQuorum.hint(|command| format!("See {command}")),
         ));
     }
     let hosts = report.hosts.into_iter().map(|one| LoadView {
@@ -139,9 +169,10 @@ pub(crate) async fn capacity(
 fn recovery(budget: Budget, fenced: Option<Fenced>) -> Recovery {
     let longest = budget.longest();
     let parts = longest.into_iter().flat_map(|one| &one.expected.parts).filter(|part| part.duration_ms > 0);
+    let advice = longest.and_then(|one| one.expected.largest()).map(|part| (&part.what, shortening(part)));
     Recovery {
         last: longest.map(|one| one.resource.clone()),
-        ends_quorum: budget.gaps.iter().any(|gap| gap == ENDS_QUORUM),
+        ends_quorum: budget.ends_quorum,
         expected_ms: longest.map_or(0, |one| one.expected.total_ms),
         worst_ms: longest.map_or(0, |one| one.worst.total_ms),
         parts: parts
@@ -151,9 +182,8 @@ fn recovery(budget: Budget, fenced: Option<Fenced>) -> Recovery {
                 is_seen: part.seen,
             })
             .collect(),
-        advice: longest
-            .and_then(|one| one.expected.largest())
-            .map(|part| format!("The largest part is {}: {}", part.what, shortening(part))),
+        advice: advice.as_ref().map(|(part, hint)| format!("The largest part is {part}: {hint}")),
+        remedy: advice.and_then(|(_, hint)| hint.remedy),
         host: budget.host,
         gaps: budget.gaps,
         fenced,

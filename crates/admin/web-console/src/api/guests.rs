@@ -7,6 +7,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use hafen_fix::Fix;
 use hafen_operations::{
     Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Resize, Storage, pool_spaces,
 };
@@ -114,6 +115,10 @@ pub(crate) struct GuestPreview {
     names: Vec<String>,
     /// The guests that an import leaves out, with the reasons.
     refused: Vec<String>,
+    /// The same with the fields of a form in place of options.
+    refused_in_form: Vec<String>,
+    /// Whether `restrict` would admit one of them.
+    offers_restrict: bool,
     outcome: Option<Outcome>,
     next_failure: Option<NextFailure>,
     seen: String,
@@ -260,13 +265,11 @@ fn prepare(cluster: &mut Cluster, Wished { wish, restrict, .. }: &Wished) -> Res
 
 fn preview(ready: &Ready) -> GuestPreview {
     let mut preview = match ready {
-        Ready::Change(change) if change.is_empty() => {
-            GuestPreview { refused: change.refused.clone(), ..GuestPreview::default() }
-        }
+        Ready::Change(change) if change.is_empty() => GuestPreview::default(),
         Ready::Change(change) => GuestPreview {
             steps: change.lines.clone(),
             names: change.names(),
-            refused: change.refused.clone(),
+
             outcome: Some(Outcome::of(&change.considered(), &[])),
             ..GuestPreview::default()
         },
@@ -279,6 +282,11 @@ fn preview(ready: &Ready) -> GuestPreview {
             GuestPreview { steps: [first].into_iter().chain(files).collect(), ..GuestPreview::default() }
         }
     };
+    if let Ready::Change(change) = ready {
+        (preview.refused, preview.refused_in_form) =
+            change.refused.iter().map(|why| (why.text.clone(), why.in_form.clone())).unzip();
+        preview.offers_restrict = change.refused.iter().any(|why| why.remedy == Some(Fix::Restrict));
+    }
     preview.seen = fingerprint(&(&preview.steps, preview.outcome.as_ref().map(|outcome| &outcome.seen)));
     preview
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use hafen_operations::{Cluster, Failure, Inquiry, Printed, SiteOrder};
+use hafen_operations::{Cluster, Failure, Inquiry, PlanSummary, Printed, SiteOrder, SitePlan};
 use hafen_setup::site::Overview;
 use hafen_site_config::{Facts, Site};
 use serde::de::DeserializeOwned;
@@ -86,11 +86,14 @@ pub(crate) struct SiteOutput {
     /// None while it runs.
     succeeded: Option<bool>,
     seen: String,
+    /// A plan as data: `effect`, `warnings`, `steps`, `changes_resources`, `needs_erase`, `needs_overwrite` and `details`.
+    #[schema(value_type = Option<Object>)]
+    summary: Option<PlanSummary>,
 }
 
 impl From<Printed> for SiteOutput {
     fn from(Printed { text, succeeded }: Printed) -> Self {
-        Self { seen: fingerprint(&text), text, succeeded }
+        Self { seen: fingerprint(&text), text, succeeded, summary: None }
     }
 }
 
@@ -165,9 +168,9 @@ pub(crate) async fn plan(
     user: User,
     Json(wish): Json<SiteWish>,
 ) -> Result<Json<SiteOutput>, Refused> {
-    let printed: Printed =
+    let SitePlan { printed, summary } =
         console.work(&user, |cluster| Ok(here(cluster, Inquiry::SitePlan(wish.order("")))?)).await?;
-    Ok(Json(printed.into()))
+    Ok(Json(SiteOutput { summary: Some(summary), ..printed.into() }))
 }
 
 /// Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use hafen_fix::Fix;
+
 use super::{Checker, named, nearest};
 use crate::options::{FENCING_PARAMETERS, fencing_parameter};
 use crate::values::parse_duration_ms;
@@ -158,7 +160,7 @@ fn placement<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &[
         checker.unsafe_(
             element,
             format!("the fence device `{id}` shoots `{uname}`, but may run on `{uname}` itself, where it is of no use"),
-            format!("keep it off that host: `hafen crm configure location {id}-not-on-{uname} {id} -inf: {uname}`"),
+            Fix::KeepOff { resource: id.to_owned(), host: uname.to_owned() }.hint(|command| format!("keep it off that host: {command}")),
         );
     }
 }

@@ -16,6 +16,8 @@ pub use values::wrong_values;
 
 use std::fmt;
 
+use hafen_fix::{Fix, Hint};
+
 use crate::cib::Cib;
 use crate::options::canonical_property;
 use crate::xml::Element;
@@ -42,6 +44,7 @@ pub struct Finding {
     pub problem: String,
     /// A hint on how to fix the problem.
     pub mend: String,
+    pub remedy: Option<Fix>,
 }
 
 impl fmt::Display for Finding {
@@ -132,15 +135,15 @@ impl<'a> Checker<'a> {
         self.findings
     }
 
-    fn error(&mut self, element: Element<'_>, problem: String, mend: String) {
+    fn error(&mut self, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
         self.add(Severity::Error, element, problem, mend);
     }
 
-    fn warning(&mut self, element: Element<'_>, problem: String, mend: String) {
+    fn warning(&mut self, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
         self.add(Severity::Warning, element, problem, mend);
     }
 
-    fn unsafe_(&mut self, element: Element<'_>, problem: String, mend: String) {
+    fn unsafe_(&mut self, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
         self.add(Severity::Unsafe, element, problem, mend);
     }
 
@@ -154,10 +157,11 @@ impl<'a> Checker<'a> {
         Some(set.unwrap_or(section))
     }
 
-    fn add(&mut self, severity: Severity, element: Element<'_>, problem: String, mend: String) {
+    fn add(&mut self, severity: Severity, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
         let with_id = std::iter::successors(Some(element), |element| element.parent()).find_map(Element::id);
         let id = with_id.unwrap_or("").to_string();
-        self.findings.push(Finding { severity, id, line: element.line(), problem, mend });
+        let Hint { text: mend, remedy } = mend.into();
+        self.findings.push(Finding { severity, id, line: element.line(), problem, mend, remedy });
     }
 
     /// The elements of the configuration in document order.

@@ -5,6 +5,7 @@ use hafen_cib::Cib;
 
 use super::{Unknown, unknown_host, unknown_resource};
 use crate::date::Seconds;
+use crate::ledger::{Change, Entry, Measure, Reason};
 use crate::model::ResourceId;
 use crate::run::{self, Options};
 use crate::score::INFINITY;
@@ -17,6 +18,8 @@ pub struct Destination {
     pub runs_here: bool,
     /// The causes that keep the resource off the host regardless of any preference; empty if it may move there.
     pub obstacles: Vec<String>,
+    /// Whether a colocation is among the obstacles. It ends if the other resource moves too.
+    pub is_barred_by_colocation: bool,
 }
 
 /// Checks every host as a destination for a resource, in configuration order. Remove the constraints of earlier moves from the
@@ -44,12 +47,20 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
                 Some(place) => place,
                 None => {
                     let host = standing.host.clone();
-                    found.push(Destination { host, runs_here: at == 0, obstacles: Vec::new() });
+                    found.push(Destination {
+                        host,
+                        runs_here: at == 0,
+                        obstacles: Vec::new(),
+                        is_barred_by_colocation: false,
+                    });
                     let Some(place) = found.last_mut() else { continue };
                     place
                 }
             };
             place.runs_here &= standing.runs_here;
+            let mut entries = ledger.of(&cluster.rsc(*part).id, &standing.host, Measure::Placement);
+            place.is_barred_by_colocation |=
+                is_banned && standing.unavailable.is_none() && entries.any(is_colocation_ban);
             place.obstacles.extend(
                 obstacles.into_iter().filter(|new| !place.obstacles.contains(new)).collect::<Vec<_>>(),
             );
@@ -58,6 +69,13 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
     let position = |host: &str| cluster.nodes.iter().position(|node| node.uname == host);
     found.sort_by_key(|place| position(&place.host));
     Ok(found)
+}
+
+fn is_colocation_ban(entry: &Entry) -> bool {
+    let (Change::Add(amount) | Change::Set(amount)) = entry.change;
+    amount <= -INFINITY
+        && matches!(entry.reason, Reason::ColocatedWith { .. } | Reason::Wish { .. })
+        && entry.source != "#group-members"
 }
 
 /// Returns, for each of several resources that should move to a host together, the sentences that explain why it does not. An

@@ -4,7 +4,7 @@
 use crate::date::Seconds;
 use crate::model::{Cluster, NodeIndex, ResourceId, Role};
 use crate::score;
-use crate::standstill::NO_FENCE_DEVICE;
+use crate::standstill::no_fence_device;
 
 impl Cluster<'_> {
     /// Marks a node for fencing. The first reason is kept.
@@ -56,7 +56,8 @@ impl Cluster<'_> {
     /// Prevents all starts and stops if fencing is enabled but there is neither a fence device nor a watchdog.
     pub(crate) fn hold_still_without_devices(&mut self) {
         if self.properties.lacks_fence_device(self.have_stonith_devices) {
-            self.warnings.push(NO_FENCE_DEVICE.to_owned());
+            let (what, hint) = no_fence_device();
+            self.warnings.push(format!("{what}. {hint}"));
             self.input.0.hold_still = true;
         }
     }

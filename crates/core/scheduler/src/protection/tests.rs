@@ -116,7 +116,8 @@ fn hosts_without_a_device_are_named() {
     assert_eq!(protection(&cib, NOW), [], "nor is a device needed then");
     cib.set_property("stonith-watchdog-timeout", "0");
     let gaps = protection(&cib, NOW);
-    assert!(gaps.len() == 1 && gaps[0].to_string() == NO_FENCE_DEVICE, "{gaps:#?}");
+    let (what, hint) = no_fence_device();
+    assert!(gaps.len() == 1 && gaps[0].to_string() == format!("{what}. {hint}"), "{gaps:#?}");
 }
 
 #[test]

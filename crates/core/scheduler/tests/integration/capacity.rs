@@ -52,7 +52,11 @@ fn cluster(strategy: &str, machines: &[(&str, u32, u32, &str)], constraints: &st
 fn problems(cib: &Cib, hosts_lost: usize) -> Vec<String> {
     let capacity = Capacity::of(cib, NOW);
     let told = |lost: &Vec<String>| {
-        Some(format!("{}: {}", capacity.shortfall(lost)?, capacity.advice(lost).join("; ")))
+        Some(format!(
+            "{}: {}",
+            capacity.shortfall(lost)?,
+            Vec::from_iter(capacity.advice(lost).into_iter().map(|hint| hint.text)).join("; ")
+        ))
     };
     capacity.cases(hosts_lost).expect("few").iter().filter_map(told).collect()
 }

@@ -6,6 +6,7 @@ use hafen_api::FenceCheck;
 use hafen_cib::Cib;
 use hafen_cib::checks::{self, Severity};
 use hafen_cib::views::FencingDevice;
+use hafen_fix::{Fix, Hint};
 
 use super::{DaemonView, Level, Lines, Situation, Topic};
 use crate::corosync_conf::CorosyncConf;
@@ -45,12 +46,13 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
         lines.error(
             Topic::Fencing,
             format!("{host} is lost, and not known to be off: what ran there starts nowhere else ({reason})"),
-            format!("Mend its fence device; `hafen fence history {host}` tells what was tried"),
+            Fix::ShowFencings { host: host.clone() }
+                .hint(|command| format!("Mend its fence device; {command} tells what was tried")),
         );
     }
     let failed = situation.daemon.iter().flat_map(|daemon| &daemon.failed_devices);
     for failed in failed.filter(|failed| devices.iter().any(|device| device.id() == failed.device)) {
-        lines.error(Topic::Fencing, &failed.what, &failed.mend);
+        lines.error(Topic::Fencing, &failed.what, failed.mend.clone());
     }
     let mut tried = String::new();
     match &situation.daemon {
@@ -63,7 +65,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
             lines.error(
                 Topic::Fencing,
                 format!("the devices could not be asked: {why}"),
-                "Try `hafen fence drill`",
+                Fix::Drill.hint(|command| format!("Try {command}")),
             );
         }
         _ => {}
@@ -91,7 +93,10 @@ fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &m
                 "only one device ({agent}) fences {}: without it, what was there stays down",
                 hosts.join(", ")
             ),
-            "Add a second device of another kind as level 2, such as a switched power outlet",
+            Hint::new(
+                "Add a second device of another kind as level 2, such as a switched power outlet",
+                Fix::AddFenceDevice { target: None },
+            ),
         );
     }
     let weak: BTreeSet<&str> = devices
@@ -103,7 +108,10 @@ fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &m
         lines.warning(
             Topic::Fencing,
             format!("the device {id} proves nothing: a host that hangs is taken for dead while it is not"),
-            "Use a device that cuts the power, such as IPMI or a switched outlet",
+            Hint::new(
+                "Use a device that cuts the power, such as IPMI or a switched outlet",
+                Fix::AddFenceDevice { target: None },
+            ),
         );
     }
 }
@@ -123,7 +131,9 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
         if is_told || !devices.iter().any(about) && !applies {
             continue;
         }
-        let fix = delay_advice(cib, devices).filter(|_| lacks_delay).unwrap_or(finding.mend);
+        let fix = delay_advice(cib, devices)
+            .filter(|_| lacks_delay)
+            .unwrap_or(Hint { text: finding.mend, remedy: finding.remedy });
         match finding.severity {
             Severity::Error => lines.error(Topic::Fencing, &finding.problem, fix),
             _ => lines.warning(Topic::Fencing, &finding.problem, fix),
@@ -132,11 +142,14 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
 }
 
 /// Returns a hint that lets the first of two hosts win a fence race. The delay names that host, since one device may fence both.
-fn delay_advice(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<String> {
+fn delay_advice(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<Hint> {
     let first = cib.configured_nodes().find(|node| node.node_type() == "member")?.uname();
     let own = devices.iter().filter(|device| device.may_target(first));
     let id = own.min_by_key(|device| device.delay_ms(first))?.id();
-    Some(format!("Let {first} win: set pcmk_delay_base={first}:5s with `hafen crm configure edit {id}`"))
+    Some(
+        Fix::Edit { id: id.to_owned() }
+            .hint(|command| format!("Let {first} win: set pcmk_delay_base={first}:5s with {command}")),
+    )
 }
 
 fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Lines) {
@@ -146,14 +159,17 @@ fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Line
         lines.error(
             Topic::Fencing,
             format!("{} at {}: {}{target} failed: {said}", answer.device, answer.by, answer.action),
-            format!("Mend the device {0}, then look with `hafen fence drill`", answer.device),
+            Hint::new(
+                format!("Mend the device {}, then look with {}", answer.device, Fix::Drill),
+                Fix::Edit { id: answer.device.clone() },
+            ),
         );
     }
     for answer in answers.iter().filter(|answer| !answer.was_tried()) {
         lines.advice(
             Topic::Fencing,
             format!("{} was not tried here: {}", answer.device, answer.answer),
-            "Ask another host: `hafen fence drill` there",
+            Fix::Drill.hint(|command| format!("Ask another host: {command} there")),
         );
     }
     let asked: BTreeSet<&str> = answers.iter().map(|answer| answer.device.as_str()).collect();
@@ -161,7 +177,8 @@ fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Line
         lines.warning(
             Topic::Fencing,
             format!("nobody asked the device {}", device.id()),
-            "Look where it may run: `hafen config show`, and which hosts are there",
+            Fix::ShowConfiguration
+                .hint(|command| format!("Look where it may run: {command}, and which hosts are there")),
         );
     }
 }

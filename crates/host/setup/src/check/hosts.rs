@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use hafen_cib::checks::check_watchdog;
+use hafen_fix::{Fix, Hint};
 use hafen_protocol::quorum::known_after_ms;
 
 use super::{Answer, Lines, Situation, Topic};
@@ -43,13 +44,13 @@ fn certificates(situation: &Situation, lines: &mut Lines) {
                 "the certificates are not renewed yet on {}: the old key still admits hosts",
                 behind.join(", ")
             ),
-            "Complete it with `hafen pki renew`",
+            Fix::RenewCertificates.hint(|command| format!("Complete it with {command}")),
         );
     } else if situation.known().iter().any(|facts| facts.check.key_renewal_under_way) {
         lines.warning(
             Topic::Hosts,
             "the certificates are renewed, but the renewal of Corosync's key is not complete",
-            "Complete it with `hafen pki renew`",
+            Fix::RenewCertificates.hint(|command| format!("Complete it with {command}")),
         );
     }
 }
@@ -197,13 +198,15 @@ fn files(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
             lines.error(
                 Topic::Configuration,
                 format!("{} has no corosync.conf", facts.name),
-                "Bring it there with `hafen files push`",
+                Fix::PushFiles.hint(|command| format!("Bring it there with {command}")),
             );
         } else if facts.check.corosync_conf != *own {
             lines.error(
                 Topic::Configuration,
                 format!("corosync.conf of {} differs from that of {}", facts.name, situation.own),
-                "`hafen files diff` shows the difference, `hafen files push` makes all hosts alike",
+                Fix::PushFiles.hint(|command| {
+                    format!("`hafen files diff` shows the difference, {command} makes all hosts alike")
+                }),
             );
         }
     }
@@ -238,15 +241,15 @@ fn too_slow(situation: &Situation, at: &str, path: &str, timeout_s: Option<u64>,
     if assumed_ms > needed_ms || is_as_wanted && assumed_ms > timeout_s * 1000 {
         return;
     }
+    let needed_s = needed_ms.div_ceil(1000);
+    let example = Fix::set_property("stonith-watchdog-timeout", &format!("{}s", needed_s + 1));
+    let text = format!(
+        "Its driver takes no shorter time: set stonith-watchdog-timeout to more than {needed_s} s, as with {example}"
+    );
     lines.error(
         Topic::Watchdog,
         format!("{at} starts nothing: {path} resets it only {timeout_s} s after it was last fed"),
-        format!(
-            "Its driver takes no shorter time: set stonith-watchdog-timeout to more than {} s, as with \
-             `hafen crm configure property stonith-watchdog-timeout={}s`",
-            needed_ms.div_ceil(1000),
-            needed_ms.div_ceil(1000) + 1
-        ),
+        Hint::new(text, Fix::EditProperties),
     );
 }
 
@@ -284,14 +287,14 @@ fn watchdogs(situation: &Situation, lines: &mut Lines) {
     }
     const WHY: &str = "A watchdog ends a host that nobody can reach: see stonith-watchdog-timeout";
     let cases = [
-        (unused, "a watchdog that is not used", WHY),
-        (none, "no watchdog: a host that hangs is ended by a fence device or not at all", WHY),
-        (unarmed, "a watchdog that is not armed", "Set stonith-watchdog-timeout to have it armed"),
+        (unused, "a watchdog that is not used", WHY.into()),
+        (none, "no watchdog: a host that hangs is ended by a fence device or not at all", WHY.into()),
+        (unarmed, "a watchdog that is not armed", Hint::new("Set stonith-watchdog-timeout to have it armed", Fix::EditProperties)),
         (
             endless,
             "a watchdog that cannot be disarmed once it runs (nowayout)",
             "After hafen has stopped, its executor feeds it until the host is off: do not kill that process, or load the driver with \
-             nowayout=0",
+             nowayout=0".into(),
         ),
     ];
     for (hosts, what, mend) in cases.into_iter().filter(|(hosts, _, _)| !hosts.is_empty()) {

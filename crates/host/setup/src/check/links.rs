@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use hafen_fix::{Fix, Hint};
+
 use super::facts::{CheckFacts, LinkState};
 use super::{Answer, Lines, Situation, Topic};
 use crate::corosync_conf::{CorosyncConf, Transport};
@@ -203,7 +205,7 @@ fn mtus(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
             lines.error(
                 Topic::Mtu,
                 format!("the MTU of link {link} differs: {}", each.join("; ")),
-                "Set the same MTU on that network's interfaces of all hosts, and one that its switches carry",
+                Hint::new("Set the same MTU on that network's interfaces of all hosts, and one that its switches carry", Fix::CheckSite),
             );
         } else if let Some(mtu) = sizes.keys().next() {
             told.push(format!("link {link}: {mtu}"));
@@ -230,7 +232,11 @@ fn shared(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
             lines.warning(
                 Topic::SinglePoint,
                 "there is one link: its switch or a cable takes the cluster with it",
-                "Give all hosts an address in a second network, on another switch, then run `hafen link add NETWORK`",
+                Fix::AddLink.hint(|command| {
+                    format!(
+                        "Give all hosts an address in a second network, on another switch, then run {command}"
+                    )
+                }),
             );
         }
         return;
@@ -258,19 +264,22 @@ fn shared_at(conf: &CorosyncConf, facts: &Facts, links: &[u8], lines: &mut Lines
                 lines.warning(
                     Topic::SinglePoint,
                     format!("on {at}, links {link} and {other} use the same interface {interface}"),
-                    "Put the second link on another interface, and on another switch",
+                    Hint::new(
+                        "Put the second link on another interface, and on another switch",
+                        Fix::CheckSite,
+                    ),
                 );
             } else if range(interface).is_some() && range(interface) == range(second) {
                 lines.warning(
                     Topic::SinglePoint,
                     format!("on {at}, links {link} and {other} are in the same network: the kernel uses one interface for both"),
-                    "Give the second link a network of its own",
+                    Hint::new("Give the second link a network of its own", Fix::CheckSite),
                 );
             } else if common {
                 lines.advice(
                     Topic::SinglePoint,
                     format!("on {at}, links {link} and {other} are two ports of one network card"),
-                    "Use ports of two cards, if there are two",
+                    Hint::new("Use ports of two cards, if there are two", Fix::CheckSite),
                 );
             }
         }
@@ -283,7 +292,10 @@ fn storage(situation: &Situation, lines: &mut Lines) {
             lines.warning(
                 Topic::SinglePoint,
                 format!("{} reaches the storage {target} by {paths} path", facts.name),
-                "Give it a second path, over another controller and switch, with multipath",
+                Hint::new(
+                    "Give it a second path, over another controller and switch, with multipath",
+                    Fix::CheckSite,
+                ),
             );
         }
     }

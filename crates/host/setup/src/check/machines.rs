@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
+use hafen_fix::{Fix, Hint};
 use hafen_scheduler::explain::names;
 use hafen_vm_config::{Adoption, VirtualMachine, VmAgent, virtual_machines};
 
 use super::{Level, Lines, Situation, Topic};
 use crate::migration::{LibvirtFacts, Survey};
 
-const SET_UP: &str = "Run `hafen vm setup`";
 /// Longest acceptable keepalive timeout. A VM stays paused that long if the other host is lost during a hand-over.
 const KEEPALIVE_MAXIMUM_S: u64 = 20;
 /// Days before a certificate expires at which the warning begins.
@@ -65,10 +65,15 @@ fn definitions(survey: &Survey, lines: &mut Lines) {
             lines.warning(
                 Topic::Machines,
                 what,
-                "Run `hafen vm import NAME`, which moves the definition into the cluster",
+                Fix::Import { vm: None }
+                    .hint(|command| format!("Run {command}, which moves the definition into the cluster")),
             );
         }
     }
+}
+
+fn run(fix: Fix) -> Hint {
+    fix.hint(|command| format!("Run {command}"))
 }
 
 fn autostart(survey: &Survey, lines: &mut Lines) {
@@ -77,7 +82,7 @@ fn autostart(survey: &Survey, lines: &mut Lines) {
             "{name} has autostart on for {}: its next boot can run a guest twice",
             names(&facts.autostart)
         );
-        lines.error(Topic::Machines, what, SET_UP);
+        lines.error(Topic::Machines, what, run(Fix::SetUpMigration));
     }
 }
 
@@ -86,13 +91,13 @@ fn xendomains(survey: &Survey, lines: &mut Lines) {
     let hosts: Vec<String> = armed.map(|(name, _)| name.clone()).collect();
     if !hosts.is_empty() {
         let what = format!("on {}, xendomains can save, restore or stop the cluster's VMs", names(&hosts));
-        lines.warning(Topic::Machines, what, SET_UP);
+        lines.warning(Topic::Machines, what, run(Fix::SetUpMigration));
     }
     for (host, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.saved_images.is_empty()) {
         let level = if facts.xendomains_interferes { Level::Error } else { Level::Warning };
         let vms = names(&facts.saved_images);
         let what = format!("{host} has a saved image of {vms}: restoring it can run the VM twice");
-        lines.add(Topic::Machines, level, what, SET_UP);
+        lines.add(Topic::Machines, level, what, run(Fix::SetUpMigration));
     }
 }
 
@@ -103,7 +108,9 @@ fn channel(survey: &Survey, level: Level, lines: &mut Lines) {
         lines.ok(Topic::Machines, format!("the migration channel works on {}", names(&hosts)));
     }
     for what in broken {
-        let fix = format!("{SET_UP}. libvirtd must run, and TCP ports 16514 and 49152 to 49215 must be open");
+        let fix = Fix::SetUpMigration.hint(|command| {
+            format!("Run {command}. libvirtd must run, and TCP ports 16514 and 49152 to 49215 must be open")
+        });
         lines.add(Topic::Machines, level, what, fix);
     }
     for (name, why) in &survey.unknown {
@@ -120,7 +127,9 @@ fn channel(survey: &Survey, level: Level, lines: &mut Lines) {
             Topic::Machines,
             level,
             format!("{} have the same host UUID: libvirt does not migrate between them", names(hosts)),
-            "Remove any host_uuid from /etc/libvirt/libvirtd.conf, then run `hafen vm setup`",
+            Fix::SetUpMigration.hint(|command| {
+                format!("Remove any host_uuid from /etc/libvirt/libvirtd.conf, then run {command}")
+            }),
         );
     }
 }
@@ -129,7 +138,8 @@ fn expiry(survey: &Survey, now: u64, level: Level, lines: &mut Lines) {
     for (name, facts) in survey.libvirts() {
         let Some((end, file)) = &facts.expiry else { continue };
         let days = end.saturating_sub_unsigned(now).div_euclid(24 * 3600);
-        let fix = "Renew it, or change to Hafen's certificates with `hafen vm setup --replace-tls`";
+        let fix = Fix::ReplaceTls
+            .hint(|command| format!("Renew it, or change to Hafen's certificates with {command}"));
         if days < 0 {
             lines.add(Topic::Machines, level, format!("{file} on {name} has expired"), fix);
         } else if days < EXPIRY_NOTICE_DAYS {
@@ -139,7 +149,7 @@ fn expiry(survey: &Survey, now: u64, level: Level, lines: &mut Lines) {
 }
 
 fn settings(survey: &Survey, lines: &mut Lines) {
-    let mut warn = |is: fn(&LibvirtFacts) -> bool, what: &str, fix: &str| {
+    let mut warn = |is: fn(&LibvirtFacts) -> bool, what: &str, fix: Hint| {
         let hosts: Vec<String> =
             survey.libvirts().filter(|(_, facts)| is(facts)).map(|(name, _)| name.clone()).collect();
         if !hosts.is_empty() {
@@ -151,18 +161,24 @@ fn settings(survey: &Survey, lines: &mut Lines) {
         &format!(
             "libvirt's keepalive is slow or off: a broken migration can pause a guest for over {KEEPALIVE_MAXIMUM_S} s"
         ),
-        "Remove any keepalive settings from libvirtd.conf and qemu.conf, then run `hafen vm setup`",
+        Fix::SetUpMigration.hint(|command| {
+            format!("Remove any keepalive settings from libvirtd.conf and qemu.conf, then run {command}")
+        }),
     );
     warn(
         |facts| facts.has_certificates && facts.accepts_anyone,
         "libvirtd or QEMU does not verify the certificates of clients",
-        "Run `hafen vm setup --replace-tls`",
+        run(Fix::ReplaceTls),
     );
-    warn(|facts| facts.restart_due, "libvirtd was not yet restarted with its new settings", SET_UP);
+    warn(
+        |facts| facts.restart_due,
+        "libvirtd was not yet restarted with its new settings",
+        run(Fix::SetUpMigration),
+    );
     warn(
         |facts| facts.guests_service_interferes,
         "libvirt-guests can start or stop guests past the cluster",
-        SET_UP,
+        run(Fix::SetUpMigration),
     );
 }
 
@@ -197,7 +213,7 @@ fn agents(survey: &Survey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut 
     };
     for vm in Adoption::unfinished(cib) {
         let what = format!("the adoption of {vm} is not complete, so it is in maintenance");
-        lines.warning(Topic::Machines, what, format!("Run `hafen vm adopt {vm}`"));
+        lines.warning(Topic::Machines, what, run(Fix::Adopt { vm: vm.to_owned() }));
     }
     let old = ids(&|machine| machine.agent == VmAgent::VirtualDomain);
     if let Some(first) = old.first() {
@@ -207,7 +223,8 @@ fn agents(survey: &Survey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut 
                 "with ocf:heartbeat:VirtualDomain, a broken migration can run a guest twice: {}",
                 names(&old)
             ),
-            format!("Change the agent while the guest runs: `hafen vm adopt {first}`"),
+            Fix::Adopt { vm: first.clone() }
+                .hint(|command| format!("Change the agent while the guest runs: {command}")),
         );
     }
     let immovable: BTreeSet<&String> = survey.hosts.values().flat_map(|facts| &facts.immovable_pv).collect();

@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use hafen_api::{FailedDevice, FenceCheck};
 use hafen_cib::Cib;
 use hafen_cib::views::Resource;
+use hafen_fix::{Fix, Hint};
 use hafen_scheduler::explain::names;
 use hafen_scheduler::{Extent, protection};
 use serde::{Deserialize, Serialize};
@@ -113,6 +114,9 @@ pub struct Line {
     pub what: String,
     /// Hint for fixing it. Empty if no action is needed.
     pub mend: String,
+    /// The step of the hint, as data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Fix>,
 }
 
 /// Another host's reply, or the reason why there is none.
@@ -210,23 +214,24 @@ impl Situation {
 struct Lines(Vec<Line>);
 
 impl Lines {
-    fn add(&mut self, topic: Topic, level: Level, what: impl Into<String>, mend: impl Into<String>) {
-        self.0.push(Line { topic, level, what: what.into(), mend: mend.into() });
+    fn add(&mut self, topic: Topic, level: Level, what: impl Into<String>, mend: impl Into<Hint>) {
+        let Hint { text: mend, remedy } = mend.into();
+        self.0.push(Line { topic, level, what: what.into(), mend, remedy });
     }
 
     fn ok(&mut self, topic: Topic, what: impl Into<String>) {
         self.add(topic, Level::Ok, what, "");
     }
 
-    fn advice(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<String>) {
+    fn advice(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<Hint>) {
         self.add(topic, Level::Advice, what, mend);
     }
 
-    fn warning(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<String>) {
+    fn warning(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<Hint>) {
         self.add(topic, Level::Warning, what, mend);
     }
 
-    fn error(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<String>) {
+    fn error(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<Hint>) {
         self.add(topic, Level::Error, what, mend);
     }
 
@@ -277,7 +282,7 @@ fn site(situation: &Situation, lines: &mut Lines) {
                 Topic::Site,
                 if one.is_error { Level::Error } else { Level::Warning },
                 one.text(),
-                &one.fix,
+                Hint::new(&one.fix, one.remedy.clone().unwrap_or(Fix::CheckSite)),
             );
         }
     }
@@ -298,14 +303,14 @@ fn protected(situation: &Situation, lines: &mut Lines) {
         lines.warning(
             Topic::Protection,
             format!("{} {have} no monitor: the cluster does not notice when {they}", names(&unwatched)),
-            format!("Add one with `hafen crm configure monitor {first} 10s`"),
+            Fix::AddMonitor { resource: first.clone() }.hint(|command| format!("Add one with {command}")),
         );
     } else if gaps.is_empty() {
         lines.ok(Topic::Protection, "fencing, monitoring and recovery are switched on");
     }
     for gap in gaps {
         let level = if gap.extent == Extent::Off { Level::Error } else { Level::Warning };
-        lines.add(Topic::Protection, level, gap.what, gap.fix);
+        lines.add(Topic::Protection, level, gap.what, Hint { text: gap.fix, remedy: gap.remedy });
     }
     let mut ended = cib.clone();
     ended.set_property("maintenance-mode", "false");
@@ -355,14 +360,14 @@ fn cluster(situation: &Situation, lines: &mut Lines) {
             lines.error(
                 Topic::Cluster,
                 format!("cluster {name}: this part has no quorum"),
-                "`hafen quorum` tells who is missing",
+                Fix::ShowQuorum.hint(|command| format!("{command} tells who is missing")),
             );
         }
         Some(DaemonView { failed, .. }) if !failed.is_empty() => {
             lines.error(
                 Topic::Cluster,
                 format!("failed, and not running: {}", names(failed)),
-                format!("`hafen explain {}` says why", failed[0]),
+                Fix::Explain { resource: failed[0].clone() }.hint(|command| format!("{command} says why")),
             );
         }
         _ => lines.ok(Topic::Cluster, format!("cluster {name}: the daemon answers, with quorum")),
@@ -370,7 +375,11 @@ fn cluster(situation: &Situation, lines: &mut Lines) {
     // Without quorum, the daemon's warnings are about the loss of quorum, which is reported above.
     for warning in situation.daemon.iter().filter(|daemon| daemon.quorate).flat_map(|daemon| &daemon.warnings)
     {
-        lines.warning(Topic::Cluster, warning, "Fix this; `hafen status` shows it until then");
+        lines.warning(
+            Topic::Cluster,
+            warning,
+            Fix::ShowStatus.hint(|command| format!("Fix this; {command} shows it until then")),
+        );
     }
     for finding in &situation.conf_findings {
         let level = if finding.is_error { Level::Error } else { Level::Warning };

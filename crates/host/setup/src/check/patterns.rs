@@ -2,18 +2,23 @@
 
 use hafen_cib::pattern::Pattern;
 use hafen_cib::{Cib, Element};
+use hafen_fix::Fix;
 
 use super::{Lines, Topic, names};
 
 pub(super) fn judge(cib: &Cib, lines: &mut Lines) {
     for constraint in cib.constraints().into_iter().flat_map(Element::children) {
         let Some((id, text)) = constraint.id().zip(constraint.attribute("rsc-pattern")) else { continue };
-        let edit = format!("`hafen crm configure edit {id}`");
+        let edit = Fix::Edit { id: id.to_owned() };
         match Pattern::parse(text) {
             Err(why) => {
                 let what =
                     format!("the constraint {id} has no effect, since its pattern cannot be read: {why}");
-                lines.warning(Topic::Protection, what, format!("Correct it with {edit}"));
+                lines.warning(
+                    Topic::Protection,
+                    what,
+                    edit.hint(|command| format!("Correct it with {command}")),
+                );
             }
             Ok(pattern) if pattern.is_extended() || uses_submatches(constraint) => {
                 let all = cib.top_resources().map(|one| one.id().to_owned());
@@ -26,7 +31,7 @@ pub(super) fn judge(cib: &Cib, lines: &mut Lines) {
                     lines.advice(
                         Topic::Protection,
                         what,
-                        format!("If that is not meant, change it with {edit}"),
+                        edit.hint(|command| format!("If that is not meant, change it with {command}")),
                     );
                 }
             }

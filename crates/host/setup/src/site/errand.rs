@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use hafen_operations::{Mend, Printed, SiteOrder};
+use hafen_operations::{Mend, PlanSummary, Printed, SiteOrder, SitePlan};
 use hafen_sys::{Capture, CommandHooks, Runner};
 use serde::{Deserialize, Serialize};
 
@@ -67,11 +67,14 @@ pub fn init() -> Result<Printed, SetupError> {
 }
 
 /// Returns the plan for applying a site file.
-pub fn plan(order: &SiteOrder) -> Result<Printed, SetupError> {
-    printed(
-        hafen().args(["site", "plan", "-"]).args(order.erase.iter().map(|lun| format!("--erase={lun}"))),
-        &order.text,
-    )
+pub fn plan(order: &SiteOrder) -> Result<SitePlan, SetupError> {
+    let printed = printed(
+        hafen().args(["site", "worker", "--plan"]),
+        &serde_json::to_string(order).unwrap_or_default(),
+    )?;
+    // A worker that cannot start to plan prints only its error.
+    Ok(serde_json::from_str(&printed.text)
+        .unwrap_or_else(|_| SitePlan { printed, summary: PlanSummary::default() }))
 }
 
 /// Returns a preview of a fix.

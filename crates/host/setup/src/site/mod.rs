@@ -19,6 +19,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Cib;
+use hafen_fix::Fix;
 use hafen_site_config::{Facts, Findings, Secrets, Site, Stage};
 use serde::{Deserialize, Serialize};
 
@@ -35,9 +36,6 @@ use crate::{Host, SetupError};
 const FACTS_TIMEOUT: Duration = Duration::from_secs(110);
 /// Timeout for a host's work in one stage. A login to a portal takes up to two minutes to fail.
 const WORK_TIMEOUT: Duration = Duration::from_secs(900);
-
-/// The text of the finding for a host that does not answer.
-pub const NOT_CHECKED: &str = "it was not checked";
 
 /// A request between hosts about networks or storage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -229,11 +227,15 @@ pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, SetupError
 
 fn unanswered(survey: &Survey) -> Findings {
     let mut findings = Findings::default();
-    survey.silent.iter().for_each(|(name, error)| findings.warning(0, name, NOT_CHECKED, error.to_string()));
+    survey
+        .silent
+        .iter()
+        .for_each(|(name, error)| findings.warning(0, name, "it was not checked", error.to_string()));
     findings
 }
 
-fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
+/// Does the same as [`check`] with a survey that was already taken.
+pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
     let mut findings = hafen_site_config::check(site, &survey.hosts, cib);
     findings.0.extend(unanswered(survey).0);
     for (name, pool) in site.pools.iter().filter(|_| !site.san_hosts.contains(&host.name)) {
@@ -242,9 +244,12 @@ fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
                 .warning(name, pool)
                 .into_iter()
                 .for_each(|(what, fix)| findings.warning(0, "", what, fix)),
-            Err(why) => {
-                findings.warning(0, &host.name, format!("the pool {name} {why}"), "See `hafen status`")
-            }
+            Err(why) => findings.warning(
+                0,
+                &host.name,
+                format!("the pool {name} {why}"),
+                Fix::ShowStatus.hint(|command| format!("See {command}")),
+            ),
         }
     }
     findings.0.sort_by_key(|one| !one.is_error);

@@ -21,7 +21,7 @@ use crate::target;
 /// Previews a change, and applies it unless the user declines. Parts that were refused are returned as an error after the rest is
 /// done.
 fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &Previewed) -> anyhow::Result<()> {
-    let refused = std::mem::take(&mut change.refused);
+    let refused: Vec<String> = change.refused.drain(..).map(|why| why.text).collect();
     if change.is_empty() {
         if refused.is_empty() {
             outln!("There is nothing to change.");

@@ -112,6 +112,7 @@ fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
         extent: GapExtent::Off,
         what,
         fix,
+        remedy: None,
         host: Some("far".into()),
     });
     let text =

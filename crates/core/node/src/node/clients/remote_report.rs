@@ -78,6 +78,7 @@ impl Node {
                     "the remote node {name} is lost, and {trouble}. Until it answers or is known to be off, {blocked} is started"
                 ),
                 fix: format!("Mend its network or its fence device. {way_out}"),
+                remedy: None,
                 host: Some(name.to_owned()),
             })
         };

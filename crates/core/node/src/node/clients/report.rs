@@ -1,8 +1,8 @@
 //! Builds the status report for clients.
 
 use hafen_api::{
-    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel, ProtectionGap,
-    ResourceReport, ResourceState, StatusReport,
+    Absence, Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel,
+    ProtectionGap, ResourceReport, ResourceState, StatusReport,
 };
 use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
@@ -168,7 +168,8 @@ impl Node {
         };
         let mut attributes = permanent;
         attributes.extend(record.status.attributes.clone());
-        let reason = match (self.membership.other_protocol(host), self.membership.failed_disks.get(&host)) {
+        let defects = (self.membership.other_protocol(host), self.membership.failed_disks.get(&host));
+        let reason = match defects {
             (Some(version), _) => format!(
                 "its daemon speaks protocol {version}, this cluster {PROTOCOL_VERSION}: install the cluster's version of \
                  hafen on it"
@@ -182,6 +183,7 @@ impl Node {
             id: host.0,
             state,
             reason,
+            absence: absence(&record.state).filter(|_| matches!(defects, (None, None))),
             attributes,
             up_seconds: usage.map(|usage| usage.up_seconds),
             cpu_percent: usage.map(|usage| usage.cpu_percent),
@@ -397,6 +399,14 @@ pub(crate) fn because(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
+fn absence(state: &HostState) -> Option<Absence> {
+    match state {
+        HostState::Unseen => Some(Absence::Unseen),
+        HostState::Down { proof: None } => Some(Absence::ShutDown),
+        _ => None,
+    }
+}
+
 /// Converts a protection gap to the type for clients.
 fn to_report(gap: Gap) -> ProtectionGap {
     let extent = match gap.extent {
@@ -404,7 +414,7 @@ fn to_report(gap: Gap) -> ProtectionGap {
         Extent::Weak => GapExtent::Weak,
         Extent::Off => GapExtent::Off,
     };
-    ProtectionGap { extent, what: gap.what, fix: gap.fix, host: None }
+    ProtectionGap { extent, what: gap.what, fix: gap.fix, remedy: gap.remedy, host: None }
 }
 
 /// Whether remote nodes or guest nodes are configured.

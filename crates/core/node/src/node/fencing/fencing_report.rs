@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use hafen_api::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_devices};
+use hafen_fix::Fix;
 use hafen_protocol::HostId;
 use hafen_scheduler::date::Fields;
 use hafen_task::Task;
@@ -40,6 +41,7 @@ impl Node {
                     }
                 ),
                 fix: format!("Mend its fence device. {way_out}"),
+                remedy: None,
                 host: Some(name.clone()),
             })
         };
@@ -54,6 +56,7 @@ impl Node {
             // The failure may have been cleaned up since.
             let failure = self.failure_that_fences(host)?;
             let (host, resource) = (self.replica.uname(host), &failure.resource);
+            let clean_up = Fix::CleanUp { resource: resource.clone() };
             Some(ProtectionGap {
                 extent: GapExtent::Off,
                 what: format!(
@@ -61,9 +64,10 @@ impl Node {
                     words_of(&failure)
                 ),
                 fix: format!(
-                    "Stop {resource} on {host} yourself, then run `hafen crm resource cleanup {resource}`. {}",
+                    "Stop {resource} on {host} yourself, then run {clean_up}. {}",
                     advice_list.add(Advice::Restart { host: host.clone() })
                 ),
+                remedy: Some(clean_up),
                 host: None,
             })
         }));
