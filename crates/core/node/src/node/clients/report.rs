@@ -183,7 +183,7 @@ impl Node {
             id: host.0,
             state,
             reason,
-            absence: absence(&record.state).filter(|_| matches!(defects, (None, None))),
+            absence: absence(record.state()).filter(|_| matches!(defects, (None, None))),
             attributes,
             up_seconds: usage.map(|usage| usage.up_seconds),
             cpu_percent: usage.map(|usage| usage.cpu_percent),
