@@ -13,7 +13,6 @@ use hafen_executor::client::{EventReceiver, RequestSender, connect};
 use hafen_executor::wire;
 use hafen_protocol::remote::BUNDLE_NODE;
 use hafen_sys::{CommandHooks, PidFd, Signal};
-use hafen_task::Task;
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
@@ -100,7 +99,7 @@ pub(crate) fn equip_operation(operation: &mut wire::Operation) {
         && let Ok(program) = std::env::current_exe()
     {
         crate::bundles::equip(&mut operation.parameters, node, &program);
-        if operation.task == Task::Start
+        if operation.task == hafen_task::Task::Start
             && let Err(error) =
                 hafen_setup::remote::container::limit_folder(&hafen_setup::Paths::default(), node)
         {
