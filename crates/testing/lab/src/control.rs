@@ -1,8 +1,9 @@
 //! Starts and removes a lab, and acts on its hosts while it is up.
 
-use std::fs::{self, File, OpenOptions};
+mod lock;
+
+use std::fs::{self, OpenOptions};
 use std::io::Write;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -17,6 +18,7 @@ use crate::net::FrameSwitch;
 use crate::power::{PidNamespace, PowerSwitch};
 use crate::record::{HeldProcess, Record};
 use crate::{LabError, LabSpec, Layout};
+use lock::lock;
 
 /// Name of the power switch's process, and of its subcommand of `hafen lab`.
 pub const SWITCH_PROCESS: &str = "power-switch";
@@ -293,36 +295,6 @@ fn ignore_missing(outcome: std::io::Result<()>) -> std::io::Result<()> {
     match outcome {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         other => other,
-    }
-}
-
-/// Lock that excludes other commands that set up or remove the same lab. Released on drop.
-struct Lock {
-    _file: File,
-    path: PathBuf,
-}
-
-impl Drop for Lock {
-    fn drop(&mut self) {
-        // A process that waits for the lock detects that the file was removed, and retries with a new one.
-        let _ = fs::remove_file(&self.path);
-    }
-}
-
-fn lock(layout: &Layout) -> Result<Lock, LabError> {
-    let path = layout.lock();
-    if let Some(folder) = path.parent() {
-        create_folder(folder)?;
-    }
-    loop {
-        let file = hafen_sys::lock_file(&path);
-        let file = file.map_err(LabError::system("open", &path))?;
-        file.lock().map_err(LabError::system("lock", &path))?;
-        let held = file.metadata().map_err(LabError::system("look at", &path))?;
-        let there = fs::metadata(&path);
-        if there.is_ok_and(|there| (there.dev(), there.ino()) == (held.dev(), held.ino())) {
-            return Ok(Lock { _file: file, path });
-        }
     }
 }
 

@@ -6,9 +6,10 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hafen_cib::values::{has_fraction, parse_duration_ms};
+use hafen_sys::Deadline;
 
 use crate::power::{Answer, PowerSwitch, Request};
 
@@ -16,8 +17,6 @@ use crate::power::{Answer, PowerSwitch, Request};
 const SWITCH: &str = "/run/hafen/power-switch.sock";
 /// Default timeout of a request to the switch, in seconds.
 const POWER_TIMEOUT: &str = "20";
-/// Interval between two status requests while a change is awaited.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Limit of the bytes that are read from standard input.
 const INPUT_BYTES_LIMIT: u64 = 64 * 1024;
 
@@ -142,14 +141,15 @@ impl Switch {
     fn set(&self, host: &str, on: bool) -> Result<(), String> {
         let request = if on { "on" } else { "off" };
         self.ask(request, Some(host))?;
-        let deadline = Instant::now() + self.limit;
-        while self.is_on(host)? != on {
-            if Instant::now() >= deadline {
-                return Err(format!("{request} {host}: the switch agreed, but the host is not {request}"));
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
+        let deadline = Deadline::after(self.limit);
+        let reached = deadline.poll(|| match self.is_on(host) {
+            Ok(is_on) if is_on == on => Some(Ok(())),
+            Ok(_) => None,
+            Err(error) => Some(Err(error)),
+        });
+        reached.unwrap_or_else(|| {
+            Err(format!("{request} {host}: the switch agreed, but the host is not {request}"))
+        })
     }
 }
 
