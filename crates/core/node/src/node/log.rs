@@ -18,7 +18,7 @@ const CAUSES_MAXIMUM: usize = 16;
 
 /// The reason for an action: a text, and the numbers of the events behind it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Cause {
+pub(crate) struct Cause {
     pub(super) text: String,
     pub(super) events: Vec<u64>,
 }

@@ -30,12 +30,12 @@ const WATCHDOG_WAY_OUT: &str = "Start one of the missing hosts";
 #[derive(Debug)]
 pub(crate) struct Word {
     /// The user or program that gave it.
-    pub(super) origin: String,
+    pub(crate) origin: String,
     /// The time of the confirmation, in milliseconds since the Unix epoch.
-    pub(super) wall_ms: u64,
+    pub(crate) wall_ms: u64,
     /// The incarnation of the host's daemon that was known then, or 0 if none was. `None` if an older release sent the
     /// confirmation.
-    pub(super) run: Option<Incarnation>,
+    pub(crate) run: Option<Incarnation>,
 }
 
 impl Node {
