@@ -30,7 +30,7 @@
   import Tray from './parts/Tray.svelte';
   import Tree from './parts/Tree.svelte';
   import { menuAtPointer, onKey } from './keys';
-  import { situation } from './model/picture';
+  import { situation } from './model/view';
   import { pageOf } from './model/resources';
   import { onPress } from './press';
 
@@ -63,7 +63,7 @@
     main?.focus();
   }
 
-  /** A link within the console opens without loading the page anew. */
+  /** Opens links within the console without reloading the page. */
   function onClick(event: MouseEvent): void {
     if (desk.menu && !(event.target as Element).closest('.menu')) desk.menu = null;
     const link = (event.target as Element).closest('a');

@@ -5,12 +5,12 @@ import type {
   Change,
   Evidence,
   Explained,
-  Mend,
+  HostFix,
   NextFailure,
   Outcome,
   Place,
   Proposal,
-  Prospect,
+  MovePreview,
   Refusal,
   Schemas,
   SharedPlace,
@@ -46,7 +46,7 @@ async function ask<T>(path: string, body?: unknown): Promise<T> {
 
 const name = encodeURIComponent;
 
-/** What changes are to be looked at or made. */
+/** The changes to preview or apply. */
 export interface Proposed {
   proposals: readonly Proposal[];
   since: string | null;
@@ -64,7 +64,7 @@ export const api = {
   explain: (id: string) => ask<Explained>(`resources/${name(id)}`),
   places: (id: string) => ask<Place[]>(`resources/${name(id)}/hosts`),
   placesTogether: (resources: readonly string[]) => ask<SharedPlace[]>('places', { resources }),
-  prospect: (id: string, host: string) => ask<Prospect>(`resources/${name(id)}/hosts/${name(host)}`),
+  preview: (id: string, host: string) => ask<MovePreview>(`resources/${name(id)}/hosts/${name(host)}`),
   acknowledge: (id: string) => ask<undefined>(`resources/${name(id)}/acknowledge`, {}),
   evidence: (host: string) => ask<Evidence>(`hosts/${name(host)}`),
   askDevices: (host: string) => ask<Schemas['DeviceAnswer'][]>(`hosts/${name(host)}/ask-devices`, {}),
@@ -93,13 +93,13 @@ export const api = {
   job: (number: number) => ask<Schemas['Job']>(`jobs/${number}`),
   site: () => ask<Schemas['SiteView']>('site'),
   siteFile: () => ask<Schemas['SiteFile']>('site/file'),
-  planSite: (wish: Schemas['SiteWish']) => ask<Schemas['SiteOutput']>('site/plan', wish),
-  applySite: (wish: Schemas['SiteWish']) => ask<Schemas['SiteOutput']>('site/apply', wish),
+  planSite: (request: Schemas['SiteWish']) => ask<Schemas['SiteOutput']>('site/plan', request),
+  applySite: (request: Schemas['SiteWish']) => ask<Schemas['SiteOutput']>('site/apply', request),
   siteProgress: () => ask<Schemas['SiteOutput'] | undefined>('site/apply'),
   findings: () => ask<Schemas['Finding'][]>('checks/findings'),
   capacity: () => ask<Schemas['CapacityView']>('checks/capacity'),
   recovery: () => ask<Schemas['Recovery'][]>('checks/recovery'),
-  considerFix: (mend: Mend) => ask<Schemas['FixPlan']>('checks/fixes/consider', { mend }),
-  applyFix: (mend: Mend) => ask<Schemas['Job']>('checks/fixes/apply', { mend }),
+  considerFix: (fix: HostFix) => ask<Schemas['FixPlan']>('checks/fixes/consider', { mend: fix }),
+  applyFix: (fix: HostFix) => ask<Schemas['Job']>('checks/fixes/apply', { mend: fix }),
   testDevices: () => ask<Schemas['DeviceAnswer'][]>('checks/devices', {}),
 };

@@ -1,8 +1,8 @@
-/** The cluster as it is told to this page, and how old that is. */
+/** The cluster's state as this page has received it, and its age. */
 import { api, ApiError } from './api';
 import { passMinute, type Minutes } from './model/curve';
 import { sentence, withTimes } from './model/format';
-import { bringUpToDate, isKnown, type Difference } from './model/picture';
+import { bringUpToDate, isKnown, type Difference } from './model/view';
 import type { View } from './model/types';
 
 /** Without a sign of life for so long the foot says so. */
@@ -13,13 +13,13 @@ const RETRY_MS = 1_000;
 
 class Cluster {
   view = $state<View | null>(null);
-  /** How busy the machines were in the last hour. */
+  /** The CPU usage of the VMs in the last hour. */
   hour = $state.raw<Record<string, Minutes>>({});
   /** The time, once a second. */
   now = $state(Date.now());
-  /** When the picture was last known to be that of the cluster. */
+  /** The last time at which the view was known to be current. */
   heardAt = $state(Date.now());
-  /** Why the host has no picture, in its words. */
+  /** The host's reason for sending no view. */
   failure = $state<string | null>(null);
   #stream: EventSource | null = null;
   #last = '';
@@ -38,8 +38,8 @@ class Cluster {
     return withTimes(text, this.now);
   }
 
-  /** A text of the server as a sentence for the reader: with times of their clock. */
-  told(text: string): string {
+  /** Formats a text of the server as a sentence, with times in the user's time zone. */
+  sentence(text: string): string {
     const view = this.view;
     const isName = (word: string) => !!view && isKnown(view, word);
     return withTimes(sentence(text, isName), this.now);
@@ -79,7 +79,7 @@ class Cluster {
       const pulse = JSON.parse(event.data) as { now_ms: number; heard_ms: number; failure: string | null };
       this.failure = pulse.failure;
       this.now = Date.now();
-      // By the server's clock, since the two may differ.
+      // Use the server's clock, since the browser's may differ.
       if (this.view && pulse.heard_ms) this.heardAt = this.now - Math.max(0, pulse.now_ms - pulse.heard_ms);
     });
     stream.addEventListener('error', () => void this.#broken(stream));

@@ -1,4 +1,4 @@
-/** What this page does: where it is, who looks at it, and the changes that are not applied yet. */
+/** The state of the page: its route, its user, and the pending changes. */
 import { api, ApiError } from './api';
 import { cluster } from './cluster.svelte';
 import type { Item, Kind } from './model/menu';
@@ -17,7 +17,7 @@ class Desk {
   draft = $state<Draft>(EMPTY);
   /** Changes that came with a link. Anybody can write one, so they count only once the user has taken them. */
   offered = $state<Draft>(EMPTY);
-  /** What the changes lead to; nothing while that is being worked out. */
+  /** The preview of the changes. Missing while it is being computed. */
   outcome = $state<Outcome | null>(null);
   /** Why they cannot be applied, if so. */
   obstacle = $state<string | null>(null);
@@ -27,7 +27,7 @@ class Desk {
   isApplying = $state(false);
   /** The last try came to nothing, and the next may not. */
   canRetry = $state(false);
-  /** What was applied last, until the next change. */
+  /** The changes that were applied last. The next change clears them. */
   applied = $state<{ words: string; left: string | null; undo: Proposal[] } | null>(null);
   /** The consoles of other hosts, for when this one is gone. */
   others = $state<AboutConsole['others']>([]);
@@ -44,9 +44,9 @@ class Desk {
       this.applied = this.outcome = null;
       void this.consider();
     });
-    const wish = matchMedia('(prefers-color-scheme: dark)');
-    const turn = () => this.#turn(localStorage.getItem(THEME) ?? (wish.matches ? 'dark' : 'light'));
-    wish.addEventListener('change', turn);
+    const prefersDark = matchMedia('(prefers-color-scheme: dark)');
+    const turn = () => this.#turn(localStorage.getItem(THEME) ?? (prefersDark.matches ? 'dark' : 'light'));
+    prefersDark.addEventListener('change', turn);
     turn();
   }
 
@@ -163,7 +163,7 @@ class Desk {
     void this.consider();
   }
 
-  /** Where somebody else has changed the same object, these changes count. */
+  /** Lets these changes win over those of another user to the same object. */
   settle(id: string): void {
     this.draft = { ...this.draft, settled: [...this.draft.settled, id] };
     this.#keep();
@@ -189,7 +189,7 @@ class Desk {
   #take(outcome: Outcome | null, error: unknown): void {
     if (error instanceof ApiError && error.status === 401) return this.leave();
     const refusal = error instanceof ApiError ? error.refusal : {};
-    // A host that is busy or away for a moment has not said no: what was seen still counts.
+    // A host that is busy or briefly away has not refused, so the last preview stays valid.
     this.canRetry = error instanceof ApiError && [0, 502, 503, 504].includes(error.status);
     if (!this.canRetry) this.outcome = outcome ?? refusal.outcome ?? null;
     this.obstacle = error instanceof Error ? error.message : null;
@@ -203,9 +203,9 @@ class Desk {
     if (!outcome || this.isApplying || cluster.isCutOff) return;
     this.isApplying = true;
     try {
-      const said = stops === undefined ? {} : { stops };
-      const { version, left, outcome: made } = await api.apply({ ...draft, seen: outcome.seen, force, ...said });
-      // What was put to them meanwhile stays.
+      const confirmed = stops === undefined ? {} : { stops };
+      const { version, left, outcome: made } = await api.apply({ ...draft, seen: outcome.seen, force, ...confirmed });
+      // Keep the changes that were added meanwhile.
       const rest = this.draft.proposals.filter((one) => !draft.proposals.includes(one));
       this.#set(rest);
       this.applied = {
@@ -215,7 +215,7 @@ class Desk {
       };
     } catch (error) {
       this.#take(null, error);
-      // It would lead to something else now: that is to be looked at.
+      // The outcome has changed, so the user must review it again.
       if (error instanceof ApiError && error.refusal.kind === 'outcome') void this.consider();
     } finally {
       this.isApplying = false;

@@ -10,7 +10,7 @@ export class Job {
   /** Why it has not begun. */
   error = $state('');
   #isSending = $state(false);
-  /** It is under way, or has succeeded. */
+  /** Whether the job is running or has succeeded. */
   isBusy = $derived(this.#isSending || (!!this.now && this.now.succeeded !== false));
 
   constructor() {

@@ -56,7 +56,7 @@ export function menuBelow(event: MouseEvent): void {
   if (row) openMenu(row, { x: box.left, y: box.bottom + 2 });
 }
 
-/** Puts the focus on the row of a machine, once the page has drawn it. */
+/** Focuses the row of a VM, once the page has drawn it. */
 export async function focusRow(name: string): Promise<void> {
   await tick();
   document.querySelector<HTMLElement>(`main [data-name="${CSS.escape(name)}"]`)?.focus();

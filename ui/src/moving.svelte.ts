@@ -2,23 +2,23 @@
 import { api, ApiError } from './api';
 import { cluster } from './cluster.svelte';
 import { isLarge } from './model/board';
-import type { NextFailure, Outcome, Place, Proposal, Prospect, SharedPlace } from './model/types';
+import type { NextFailure, Outcome, Place, Proposal, MovePreview, SharedPlace } from './model/types';
 
 export interface Answer {
   place: Place;
-  /** What would follow for one machine; nothing while that is being worked out. */
-  prospect: Prospect | null;
-  /** What would come of several together, */
+  /** The preview for one VM. Null while it is being computed. */
+  preview: MovePreview | null;
+  /** The preview for several VMs together, */
   shared: (SharedPlace & { outcome: Outcome | null }) | null;
   /** and why they would go back by themselves, if so. */
   leaves: string | null;
-  /** What the next failure would mean then. */
+  /** The effect of the next failure after the move. */
   next: NextFailure | null;
   error: string | null;
 }
 
 function plain(place: Place, shared: SharedPlace | null = null): [string, Answer] {
-  const more = { prospect: null, leaves: null, next: null, error: null };
+  const more = { preview: null, leaves: null, next: null, error: null };
   return [place.host, { place, shared: shared && { ...shared, outcome: null }, ...more }];
 }
 
@@ -31,14 +31,14 @@ function ofSeveral(shared: SharedPlace): [string, Answer] {
 
 class Moving {
   names = $state<readonly string[]>([]);
-  /** By host. */
+  /** The answers, by host. */
   answers = $state<Record<string, Answer>>({});
   over = $state<string | null>(null);
   isDragged = $state(false);
-  /** How long they are held where they would not stay by themselves. */
+  /** Lifetime of the constraint for VMs that would not stay by themselves. */
   until = $state('8h');
   error = $state<string | null>(null);
-  /** What was looked at before. */
+  /** The previous request. */
   back = $state('/');
   #asked = 0;
   /** The move for which a question is under way. */
@@ -47,13 +47,13 @@ class Moving {
   /** In a large cluster each answer is expensive: only the chosen host is asked for details, and not about the next failure. */
   isBrief = $derived(!!cluster.view && isLarge(cluster.view));
 
-  /** What is in hand, in a word or two. */
+  /** A short name for the VMs being moved. */
   name = $derived(this.names.length > 1 ? `${this.names.length} machines` : (this.names[0] ?? null));
 
-  /** Where they may go, in the order of the hosts. */
+  /** The possible destinations, in the order of the hosts. */
   possible = $derived(
     Object.values(this.answers)
-      .filter(({ place, prospect }) => !place.runs_here && place.obstacles.length === 0 && prospect?.answer !== 'no')
+      .filter(({ place, preview }) => !place.runs_here && place.obstacles.length === 0 && preview?.answer !== 'no')
       .map(({ place }) => place.host),
   );
 
@@ -84,10 +84,10 @@ class Moving {
     void this.#askAll();
   }
 
-  /** Whether a host's answer is complete enough to act on: it says whether the machines would have to be held there. */
+  /** Whether a host's answer is complete enough to act on. It must say whether the VMs need a constraint to stay. */
   hasAnswered(host: string): boolean {
     const answer = this.answers[host];
-    return !!answer && !!(answer.prospect ?? answer.shared?.outcome ?? answer.error);
+    return !!answer && !!(answer.preview ?? answer.shared?.outcome ?? answer.error);
   }
 
   /** Asks for the missing details, one question at a time. */
@@ -99,11 +99,11 @@ class Moving {
     if (this.#asking === asked) this.#asking = 0;
   }
 
-  /** Whom to ask next: whoever points at a host wants to know all of that one first, and what follows counts more than the next failure. */
+  /** Picks the next host to ask about. The host under the pointer comes first, and previews come before next failures. */
   #due(): string | null {
     const isDue = (host: string, isWhole: boolean) => {
       const answer = this.answers[host];
-      return !!answer && !answer.error && (!(answer.prospect ?? answer.shared?.outcome) || (isWhole && !answer.next));
+      return !!answer && !answer.error && (!(answer.preview ?? answer.shared?.outcome) || (isWhole && !answer.next));
     };
     const { over, possible } = this;
     if (over && possible.includes(over) && isDue(over, !this.isBrief)) return over;
@@ -116,19 +116,19 @@ class Moving {
     const [name = ''] = this.names;
     if (!answer) return;
     try {
-      if (answer.prospect ?? answer.shared?.outcome) {
+      if (answer.preview ?? answer.shared?.outcome) {
         answer.next = await api.nextFailure({ proposals: this.proposals(host), since: null });
       } else if (answer.shared) {
         answer.shared.outcome = await this.#together(host, answer);
       } else {
-        answer.prospect = await api.prospect(name, host);
+        answer.preview = await api.preview(name, host);
       }
     } catch (error) {
       answer.error = error instanceof Error ? error.message : String(error);
     }
   }
 
-  /** What comes of all moves at once. Those that would not stay are looked at once more, as held. */
+  /** Previews all moves at once. VMs that would not stay are previewed again with a constraint. */
   async #together(host: string, answer: Answer): Promise<Outcome> {
     const consider = () => api.consider({ proposals: this.proposals(host), since: null });
     try {
@@ -140,10 +140,10 @@ class Moving {
     }
   }
 
-  /** The changes that take to a host whoever can go there. */
+  /** The changes that move to a host all VMs that can go there. */
   proposals(host: string): Proposal[] {
     const answer = this.answers[host];
-    const isHeld = answer?.leaves || answer?.prospect?.leaves.length;
+    const isHeld = answer?.leaves || answer?.preview?.leaves.length;
     const names = answer?.shared?.fit ?? this.names;
     return names.map((resource) => ({ change: 'move', resource, host, ...(isHeld ? { until: this.until } : {}) }));
   }

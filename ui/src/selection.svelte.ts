@@ -1,21 +1,21 @@
-/** The machines that are selected, on whatever form of the board. */
+/** The selected VMs, in every form of the board. */
 import { SvelteSet } from 'svelte/reactivity';
 
 import { between } from './model/list';
 
 class Selection {
   readonly names = new SvelteSet<string>();
-  /** Where a range begins. */
+  /** The start of a range. */
   #first: string | null = null;
 
-  /** Selects a machine or lets it go; with `order`, all between the last one and this. */
+  /** Toggles the selection of a VM. With `order`, it covers the range from the previous one. */
   choose(name: string, order?: readonly string[]): void {
     if (order) between(order, this.#first, name).forEach((one) => this.names.add(one));
     else if (!this.names.delete(name)) this.names.add(name);
     this.#first = name;
   }
 
-  /** A machine with all others that are selected, if it is one of them. */
+  /** Returns all selected VMs if this one is among them, or else only this one. */
   with(name: string): string[] {
     return this.names.has(name) ? [...this.names] : [name];
   }

@@ -1,4 +1,4 @@
-/** Which keys type a text on the guest's keyboard: a screen's guest gets keys, not letters. */
+/** Maps text to keys of the guest's keyboard, since a graphical console takes keys and not characters. */
 
 /** The keys of a PC's keyboard, row by row, by their names in `KeyboardEvent.code`. */
 const KEYS = [
@@ -8,7 +8,7 @@ const KEYS = [
   ...[...[...'ZXCVBNM'].map((one) => `Key${one}`), 'Comma', 'Period', 'Slash', 'IntlBackslash'],
 ];
 
-/** What the keys give alone, with Shift, and with AltGr. A blank: nothing, or a dead key. */
+/** The characters of the keys alone, with Shift and with AltGr. A space stands for none, or for a dead key. */
 const LAYOUTS = {
   us: ["`1234567890-=qwertyuiop[]\\asdfghjkl;'zxcvbnm,./ ", '~!@#$%^&*()_+QWERTYUIOP{}|ASDFGHJKL:"ZXCVBNM<>? ', ''],
   de: [

@@ -1,4 +1,4 @@
-/** The consoles of one machine, in a document of their own: terminals need styles that the other pages do without. */
+/** The consoles of one VM. They have their own document, because terminals need styles that the other pages forbid. */
 import '@xterm/xterm/css/xterm.css';
 import './console.css';
 
@@ -19,7 +19,7 @@ const machine = asked.get('machine') ?? '';
 let kind: Kind = asked.get('kind') === 'screen' ? 'screen' : 'serial';
 
 const by = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
-const [place, said, keys, dialog] = [
+const [place, statusLine, keys, dialog] = [
   by('place'),
   by('said'),
   by<HTMLSelectElement>('keys'),
@@ -61,8 +61,8 @@ function show(): void {
 function ended(event: CloseEvent): void {
   const why = event.code === REFUSED ? event.reason : '';
   const at = new Date().toLocaleTimeString([], { hour12: false });
-  // The last lines stay: they often tell why.
-  said.textContent = `${why || 'Cut off'}. Since ${at}; it is tried again.`;
+  // Keep the last lines: they often show the cause.
+  statusLine.textContent = `${why || 'Cut off'}. Since ${at}; it is tried again.`;
   place.classList.add('old');
   retry = setTimeout(connect, RETRY_MS);
 }
@@ -78,12 +78,12 @@ function connect(): void {
     if (socket === opened) ended(event);
   });
   const isThere = (): void => {
-    said.textContent = '';
+    statusLine.textContent = '';
     place.classList.remove('old');
   };
   if (kind === 'serial') {
     opened.addEventListener('open', () => {
-      said.textContent = 'It has said nothing yet: press Enter. One person at a time can use it.';
+      statusLine.textContent = 'It has said nothing yet: press Enter. One person at a time can use it.';
     });
     opened.addEventListener('message', ({ data }) => {
       isThere();
@@ -96,7 +96,7 @@ function connect(): void {
   fresh.background = 'transparent';
   fresh.addEventListener('connect', () => {
     isThere();
-    // The picture of the connection that ended.
+    // The screen of the connection that ended.
     for (const old of [...place.children].slice(0, -1)) old.remove();
     fresh.focus();
   });
@@ -111,7 +111,7 @@ function begin(chosen: Kind): void {
   terminal?.dispose();
   terminal = screen = null;
   place.replaceChildren();
-  said.textContent = 'Connecting…';
+  statusLine.textContent = 'Connecting…';
   show();
   if (kind === 'serial') {
     terminal = new Terminal({
@@ -173,12 +173,13 @@ by('send').addEventListener('click', send);
 dialog.addEventListener('close', () => (text.value = ''));
 addEventListener('resize', () => terminal && fit.fit());
 by('full').hidden = window.top === window;
-// As the other pages have it; a module of both would be one more file to load.
-const wish = matchMedia('(prefers-color-scheme: dark)');
+// Duplicates the theme code of the other pages, since a shared module would be one more file to load.
+const prefersDark = matchMedia('(prefers-color-scheme: dark)');
 function turnTheme(): void {
-  document.documentElement.dataset['theme'] = localStorage.getItem('hafen-theme') ?? (wish.matches ? 'dark' : 'light');
+  document.documentElement.dataset['theme'] =
+    localStorage.getItem('hafen-theme') ?? (prefersDark.matches ? 'dark' : 'light');
 }
-wish.addEventListener('change', turnTheme);
+prefersDark.addEventListener('change', turnTheme);
 addEventListener('storage', turnTheme);
 turnTheme();
 // The terminal measures its font once: with a fallback font, the last columns would be cut off.

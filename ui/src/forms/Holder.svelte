@@ -14,7 +14,7 @@
   const words = $derived(draft.statements[at] ?? []);
   const isGroup = $derived(kindOf(words) === 'group');
   const members = $derived(named(words));
-  /** What no group or clone holds yet. */
+  /** The resources that are in no group or clone yet. */
   const free = $derived.by(() => {
     const held = draft.objects.filter((one) => /^(group|clone|ms|master|bundle)$/.test(kindOf(one))).flatMap(named);
     return draft.ids(

@@ -19,12 +19,12 @@
   let typed = $state(sessionStorage.getItem(KEPT));
   let erase = $state('');
   let overwrite = $state(false);
-  const wish = $derived({ text: typed ?? file.value?.text ?? '', erase: erase.split(/[\s,]+/).filter(Boolean) });
-  /** What the plan was asked for. */
+  const request = $derived({ text: typed ?? file.value?.text ?? '', erase: erase.split(/[\s,]+/).filter(Boolean) });
+  /** The input of the current plan. */
   let planned = $state<{ text: string; erase: string[]; at: number } | null>(null);
   const plan = asked(() => planned, api.planSite);
   const isCurrent = $derived(
-    !plan.isWaiting && planned?.text === wish.text && String(planned.erase) === String(wish.erase),
+    !plan.isWaiting && planned?.text === request.text && String(planned.erase) === String(request.erase),
   );
   const summary = $derived(plan.value?.summary as PlanSummary | undefined);
   let progress = $state<SiteOutput>();
@@ -41,7 +41,7 @@
   async function apply(): Promise<void> {
     [isSending, error] = [true, ''];
     try {
-      progress = await api.applySite({ ...wish, overwrite, seen: plan.value?.seen ?? null });
+      progress = await api.applySite({ ...request, overwrite, seen: plan.value?.seen ?? null });
       planned = null;
     } catch (failed) {
       error = messageOf(failed);
@@ -85,7 +85,7 @@
       <textarea
         class="code"
         rows="20"
-        value={wish.text}
+        value={request.text}
         oninput={(event) => type(event.currentTarget.value)}
         aria-label="The site file"
         spellcheck="false"></textarea>
@@ -94,7 +94,7 @@
         <pre class="text">{EXAMPLE}</pre>
       </details>
       <div class="buttons">
-        <button disabled={plan.isWaiting || isRunning} onclick={() => (planned = { ...wish, at: Date.now() })}>
+        <button disabled={plan.isWaiting || isRunning} onclick={() => (planned = { ...request, at: Date.now() })}>
           Plan
         </button>
         {#if typed !== null}<button class="quiet" onclick={() => type(null)}>Discard your edits</button>{/if}

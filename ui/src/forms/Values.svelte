@@ -8,7 +8,7 @@
   import { field } from './fields';
   import Value from './Value.svelte';
 
-  /** One part of a statement. What is required, set or named in `first` is shown, and the rest is folded. */
+  /** One part of a statement. Fields that are required, set or named in `first` are shown, and the rest is folded. */
   let {
     at,
     part,

@@ -1,4 +1,4 @@
-/** What an editor works on. Its forms and its text are two views of one text. */
+/** The draft of an editor. The forms and the text field are two views of one text. */
 import { createContext } from 'svelte';
 
 import { api } from '../api';
@@ -74,7 +74,7 @@ export class Draft {
     return this.objects.filter(isWanted).map(idOf).filter(Boolean);
   }
 
-  /** What a constraint can name: a clone, but not what is in it. */
+  /** The resources that a constraint can name: a clone, but not its members. */
   get resources(): string[] {
     const within = (isHolder: (words: Word[]) => boolean) => this.objects.filter(isHolder).flatMap(named);
     const cloned = within((words) => ['clone', 'ms', 'master'].includes(kindOf(words)));

@@ -1,7 +1,7 @@
-/** What can be done with several machines at once: a change for each that it makes sense for. */
+/** Actions on several VMs at once. Each VM that an action applies to gets its own change. */
 import type { Proposal, View } from './types';
 
-/** So many changes are made together at most; the server refuses more. */
+/** Limit of changes that are applied together. The server refuses more. */
 export const TOGETHER_MAXIMUM = 200;
 
 export type Act = 'start' | 'stop' | 'clean-up';
@@ -15,7 +15,7 @@ export function changes(view: View, names: readonly string[], act: Act): Proposa
   return names.filter(isMeant).map((resource) => ({ change: act, resource }));
 }
 
-/** Those that can be moved: what is stopped on purpose is nowhere. */
+/** Returns the VMs that can be moved. One that is stopped on purpose has no host. */
 export function movable(view: View, names: readonly string[]): string[] {
   return names.filter((name) => view.machines[name] && view.machines[name].condition !== 'idle');
 }

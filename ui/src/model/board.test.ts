@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { columns, filtered, headline, isLarge, onNoHost } from './board';
 import { isDown, machineState } from './marks';
-import { bringUpToDate, isKnown, situation } from './picture';
+import { bringUpToDate, isKnown, situation } from './view';
 import type { Host, Machine, View } from './types';
 
 const host = (id: number, state = 'online'): Host => ({

@@ -2,16 +2,16 @@
 import { hostState, machineState, type Shown } from './marks';
 import type { Host, Machine, Proposal, View } from './types';
 
-/** A row of a host: a machine that is there. */
+/** A VM in the column of its host. */
 export interface Row {
   name: string;
   machine: Machine;
   shown: Shown;
-  /** Where a change that is not applied yet would move it. */
+  /** The host that a pending change would move it to. */
   planned: string | null;
 }
 
-/** What will come to a host: by the cluster's plan, or by a change that is not applied yet. */
+/** A VM that will come to a host, by the cluster's plan or by a pending change. */
 export interface Coming {
   name: string;
   mib: number;
@@ -26,16 +26,16 @@ export interface Column {
   isLost: boolean;
   rows: Row[];
   coming: Coming[];
-  /** Its memory; of a host that does not tell, that of the largest. */
+  /** The host's memory, or that of the largest host if it reports none. */
   totalMib: number;
-  /** What its machines have been given, and what is left for others. */
+  /** The memory that its VMs have, and the memory that is left. */
   givenMib: number;
   freeMib: number | null;
 }
 
 export const byName = new Intl.Collator('en', { numeric: true });
 
-/** Larger machines first; nothing changes its place because of its state. */
+/** Sorts larger VMs first. The state does not affect the order. */
 function order(one: Row, other: Row): number {
   return (other.machine.memory_mib ?? 0) - (one.machine.memory_mib ?? 0) || byName.compare(one.name, other.name);
 }
@@ -51,13 +51,13 @@ function moves(tray: readonly Proposal[]): Map<string, string> {
   return new Map(all);
 }
 
-/** The hosts under which a machine is listed. Between a stop and the next start it keeps its place. */
+/** The hosts under which a VM is listed. It keeps its place between a stop and the next start. */
 function listedOn(view: View, { hosts, ranOn, condition, state }: Machine): string[] {
   const isUnderWay = condition === 'busy' || (!!view.about.waiting_for && state !== 'unknown');
   return ranOn && isUnderWay ? ranOn.filter((host) => host in view.hosts) : hosts;
 }
 
-/** All machines, with where changes that are not applied yet would move them. */
+/** All VMs, with the hosts that pending changes would move them to. */
 export function rows(view: View, tray: readonly Proposal[]): Row[] {
   const lost = lostHosts(view);
   const planned = moves(tray);
@@ -128,7 +128,7 @@ export function onNoHost(view: View): Row[] {
     .sort(order);
 }
 
-/** The headline of the board. The server's counts only the machines that are meant to run. */
+/** The headline of the board. The server's counts only the VMs that are meant to run. */
 export function headline(view: View): string {
   const { about, machines, resources } = view;
   const lost = lostHosts(view);
@@ -153,6 +153,6 @@ export function isLarge(view: View): boolean {
 export function filtered(rows: readonly Row[], text: string): Set<string> {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return new Set();
-  const told = (row: Row) => [row.name, ...row.machine.hosts, row.shown.word || 'runs'].join(' ').toLowerCase();
-  return new Set(rows.filter((row) => words.every((word) => told(row).includes(word))).map((row) => row.name));
+  const searchText = (row: Row) => [row.name, ...row.machine.hosts, row.shown.word || 'runs'].join(' ').toLowerCase();
+  return new Set(rows.filter((row) => words.every((word) => searchText(row).includes(word))).map((row) => row.name));
 }

@@ -1,9 +1,9 @@
-/** How busy a machine was in the last hour: a value a minute, the present one last. */
+/** The CPU usage of a VM in the last hour: one value per minute, the newest last. */
 import { duration } from './format';
 
 export type Minutes = readonly (number | null)[];
 
-/** So many minutes are kept. */
+/** Number of minutes that are kept. */
 export const MINUTES = 60;
 
 /** A minute has passed. What is not named any more is gone. */

@@ -1,4 +1,4 @@
-/** What can be found or done by typing. */
+/** The objects and actions of the search field. */
 import { menu, type Kind } from './menu';
 import { TABS, toFence, toHost, toImport, toNew, toResource } from './route';
 import { NEW, type New } from './seeds';
@@ -15,7 +15,7 @@ export interface Found {
 
 const SHOWN_MAXIMUM = 9;
 
-/** What the menu of a row allows now. */
+/** The actions that the menu of a row allows now. */
 function commands(view: View, kind: Kind, name: string): Found[] {
   const allowed = menu(view, kind, name)
     .flat()
@@ -83,10 +83,10 @@ export function find(view: View, text: string): Found[] {
     .replace(/^migrate /, 'move ')
     .split(/\s+/)
     .filter(Boolean);
-  const told = (one: Found) => `${one.label} ${one.hint}`.toLowerCase();
-  // Whoever types `start` does not mean Restart, nor `manage` Unmanage.
+  const searchText = (one: Found) => `${one.label} ${one.hint}`.toLowerCase();
+  // `start` must not match Restart, nor `manage` Unmanage.
   const has = (one: Found, word: string) =>
-    told(one).includes(one.proposal && ['start', 'manage'].includes(word) ? ` ${word}` : word);
+    searchText(one).includes(one.proposal && ['start', 'manage'].includes(word) ? ` ${word}` : word);
   const found = all(view).filter((one) => words.every((word) => has(one, word)));
   const first = words[0];
   const rank = (one: Found) => (first && one.label.toLowerCase().startsWith(first) ? 0 : 1);

@@ -12,7 +12,7 @@ export function memory(mib: number | null | undefined): string {
   return `${gib < 10 ? Math.round(gib * 10) / 10 : Math.round(gib)} GiB`;
 }
 
-/** How long something has been going on, with two units at most. */
+/** Formats a duration with at most two units. */
 export function duration(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds));
   if (whole < MINUTE) return `${whole} s`;
@@ -26,7 +26,7 @@ function pair(whole: number, large: number, name: string, small: number, other: 
   return `${Math.floor(whole / large)} ${name}${rest ? ` ${rest} ${other}` : ''}`;
 }
 
-/** How long something has run: the largest unit alone. */
+/** Formats an uptime with its largest unit only. */
 export function age(sinceMs: number | null | undefined, nowMs: number): string {
   if (sinceMs == null) return '';
   return duration((nowMs - sinceMs) / 1000)

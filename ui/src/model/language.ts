@@ -8,7 +8,7 @@ export const DROPPED = '??????';
 export const GAP = '?';
 
 export interface Word {
-  /** As it is written. */
+  /** The source text. */
   raw: string;
   /** Without its quotes. */
   text: string;
@@ -19,7 +19,7 @@ export interface Word {
 
 export interface Statement {
   words: Word[];
-  /** Where its comments begin, where it begins, and where it ends. */
+  /** The offsets of its comments, its start and its end. */
   lead: number;
   start: number;
   end: number;

@@ -1,11 +1,11 @@
-/** All machines as a table: its order, what of it is drawn, and which rows lie between two. */
+/** The table of all VMs: its order, its visible rows, and ranges of rows. */
 import { byName, type Row } from './board';
 import type { Mark } from './marks';
 
 export const SORTS = ['name', 'state', 'host', 'since', 'memory', 'cpu'] as const;
 export type Sort = (typeof SORTS)[number];
 
-/** How a table is sorted: by which column, and whether from its end. */
+/** The column and direction by which a table is sorted. */
 export interface Order {
   by: Sort;
   isReversed: boolean;
@@ -17,15 +17,15 @@ export function order(text: string | null): Order {
   return { by: by ?? 'name', isReversed: !!by && !!text?.startsWith('-') };
 }
 
-/** What a click on the head of a column leads to: once more turns the order around. */
+/** Returns the order after a click on a column's head. A second click reverses it. */
 export function turned({ by, isReversed }: Order, next: Sort): string {
   return by === next && !isReversed ? `-${next}` : next;
 }
 
-/** What is wrong comes first. */
+/** Problems come first. */
 const STATES: readonly Mark[] = ['bad', 'wait', 'unknown', 'look', 'work', 'run', 'off'];
 
-/** What is not known comes last, whichever way the others are sorted. */
+/** Unknown values come last in both directions. */
 type Value = string | number | null | undefined;
 
 const VALUES: Record<Sort, (row: Row) => Value> = {
@@ -58,7 +58,7 @@ const SPARE = 12;
 export function drawn(above: number, height: number, rowPx: number, count: number): { from: number; to: number } {
   const from = Math.floor(above / rowPx) - SPARE;
   const to = Math.ceil((above + height) / rowPx) + SPARE;
-  // Stripes of several rows: most steps of scrolling draw nothing anew.
+  // Round to blocks of rows, so that most scroll steps redraw nothing.
   const whole = (at: number) => Math.min(count, Math.max(0, Math.floor(at / SPARE) * SPARE));
   return { from: whole(from), to: whole(to + SPARE) };
 }

@@ -8,7 +8,7 @@ export type Mark =
 export interface Shown {
   mark: Mark;
   word: string;
-  /** It is on a lost host that is not proven off. */
+  /** Whether the VM is on a lost host that is not proven off. */
   mayRun?: true;
 }
 
@@ -32,7 +32,7 @@ const DOING: Record<string, string> = {
   restarting: 'restarts',
 };
 
-/** How a machine is. `lost`: the hosts that are gone. `isAtWork`: the cluster has not finished its plan. */
+/** Returns the state of a VM. `lost`: the hosts that are gone. `isAtWork`: the cluster has not finished its plan. */
 export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWork = false): Shown {
   const { condition, state, hosts, next_host: next } = machine;
   // On a lost host it is not down before that host is proven off.
@@ -53,12 +53,12 @@ export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWo
   return { mark: 'bad', word: state === 'running' ? 'failed' : state };
 }
 
-/** Whether a machine that should run is down or on a lost host. A host without quorum cannot tell. */
+/** Whether a VM that should run is down or on a lost host. A host without quorum cannot know. */
 export function isDown({ mark }: Shown): boolean {
   return mark === 'bad' || mark === 'wait';
 }
 
-/** How a host is. */
+/** Returns the state of a host. */
 export function hostState(host: Pick<Host, 'state' | 'condition'>): Shown {
   const word = host.state === 'unclean' ? 'lost, not proven off' : host.state;
   return { mark: markOf(host.condition), word };

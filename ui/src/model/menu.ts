@@ -1,4 +1,4 @@
-/** All that can be done with a machine, another resource or a host. What is not allowed now stays in its place, with the reason. */
+/** The menus of VMs, other resources and hosts. An action that is not allowed now stays in its place, with the reason. */
 import { cloneOf, configured } from './resources';
 import { toConsole, toEdit, toFence, toGuest, toHost, toMove, toResource } from './route';
 import type { Proposal, View } from './types';
@@ -90,7 +90,7 @@ function ofResource(view: View, resource: string): Item[][] {
   ];
 }
 
-/** What becomes of all that runs on a host is looked at before anything else. */
+/** An action that affects all resources of a host is always previewed first. */
 const LOOK = '/changes';
 
 function ofHost(view: View, host: string): Item[][] {

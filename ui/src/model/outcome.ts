@@ -1,4 +1,4 @@
-/** What changes lead to, in words. */
+/** The texts for the preview of changes. */
 import { names } from './format';
 import type { Line, Outcome, Proposal } from './types';
 
@@ -39,17 +39,17 @@ export function isAsNamed(outcome: Outcome, proposal: Proposal): boolean {
 export function summary(outcome: Outcome): string {
   if (outcome.denied) return `${outcome.denied}.`;
   const [nowhere, stays] = [subjects(outcome, 'nowhere'), subjects(outcome, 'stays')];
-  const told = [
+  const parts = [
     nowhere.length ? `${names(nowhere)} would not run any more.` : '',
     stays.length ? `${names(stays)} cannot leave.` : '',
   ].filter(Boolean);
   const count = outcome.stopped;
-  if (count) told.push(count === 1 ? 'One that runs is interrupted.' : `${count} that run are interrupted.`);
-  else if (outcome.interrupts) told.push('This interrupts what runs.');
-  else if (!told.length) told.push('Nothing that runs is interrupted.');
-  if (outcome.errors.length) told.push('There is an error.');
-  if (outcome.lines.some(({ kind }) => kind === 'warning')) told.push('There is a warning.');
-  return told.join(' ');
+  if (count) parts.push(count === 1 ? 'One that runs is interrupted.' : `${count} that run are interrupted.`);
+  else if (outcome.interrupts) parts.push('This interrupts what runs.');
+  else if (!parts.length) parts.push('Nothing that runs is interrupted.');
+  if (outcome.errors.length) parts.push('There is an error.');
+  if (outcome.lines.some(({ kind }) => kind === 'warning')) parts.push('There is a warning.');
+  return parts.join(' ');
 }
 
 /** The same in a line, with what the changes are. Who cannot leave or is interrupted is named before them, where there are several. */
@@ -61,10 +61,10 @@ export function inLine(outcome: Outcome): string {
   return outcome.changes.length > 1 ? `${summary(outcome)} ${words}` : `${words}. ${summary(outcome)}`;
 }
 
-/** Where it happens, and why. */
+/** Describes the hosts and the reason of a consequence. */
 export function place(line: Line): string {
   const { kind, subject, from, to, reason, is_blocked: isBlocked } = line;
-  // What is about the whole cluster is a sentence of its own.
+  // A line about the whole cluster is a sentence of its own.
   if (!subject) return reason ?? '';
   const way = from && to && from !== to ? `from ${from} to ${to}` : (from ?? to) ? `on ${from ?? to}` : '';
   const isStopped = kind === 'restarts' && from !== to;

@@ -1,24 +1,24 @@
-/** What happened, without repetitions. */
+/** Recent events, without repetitions. */
 import type { Past } from './types';
 
-export interface Told {
+export interface Folded {
   event: Past;
-  /** How often the same was told. */
+  /** Number of events with the same text. */
   times: number;
 }
 
 /** The same text counts as a repetition within this time. */
 const REPEATED_MS = 60_000;
 
-/** The newest events. Repeated attempts are told once; what was done to a resource is told each time. */
-export function folded(past: readonly Past[], most: number): Told[] {
-  const told: (Told & { firstMs: number })[] = [];
+/** Returns the newest events. Repeated attempts are merged, but results of operations are not. */
+export function folded(past: readonly Past[], most: number): Folded[] {
+  const entries: (Folded & { firstMs: number })[] = [];
   for (const event of past) {
-    const known = told.find((one) => one.event.text === event.text && one.firstMs - event.wall_ms <= REPEATED_MS);
+    const known = entries.find((one) => one.event.text === event.text && one.firstMs - event.wall_ms <= REPEATED_MS);
     if (known && event.kind !== 'result') Object.assign(known, { times: known.times + 1, firstMs: event.wall_ms });
-    else told.push({ event, times: 1, firstMs: event.wall_ms });
+    else entries.push({ event, times: 1, firstMs: event.wall_ms });
   }
-  return told.slice(0, most);
+  return entries.slice(0, most);
 }
 
 /** The objects of a change in the console's words, resources first. */

@@ -2,7 +2,7 @@
 import { names } from './format';
 import type { Problem } from './types';
 
-/** A cause that is longer is told in bold up to its first pause. */
+/** A longer cause is bold only up to its first pause. */
 const CAUSE_MAXIMUM = 90;
 
 function ended(text: string): string {
@@ -14,7 +14,7 @@ const MOVE_ENDS_MS = 3_000;
 
 /** Leaves out the constraints of moves that are under way. A new one is shown once it has outlasted the cluster's work. */
 export class WithoutMoves {
-  /** By cause: the last time at which it may have belonged to a move. Null until the first look. */
+  /** The last time at which each cause may have belonged to a move. Null until the first call. */
   #busy: Map<string, number> | null = null;
 
   filter(problems: readonly Problem[], isAtWork: boolean, now: number): Problem[] {

@@ -8,7 +8,7 @@ export interface RemoteNode {
   name: string;
   shown: Shown;
   isLost: boolean;
-  /** What it is, who is connected to it, and why it is as it is. */
+  /** Describes the kind of a node, the host that is connected to it, and the reason for its state. */
   facts: string;
   /** Machines first. */
   runs: { name: string; shown: Shown }[];

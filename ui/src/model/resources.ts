@@ -23,13 +23,13 @@ export function pageOf(view: View, name: string): string {
   return name in view.resources ? name : (cloneOf(view, `${name}:0`) ?? name);
 }
 
-/** The names under which events tell of a resource or its members. */
+/** The names that events use for a resource or its members. */
 export function namesInEvents(view: View, name: string): Set<string> {
   const members = Object.keys(view.resources).filter((one) => lineage(view, one).includes(name));
   return new Set([name, ...members].flatMap((one) => [one, configured(one)]));
 }
 
-/** What runs on a host besides machines. */
+/** The resources on a host that are not VMs. */
 export function resourcesOn(view: View, host: string): [string, Resource][] {
   return Object.entries(view.resources).filter(([, one]) => one.kind === 'primitive' && one.hosts.includes(host));
 }

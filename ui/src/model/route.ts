@@ -11,13 +11,13 @@ export const TABS = {
 
 export type Tab = keyof typeof TABS;
 
-/** How the board is looked at. */
+/** The display options of the board. */
 export interface Look {
-  /** All machines as a table. */
+  /** Whether all VMs are shown as a table. */
   isList: boolean;
-  /** What its filter finds. */
+  /** The text of the filter. */
   filter: string;
-  /** How the table is sorted. */
+  /** The sort order of the table. */
   sort: string | null;
 }
 

@@ -1,4 +1,4 @@
-/** What the forms begin with. */
+/** The initial statements of the forms. */
 import {
   CONSTRAINTS,
   freeId,
@@ -16,7 +16,7 @@ import {
 import { nameFor, sentenceOf, wordsOf } from './sentences';
 import type { Agent } from './types';
 
-/** What can be added: its title, and its statement. `ID` is a free id, and `IT` the resource that it is about. */
+/** The title and statement of each object that can be added. `ID` is a free ID, and `IT` the resource concerned. */
 export const NEW = {
   resource: ['Add a resource', 'primitive "" ""'],
   device: ['Add a fence device', 'primitive "" stonith:'],

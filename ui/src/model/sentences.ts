@@ -215,7 +215,7 @@ function followsFromOrder(sentence: Sentence): string {
   return `If the cluster cannot ${first?.action} ${first?.name}, it does not ${last?.action} ${last?.name}.${restarts} ${back}`;
 }
 
-/** What follows from it. */
+/** Describes the effect of a constraint. */
 export function follows(sentence: Sentence): string {
   const { kind, members, score } = sentence;
   if (kind === 'order') return followsFromOrder(sentence);

@@ -6,7 +6,7 @@ export interface Stretch {
   to: number;
   /** `unknown`: a lost host that is not fenced yet, and what may still run on it. */
   state: 'runs' | 'off' | 'down' | 'unknown';
-  /** Where it runs, or why it does not. */
+  /** The resource's host, or the reason why it has none. */
   word: string;
 }
 
@@ -23,7 +23,7 @@ const OF_HOSTS: Partial<Record<string, [Stretch['state'], string]>> = {
   joined: ['runs', ''],
 };
 
-/** What ran where, for the hosts and resources to which something happened between two times. */
+/** Returns the placement over time, for the hosts and resources with events between two times. */
 export function lanes(events: readonly Happening[], from: number, to: number): Lane[] {
   const all = new Map<string, Lane>();
   const places = new Map<string, string[]>();
@@ -41,7 +41,7 @@ export function lanes(events: readonly Happening[], from: number, to: number): L
     places.set(name, hosts);
     enter(name, false, at, hosts.length ? 'runs' : state, hosts.join(', ') || word);
   };
-  // What first appears with a start after the loss of a host ran there since before the log begins.
+  // A resource that first appears with a start after the loss of a host ran on that host before the log began.
   const losses = new Map(events.filter(({ kind }) => kind === 'host-lost').map((one) => [one.number, one.about_host]));
   const firsts = new Map(
     events
@@ -70,7 +70,7 @@ export function lanes(events: readonly Happening[], from: number, to: number): L
       }
     }
     if (kind !== 'result' || !resource) continue;
-    // What is stopped or leaves before the log knows of its start ran there.
+    // A resource that stops or leaves without a logged start was running there.
     if (!places.has(resource) && operation !== 'start' && operation !== 'migrate_from')
       place(resource, -Infinity, [host], 'runs', '');
     // Without fencing, a resource is recovered although its host is never proven off.
@@ -92,7 +92,7 @@ export function lanes(events: readonly Happening[], from: number, to: number): L
 /** Longer time without an event is folded. */
 const QUIET_MS = 20_000;
 
-/** Where times lie between 0 and 100. Busy time is to scale, and each quiet stretch has the same small width. */
+/** Maps times to positions from 0 to 100. Busy time is to scale, and each quiet stretch has the same small width. */
 export function scale(times: readonly number[]): { at: (ms: number) => number; folds: [number, number][] } {
   const sorted = [...new Set(times)].sort((one, other) => one - other);
   const gaps = sorted.slice(1).map((end, at): [number, number] => [sorted[at] ?? end, end]);

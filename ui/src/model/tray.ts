@@ -2,7 +2,7 @@
 import { idOf, statements, withoutSecrets } from './language';
 import type { Outcome, Proposal } from './types';
 
-/** What a change is about. */
+/** Returns the subject of a change. */
 export function subject(proposal: Proposal): string {
   if (proposal.change === 'translate') return 'old names';
   if ('resource' in proposal) return proposal.resource;
@@ -60,7 +60,7 @@ export function add(tray: readonly Proposal[], ...added: Proposal[]): Proposal[]
   return added.reduce<Proposal[]>((all, one) => [...all.filter((old) => !isReplaced(old, one)), one], [...tray]);
 }
 
-/** What takes applied changes back. A move that was made once has left nothing in the configuration: the machine moves back. A restart is over. */
+/** Returns the changes that undo applied ones. A one-time move leaves nothing in the configuration, so the VM moves back. A restart has no undo. */
 export function opposite(applied: readonly Proposal[], made: Outcome, version: string | null | undefined): Proposal[] {
   const isOnce = (one: Proposal) => one.change === 'move' && !one.until;
   const back = applied.filter(isOnce).flatMap((one): Proposal[] => {
@@ -71,7 +71,7 @@ export function opposite(applied: readonly Proposal[], made: Outcome, version: s
   return version && isMore ? [{ change: 'undo', version }, ...back] : back;
 }
 
-/** What is kept in the browser. */
+/** The draft as it is stored in the browser. */
 export interface Draft {
   proposals: Proposal[];
   /** The version of the configuration that the first of them was thought of with. */
@@ -87,7 +87,7 @@ export function older(one: string | null, other: string): string {
   return one !== null && one.localeCompare(other, 'en', { numeric: true }) < 0 ? one : other;
 }
 
-/** What is kept of a draft, or given to another host: all but its secrets. */
+/** Returns a draft without its secrets, for storing it or passing it to another host. */
 export function written(draft: Draft): string {
   const proposals = draft.proposals.map((one) => ('text' in one ? { ...one, text: withoutSecrets(one.text) } : one));
   return JSON.stringify({ ...draft, proposals });

@@ -1,4 +1,4 @@
-/** What the console's API answers. `schema.d.ts` is made from its description. */
+/** The types of the console's API. `schema.d.ts` is generated from its OpenAPI description. */
 import type { components } from '../schema';
 
 export type Schemas = components['schemas'];
@@ -6,7 +6,7 @@ export type Schemas = components['schemas'];
 export type View = Omit<Schemas['View'], 'machines'> & { machines: Record<string, Machine> };
 export type Host = Schemas['HostView'];
 export type Remote = Schemas['RemoteView'];
-/** `ranOn` is added by the page: where it last saw a machine that is on no host now. */
+/** The page adds `ranOn`: the last known hosts of a VM that is on no host now. */
 export type Machine = Schemas['MachineView'] & { ranOn?: string[] };
 export type Resource = Schemas['ResourceView'];
 export type Condition = Schemas['State'];
@@ -18,7 +18,7 @@ export type Refusal = Schemas['Refused'];
 export type Conflict = Schemas['ConflictView'];
 export type Place = Schemas['Place'];
 export type SharedPlace = Schemas['SharedPlace'];
-export type Prospect = Schemas['ProspectView'];
+export type MovePreview = Schemas['ProspectView'];
 export type NextFailure = Schemas['NextFailure'];
 export type Evidence = Schemas['Evidence'];
 export type Change = Schemas['ChangeView'];
@@ -33,7 +33,7 @@ export type Fate = Schemas['FateView'];
 export type DeviceAnswer = Schemas['DeviceAnswer'];
 export type Happening = Schemas['Happening'];
 export type PlanStep = Schemas['PlanStep'];
-export type Wish = Schemas['Wish'];
+export type VmRequest = Schemas['Wish'];
 export type Supplies = Schemas['Supplies'];
 export type SiteOutput = Schemas['SiteOutput'];
 
@@ -56,7 +56,7 @@ export type Would = Omit<Schemas['Would'], 'proposals'> & { proposals: Proposal[
 export type Explained = Omit<Schemas['Explained'], 'would'> & { would: Would[] };
 
 /** A fix that changes the hosts. */
-export interface Mend {
+export interface HostFix {
   fix: string;
   about?: string;
 }

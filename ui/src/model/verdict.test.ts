@@ -1,16 +1,22 @@
 import { expect, test } from 'vitest';
 
 import { answer, answerTogether, doubtOf, nextFailure, others, outlook, way } from './verdict';
-import type { Prospect } from './types';
+import type { MovePreview } from './types';
 
-const prospect = (more: Partial<Prospect>): Prospect => ({ answer: 'live', why: [], leaves: [], others: [], ...more });
+const preview = (more: Partial<MovePreview>): MovePreview => ({
+  answer: 'live',
+  why: [],
+  leaves: [],
+  others: [],
+  ...more,
+});
 
 test('an answer is what one wants to know first', () => {
-  expect(answer(prospect({}), undefined)).toBe('Yes, live');
+  expect(answer(preview({}), undefined)).toBe('Yes, live');
   const known = { move_took_ms: 18_700 } as Parameters<typeof answer>[1];
-  expect(answer(prospect({}), known)).toBe('Yes, live, in about 19 s');
-  expect(answer(prospect({ leaves: ['host1 is preferred.'] }), known)).toBe('Only if it is held there');
-  expect(answer(prospect({ answer: 'after-fencing', waits_for: 'host2' }), known)).toBe('Yes, once host2 is off');
+  expect(answer(preview({}), known)).toBe('Yes, live, in about 19 s');
+  expect(answer(preview({ leaves: ['host1 is preferred.'] }), known)).toBe('Only if it is held there');
+  expect(answer(preview({ answer: 'after-fencing', waits_for: 'host2' }), known)).toBe('Yes, once host2 is off');
   const line = { kind: 'moves-live' as const, subject: 'erp-ip', is_blocked: false };
   expect(others([line])).toBe('erp-ip moves, too');
   expect(others([])).toBe('nothing else moves');

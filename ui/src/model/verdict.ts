@@ -1,11 +1,11 @@
-/** The answer of a host to a machine that may come. */
+/** The texts that say whether a VM can move to a host. */
 import { lostHosts } from './board';
 import { duration, memory, names } from './format';
-import type { Line, Machine, NextFailure, Prospect, SharedPlace, View } from './types';
+import type { Line, Machine, NextFailure, MovePreview, SharedPlace, View } from './types';
 
 /** The answer in a few words. */
-export function answer(prospect: Prospect, machine: Machine | undefined): string {
-  switch (prospect.answer) {
+export function answer(preview: MovePreview, machine: Machine | undefined): string {
+  switch (preview.answer) {
     case 'here':
       return 'It runs here';
     case 'no':
@@ -13,12 +13,12 @@ export function answer(prospect: Prospect, machine: Machine | undefined): string
     case 'live': {
       const took = machine?.move_took_ms;
       const time = took == null ? '' : `, in about ${duration(Math.max(1, took / 1000))}`;
-      return prospect.leaves.length ? 'Only if it is held there' : `Yes, live${time}`;
+      return preview.leaves.length ? 'Only if it is held there' : `Yes, live${time}`;
     }
     case 'restart':
-      return prospect.leaves.length ? 'Only if it is held there' : 'Yes, but it is stopped meanwhile';
+      return preview.leaves.length ? 'Only if it is held there' : 'Yes, but it is stopped meanwhile';
     case 'after-fencing':
-      return `Yes, once ${prospect.waits_for ?? 'its host'} is off`;
+      return `Yes, once ${preview.waits_for ?? 'its host'} is off`;
     default:
       return 'Yes: it starts there';
   }
@@ -34,7 +34,7 @@ export function answerTogether({ here, fit, stay }: SharedPlace, isHeld: boolean
   return here.length ? `Yes, the other ${wanted === 1 ? 'one' : wanted}` : `Yes, all ${wanted}`;
 }
 
-/** How they get there: who is interrupted is named. */
+/** Describes how VMs move, and names those that are interrupted. */
 export function way(lines: readonly Line[], moved: readonly string[]): { text: string; isInterrupted: boolean } {
   const isStopped = ({ kind, subject }: Line) =>
     ['restarts', 'stops', 'nowhere'].includes(kind) && moved.includes(subject);
@@ -44,7 +44,7 @@ export function way(lines: readonly Line[], moved: readonly string[]): { text: s
   return { text: `${stopped.length === moved.length ? 'each is' : who} stopped meanwhile`, isInterrupted: true };
 }
 
-/** What happens to others, each in a few words. */
+/** Describes the effects on other resources, each in a few words. */
 export function others(lines: readonly Line[]): string {
   const verbs: Record<string, string> = {
     'moves-live': 'moves, too',
@@ -56,8 +56,10 @@ export function others(lines: readonly Line[]): string {
     changes: 'changes',
     'left-alone': 'is left alone',
   };
-  const told = lines.filter((line) => line.subject).map((line) => `${line.subject} ${verbs[line.kind] ?? line.kind}`);
-  return told.length ? names(told, 4) : 'nothing else moves';
+  const effects = lines
+    .filter((line) => line.subject)
+    .map((line) => `${line.subject} ${verbs[line.kind] ?? line.kind}`);
+  return effects.length ? names(effects, 4) : 'nothing else moves';
 }
 
 /** Why room on the other hosts is no promise of recovery; empty where it is one. The forecast assumes quorum and working fencing. */
@@ -69,7 +71,7 @@ export function doubtOf(view: View | null, lines: readonly Line[] = []): string 
   return isWeak ? 'There is room elsewhere, but see the warnings on the board.' : '';
 }
 
-/** What the loss of any one host would mean, compared with now. `stopped`: what the changes stop for good. */
+/** Compares the effects of losing any one host before and after the changes. `stopped`: the resources that they stop for good. */
 export function nextFailure(
   next: NextFailure,
   doubt = '',
@@ -102,7 +104,7 @@ export function nextFailure(
   return { text: doubt || 'Any one host may then fail, as now.', isWorse: false };
 }
 
-/** What the next failure would mean while all is well; of the first host alone where several would leave something down. */
+/** Describes the effect of the next failure in a healthy cluster. If several hosts would leave something down, only the first is named. */
 export function outlook(next: NextFailure): string {
   const first = next.now[0];
   if (!first) return 'Any one host may fail: all of them would start again elsewhere.';

@@ -34,7 +34,7 @@
   const remotes = $derived(remoteNodes(view));
   const { about } = $derived(view);
   const look: Look = $derived(desk.route.page === 'board' ? desk.route : { isList: false, filter: '', sort: null });
-  /** What the next failure would mean, while all is well. For many machines that takes too long. */
+  /** The effect of the next failure in a healthy cluster. It takes too long for many VMs. */
   let calm = $state('');
   const isCalm = $derived(
     !isLarge(view) && !about.waiting_for && view.problems.every((problem) => problem.urgency === 'leftover'),
@@ -55,10 +55,10 @@
     return () => (isCurrent = false);
   });
   let press: { name: string; x: number; y: number } | null = null;
-  /** Where the label of what is dragged is drawn. */
+  /** The position of the drag label. */
   let hand = $state('');
 
-  /** What the address says: typing in a filter asks for no other machines. */
+  /** The VMs that the URL names. Typing in a filter does not change them. */
   const asked = $derived(move?.join() ?? '');
   $effect(() => {
     const names = asked && asked.split(',');
@@ -71,7 +71,7 @@
     if (!move || look.isList) moving.back = toBoard(look);
   });
 
-  /** Looks at the same machines in another way, which leaves no trace in the browser's history. */
+  /** Changes the display options without adding an entry to the browser's history. */
   function change(next: Partial<Look>): void {
     history.replaceState(null, '', toBoard({ ...look, ...next }));
     desk.route = route(location.href);
@@ -229,7 +229,7 @@
       <li>
         <time datetime={new Date(event.wall_ms).toISOString()}>{clock(event.wall_ms, cluster.now)}</time>
         <span>
-          {cluster.told(event.text)}{event.version && event.cause ? ` (${event.cause})` : ''}{times > 1
+          {cluster.sentence(event.text)}{event.version && event.cause ? ` (${event.cause})` : ''}{times > 1
             ? `, ${times} times`
             : ''}
         </span>

@@ -23,7 +23,7 @@
 
   const interrupted = $derived(outcome ? found(outcome) : []);
 
-  /** Names the outcome: it is asked about once, however often the picture changes. */
+  /** Identifies the outcome, so that it is requested once, however often the view changes. */
   const seen = $derived(outcome?.seen);
   $effect(() => {
     next = null;

@@ -4,13 +4,13 @@
   import Choice from '../forms/Choice.svelte';
   import Input from '../forms/Input.svelte';
   import Row from '../forms/Row.svelte';
-  import Wished from '../forms/Wished.svelte';
+  import VmChange from '../forms/VmChange.svelte';
   import { memory } from '../model/format';
   import { toImport, toResource } from '../model/route';
-  import type { Wish } from '../model/types';
+  import type { VmRequest } from '../model/types';
   import Icon from '../parts/Icon.svelte';
 
-  /** Where a disk is: a pool's name, or one of these. No pool can be named so. */
+  /** The location of a disk is a pool's name or one of these. No pool can have such a name. */
   const [FOLDER, EXISTING] = ['/', '//'];
   const supplies = asked(() => true, api.supplies);
   const pools = $derived(supplies.value?.pools ?? []);
@@ -40,11 +40,11 @@
     bridges: null as string | null,
     isStopped: false,
   };
-  /** What was typed outlasts a reload and a look at another page. */
+  /** The input survives a reload and a visit to another page. */
   const form = $state({ ...BLANK, ...(JSON.parse(sessionStorage.getItem(KEPT) ?? '{}') as Partial<typeof BLANK>) });
   $effect(() => sessionStorage.setItem(KEPT, JSON.stringify(form)));
   const { disks } = $derived(form);
-  /** Those of the site file, or else those that all hosts have. */
+  /** The bridges of the site file, or else those that all hosts have. */
   const site = asked(() => (supplies.value?.bridges.length === 0 ? true : null), api.site);
   const offered = $derived.by(() => {
     const [first = [], ...others] =
@@ -64,7 +64,7 @@
     if (disks.some((disk) => placeOf(disk) === EXISTING && !disk.path.trim())) return 'Give the path of the disk.';
     return hasFolder && !form.folder.trim() && !supplies.value?.folder ? 'Name the shared folder for its disk.' : '';
   });
-  const wish = $derived.by((): Wish => {
+  const request = $derived.by((): VmRequest => {
     const given = (text: string) => text.trim() || null;
     const disk = (one: (typeof disks)[number]) =>
       placeOf(one) === EXISTING
@@ -164,8 +164,8 @@
       <Input label="Command line" bind:value={form.append} />
     </details>
   </div>
-  <Wished
-    wish={lack || supplies.isWaiting || site.isWaiting ? null : wish}
+  <VmChange
+    request={lack || supplies.isWaiting || site.isWaiting ? null : request}
     idle={lack}
     verb="Create it"
     done={() => sessionStorage.removeItem(KEPT)}

@@ -16,16 +16,16 @@
   let typed = $state('');
   let staysOff = $state(false);
   let isActing = $state(false);
-  let said = $state('');
+  let result = $state('');
   let error = $state('');
   let round = $state(0);
 
   const host = $derived(view.hosts[name] ?? view.remote_nodes?.find((node) => node.name === name));
   const location = $derived(view.hosts[name]?.location);
   const isGoneNow = $derived(['unclean', 'offline'].includes(host?.state ?? ''));
-  /** What is asked about does not change while somebody answers: the host may come back just then. */
+  /** The question stays fixed while the user answers, since the host may come back just then. */
   let isGone = $state(untrack(() => isGoneNow));
-  const hasTurned = $derived(isGone !== isGoneNow && !said && !isActing);
+  const hasTurned = $derived(isGone !== isGoneNow && !result && !isActing);
   const machines = $derived(found?.fate.map((one) => one.resource) ?? []);
   /** A host without quorum may be the one that is cut off, and all others be well. */
   const isQuorate = $derived(view.about.quorate);
@@ -48,10 +48,10 @@
       const answer = isGone
         ? await api.confirmOff(name, typed, how, found?.asks ?? null)
         : await api.fence(name, typed, staysOff, isDrill);
-      said = answer.text;
+      result = answer.text;
     } catch (failed) {
       error = failed instanceof Error ? failed.message : String(failed);
-      // What is asked for may have changed.
+      // The required confirmation may have changed.
       round += 1;
     } finally {
       isActing = false;
@@ -71,8 +71,8 @@
 
 {#if !host}
   <h1>There is no host {name}</h1>
-{:else if said}
-  <div class="answer-head" role="status"><h1>{cluster.told(said)}</h1></div>
+{:else if result}
+  <div class="answer-head" role="status"><h1>{cluster.sentence(result)}</h1></div>
   <p><a href="/">To the board</a></p>
 {:else}
   <div class="narrow">

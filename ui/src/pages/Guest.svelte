@@ -4,14 +4,14 @@
   import Choice from '../forms/Choice.svelte';
   import Input from '../forms/Input.svelte';
   import Row from '../forms/Row.svelte';
-  import Wished from '../forms/Wished.svelte';
+  import VmChange from '../forms/VmChange.svelte';
   import { memory } from '../model/format';
   import { toEdit, toResource } from '../model/route';
-  import type { Wish } from '../model/types';
+  import type { VmRequest } from '../model/types';
   import Fix from '../parts/Fix.svelte';
   import Waiting from '../parts/Waiting.svelte';
 
-  /** One change at a time of what a machine is made of. */
+  /** Changes the definition of a VM, one change at a time. */
   let { name: vm }: { name: string } = $props();
   const ACTS = {
     resize: 'Resize',
@@ -32,9 +32,9 @@
     (disk) => api.diskSize(vm, disk),
   );
 
-  const wish = $derived.by((): Wish | false => {
+  const request = $derived.by((): VmRequest | false => {
     const [size, most, cpus, name] = [form.memory, form.most, form.cpus, form.name].map((one) => one.trim() || null);
-    const all: Record<typeof act, Wish | false> = {
+    const all: Record<typeof act, VmRequest | false> = {
       resize: !!(size ?? most ?? cpus) &&
         /^\d*$/.test(cpus ?? '') && {
           change: 'resize',
@@ -107,8 +107,8 @@
       {/if}
     </div>
     {#key act}
-      <Wished
-        wish={wish || null}
+      <VmChange
+        request={request || null}
         idle="Nothing is changed yet."
         verb={act === 'delete' ? `Delete ${vm}` : 'Do it'}
         next={act === 'delete' ? '/' : toResource(act === 'clone' ? form.name.trim() : vm)}

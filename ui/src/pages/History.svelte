@@ -35,11 +35,11 @@
     !route.about || meant.has(event.resource ?? '') || event.about_host === route.about;
   const isBad = ({ first, chain }: Story) =>
     first.kind === 'host-lost' || [first, ...chain].some((one) => one.has_failed);
-  const told = $derived(stories(events).filter(({ first, chain }) => [first, ...chain].some(isMeant)));
+  const matching = $derived(stories(events).filter(({ first, chain }) => [first, ...chain].some(isMeant)));
   const chosen = $derived(
-    told.find(({ first }) => first.number === route.story) ??
-      told.find(isBad) ??
-      told.find(({ plans }) => plans.length),
+    matching.find(({ first }) => first.number === route.story) ??
+      matching.find(isBad) ??
+      matching.find(({ plans }) => plans.length),
   );
   const drawn = $derived(
     lanes(all, from, to).filter(
@@ -65,7 +65,7 @@
     ms ? new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16) : '';
 
   function headline({ kind, text, cause, version }: Happening): string {
-    if (kind !== 'change') return cluster.told(kind === 'plan' ? cause : text);
+    if (kind !== 'change') return cluster.sentence(kind === 'plan' ? cause : text);
     const objects = changes.value?.find((one) => one.version === version)?.objects ?? [];
     return `${cause.split(':')[0]}: ${names(touched(objects), 3) || text}`;
   }
@@ -109,7 +109,7 @@
         <h2>What led to what</h2>
         <span>the newest first</span>
       </div>
-      {#each told.slice(0, shown) as story (story.first.number)}
+      {#each matching.slice(0, shown) as story (story.first.number)}
         {const { first, chain } = $derived(story)}
         <div class="story">
           <Mark
@@ -134,7 +134,7 @@
                   <span>{((event.wall_ms - first.wall_ms) / 1000).toFixed(1)} s</span><span
                     class={[{ red: event.has_failed }]}
                   >
-                    {cluster.told(event.text)}
+                    {cluster.sentence(event.text)}
                   </span>
                 </li>
               {:else}<li><span></span><span>Nothing followed from it.</span></li>{/each}
@@ -145,7 +145,7 @@
           {/if}
         </div>
       {/each}
-      {#if told.length > shown}<button class="quiet" onclick={() => (shown += STORIES_SHOWN)}>
+      {#if matching.length > shown}<button class="quiet" onclick={() => (shown += STORIES_SHOWN)}>
           Show older ones
         </button>{/if}
       <details bind:open={isOpen}>
@@ -155,7 +155,7 @@
             <li>
               <time datetime={new Date(event.wall_ms).toISOString()}>{clock(event.wall_ms, cluster.now)}</time>
               <span>
-                {cluster.told(event.text)}
+                {cluster.sentence(event.text)}
                 {#if event.cause}<small>{cluster.timed(event.cause)}</small>{/if}
               </span>
             </li>

@@ -22,7 +22,7 @@
   const remote = $derived(remoteNodes(view).find((node) => node.name === name));
   const others = $derived(resourcesOn(view, name));
   const past = $derived(view.past.filter((event) => event.about_host === name));
-  /** What can be done here and now, but to come here. */
+  /** The actions that are allowed now, except links to this page. */
   const items = $derived(
     menu(view, 'host', name)
       .flat()
@@ -37,7 +37,7 @@
         ? 'in '
         : ''}{column.shown.word}
     </h1>
-    <p>{cluster.told(host.reason)}</p>
+    <p>{cluster.sentence(host.reason)}</p>
     <div class="actions">
       {#each items as item (item.label)}
         {#if item.proposal}

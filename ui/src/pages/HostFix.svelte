@@ -10,11 +10,11 @@
   let { fix, about }: { fix: string; about: string } = $props();
   let network = $state('');
   const job = new Job();
-  const mend = $derived.by(() => {
+  const request = $derived.by(() => {
     if (fix !== 'add-link') return about ? { fix, about } : { fix };
     return network.trim() ? { fix, about: network.trim() } : null;
   });
-  const plan = asked(() => mend, api.considerFix, 200);
+  const plan = asked(() => request, api.considerFix, 200);
 </script>
 
 <div class="answer-head">
@@ -41,7 +41,7 @@
     <button
       class="main"
       disabled={!plan.value || plan.isWaiting || job.isBusy || cluster.isCutOff}
-      onclick={() => mend && job.begin(() => api.applyFix(mend))}
+      onclick={() => request && job.begin(() => api.applyFix(request))}
     >
       Apply
     </button>

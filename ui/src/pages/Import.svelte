@@ -4,7 +4,7 @@
   import { api } from '../api';
   import { asked } from '../asked.svelte';
   import Row from '../forms/Row.svelte';
-  import Wished from '../forms/Wished.svelte';
+  import VmChange from '../forms/VmChange.svelte';
   import Coded from '../parts/Coded.svelte';
 
   let { given }: { given: string } = $props();
@@ -43,8 +43,8 @@
         ></textarea>{/snippet}
     </Row>
   </div>
-  <Wished
-    wish={chosen.length || definition.trim()
+  <VmChange
+    request={chosen.length || definition.trim()
       ? { change: 'import', names: chosen, definition: definition.trim() || null }
       : null}
     idle="Tick a guest, or paste a definition."

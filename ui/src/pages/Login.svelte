@@ -12,7 +12,7 @@
 
   api
     .about()
-    .then((told) => (about = told))
+    .then((answer) => (about = answer))
     .catch(() => undefined);
 
   $effect(() => {

@@ -14,7 +14,7 @@
   import type { Explained, Standing, View, Would } from '../model/types';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
-  import Said from '../parts/Said.svelte';
+  import ConstraintText from '../parts/ConstraintText.svelte';
   import Past from '../parts/Past.svelte';
 
   let { view, name }: { view: View; name: string } = $props();
@@ -30,10 +30,10 @@
   );
   const places = $derived((machine ?? resource)?.hosts ?? []);
   const unclean = $derived(Object.keys(view.hosts).filter((host) => view.hosts[host]?.state === 'unclean'));
-  /** What is in a group moves with it, and a clone runs in several places. */
+  /** A member moves with its group, and a clone runs on several hosts. */
   const canMove = $derived(!isBound(view, name));
   const isUnknown = $derived(machine?.state === 'unknown');
-  /** It is on no host, nothing of it has failed, and the cluster is at work. */
+  /** The resource is on no host and has not failed, and the cluster is still working. */
   const isComing = $derived(
     machine?.state === 'starting' ||
       (machine?.condition === 'wrong' &&
@@ -41,7 +41,7 @@
         !machine.next_host &&
         view.problems.some((one) => one.kind === 'waits' && one.resource === name)),
   );
-  /** Only a machine whose definition the cluster keeps has one. */
+  /** Only a VM whose definition the cluster keeps has one. */
   const definition = asked(
     () => (machine ? view.about.version : null),
     () => api.definition(name),
@@ -56,7 +56,7 @@
   const names = $derived(namesInEvents(view, name));
   const past = $derived(view.past.filter((event) => names.has(event.resource ?? '')));
   const hasConsole = $derived(desk.route.page === 'resource' && desk.route.hasConsole);
-  /** What may change the answer. */
+  /** The values that may change the answer. */
   const cause = $derived(
     JSON.stringify([view.about.version, places, shown, Object.values(view.hosts).map((one) => one.state)]),
   );
@@ -83,10 +83,10 @@
   });
 
   function reason(host: Standing): string {
-    if (host.unavailable) return `${cluster.told(host.unavailable)}.`;
+    if (host.unavailable) return `${cluster.sentence(host.unavailable)}.`;
     const step = deciding(host);
     return step
-      ? `${cluster.told(step.reason)}${/^[^#]/.test(step.source) && !step.reason.includes(step.source) ? ` (${step.source})` : ''}`
+      ? `${cluster.sentence(step.reason)}${/^[^#]/.test(step.source) && !step.reason.includes(step.source) ? ` (${step.source})` : ''}`
       : 'Nothing speaks for it or against it.';
   }
 
@@ -112,7 +112,7 @@
       {#if places.length}It may still run on {places.join(', ')}.{/if}
       It starts on {machine.next_host} once Hafen knows that
       {#each unclean as host, at (host)}{at ? ' and ' : ''}<a href={toFence(host)}>{host} is off</a>{/each}.
-    {:else if machine?.reason}{cluster.told(machine.reason)}
+    {:else if machine?.reason}{cluster.sentence(machine.reason)}
     {:else if machine?.since_ms}up for {age(machine.since_ms, cluster.now)}{/if}
   </p>
   {#if machine ?? resource}
@@ -188,7 +188,7 @@
         <ul class="rows would">
           {#each explained.would as would, at (at)}
             <li>
-              <span>{cluster.told(would.outcome)} if {would.condition}. {would.side_effects}</span>
+              <span>{cluster.sentence(would.outcome)} if {would.condition}. {would.side_effects}</span>
               {#if would.proposals.length}
                 <button onclick={() => desk.propose(...would.proposals)}>{label(would)}</button>
               {/if}
@@ -205,7 +205,7 @@
       <ul class="rows would">
         {#each explained?.rules ?? [] as rule (rule.id)}
           <li>
-            <Said words={parse(rule.text)} />
+            <ConstraintText words={parse(rule.text)} />
             <button onclick={() => desk.propose({ change: 'remove', id: rule.id })} aria-label="Remove {rule.id}">
               Remove
             </button>

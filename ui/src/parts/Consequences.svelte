@@ -7,10 +7,10 @@
   import Coded from './Coded.svelte';
   import Mark from './Mark.svelte';
 
-  /** What a change leads to. `next` is null while the next failure is being worked out. */
+  /** The preview of a change. `next` is null while the next failure is being computed. */
   let { outcome, next }: { outcome: Outcome | null; next?: NextFailure | null | undefined } = $props();
 
-  /** Always in this order; "nothing" is said for what one fears. */
+  /** The order is fixed. Harmful kinds are listed even if they are empty. */
   const KINDS: readonly [Line['kind'], string, Kind][] = [
     ['fenced', 'Is fenced', 'bad'],
     ['nowhere', 'Would not run', 'bad'],

@@ -4,7 +4,7 @@
   import { clock, duration } from '../model/format';
 
   const host = $derived(cluster.view?.about.host ?? 'This host');
-  /** Those that were there when this one was heard last. */
+  /** The hosts that were present when this one last answered. */
   const others = $derived(
     desk.others.filter((other) => other.host !== host && cluster.view?.hosts[other.host]?.state !== 'unclean'),
   );

@@ -51,7 +51,7 @@
   }
 
   const point = (event: Event) =>
-    (pointed = (event.target as Element).closest<HTMLElement>('[data-told]')?.dataset['told'] ?? '');
+    (pointed = (event.target as Element).closest<HTMLElement>('[data-label]')?.dataset['label'] ?? '');
 </script>
 
 {#snippet cells(rows: Row[])}
@@ -63,7 +63,7 @@
         data-name={row.name}
         data-kind="machine"
         draggable="false"
-        data-told="{row.name} on {place}{row.shown.word && `: ${row.shown.word}`}"
+        data-label="{row.name} on {place}{row.shown.word && `: ${row.shown.word}`}"
         aria-label="{row.name}: {row.shown.word || 'runs'}"
         class={[kind(row), { found: hits.has(row.name), chosen: selection.names.has(row.name) }]}
       >

@@ -5,7 +5,7 @@
   import type { Evidence } from '../model/types';
   import Icon from './Icon.svelte';
 
-  /** What the cluster knows of a host: its links, its fence devices, and how it was fenced before. */
+  /** The cluster's knowledge of a host: its links, its fence devices and its earlier fencings. */
   let {
     name,
     round = 0,
@@ -14,7 +14,7 @@
   let devices = $state<{ device: string; by: string; succeeded: boolean; answer: string }[]>([]);
   let isAsking = $state(false);
   let error = $state('');
-  /** What may change the answer: the host's state, and what runs there. */
+  /** The values that may change the answer: the host's state and its resources. */
   const cause = $derived.by(() => {
     const there = Object.entries(cluster.view?.machines ?? {}).filter(([, machine]) => machine.hosts.includes(name));
     const asks = cluster.view?.problems.filter((problem) => problem.asks_about === name).map((problem) => problem.kind);
@@ -32,7 +32,7 @@
     let isCurrent = true;
     api
       .evidence(name)
-      .then((told) => isCurrent && (found = told))
+      .then((reply) => isCurrent && (found = reply))
       .catch((failed: Error) => isCurrent && (error = failed.message));
     return () => (isCurrent = false);
   });
@@ -43,7 +43,7 @@
     return known[answer] ?? (answer || (succeeded ? 'answers' : 'does not answer'));
   }
 
-  /** The same attempt again and again is told once, with what the devices said where that is more. */
+  /** Merges repeated attempts, and adds the devices' replies where they say more. */
   const fencings = $derived(
     (found?.fencings ?? []).filter((one, at, all) => all.findIndex((other) => other.text === one.text) === at),
   );

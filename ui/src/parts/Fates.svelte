@@ -3,7 +3,7 @@
   import type { Fate } from '../model/types';
   import Mark from './Mark.svelte';
 
-  /** What becomes of the resources of a lost host. */
+  /** The fate of the resources of a lost host. */
   let { fates }: { fates: readonly Fate[] } = $props();
 </script>
 

@@ -1,7 +1,7 @@
 <script lang="ts">
   import type { Look } from '../model/route';
 
-  /** What is typed is kept in the page's address. */
+  /** The filter's text is kept in the URL. */
   let { value, change }: { value: string; change: (next: Partial<Look>) => void } = $props();
 </script>
 

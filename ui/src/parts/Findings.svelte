@@ -17,7 +17,7 @@
     <li>
       <Mark mark={MARKS[level] ?? 'unknown'} label={level} />
       <div>
-        <b><Coded text={cluster.told(what)} /></b>{#if fix}<p><Coded text={fix} /></p>{/if}
+        <b><Coded text={cluster.sentence(what)} /></b>{#if fix}<p><Coded text={fix} /></p>{/if}
       </div>
       {#if hasButtons}<Fix {remedy} />{/if}
     </li>

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { moving } from '../moving.svelte';
 
-  /** How long something is held where it would not stay by itself. */
+  /** Chooses how long a constraint keeps a resource on a host where it would not stay. */
   const HOLDS = [
     ['2h', 'for 2 hours'],
     ['8h', 'for 8 hours'],

@@ -20,7 +20,7 @@
   const total = $derived(Math.max(column.totalMib, column.givenMib));
   const comingMib = $derived(coming.reduce((sum, one) => sum + one.mib, 0));
   const rest = $derived(Math.max(0, total - column.givenMib - comingMib));
-  /** What the machine in hand would take, or that it does not fit. */
+  /** The memory that the VM being moved would take, or that it does not fit. */
   const wanted = $derived(moving.name && found && !found.place.runs_here ? Math.min(moving.mib(column.name), rest) : 0);
   const others = $derived(cluster.view && besides(cluster.view, column.name));
   let lit = $state('');

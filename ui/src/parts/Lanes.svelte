@@ -4,10 +4,10 @@
   import { toHost, toResource } from '../model/route';
   import { scale, type Lane } from '../model/timeline';
 
-  /** What ran where, from left to right. `changes` are the times at which somebody changed the configuration. */
+  /** The placement of resources over time. `changes` are the times of configuration changes. */
   let { lanes, changes, to }: { lanes: Lane[]; changes: number[]; to: number } = $props();
   const SHOWN = 40;
-  /** So far apart are the times above, in percent. */
+  /** Distance between the time labels, in percent. */
   const TICKS_APART = 22;
   const shown = $derived(lanes.slice(0, SHOWN));
   const times = $derived(

@@ -14,7 +14,7 @@
   import Mark from './Mark.svelte';
   import More from './More.svelte';
 
-  /** All machines as a table, for acts on many of them. Only the rows that can be seen are drawn. */
+  /** All VMs as a table, for bulk actions. Only the visible rows are drawn. */
   let { view, look, change }: { view: View; look: Look; change: (next: Partial<Look>) => void } = $props();
   const HEADS: readonly [Sort, string][] = [
     ['name', 'Name'],
@@ -58,7 +58,7 @@
     see();
   });
 
-  /** Whoever sorts wants to see what comes first. */
+  /** Scroll to the top after sorting. */
   function sortBy(column: Sort): void {
     change({ sort: turned(by, column) });
     if (above > 0) scrollBy(0, body.getBoundingClientRect().top - rowPx);

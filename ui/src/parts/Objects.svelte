@@ -3,7 +3,7 @@
   import { names } from '../model/format';
   import { agentOf, CONSTRAINTS, idOf, isDevice, kindOf, named, pairsOf, type Word } from '../model/language';
   import { toEdit } from '../model/route';
-  import Said from './Said.svelte';
+  import ConstraintText from './ConstraintText.svelte';
 
   /** Objects of the configuration, to edit or delete. */
   let { objects, none }: { objects: Word[][]; none: string } = $props();
@@ -36,7 +36,7 @@
   {#each found.slice(0, SHOWN) as words, at (at)}
     {const id = $derived(idOf(words))}
     <li>
-      {#if CONSTRAINTS.includes(kindOf(words))}<Said {words} />
+      {#if CONSTRAINTS.includes(kindOf(words))}<ConstraintText {words} />
       {:else}<div><b>{id}</b> <span class="soft">{about(words)}</span></div>{/if}
       <a class="button" href={toEdit(id)} aria-label="Edit {id}">Edit</a>
       <button

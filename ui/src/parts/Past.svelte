@@ -4,7 +4,7 @@
   import { toHistory } from '../model/route';
   import type { Past } from '../model/types';
 
-  /** What happened to a host or a resource, the newest first. */
+  /** The events of a host or a resource, the newest first. */
   let { events, about }: { events: Past[]; about: string } = $props();
   const SHOWN = 12;
 </script>
@@ -17,7 +17,7 @@
   <ul class="rows log">
     {#each events.slice(0, SHOWN) as event (event.number)}
       <li>
-        <time>{clock(event.wall_ms, cluster.now)}</time><span>{cluster.told(event.text)}</span>
+        <time>{clock(event.wall_ms, cluster.now)}</time><span>{cluster.sentence(event.text)}</span>
       </li>
     {:else}
       <li><span></span><span>Nothing of late.</span></li>

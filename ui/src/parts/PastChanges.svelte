@@ -12,7 +12,7 @@
   let { changes }: { changes: Asked<Change[]> } = $props();
   let opened = $state<string | null>(null);
 
-  /** What the cluster does by itself is not undone. */
+  /** The cluster's own changes cannot be undone. */
   const isUndoable = (change: Change) => change.origin.includes(': ') && !change.undone_by;
 </script>
 

@@ -6,7 +6,7 @@
   import type { View } from '../model/types';
   import { selection } from '../selection.svelte';
 
-  /** What can be done with all that are selected. Each machine gets a change of its own. */
+  /** The actions for the selected VMs. Each VM gets its own change. */
   let { view }: { view: View } = $props();
   const ACTS: readonly [Act, string, string][] = [
     ['start', 'Start', 'all of them are meant to run'],

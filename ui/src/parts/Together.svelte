@@ -6,7 +6,7 @@
   import Hold from './Hold.svelte';
   import Mark from './Mark.svelte';
 
-  /** The answer of a host to several machines at once: who fits beside the others, and who does not. */
+  /** Shows which of several VMs fit on a host together. */
   let {
     column,
     found,

@@ -8,7 +8,7 @@
 
   const { proposals } = $derived(desk.draft);
   const count = $derived(proposals.length);
-  /** One change whose outcome was seen, and that interrupts nothing, needs no page of its own. */
+  /** A single change that was previewed and interrupts nothing needs no page of its own. */
   const isSafe = $derived(count === 1 && desk.outcome && isSafeOutcome(desk.outcome));
 
   function onKey(event: KeyboardEvent): void {

@@ -15,7 +15,7 @@
     take,
   }: { column: Column; found: Answer | undefined; machine: Machine | undefined; take: (host: string) => void } =
     $props();
-  const prospect = $derived(found?.prospect);
+  const preview = $derived(found?.preview);
   const next = $derived(found?.next ? nextFailure(found.next, doubtOf(cluster.view)) : null);
 </script>
 
@@ -29,25 +29,25 @@
   {:else if found.place.obstacles.length}
     <p class="answer"><Mark mark="no" /><b>No</b></p>
     {#each found.place.obstacles as obstacle, at (at)}<p>{obstacle}</p>{/each}
-  {:else if !prospect}
+  {:else if !preview}
     <p class="answer"><Mark mark="yes" /><b>Yes</b></p>
     <p class="soft">{found.error ?? 'What follows is being worked out …'}</p>
-  {:else if prospect.answer === 'no'}
+  {:else if preview.answer === 'no'}
     <p class="answer"><Mark mark="no" /><b>No</b></p>
-    {#each prospect.why as why, at (at)}<p>{why}</p>{/each}
+    {#each preview.why as why, at (at)}<p>{why}</p>{/each}
   {:else}
-    <p class="answer"><Mark mark="yes" /><b>{answer(prospect, machine)}</b></p>
+    <p class="answer"><Mark mark="yes" /><b>{answer(preview, machine)}</b></p>
     <dl>
-      {#if prospect.leaves.length}
+      {#if preview.leaves.length}
         <dt>Otherwise</dt>
-        <dd>it would go back: {prospect.leaves.join(' ')}</dd>
+        <dd>it would go back: {preview.leaves.join(' ')}</dd>
         <dt>Hold it</dt>
         <dd>
           <Hold />
         </dd>
       {/if}
       <dt>With it</dt>
-      <dd>{others(prospect.others)}</dd>
+      <dd>{others(preview.others)}</dd>
       {#if column.freeMib !== null}
         <dt>Free then</dt>
         <dd>{freeThen(column.name, column.freeMib, machine?.memory_mib ?? 0)}</dd>
@@ -56,7 +56,7 @@
         <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'is being worked out …'}</dd>{/if}
     </dl>
   {/if}
-  {#if found && !found.place.runs_here && !found.place.obstacles.length && prospect?.answer !== 'no'}
+  {#if found && !found.place.runs_here && !found.place.obstacles.length && preview?.answer !== 'no'}
     {#if moving.isDragged}
       <p><b>Drop {found.shared ? 'them' : 'it'} on {column.name}.</b></p>
     {:else}

@@ -16,7 +16,7 @@
   const SHOWN = 5;
   let isOpen = $state(false);
   const shown = $derived(isOpen ? problems : problems.slice(0, SHOWN));
-  /** One button alone is dark: that of the first thing that waits for a human. */
+  /** Only one button is dark: that of the first problem that waits for an operator. */
   const first = $derived(problems.findIndex((problem) => problem.urgency === 'human'));
 
   const LABELS: Partial<Record<Proposal['change'], string>> = {
@@ -52,9 +52,9 @@
       <li>
         <Mark mark={mark(problem)} label={problem.urgency} />
         <div>
-          <b>{cluster.told(cause)}</b>
+          <b>{cluster.sentence(cause)}</b>
           <p>
-            <Coded text={rest.map((text) => cluster.told(text)).join(' ')} />
+            <Coded text={rest.map((text) => cluster.sentence(text)).join(' ')} />
           </p>
           {#if problem.details.length}
             <details>

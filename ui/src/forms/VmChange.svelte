@@ -4,35 +4,39 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { Job } from '../job.svelte';
-  import type { Fix, Wish } from '../model/types';
+  import type { Fix, VmRequest } from '../model/types';
   import Coded from '../parts/Coded.svelte';
   import Consequences from '../parts/Consequences.svelte';
   import Waiting from '../parts/Waiting.svelte';
 
-  /** What a change of machines leads to, and the button that makes it. `wish` is null while the form is incomplete. `next` is the page that follows. */
+  /** The preview of a change to VMs, with its button. `request` is null while the form is incomplete. `next` is the page that follows. */
   let {
-    wish,
+    request,
     verb,
     next,
     idle,
     done,
-  }: { wish: Wish | null; verb: string; next: string; idle: string; done?: () => void } = $props();
+  }: { request: VmRequest | null; verb: string; next: string; idle: string; done?: () => void } = $props();
   let restrict = $state(false);
   let typed = $state('');
   let round = $state(0);
   const job = new Job();
   /** While it is carried out, the hosts would answer that it exists already. */
-  const found = asked(() => (wish && !job.isBusy ? { wish, restrict, round } : null), api.considerGuest, 500);
+  const found = asked(
+    () => (request && !job.isBusy ? { wish: request, restrict, round } : null),
+    api.considerGuest,
+    500,
+  );
   const remedy = $derived(found.refusal?.form?.remedy as Fix | undefined);
-  const doomed = $derived(wish?.change === 'delete' ? wish.vm : '');
+  const toDelete = $derived(request?.change === 'delete' ? request.vm : '');
   const isReady = $derived(
-    !!found.value?.steps.length && !found.isWaiting && !job.isBusy && typed === (doomed || typed),
+    !!found.value?.steps.length && !found.isWaiting && !job.isBusy && typed === (toDelete || typed),
   );
 
   async function apply(): Promise<void> {
-    if (!wish || !found.value) return;
-    const wished = { wish, restrict, seen: found.value.seen, typed };
-    await job.begin(() => api.applyGuest(wished));
+    if (!request || !found.value) return;
+    const body = { wish: request, restrict, seen: found.value.seen, typed };
+    await job.begin(() => api.applyGuest(body));
     round += 1;
   }
 
@@ -58,13 +62,13 @@
         outcome={found.value.outcome}
         next={found.value.next_failure ?? undefined}
       />{/if}
-  {:else if !wish}<p class="soft">{idle}</p>{/if}
+  {:else if !request}<p class="soft">{idle}</p>{/if}
   {#if restrict || found.value?.offers_restrict || remedy?.do === 'restrict'}
     <label class="tick">
       <input type="checkbox" bind:checked={restrict} /> Keep it off the hosts that lack something
     </label>
   {/if}
-  {#if doomed}<label class="typed">
+  {#if toDelete}<label class="typed">
       Type its name <input bind:value={typed} autocomplete="off" autocapitalize="none" />
     </label>{/if}
   <div role="status">

@@ -1,12 +1,12 @@
-/** The picture of the cluster, brought up to date by what differs. */
+/** Applies the server's updates to the view of the cluster. */
 import type { Machine, View } from './types';
 
 const BY_NAME = ['hosts', 'machines', 'resources'] as const;
 
-/** What the server says has changed: whole parts, and entries by name; `null` for what is gone. */
+/** An update from the server: whole parts, and entries by name. `null` removes an entry. */
 export type Difference = { [Part in keyof View]?: View[Part] | Record<string, unknown> };
 
-/** Changes only what differs, so that a page draws only that anew. */
+/** Changes only the values that differ, so that a page redraws only those. */
 export function bringUpToDate(view: View, difference: Difference): void {
   const target = view as unknown as Record<string, unknown>;
   for (const [part, value] of Object.entries(difference)) {
