@@ -81,7 +81,7 @@ pub fn fencings_after_maintenance(
 ) -> Vec<String> {
     let is_ended = before.property_boolean("maintenance-mode") && !after.property_boolean("maintenance-mode");
     let consequences = is_ended.then(preview).flatten().into_iter().flat_map(|preview| preview.consequences);
-    let fenced = consequences.filter(|one| one.verb.starts_with("Fence"));
+    let fenced = consequences.filter(|one| one.is_fencing());
     fenced.map(|one| format!("the end of maintenance mode would fence {}", one.subject)).collect()
 }
 
@@ -121,7 +121,7 @@ mod tests {
 
     fn stop(subject: &str) -> Consequence {
         Consequence {
-            verb: "Stop".into(),
+            effect: hafen_scheduler::Effect::Resource(hafen_scheduler::Verb::Stop),
             subject: subject.into(),
             from: Some("host3".into()),
             to: None,

@@ -3,9 +3,9 @@
 //! when the constraint expires.
 
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::date::parse;
 use hafen_scheduler::playing::carried_out;
 use hafen_scheduler::{Consequence, Leftover, LeftoverKind, Preview, Whereabouts, preview};
+use hafen_scheduler::{Effect, Verb, date::parse};
 use hafen_vm_config::format_until;
 
 use crate::cluster::now;
@@ -140,7 +140,7 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
             Some(start) if start.is_blocked => one.reason = start.reason,
             Some(start) => {
                 one.to = start.to;
-                one.verb = if one.to == one.from { "Restart" } else { "Move" }.to_owned();
+                one.effect = Effect::Resource(if one.to == one.from { Verb::Restart } else { Verb::Move });
                 one.reason = None;
             }
             None => {}
@@ -159,10 +159,10 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
 
 /// Returns the index of the start that follows a stop, preferring one on the same host.
 fn again(stop: &Consequence, starts: &[Consequence]) -> Option<usize> {
-    let is_its = |start: &&Consequence| start.verb == "Start" && start.subject == stop.subject;
+    let is_its = |start: &&Consequence| start.is(Verb::Start) && start.subject == stop.subject;
     let found = starts.iter().position(|start| is_its(&start) && start.to == stop.from);
     let found = found.or_else(|| starts.iter().position(|start| is_its(&start)));
-    found.filter(|_| stop.verb == "Stop")
+    found.filter(|_| stop.is(Verb::Stop))
 }
 
 #[cfg(test)]

@@ -212,9 +212,9 @@ mod tests {
 
     use super::*;
 
-    fn consequence(verb: &str, subject: &str) -> Consequence {
+    fn stop(subject: &str) -> Consequence {
         Consequence {
-            verb: verb.into(),
+            effect: hafen_scheduler::Effect::Resource(hafen_scheduler::Verb::Stop),
             subject: subject.into(),
             from: Some("host3".into()),
             to: None,
@@ -248,7 +248,7 @@ mod tests {
             reasons: Vec::new(),
         };
         let preview = Preview {
-            consequences: vec![consequence("Stop", "d1")],
+            consequences: vec![stop("d1")],
             idle: vec![idle("d1"), idle("d2"), idle("ip1")],
             is_last_host: true,
             ..Preview::default()

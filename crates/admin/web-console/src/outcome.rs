@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::old_names;
 use hafen_cib::views::ResourceKind;
 use hafen_operations::{Considered, Proposal};
-use hafen_scheduler::{Consequence, Hindrance, Idle};
+use hafen_scheduler::{Consequence, Effect, Hindrance, Idle, Verb};
 use hafen_validation::editors;
 use hafen_vm_definition::Guest;
 use ring::digest::{SHA256, digest};
@@ -118,7 +118,7 @@ impl Outcome {
         lines.extend(warnings.into_iter().map(|text| said(Kind::Warning, "", text)));
         lines.sort_by_key(|line| line.kind);
         let counts = |one: &&Consequence| {
-            one.interrupts && !is_host(one) && !belongs_to_standby(considered, proposals, one)
+            one.interrupts && !one.is_fencing() && !belongs_to_standby(considered, proposals, one)
         };
         let stopped = preview.consequences.iter().filter(counts).count();
         let seen = fingerprint(&(&lines, &errors));
@@ -203,24 +203,20 @@ fn belongs_to_standby(considered: &Considered, proposals: &[Proposal], one: &Con
     let is_instance = std::iter::successors(resource, |found| found.parent())
         .any(|found| found.kind() == ResourceKind::Clone);
     let leaves = |proposal: &Proposal| matches!(proposal, Proposal::Standby { host } if one.from.as_ref() == Some(host));
-    (is_device || is_instance && one.verb == "Stop") && proposals.iter().any(leaves)
-}
-
-fn is_host(one: &Consequence) -> bool {
-    one.verb.starts_with("Fence")
+    (is_device || is_instance && one.is(Verb::Stop)) && proposals.iter().any(leaves)
 }
 
 fn line(one: &Consequence) -> Line {
-    let kind = match one.verb.as_str() {
-        _ if is_host(one) => Kind::Fenced,
-        "Stop" => Kind::Stops,
-        "Restart" | "Recover" | "Move" => Kind::Restarts,
-        "Migrate" => Kind::MovesLive,
-        "Start" => Kind::Starts,
+    let kind = match one.effect {
+        Effect::Fence(_) => Kind::Fenced,
+        Effect::Resource(Verb::Stop) => Kind::Stops,
+        Effect::Resource(Verb::Restart | Verb::Recover | Verb::Move) => Kind::Restarts,
+        Effect::Resource(Verb::Migrate) => Kind::MovesLive,
+        Effect::Resource(Verb::Start) => Kind::Starts,
         _ if one.interrupts => Kind::Restarts,
         _ => Kind::Changes,
     };
-    let verb = (kind == Kind::Changes).then(|| one.verb.to_lowercase());
+    let verb = (kind == Kind::Changes).then(|| one.effect.to_string().to_lowercase());
     let reason = match (verb, one.specific_reason().map(str::to_owned)) {
         (Some(verb), Some(reason)) => Some(format!("{verb}: {reason}")),
         (verb, reason) => verb.or(reason),
@@ -241,9 +237,9 @@ mod tests {
 
     use super::*;
 
-    fn consequence(verb: &str, subject: &str, interrupts: bool) -> Consequence {
+    fn consequence(effect: Effect, subject: &str, interrupts: bool) -> Consequence {
         Consequence {
-            verb: verb.into(),
+            effect,
             subject: subject.into(),
             from: Some("host1".into()),
             to: Some("host2".into()),
@@ -262,7 +258,7 @@ mod tests {
         };
         let reasons = vec![hindrance("host1", "the host is in standby"), hindrance("host2", "too small")];
         let idle = vec![Idle { resource: "vm1".into(), from: vec!["host1".into()], reasons }];
-        let stop = Consequence { to: None, ..consequence("Stop", "vm1", true) };
+        let stop = Consequence { to: None, ..consequence(Effect::Resource(Verb::Stop), "vm1", true) };
         let preview = Preview { consequences: vec![stop], idle, ..Preview::default() };
         let outcome = Outcome::of(&Considered { preview, ..Considered::default() }, &[]);
         let told: Vec<_> = outcome.lines.iter().map(|line| (line.kind, line.reason.as_deref())).collect();
@@ -273,10 +269,10 @@ mod tests {
     #[test]
     fn what_interrupts_comes_first_and_is_counted() {
         let consequences = vec![
-            consequence("Start", "vm3", false),
-            consequence("Migrate", "vm2", false),
-            consequence("Move", "vm1", true),
-            consequence("Fence (reboot)", "host3", true),
+            consequence(Effect::Resource(Verb::Start), "vm3", false),
+            consequence(Effect::Resource(Verb::Migrate), "vm2", false),
+            consequence(Effect::Resource(Verb::Move), "vm1", true),
+            consequence(Effect::Fence("Fence (reboot)".into()), "host3", true),
         ];
         let preview = Preview { consequences, ..Preview::default() };
         let considered = Considered { preview, ..Considered::default() };

@@ -7,6 +7,7 @@ use hafen_cib::Cib;
 use crate::capacity::{Amounts, CPU, HostLoad, MEMORY, Planned, add};
 use crate::playing::carried_out;
 use crate::settle::PLANS_MAXIMUM;
+use crate::transition::Verb;
 
 /// Limit of moves in one proposal.
 pub const MOVES_MAXIMUM: usize = 20;
@@ -107,7 +108,7 @@ fn moved(cib: &Cib, now: u64, shift: &Shift) -> Option<Cib> {
         });
         all
     };
-    if !matches!(&effects(&with)[..], [only] if only.verb == "Migrate" && only.subject == shift.resource) {
+    if !matches!(&effects(&with)[..], [only] if only.is(Verb::Migrate) && only.subject == shift.resource) {
         return None;
     }
     let mut after = carried_out(&with, now, PLANS_MAXIMUM);

@@ -15,6 +15,7 @@ use crate::model::{Cluster, NodeIndex, Placement, Role};
 use crate::playing::carried_out;
 use crate::run::{self, Options};
 use crate::settle::PLANS_MAXIMUM;
+use crate::transition::Verb;
 
 /// The utilization attribute for memory, in MiB. Pacemaker's agents use the same names.
 pub const MEMORY: &str = "hv_memory";
@@ -113,7 +114,7 @@ impl<'c> Planned<'c> {
         hosts.retain(|node, _| !cluster.node(*node).remote || cluster.node(*node).available());
         // A bundle node can run only its bundle's primitive.
         hosts.retain(|node, _| !cluster.node(*node).bundled);
-        let down = cluster.consequences().into_iter().filter(|one| one.is_blocked || one.verb == "Stop");
+        let down = cluster.consequences().into_iter().filter(|one| one.is_blocked || one.is(Verb::Stop));
         let down: BTreeSet<String> = down.map(|one| one.subject).collect();
         let mut stranded = BTreeMap::new();
         for resource in cluster.resource_ids() {

@@ -59,7 +59,7 @@ pub use plan::{
     Action, ActionKind, Attributes, FenceAction, GraphParameters, NodeRef, Plan, ResourceRef, TransitionKey,
     transition_magic,
 };
-pub use preview::{Consequence, Idle, Preview, preview};
+pub use preview::{Consequence, Effect, Idle, Preview, preview};
 pub use protection::{
     Extent, GUESTS_DIFFER, Gap, LEFT_ALONE, SHUTDOWN_ALL, SHUTDOWN_STOP_LIMIT, SITE_TROUBLES, protection,
 };
@@ -68,4 +68,5 @@ pub use run::{Options, Report, left_alone, report, schedule, unmanaged_on};
 pub use score_rows::ScoreRow;
 pub use second_starts::{SecondStarts, second_starts};
 pub use settle::{Moving, Settling, settle};
+pub use transition::Verb;
 pub use whereabouts::{Whereabouts, whereabouts, whereabouts_with};

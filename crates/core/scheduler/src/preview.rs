@@ -31,12 +31,27 @@ pub struct Preview {
 /// The reason of a stop that has no other, as `crm_simulate` prints it.
 pub(crate) const DEFAULT_STOP_REASON: &str = "node availability";
 
+/// The kind of a consequence. It is displayed as in `crm_simulate`'s transition summary.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Resource(Verb),
+    /// Contains the description, such as `Fence (reboot)`.
+    Fence(String),
+}
+
+impl fmt::Display for Effect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Effect::Resource(verb) => f.write_str(verb.word()),
+            Effect::Fence(description) => f.write_str(description),
+        }
+    }
+}
+
 /// A planned action on a host or a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consequence {
-    /// The verb, as in `crm_simulate`'s transition summary: `Start`, `Stop`, `Restart`, `Recover`, `Move`, `Migrate`, `Promote`,
-    /// `Demote`, `Re-promote`, `Reload`, `Fence (reboot)`, `Fence (off)`.
-    pub verb: String,
+    pub effect: Effect,
     /// The resource's or the host's name.
     pub subject: String,
     /// The resource's current host.
@@ -84,6 +99,16 @@ impl Preview {
 }
 
 impl Consequence {
+    #[must_use]
+    pub fn is(&self, verb: Verb) -> bool {
+        self.effect == Effect::Resource(verb)
+    }
+
+    #[must_use]
+    pub fn is_fencing(&self) -> bool {
+        matches!(self.effect, Effect::Fence(_))
+    }
+
     /// Returns the reason, unless it is the one that every stop gets, even a requested one.
     #[must_use]
     pub fn specific_reason(&self) -> Option<&str> {
@@ -93,7 +118,7 @@ impl Consequence {
 
 impl fmt::Display for Consequence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.verb, self.subject)?;
+        write!(f, "{} {}", self.effect, self.subject)?;
         match (&self.from, &self.to) {
             (Some(from), Some(to)) if from == to => write!(f, " on {from}")?,
             (Some(from), Some(to)) => write!(f, " from {from} to {to}")?,
@@ -171,7 +196,7 @@ impl Cluster<'_> {
     pub(crate) fn consequences(&self) -> Vec<Consequence> {
         let name = |node| self.node(node).uname.clone();
         let fencings = self.node_changes().into_iter().map(|change| Consequence {
-            verb: change.task,
+            effect: Effect::Fence(change.task),
             subject: name(change.node),
             from: None,
             to: None,
@@ -183,7 +208,7 @@ impl Cluster<'_> {
         for change in self.changes() {
             let (reason, is_blocked) = self.why(&change);
             all.push(Consequence {
-                verb: change.verb.word().to_owned(),
+                effect: Effect::Resource(change.verb),
                 subject: self.shared_name(change.resource),
                 from: change.from.map(name),
                 to: change.to.map(name),

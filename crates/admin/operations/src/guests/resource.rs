@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
 use hafen_fix::{Fix, Objection};
-use hafen_scheduler::capacity::{CPU, Capacity, MEMORY};
 use hafen_scheduler::explain::names;
+use hafen_scheduler::{
+    Verb,
+    capacity::{CPU, Capacity, MEMORY},
+};
 use hafen_scheduler::{parameters_digest, preview};
 use hafen_vm_config::{DEFINITION, XlConfig, format_mib, free_id};
 use hafen_vm_definition::{Guest, Hypervisor, Need, Role};
@@ -271,7 +274,7 @@ impl Prepared {
         }
         let mut after = self.as_probed(reconfigured(live, &self.work));
         after.set_property("placement-strategy", "balanced");
-        let is_harmless = preview(live, &after, now()).consequences.iter().all(|one| one.verb == "Start")
+        let is_harmless = preview(live, &after, now()).consequences.iter().all(|one| one.is(Verb::Start))
             && Capacity::of(&after, now()).shortfall(&[]).is_none();
         let settings = [
             ("placement-strategy", "balanced", is_harmless, "VMs start only where they fit"),

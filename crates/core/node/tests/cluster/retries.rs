@@ -2,6 +2,7 @@
 
 use hafen_api::{Edit, edited};
 use hafen_protocol::HostId;
+use hafen_scheduler::Verb;
 
 use crate::recovery::{change, cluster, count, set_role};
 use crate::world::World;
@@ -130,5 +131,5 @@ fn a_healthy_vm_migrates_to_a_host_where_it_has_failed_if_no_other_is_left() {
     world.until("c has moved", |world| running_on(world, "c") == [3]);
     assert_eq!((count(&world, "migrate_to", "c"), count(&world, "start", "c")), (1, 0), "{}", world.story());
     let effects = hafen_scheduler::preview(&before, &after, world.now().epoch_seconds()).consequences;
-    assert!(effects.iter().any(|one| one.subject == "c" && one.verb == "Migrate"), "{effects:?}");
+    assert!(effects.iter().any(|one| one.subject == "c" && one.is(Verb::Migrate)), "{effects:?}");
 }

@@ -125,7 +125,7 @@ fn leaving_with(obstacles: &str) -> Preview {
 #[test]
 fn a_vm_leaves_for_a_host_that_it_can_migrate_to_and_otherwise_restarts() {
     let move_of = |preview: &Preview| match &preview.consequences[..] {
-        [one] => format!("{} to {}", one.verb, one.to.as_deref().unwrap_or_default()),
+        [one] => format!("{} to {}", one.effect, one.to.as_deref().unwrap_or_default()),
         others => panic!("{others:?}"),
     };
     assert_eq!(move_of(&leaving_with("other host2 no")), "Migrate to host2");

@@ -1,11 +1,14 @@
 //! Remote nodes and guest nodes that have joined, in explanations, forecasts and the other what-if analyses.
 
 use hafen_cib::Cib;
-use hafen_scheduler::budget::{Timings, budget};
 use hafen_scheduler::capacity::Capacity;
 use hafen_scheduler::cluster::Run;
 use hafen_scheduler::explain::explain;
 use hafen_scheduler::{Action, Fate, Options, forecast, planned_on_return, preview, protection, schedule};
+use hafen_scheduler::{
+    Verb,
+    budget::{Timings, budget},
+};
 
 const NOW: u64 = 1_700_000_000;
 const DUMMY: &str = r#"class="ocf" provider="pacemaker" type="Dummy""#;
@@ -232,7 +235,7 @@ fn a_preview_tells_what_stops_with_the_machine_of_a_guest_node() {
     let before = Cluster::new().cib();
     let stopped = before.to_xml().replace(r#"value="Started""#, r#"value="Stopped""#);
     let told = preview(&before, &Cib::parse(&stopped).expect("a CIB"), NOW);
-    assert!(told.consequences.iter().any(|one| one.verb == "Stop" && one.subject == "app"), "{told:?}");
+    assert!(told.consequences.iter().any(|one| one.is(Verb::Stop) && one.subject == "app"), "{told:?}");
     assert!(told.idle.iter().all(|idle| idle.resource != "inner"), "{told:?}");
     let why = explain(&Cib::parse(&stopped).expect("a CIB"), NOW, "app", None).expect("an answer");
     has(&why.parts[0].because.concat(), "The start of app on inner waits for the start of vm.");
