@@ -9,8 +9,9 @@ use hafen_client::{Client, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_commands::arguments::{Connection, ConsoleOptions};
 use hafen_commands::target::connector;
 use hafen_commands::{exit, logging};
-use hafen_setup::corosync_conf::{CorosyncConf, NodeEntry};
-use hafen_setup::{Paths, pki};
+use hafen_peer::pki;
+use hafen_system::Paths;
+use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_web_console::{Connect, PORT, Server, Settings};
 
 pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::Result<ExitCode> {

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_api::ErrorCode;
 use hafen_client::ClientError;
 use hafen_operations::Failure;
-use hafen_setup::{Kind, SetupError};
+use hafen_system::{HostError, Kind};
 
 use crate::hand_over::NotInstalled;
 
@@ -48,7 +48,7 @@ pub(crate) struct NoCluster;
 
 impl std::fmt::Display for NoCluster {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if hafen_setup::surroundings::pacemaker_runs(&hafen_setup::Paths::default()) {
+        if hafen_system::surroundings::pacemaker_runs(&hafen_system::Paths::default()) {
             return formatter
                 .write_str("This host runs Pacemaker, not Hafen. See `hafen switch-over --help`.");
         }
@@ -146,7 +146,7 @@ fn status_of(error: &anyhow::Error, own_status: StatusOf) -> u8 {
             Some(Failure::File { .. }) | None => {}
             Some(_) => return DATA,
         }
-        if let Some(error) = cause.downcast_ref::<SetupError>() {
+        if let Some(error) = cause.downcast_ref::<HostError>() {
             match error.kind() {
                 Kind::Input => return DATA,
                 Kind::Unreachable => return UNAVAILABLE,

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
-use hafen_setup::{Paths, interrupted};
+use hafen_membership::interrupted;
+use hafen_system::Paths;
 
 use crate::arguments::Connection;
 use crate::exit::{Interrupted, NoCluster};

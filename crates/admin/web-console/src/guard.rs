@@ -10,9 +10,9 @@ use std::process::{Command, ExitStatus};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use hafen_setup::accounts;
 use hafen_sys::tickets::{self, SERVER_USER};
 use hafen_sys::{Capture, PamError, Runner, UserDatabase, authenticate};
+use hafen_system::accounts;
 use serde::{Deserialize, Serialize};
 
 use crate::logins::Logins;

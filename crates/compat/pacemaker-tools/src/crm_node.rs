@@ -6,8 +6,8 @@ use hafen_api::{HostReport, NodeState, Reply, Request};
 use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
 use hafen_operations::Cluster;
-use hafen_setup::Paths;
-use hafen_setup::corosync_conf::CorosyncConf;
+use hafen_system::Paths;
+use hafen_system::corosync_conf::CorosyncConf;
 
 use super::options::{Given, Operand, Spec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};

@@ -6,9 +6,9 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
+use hafen_remote_link::container::{FOLDER_INSIDE, folder_outside};
 use hafen_scheduler::bundles::{REMOTE_DAEMON, REMOTE_KEY};
-use hafen_setup::Paths;
-use hafen_setup::remote::container::{FOLDER_INSIDE, folder_outside};
+use hafen_system::Paths;
 use rustix::io::Errno;
 use rustix::process::{Signal, WaitOptions};
 use tokio::signal::unix::{SignalKind, signal};

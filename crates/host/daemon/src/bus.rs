@@ -35,9 +35,9 @@ impl Engine {
             BusConfig::Local { .. } => network.map(Self::Supplied).ok_or_else(|| without_engine("local")),
             #[cfg(feature = "corosync")]
             BusConfig::Corosync { plain_streams } => {
-                let conf = hafen_setup::Host::this(hafen_setup::Paths::default())
+                let conf = hafen_system::Host::this(hafen_system::Paths::default())
                     .and_then(|host| host.corosync_conf());
-                let detection_ms = conf.as_ref().map_or(0, hafen_setup::timing::detection_ms_of);
+                let detection_ms = conf.as_ref().map_or(0, hafen_membership::timing::detection_ms_of);
                 let (cluster, detection) =
                     (config.cluster.clone(), std::time::Duration::from_millis(detection_ms));
                 let settings = hafen_bus::corosync::CorosyncSettings { cluster, detection };

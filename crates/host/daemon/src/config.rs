@@ -100,7 +100,7 @@ fn default_host() -> String {
 }
 
 fn default_peer_port() -> u16 {
-    hafen_setup::peer::PORT_DEFAULT
+    hafen_system::PEER_PORT_DEFAULT
 }
 
 fn default_store() -> PathBuf {

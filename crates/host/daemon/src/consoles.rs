@@ -15,8 +15,8 @@ use std::time::Duration;
 use hafen_api::{ConsoleKind, ErrorCode, Failure, Request};
 use hafen_bus::streams::{BoxStream, ByteStream};
 use hafen_operations::hypervisor::Question;
-use hafen_setup::peer::StreamConnector;
-use hafen_setup::{Host, Paths, SetupError};
+use hafen_peer::{PeerAccess, StreamConnector};
+use hafen_system::{Host, HostError, Paths};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
@@ -103,7 +103,7 @@ async fn connect(name: &str) -> io::Result<BoxStream> {
         let conf = host.corosync_conf()?;
         let node = conf.nodes().into_iter().find(|node| node.name == name);
         let targets = node.map_or(Ok(Vec::new()), |node| host.targets(&node))?;
-        Ok::<_, SetupError>((StreamConnector::for_consoles(&host.credentials()?)?, targets))
+        Ok::<_, HostError>((StreamConnector::for_consoles(&host.credentials()?)?, targets))
     });
     let (connector, targets) = found.await?.map_err(io::Error::other)?;
     let mut last = io::Error::new(io::ErrorKind::NotFound, "it is not in the nodelist");

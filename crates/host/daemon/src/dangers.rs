@@ -5,9 +5,10 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_api::StatusReport;
+use hafen_check::warnings;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, HOST_DANGERS, Transient, VM_TROUBLES, dangers_of};
-use hafen_setup::{Host, Paths, surroundings};
+use hafen_system::{Host, Paths};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -39,7 +40,7 @@ pub(crate) fn keep_published() {
     loop {
         thread::sleep(INTERVAL);
         let Ok(host) = Host::this(Paths::default()) else { continue };
-        let dangers = surroundings::dangers(&host);
+        let dangers = warnings::dangers(&host);
         if may_be_published || !dangers.is_empty() {
             may_be_published = publish(&host, &dangers).is_err() || !dangers.is_empty();
         }

@@ -101,7 +101,7 @@ pub(crate) fn equip_operation(operation: &mut wire::Operation) {
         crate::bundles::equip(&mut operation.parameters, node, &program);
         if operation.task == hafen_task::Task::Start
             && let Err(error) =
-                hafen_setup::remote::container::limit_folder(&hafen_setup::Paths::default(), node)
+                hafen_remote_link::container::limit_folder(&hafen_system::Paths::default(), node)
         {
             tracing::warn!(%error, "the container of {node} can fill /run, because its folder cannot be mounted");
         }

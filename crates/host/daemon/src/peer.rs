@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_bus::streams::{ACCEPTED_MAXIMUM, BoxStream, Connecting, StreamTransport, Streams};
+use hafen_peer::{Credentials, Handler, PeerPort, StreamConnector};
+use hafen_peer_service::Service;
 use hafen_protocol::HostId;
-use hafen_setup::peer::{Credentials, Handler, PeerPort, StreamConnector};
-use hafen_setup::server::Service;
-use hafen_setup::{Paths, SetupError};
+use hafen_system::{HostError, Paths};
 use tokio::net::lookup_host;
 use tokio::sync::mpsc;
 
@@ -36,7 +36,7 @@ impl Default for PeerSettings {
     fn default() -> Self {
         Self {
             pki_dir: Paths::default().pki_dir(),
-            port: hafen_setup::peer::PORT_DEFAULT,
+            port: hafen_system::PEER_PORT_DEFAULT,
             consoles: Paths::default().run_dir().join("consoles"),
         }
     }
@@ -90,7 +90,7 @@ async fn host(
     }
 }
 
-async fn listen(settings: &PeerSettings, handler: &Arc<dyn Handler>) -> Result<PeerPort, SetupError> {
+async fn listen(settings: &PeerSettings, handler: &Arc<dyn Handler>) -> Result<PeerPort, HostError> {
     let credentials = Credentials::load(&settings.pki_dir)?;
     let both: SocketAddr = (Ipv6Addr::UNSPECIFIED, settings.port).into();
     match PeerPort::open(&credentials, &[both], Arc::clone(handler)).await {
@@ -126,6 +126,6 @@ impl StreamTransport for TlsTransport {
 }
 
 /// Loads the certificates for each connection. They may have been restored meanwhile, and connections are rare.
-fn connector(pki_dir: &Path) -> Result<StreamConnector, SetupError> {
+fn connector(pki_dir: &Path) -> Result<StreamConnector, HostError> {
     StreamConnector::new(&Credentials::load(pki_dir)?)
 }

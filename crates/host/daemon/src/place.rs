@@ -10,11 +10,14 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use hafen_api::{Advice, LinkReport, NodeState, Reply, ResourceState, StatusReport};
-use hafen_setup::check::{self, LinkState};
-use hafen_setup::comeback::{self, Place};
-use hafen_setup::offer::{self, Outdated};
-use hafen_setup::renewal::corosync::SwitchWatch;
-use hafen_setup::{Host, Paths, SetupError, facts, migration, ring_check, surroundings, switch_over};
+use hafen_check::{host_facts, warnings};
+use hafen_membership::offer::{self, Outdated};
+use hafen_membership::rejoin::{self, Place};
+use hafen_membership::renewal::corosync::SwitchWatch;
+use hafen_membership::ring_check;
+use hafen_membership::switch_over_state::{self, MAINTENANCE};
+use hafen_system::corosync_links::{self, LinkState};
+use hafen_system::{Host, HostError, Paths};
 
 use crate::config::{BusConfig, DaemonConfig};
 use crate::{clock, dangers};
@@ -79,14 +82,15 @@ impl Watch {
             let offering = watch.clone();
             let _ = thread::Builder::new().name("offer".to_owned()).spawn(move || offering.send_offers());
             let _ = thread::Builder::new().name("key".to_owned()).spawn(complete_key_switches);
-            let follow = || migration::follow(&Paths::default(), |text| tracing::warn!("{text}"));
+            let follow = || hafen_libvirt_setup::follow(&Paths::default(), |text| tracing::warn!("{text}"));
             let _ = thread::Builder::new().name("libvirt".to_owned()).spawn(follow);
-            let keep_off =
-                || migration::keep_autostart_off(&Paths::default(), |text| tracing::warn!("{text}"));
+            let keep_off = || {
+                hafen_libvirt_setup::keep_autostart_off(&Paths::default(), |text| tracing::warn!("{text}"))
+            };
             let _ = thread::Builder::new().name("autostart".to_owned()).spawn(keep_off);
             let _ = thread::Builder::new()
                 .name("leases".to_owned())
-                .spawn(|| migration::keep_lockspace(&Paths::default()));
+                .spawn(|| hafen_libvirt_setup::keep_lockspace(&Paths::default()));
             let _ = thread::Builder::new().name("dangers".to_owned()).spawn(dangers::keep_published);
         }
         if matches!(config.bus, BusConfig::Corosync { .. }) {
@@ -135,7 +139,7 @@ impl Watch {
     fn look(&self) {
         let (mut pause, mut told) = (FIRST_INTERVAL, said(&Ok(Place::Among)));
         loop {
-            let found = Host::this(Paths::default()).and_then(|host| match comeback::look(&host)? {
+            let found = Host::this(Paths::default()).and_then(|host| match rejoin::look(&host)? {
                 Place::Among | Place::Missing | Place::Alone if ring_check::give_way(&host)? => {
                     Ok(Place::KeptOut)
                 }
@@ -223,14 +227,16 @@ fn complete_key_switches() {
 fn look_at_links(links: &Mutex<Links>) {
     loop {
         let host = Host::this(Paths::default());
-        let states = host.as_ref().map(check::links).unwrap_or_default();
-        let surroundings = host.as_ref().map(surroundings::warnings).unwrap_or_default();
-        let switching_over = host.as_ref().is_ok_and(switch_over::is_unfinished);
-        let lacks_vote = host.as_ref().is_ok_and(facts::lacks_device_vote);
+        let states = host.as_ref().map(corosync_links::links).unwrap_or_default();
+        let surroundings = host.as_ref().map(warnings::warnings).unwrap_or_default();
+        let switching_over = host.as_ref().is_ok_and(switch_over_state::is_unfinished);
+        let lacks_vote = host.as_ref().is_ok_and(host_facts::lacks_device_vote);
         let mut lost = host
-            .map(|host| [check::lost_links(&host, &states), ring_check::outsiders(&host)].concat())
+            .map(|host| [hafen_check::lost_links(&host, &states), ring_check::outsiders(&host)].concat())
             .unwrap_or_default();
-        lost.extend(lacks_vote.then(|| format!("{}. {}", facts::NO_DEVICE_VOTE.0, facts::NO_DEVICE_VOTE.1)));
+        lost.extend(
+            lacks_vote.then(|| format!("{}. {}", host_facts::NO_DEVICE_VOTE.0, host_facts::NO_DEVICE_VOTE.1)),
+        );
         let pause = if lost.is_empty() { LINKS_INTERVAL } else { ALONE_INTERVAL };
         let mut known = links.lock().unwrap_or_else(PoisonError::into_inner);
         known.see(&states, clock::now().wall_ms);
@@ -249,12 +255,12 @@ fn after(known: Place, found: Place) -> Place {
     }
 }
 
-fn said(found: &Result<Place, SetupError>) -> String {
+fn said(found: &Result<Place, HostError>) -> String {
     match found {
         Ok(Place::Among) => "this host is in the ring of its cluster".to_owned(),
         Ok(Place::Alone) => "Corosync sees no other host".to_owned(),
         Ok(Place::Missing) => "Corosync does not see all hosts".to_owned(),
-        Ok(Place::Removed) => comeback::REMOVED.to_owned(),
+        Ok(Place::Removed) => rejoin::REMOVED.to_owned(),
         Ok(Place::KeptOut) => {
             format!("this host {}", ring_check::reason(&Paths::default()).unwrap_or_default())
         }
@@ -277,11 +283,11 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
     }
     if report.resources.iter().any(|resource| !resource.hosts.is_empty()) {
         // There are two clusters, and the operator has to decide which one stays.
-        report.warnings.insert(0, format!("{APART}. {}", comeback::REMOVED));
+        report.warnings.insert(0, format!("{APART}. {}", rejoin::REMOVED));
     } else {
         // The node's own advice waits for hosts that will never return.
         report.waiting_for = Some("`hafen leave` on this host".to_owned());
-        report.warnings = vec![comeback::REMOVED.to_owned()];
+        report.warnings = vec![rejoin::REMOVED.to_owned()];
         report.advice = vec![Advice::Leave];
     }
     report
@@ -314,7 +320,7 @@ fn in_switch_over(report: &mut StatusReport) {
         }
     }
     // Ending maintenance mode by hand would get those hosts fenced.
-    for gap in report.protection.iter_mut().filter(|gap| gap.fix.contains(switch_over::MAINTENANCE)) {
+    for gap in report.protection.iter_mut().filter(|gap| gap.fix.contains(MAINTENANCE)) {
         let warning = report.warnings.iter_mut().find(|warning| **warning == gap.to_string());
         gap.fix = "Switch all hosts over from Pacemaker, then run `hafen switch-over finish`".to_owned();
         if let Some(warning) = warning {
@@ -381,7 +387,7 @@ mod tests {
         };
         assert_eq!(with_place(report.clone(), Place::Alone), report);
         let told = with_place(report.clone(), Place::Removed);
-        assert_eq!(told.warnings, [comeback::REMOVED]);
+        assert_eq!(told.warnings, [rejoin::REMOVED]);
         assert_eq!(told.advice, [Advice::Leave]);
         assert!(!told.waiting_for.unwrap_or_default().contains("quorum"));
         let running = ResourceReport { hosts: vec!["host2".into()], ..ResourceReport::default() };

@@ -4,10 +4,12 @@ use std::fs;
 use std::process::Command;
 
 use hafen_cib::Cib;
+use hafen_membership::{Membership, synced_files};
 use hafen_node::{Identity, Node, Settings};
+use hafen_peer::PeerAccess;
+use hafen_peer::pki::{Authority, HostKey};
 use hafen_protocol::{HostId, Incarnation};
-use hafen_setup::pki::{Authority, HostKey};
-use hafen_setup::{Host, Membership, Paths, agreed};
+use hafen_system::{Host, Paths};
 use tempfile::TempDir;
 
 use crate::log::{self, EventLog};
@@ -64,8 +66,8 @@ fn the_host_is_still_a_member_and_can_admit_others() {
     assert_eq!(host.credentials().unwrap().id(), 1);
     let request = HostKey::generate().unwrap().request("host3").unwrap();
     Authority::load(&host.paths.pki_dir()).unwrap().sign(&request, "host3", 3).unwrap();
-    assert!(agreed::patterns(&host).unwrap().contains(&"/etc/sample/*".to_owned()));
-    let files = agreed::list(&host).unwrap();
+    assert!(synced_files::patterns(&host).unwrap().contains(&"/etc/sample/*".to_owned()));
+    let files = synced_files::list(&host).unwrap();
     let conf = files.iter().find(|file| file.path.ends_with("corosync.conf")).unwrap();
     assert!(conf.agreed.is_some() && conf.agreed == conf.digest);
 }

@@ -13,8 +13,8 @@ use hafen_api::{AttributeMode, Request};
 use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_setup::remote::{Answer, Call, Caller, RemotePort};
-use hafen_setup::{Paths, SetupError};
+use hafen_remote_link::{Answer, Call, Caller, RemotePort};
+use hafen_system::{HostError, Paths};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -95,7 +95,7 @@ async fn serve(mut remote: Remote) -> Result<(), DaemonError> {
 }
 
 impl Remote {
-    fn start(port: Result<RemotePort, SetupError>) -> Result<Self, DaemonError> {
+    fn start(port: Result<RemotePort, HostError>) -> Result<Self, DaemonError> {
         let paths = Paths::default();
         let port = port.map_err(|error| DaemonError::Remote(error.to_string()))?;
         let run_dir = paths.run_dir();
@@ -129,7 +129,7 @@ impl Remote {
             Some(event) = self.link.events.recv() => self.executor_event(event).await,
             Some(()) = async { leave?.recv().await } => {
                 tracing::info!("waiting until the cluster has stopped what runs here");
-                self.leaving.get_or_insert(hafen_setup::clock::wall_seconds());
+                self.leaving.get_or_insert(hafen_system::clock::wall_seconds());
             }
         }
     }
@@ -159,7 +159,7 @@ impl Remote {
             Call::Ping => return caller.answer(&Answer::Done).await,
             Call::Enter { node } => return drop(tokio::spawn(caller.lead_into(node))),
             Call::Trust { authorities } => {
-                let refusal = |error: SetupError| Answer::Refused { why: error.to_string() };
+                let refusal = |error: HostError| Answer::Refused { why: error.to_string() };
                 return caller
                     .answer(&self.port.trust(&authorities).map_or_else(refusal, |()| Answer::Done))
                     .await;

@@ -73,7 +73,7 @@ async fn serve(config: DaemonConfig, agents: Agents, network: Option<Network>) -
     let _lock = lock(&config)?;
     // Refuse only the first start. A restarted daemon must continue even if Pacemaker runs, or the host would be fenced.
     let is_first = matches!(config.bus, BusConfig::Corosync { .. }) && !config.executor_socket().exists();
-    if is_first && hafen_setup::surroundings::pacemaker_runs(&hafen_setup::Paths::default()) {
+    if is_first && hafen_system::surroundings::pacemaker_runs(&hafen_system::Paths::default()) {
         return Err(DaemonError::Pacemaker);
     }
     let engine = Engine::prepare(&config, network).await?;

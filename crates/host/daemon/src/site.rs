@@ -11,8 +11,9 @@ use hafen_client::Client;
 use hafen_node::Node;
 use hafen_operations::{Cluster, Failure, Transient};
 use hafen_scheduler::SITE_TROUBLES;
-use hafen_setup::site::{glance, space};
 use hafen_site_config::{CHANGING, PROPERTY, Site, Space};
+use hafen_storage::inventory::glance;
+use hafen_storage::space;
 
 use crate::config::DaemonConfig;
 

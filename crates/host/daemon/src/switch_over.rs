@@ -1,10 +1,10 @@
 //! The configuration is read-only while some hosts still run Pacemaker.
 
 use hafen_api::{Failure, Request};
+use hafen_membership::switch_over_state::{MAINTENANCE, UNFINISHED};
 use hafen_node::Node;
 use hafen_node::replica::HostState;
-use hafen_setup::Paths;
-use hafen_setup::switch_over::{MAINTENANCE, UNFINISHED};
+use hafen_system::Paths;
 
 /// Returns the refusal of a configuration change during the switch-over. Neither cluster manager sees the other's hosts, so each
 /// would start the resources that run there a second time.

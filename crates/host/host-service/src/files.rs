@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::images;
 use hafen_operations::hypervisor::NewFile;
-use hafen_setup::site::volumes::named;
+use hafen_storage::volumes::named;
 use hafen_vm_config::format_mib;
 use hafen_vm_definition::{Need, Role};
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};

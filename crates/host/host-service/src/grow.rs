@@ -7,7 +7,7 @@ use std::process::Command;
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::program;
-use hafen_setup::site::volumes::named;
+use hafen_storage::volumes::named;
 use hafen_vm_definition::{Disk, Guest, Hypervisor};
 
 use crate::files::reserve;

@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use hafen_api::{Event, Reply, Request};
+use hafen_check::detection;
 use hafen_client::{Client, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_operations::Inquiry;
-use hafen_setup::site::{self, errand};
-use hafen_setup::{Host, Paths, check, detection};
+use hafen_site_apply::background_apply;
+use hafen_system::{Host, Paths};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -41,19 +42,21 @@ fn own_host() -> Result<Host, String> {
 
 pub(crate) fn answer(inquiry: Inquiry) -> Result<Value, String> {
     match inquiry {
-        Inquiry::Accounts => json(Ok(hafen_setup::accounts::clients())),
+        Inquiry::Accounts => json(Ok(hafen_system::accounts::clients())),
         Inquiry::Events => {
             told(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
         }
         Inquiry::Input(number) => told(daemon()?.transition_input(number)),
-        Inquiry::Check => json(Ok(check::judge(&check::collect(&own_host()?, false, &mut |_| {})))),
+        Inquiry::Check => {
+            json(Ok(hafen_check::judge(&hafen_check::collect(&own_host()?, false, &mut |_| {}))))
+        }
         Inquiry::Detection => told(detection::of(&own_host()?)),
-        Inquiry::Site => told(site::overview(&own_host()?)),
-        Inquiry::SiteInit => own_host().and_then(|_| told(errand::init())),
-        Inquiry::SitePlan(order) => own_host().and_then(|_| told(errand::plan(&order))),
-        Inquiry::SiteApply(order) => told(errand::begin(&own_host()?, order)),
-        Inquiry::MendPlan(mend) => own_host().and_then(|_| told(errand::plan_mend(&mend))),
-        Inquiry::Mend(mend) => own_host().and_then(|_| told(errand::mend(&mend))),
-        Inquiry::SiteProgress => told(errand::progress(&own_host()?)),
+        Inquiry::Site => told(hafen_site_apply::overview(&own_host()?)),
+        Inquiry::SiteInit => own_host().and_then(|_| told(background_apply::init())),
+        Inquiry::SitePlan(order) => own_host().and_then(|_| told(background_apply::plan(&order))),
+        Inquiry::SiteApply(order) => told(background_apply::begin(&own_host()?, order)),
+        Inquiry::MendPlan(mend) => own_host().and_then(|_| told(background_apply::plan_mend(&mend))),
+        Inquiry::Mend(mend) => own_host().and_then(|_| told(background_apply::mend(&mend))),
+        Inquiry::SiteProgress => told(background_apply::progress(&own_host()?)),
     }
 }

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use hafen_operations::hypervisor::Offer;
-use hafen_setup::SetupError;
-use hafen_setup::site::drbd::pool::Volume;
-use hafen_setup::site::volumes::{Lock, change, extend, is_pool, lvm, named, zero};
+use hafen_storage::drbd::pool::Volume;
+use hafen_storage::volumes::{Lock, change, extend, is_pool, lvm, named, zero};
+use hafen_system::HostError;
 use hafen_vm_config::format_mib;
 
-fn told<T>(outcome: Result<T, SetupError>) -> Result<T, String> {
+fn told<T>(outcome: Result<T, HostError>) -> Result<T, String> {
     outcome.map_err(|error| error.to_string())
 }
 

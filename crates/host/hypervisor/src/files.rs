@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use hafen_setup::site::volumes::named;
+use hafen_storage::volumes::named;
 use hafen_vm_definition::Guest;
 
 use crate::libvirt::virsh;

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
-use hafen_setup::remote::{Answer, Call, Line};
-use hafen_setup::{Host, Paths};
+use hafen_remote_link::{Answer, Call, Line};
+use hafen_system::{Host, Paths};
 use hafen_task::Task;
 
 use crate::PARAMETER;
@@ -83,7 +83,7 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
     }
     if order.task == Task::Monitor {
         // Each run of a recurring monitor is a separate operation on the node, so it needs its own key.
-        order.transition_key += &format!("/{}/{}", std::process::id(), hafen_setup::clock::wall_ms());
+        order.transition_key += &format!("/{}/{}", std::process::id(), hafen_system::clock::wall_ms());
     }
     let limit = connect_limit(&order);
     let margin = Duration::from_millis(order.timeout_ms).saturating_sub(limit) + ANSWER_MARGIN;

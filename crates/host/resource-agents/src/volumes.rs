@@ -13,9 +13,9 @@ use std::time::Duration;
 use hafen_hypervisor::files::definition;
 use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{Found, Step};
-use hafen_setup::SetupError;
-use hafen_setup::site::volumes::{self, POOLS_DIR};
+use hafen_storage::volumes::{self, POOLS_DIR};
 use hafen_sys::Deadline;
+use hafen_system::HostError;
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::Guest;
 
@@ -53,7 +53,7 @@ pub(crate) fn around(
     let operation = Operation::from_variables(|name| std::env::var(name).ok());
     let (resource, deadline) =
         (std::env::var("OCF_RESOURCE_INSTANCE").unwrap_or_default(), Deadline::after(operation.own_limit()));
-    let before = |work: &dyn Fn(&[String]) -> Result<(), SetupError>| match &of(&resource, file_parameter)[..]
+    let before = |work: &dyn Fn(&[String]) -> Result<(), HostError>| match &of(&resource, file_parameter)[..]
     {
         [] => Ok(()),
         all => work(all).map_err(|error| AgentError::generic(format!("cannot activate its disks: {error}"))),

@@ -156,7 +156,11 @@ fn every_option_that_a_message_names_exists() {
     options_below(&[], &mut known);
     assert!(known.len() > 60, "options are found: {known:?}");
     let mut sources = Vec::new();
-    for name in ["hafen-cli", "hafen-client", "hafen-daemon", "hafen-node", "hafen-setup"] {
+    let host =
+        "daemon system peer peer-service remote-link libvirt-setup storage membership site-apply check";
+    let others =
+        ["admin/cli", "admin/commands", "admin/client", "core/node", "compat/switch-over"].map(str::to_owned);
+    for name in host.split(' ').map(|name| format!("host/{name}")).chain(others) {
         files(&root().join("crates").join(name).join("src"), &["rs"], &mut sources);
     }
     let (continued, literal) = (Regex::new(r"\\\n\s*"), Regex::new(r#""([^"\n]* [^"\n]*)""#));

@@ -116,7 +116,7 @@ pub(crate) struct FenceAdd {
     #[arg(long)]
     pub(crate) id: Option<String>,
     /// How long the shot at the host with the lowest number waits, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = hafen_setup::fencing::DELAY_SECONDS_DEFAULT)]
+    #[arg(long, value_name = "SECONDS", default_value_t = hafen_membership::fencing::DELAY_SECONDS_DEFAULT)]
     pub(crate) delay: u32,
     /// Add it although the agent does not know a parameter, misses one, or its device does not answer
     #[arg(long)]

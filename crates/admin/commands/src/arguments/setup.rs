@@ -191,7 +191,7 @@ pub(crate) struct TuneArguments {
     #[arg(long)]
     pub(crate) apply: bool,
     /// How often each link is measured
-    #[arg(long, value_name = "NUMBER", default_value_t = hafen_setup::measure::ECHOES_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, value_name = "NUMBER", default_value_t = hafen_membership::measure::ECHOES_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) echoes: u32,
 }
 

@@ -125,7 +125,8 @@ fn test_from_others(target: &Target, status: &StatusReport) -> anyhow::Result<bo
     let others = status.hosts.iter().filter(|one| one.name != status.host);
     let messages =
         others.map(|one| (one.name.clone(), Message::test(&status.cluster, &one.name, now_ms, name)));
-    let outcomes = hafen_setup::alerts::deliver_from(&super::setup::this_host()?, name, messages.collect());
+    let outcomes =
+        hafen_peer_service::alerts::deliver_from(&super::setup::this_host()?, name, messages.collect());
     for (host, outcome) in &outcomes {
         match outcome {
             Ok(()) => outln!("{host} has sent a test message to {name}."),

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_api::ProtectionGap;
 use hafen_operations::{Cluster, shortening};
 use hafen_scheduler::budget::{Budget, Part, Path, Recovery};
-use hafen_setup::{Host, Paths};
+use hafen_system::{Host, Paths};
 use serde_json::json;
 
 use super::fence::known;
@@ -21,7 +21,7 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &Connection) -> anyho
     }
     let hosts = status.hosts.iter().map(|host| host.name.as_str());
     let wanted: Vec<&str> = arguments.target.as_deref().map_or_else(|| hosts.collect(), |name| vec![name]);
-    let detection = Host::this(Paths::default()).and_then(|host| hafen_setup::detection::of(&host));
+    let detection = Host::this(Paths::default()).and_then(|host| hafen_check::detection::of(&host));
     let unknown = "there is no corosync.conf here: the time until a loss is noticed is not counted";
     let budgets = Cluster::of_daemon(client).budgets(&wanted, detection.map_err(|_| unknown.to_owned()))?;
     if arguments.json {

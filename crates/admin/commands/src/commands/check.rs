@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_setup::check::{Level, Line, Topic, collect, judge, worst};
+use hafen_check::{Level, Line, Topic, collect, judge, worst};
 
 use super::setup::this_host;
 use super::text::wrapped;
@@ -70,7 +70,7 @@ fn render(lines: &[Line]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hafen_setup::check::Topic;
+    use hafen_check::Topic;
 
     #[test]
     fn each_line_tells_its_mend_within_80_columns() {

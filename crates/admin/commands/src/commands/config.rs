@@ -167,7 +167,7 @@ fn tell_interruptions(with_status: &Cib) {
     let [mut before, mut after] = [with_status.clone(), translate(with_status).0];
     upgrade(&mut before);
     upgrade(&mut after);
-    let effects = hafen_scheduler::preview(&before, &after, hafen_setup::clock::wall_seconds());
+    let effects = hafen_scheduler::preview(&before, &after, hafen_system::clock::wall_seconds());
     if effects.interrupts() {
         guard::lines(&effects).iter().for_each(|line| eprintln!("{line}"));
     }

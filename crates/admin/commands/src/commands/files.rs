@@ -3,8 +3,9 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use hafen_setup::files::{self, Outcome, Push, Pushed, Standing, Survey};
-use hafen_setup::{Host, agreed};
+use hafen_membership::files::{self, Outcome, Push, Pushed, Standing, Survey};
+use hafen_membership::synced_files;
+use hafen_system::Host;
 
 use super::setup::this_host;
 use crate::arguments::FilesCommand;
@@ -34,7 +35,7 @@ pub(super) fn run(command: Option<FilesCommand>) -> anyhow::Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Some(FilesCommand::Forget { pattern }) => {
-            let was = agreed::remove_pattern(&host, &pattern)?;
+            let was = synced_files::remove_pattern(&host, &pattern)?;
             outln!(
                 "{pattern} {}.",
                 if was { "may differ from now on" } else { "was not among the agreed files" }

@@ -2,9 +2,10 @@
 
 use std::process::ExitCode;
 
-use hafen_setup::pki::Authority;
-use hafen_setup::renewal::corosync::{KeyOutcome, renew_key};
-use hafen_setup::{Host, migration, renewal};
+use hafen_membership::renewal;
+use hafen_membership::renewal::corosync::{KeyOutcome, renew_key};
+use hafen_peer::pki::Authority;
+use hafen_system::Host;
 
 use super::setup::{tell, this_host};
 use crate::arguments::PkiCommand;
@@ -28,7 +29,7 @@ pub(super) fn run(command: PkiCommand) -> anyhow::Result<ExitCode> {
 pub(super) fn renew(host: &Host, without: Vec<String>) -> anyhow::Result<()> {
     let without = without.into_iter().collect();
     let report = renewal::renew(host, &without)?;
-    tell(&migration::refresh_all(host));
+    tell(&hafen_libvirt_setup::refresh_all(host));
     if report.was_interrupted {
         eprintln!("note: an earlier renewal was interrupted; it is completed, and all was renewed once more");
     }

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use hafen_api::{Advice, HostReport, NodeState, ProofLevel, StatusReport};
 use hafen_client::{Client, Waiting};
-use hafen_setup::corosync_conf::CorosyncConf;
-use hafen_setup::{Host, Paths, SetupError};
+use hafen_system::corosync_conf::CorosyncConf;
+use hafen_system::{Host, HostError, Paths};
 use serde_json::json;
 
 use super::editing::{cluster, manner};
@@ -202,7 +202,7 @@ fn goes_on(client: &mut Client, host: &str) -> anyhow::Result<()> {
 }
 
 /// Builds the error that explains why there is still no quorum, and what to do next.
-fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> SetupError {
+fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> HostError {
     let mut is_vouched_for = |name: &str| {
         let records = client.fence_history(Some(name)).unwrap_or_default();
         records.last().is_some_and(|record| record.proof == Some(ProofLevel::Human))
@@ -215,13 +215,13 @@ fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> SetupEr
     let missing: Vec<&str> = missing.filter(|name| is_advised(name) || !is_vouched_for(name)).collect();
     let what = format!("the cluster does not wait for {host} any more, but it still has no quorum");
     match missing.first() {
-        Some(next) => SetupError::state(
+        Some(next) => HostError::state(
             format!("{what}: {} is missing, too", missing.join(", ")),
             format!(
                 "Switch it on. Only where you have seen that it has no power and stays off: 'hafen quorum proceed-without {next}'"
             ),
         ),
-        None => SetupError::state(
+        None => HostError::state(
             what,
             "See which votes Corosync expects with 'corosync-quorumtool -s', and its log",
         ),

@@ -6,9 +6,12 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use hafen_client::Client;
+use hafen_membership::fencing::{self, Device};
+use hafen_membership::remote_join::{self, Joined};
+use hafen_membership::{init, join, leave, link, remote_admit, ring_check, tune};
 use hafen_operations::{Cluster, Consent, HostMode};
-use hafen_setup::fencing::{self, Device};
-use hafen_setup::{Host, Paths, init, join, leave, link, migration, remote, ring_check, token, tune};
+use hafen_peer::token;
+use hafen_system::{Host, Paths};
 use hafen_terminal::guard::{self, Asks};
 
 use super::editing::manner;
@@ -62,7 +65,7 @@ pub(super) fn init(arguments: InitArguments) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     let report = init::init(&host, &options)?;
     tell(&report.notes);
-    tell(&migration::set_up_new_host(&host));
+    tell(&hafen_libvirt_setup::set_up_new_host(&host));
     if !report.was_there {
         eprintln!("'{}' is a new cluster, and runs. On the next host, within an hour:", report.cluster);
     }
@@ -72,8 +75,8 @@ pub(super) fn init(arguments: InitArguments) -> anyhow::Result<ExitCode> {
 
 pub(super) fn token(lifetime: &str, for_remote: bool) -> anyhow::Result<ExitCode> {
     let seconds = seconds(lifetime)?;
-    let (token, line) = if for_remote { remote::token } else { init::token }(&this_host()?, seconds)?;
-    let left = token.expires.saturating_sub(hafen_setup::clock::wall_seconds());
+    let (token, line) = if for_remote { remote_admit::token } else { init::token }(&this_host()?, seconds)?;
+    let left = token.expires.saturating_sub(hafen_system::clock::wall_seconds());
     eprintln!(
         "On the new {}, within {} minutes:",
         if for_remote { "node" } else { "host" },
@@ -121,7 +124,7 @@ pub(super) fn join(arguments: JoinArguments) -> anyhow::Result<ExitCode> {
 }
 
 fn join_remote(host: &Host, options: &join::Options) -> anyhow::Result<ExitCode> {
-    let (name, remote::Joined { cluster, is_new, is_guest }) = (&host.name, remote::join(host, options)?);
+    let (name, Joined { cluster, is_new, is_guest }) = (&host.name, remote_join::join(host, options)?);
     outln!("{name} is a {} node of the cluster '{cluster}'.", if is_guest { "guest" } else { "remote" });
     if is_new {
         outln!(
@@ -190,14 +193,14 @@ fn assent_to_leaving(host: &Host) -> anyhow::Result<()> {
 
 /// Closes libvirt's migration channel on a host that has left its Hafen cluster.
 pub(super) fn close_channel(host: &Host) {
-    if let Err(error) = migration::close(host) {
+    if let Err(error) = hafen_libvirt_setup::close(host) {
         eprintln!("note: libvirt may still accept the cluster's hosts: {error}. Then restart libvirtd");
     }
 }
 
 pub(super) fn leave(last: bool, removed: bool, yes: bool) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
-    if remote::leave(&host)? {
+    if remote_join::leave(&host)? {
         outln!("This node has left its cluster. On a host, run: hafen remove NAME");
         return Ok(ExitCode::SUCCESS);
     }
@@ -233,7 +236,7 @@ pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection)
     drop(target::connect(connection)?.status()?);
     let mut hosts = Vec::new();
     for name in names {
-        match remote::remove(&host, name)? {
+        match remote_admit::remove(&host, name)? {
             true => outln!("The node {name} is out of the cluster."),
             false => hosts.push(name.as_str()),
         }
@@ -243,7 +246,7 @@ pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection)
         return Ok(ExitCode::SUCCESS);
     }
     leave::remove(&host, &names)?;
-    tell(&migration::refresh_all(&host));
+    tell(&hafen_libvirt_setup::refresh_all(&host));
     for name in &names {
         leave::forget(&host, name)?;
     }
@@ -267,7 +270,7 @@ pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection)
 pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     let added = link::add(&host, network, &addresses.into_iter().collect())?;
-    tell(&migration::refresh_all(&host));
+    tell(&hafen_libvirt_setup::refresh_all(&host));
     let each: Vec<String> =
         added.addresses.iter().map(|(host, address)| format!("{host} {address}")).collect();
     outln!("Link {} is in use on all hosts: {}.", added.link, each.join(", "));

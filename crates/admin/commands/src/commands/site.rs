@@ -10,9 +10,10 @@ use hafen_cib::Cib;
 use hafen_cib::text::printable;
 use hafen_fix::Fix;
 use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, Printed, SiteOrder, SitePlan};
-use hafen_setup::site::{self, Apply, Survey, errand, worker};
-use hafen_setup::{Host, disk};
+use hafen_site_apply::{Apply, Survey, background_apply, worker};
 use hafen_site_config::{Findings, Plan, Site, Step, Work};
+use hafen_storage::drbd;
+use hafen_system::{Host, disk, local_daemon};
 use hafen_terminal::guard;
 
 use super::alarm::utc;
@@ -45,11 +46,13 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
             of_command_line(&host, &change, overwrite, Some(assent.yes))?
         }
         SiteCommand::Check { file, json } => return check(&host, file.as_deref(), json),
-        SiteCommand::Show { history: false } => out!("{}", stored(&site::cluster(&host)?.cib(false)?)?.text),
+        SiteCommand::Show { history: false } => {
+            out!("{}", stored(&local_daemon::cluster(&host)?.cib(false)?)?.text)
+        }
         SiteCommand::Show { history: true } => {
-            stored(&site::cluster(&host)?.cib(false)?)?;
+            stored(&local_daemon::cluster(&host)?.cib(false)?)?;
             let text = |cib: &Cib| Site::stored(cib).ok().flatten().unwrap_or_default().text;
-            for (record, before, after) in site::cluster(&host)?.history_of(text)? {
+            for (record, before, after) in local_daemon::cluster(&host)?.history_of(text)? {
                 outln!(
                     "{} {} {}\n{}",
                     utc(record.wall_ms),
@@ -59,7 +62,7 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
                 );
             }
         }
-        SiteCommand::Worker { order: true, .. } => errand::run(&host, |order| {
+        SiteCommand::Worker { order: true, .. } => background_apply::run(&host, |order| {
             let applied = parsed(order.text.as_bytes(), TEXT)
                 .and_then(|site| plan_and_apply(&host, Some((site, TEXT)), order, Some(true)));
             applied.inspect_err(|error| eprintln!("{}", error_text(error))).is_ok()
@@ -111,7 +114,7 @@ fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
         ))
         .into());
     }
-    let cib = site::cluster(host)?.cib(false)?;
+    let cib = local_daemon::cluster(host)?.cib(false)?;
     let found = hafen_site_config::describe(&Survey::take(host, None)?.complete()?, &cib);
     if cib.property(hafen_site_config::PROPERTY).is_some() {
         eprintln!("note: the cluster has a site file already. `hafen site show` prints it.");
@@ -141,10 +144,10 @@ fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
 }
 
 fn check(host: &Host, file: Option<&Path>, json: bool) -> anyhow::Result<ExitCode> {
-    let cib = site::cluster(host)?.cib(false)?;
+    let cib = local_daemon::cluster(host)?.cib(false)?;
     let site = file.map_or_else(|| stored(&cib), read)?;
     let survey = Survey::take(host, Some(&site))?;
-    let findings = site::judged(host, &site, &cib, &survey);
+    let findings = hafen_site_apply::judged(host, &site, &cib, &survey);
     if json {
         outln!("{}", serde_json::to_string_pretty(&findings.0)?);
     } else {
@@ -184,7 +187,7 @@ fn plan_and_apply(
 ) -> anyhow::Result<()> {
     let mut tell = |text: &str| outln!("{text}");
     if assent.is_some() {
-        site::await_changes(host, &mut tell)?;
+        hafen_site_apply::await_changes(host, &mut tell)?;
     }
     let mut summary = PlanSummary::default();
     let planned = plan(host, given, order, &mut summary);
@@ -241,12 +244,12 @@ fn plan(
     summary: &mut PlanSummary,
 ) -> anyhow::Result<(Site, Plan)> {
     let (given, name) = given.unzip();
-    let mut cluster = site::cluster(host)?;
+    let mut cluster = local_daemon::cluster(host)?;
     let cib = cluster.cib(false)?;
     let mut site = given.map_or_else(|| stored(&cib), Ok)?;
     let before = Site::stored(&cib).ok().flatten().unwrap_or_default();
     // Windows accepts a CHAP password of at most 16 characters.
-    let password = hafen_setup::disk::sha256_hex(&hafen_setup::disk::random::<32>()?)[..16].to_owned();
+    let password = hafen_system::disk::sha256_hex(&hafen_system::disk::random::<32>()?)[..16].to_owned();
     if site.protect_san(&before, password) && site.text != before.text {
         let title = format!(
             "The SAN takes only the user hafen, with the password in {}. To leave it open, add chap = false.",
@@ -254,7 +257,7 @@ fn plan(
         );
         add_step(summary, title, "");
     }
-    site.new_drbd_secret = Some(site::drbd::new_secret()?);
+    site.new_drbd_secret = Some(drbd::new_secret()?);
     let plan = apply(host, &site, order).plan()?;
     let findings = &plan.findings.0;
     summary.needs_erase = findings.iter().any(|one| matches!(one.remedy, Some(Fix::Erase { .. })));

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use hafen_api::{NodeState, ResourceState};
 use hafen_operations::{Cluster, Failure, Forget};
-use hafen_setup::SetupError;
-use hafen_setup::site::{drbd, space, volumes};
 use hafen_site_config::{Site, Space, pools};
+use hafen_storage::{drbd, space, volumes};
+use hafen_system::HostError;
 use hafen_vm_definition::Guest;
 use serde::Serialize;
 
@@ -55,7 +55,7 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
         .find(|one| one.id == vm)
         .ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
     if !report.hosts.is_empty() || report.state == ResourceState::Starting {
-        return Err(SetupError::state(
+        return Err(HostError::state(
             format!("{vm} may be active, and needs its volumes"),
             "See `hafen status`",
         )
@@ -63,7 +63,7 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
     }
     if let Some(lost) = status.hosts.iter().find(|host| host.state == NodeState::Unclean) {
         let what = format!("{} is lost, and keeps its locks until it is fenced", lost.name);
-        return Err(SetupError::state(what, "See `hafen status`").into());
+        return Err(HostError::state(what, "See `hafen status`").into());
     }
     let guest = Guest::stored(&cib, vm).and_then(Result::ok);
     let disks: Vec<String> =
@@ -74,7 +74,7 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
     });
     if let Some((name, error)) = failures.first() {
         let fix = format!("If its storage hangs, use `hafen fence now {name}`");
-        return Err(SetupError::state(format!("{name} keeps the volumes of {vm}: {error}"), fix).into());
+        return Err(HostError::state(format!("{name} keeps the volumes of {vm}: {error}"), fix).into());
     }
     cluster.forget(Some(vm), &Forget::default())?;
     outln!("No host holds the volumes of {vm} any more, and its failures are forgotten.");

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use hafen_agent_runner::{AgentName, AgentPaths, FenceFamily, FindError, translated};
 use hafen_cib::{Cib, PairIds};
 use hafen_client::{Client, Waiting};
+use hafen_membership::join;
+use hafen_membership::switch_over_state::{self, MAINTENANCE};
 use hafen_operations::{Cluster, Scope};
 use hafen_scheduler::Consequence;
-use hafen_setup::switch_over::{self, MAINTENANCE};
-use hafen_setup::{Host, SetupError, disk, join, surroundings};
+use hafen_system::{Host, HostError, disk, surroundings};
 use hafen_vm_config::{VmAgent, virtual_machines};
 
 use super::setup::this_host;
@@ -23,16 +24,16 @@ use crate::target;
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
-    let host = switch_over::as_node(this_host()?);
+    let host = hafen_switch_over::as_node(this_host()?);
     match command {
         SwitchOverCommand::Check => {
-            let cib = switch_over::check(&host, unusable_agents)?;
+            let cib = hafen_switch_over::check(&host, unusable_agents)?;
             let (hosts, resources) = (cib.configured_nodes().count(), cib.primitives().count());
             outln!("The cluster can be switched over (hosts: {hosts}, resources: {resources}).");
             outln!("Run this check on all hosts, then on one: hafen switch-over begin");
         }
         SwitchOverCommand::Begin => {
-            let lines = switch_over::begin(&host, unusable_agents)?;
+            let lines = hafen_switch_over::begin(&host, unusable_agents)?;
             outln!(
                 "{} runs Hafen. Resources keep running, but nothing is recovered until you finish.",
                 host.name
@@ -44,7 +45,10 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
         }
         SwitchOverCommand::Join { target, token_file } => {
             let token = given(None, token_file.as_deref())?;
-            switch_over::join(&host, &join::Options { host: target, token, addresses: BTreeMap::new() })?;
+            hafen_switch_over::join(
+                &host,
+                &join::Options { host: target, token, addresses: BTreeMap::new() },
+            )?;
             outln!("{} runs Hafen. After the last host, run: hafen switch-over finish", host.name);
         }
         SwitchOverCommand::Finish { force, keep_agents } => {
@@ -59,7 +63,7 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
         SwitchOverCommand::KillPacemaker => {
             if !host.paths.daemon_json().exists() {
                 let what = format!("{} does not belong to Hafen, and its cluster would fence it", host.name);
-                return Err(SetupError::state(what, "Use 'systemctl stop pacemaker'").into());
+                return Err(HostError::state(what, "Use 'systemctl stop pacemaker'").into());
             }
             match surroundings::kill_pacemaker(&host.paths)? {
                 0 => outln!("Pacemaker does not run on {}.", host.name),
@@ -75,12 +79,12 @@ fn cancel(host: &Host, connection: &Connection) -> anyhow::Result<()> {
         cib.set_property(MAINTENANCE, "true");
         hafen_crm_language::show(&cib, &hafen_crm_language::Filter::default())
     };
-    let first = switch_over::first_configuration(host).ok().map(shown);
+    let first = hafen_switch_over::first_configuration(host).ok().map(shown);
     let last = target::connect(connection)
         .ok()
         .and_then(|client| Cluster::of_daemon(client).cib(false).ok())
         .map(shown);
-    let kept = switch_over::cancel(host)?;
+    let kept = hafen_switch_over::cancel(host)?;
     super::setup::close_channel(host);
     outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
     if let Some(folder) = kept {
@@ -95,7 +99,7 @@ fn cancel(host: &Host, connection: &Connection) -> anyhow::Result<()> {
             );
         }
     }
-    let missing = switch_over::end_node_maintenance(host)?;
+    let missing = hafen_switch_over::end_node_maintenance(host)?;
     if missing.is_empty() {
         outln!("Pacemaker runs on all hosts. To end that mode: crm_attribute -n maintenance-mode -D");
     } else {
@@ -128,7 +132,7 @@ fn unusable_agents(cib: &Cib) -> Vec<String> {
 
 /// Ends maintenance mode. Without `force`, it refuses if that would start, stop or move a resource.
 fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<Cluster> {
-    switch_over::must_have_begun(host)?;
+    switch_over_state::must_have_begun(host)?;
     let mut client = target::connect(connection)?;
     await_all_hosts(&mut client, Duration::from_secs(connection.timeout_seconds.into()))?;
     let mut cluster = Cluster::of_daemon(client).by(target::origin("switch-over finish"));
@@ -147,7 +151,7 @@ fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<C
     if !changes.is_empty() && !force {
         let what = format!("the end of maintenance mode would lead to this:{changes}\nNothing was changed");
         let fix = "'hafen explain RESOURCE' says why. Change the configuration, or accept this with --force";
-        return Err(SetupError::state(what, fix).into());
+        return Err(HostError::state(what, fix).into());
     }
     manage(&mut cluster)?;
     outln!("Hafen manages the cluster now.{changes}");
@@ -177,11 +181,11 @@ fn await_all_hosts(client: &mut Client, timeout: Duration) -> anyhow::Result<()>
         let absent = status.hosts.iter().filter(|one| !one.is_member());
         let absent: Vec<&str> = absent.map(|one| one.name.as_str()).collect();
         let error = match status.waiting_for {
-            _ if !absent.is_empty() => SetupError::state(
+            _ if !absent.is_empty() => HostError::state(
                 format!("Hafen does not run on {} yet", absent.join(", ")),
                 "'hafen switch-over begin' on this host prints the line to run there",
             ),
-            Some(what) => SetupError::state(format!("the cluster still waits for {what}"), "Try again"),
+            Some(what) => HostError::state(format!("the cluster still waits for {what}"), "Try again"),
             None => return Ok(()),
         };
         anyhow::ensure!(Instant::now() < end, error);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use hafen_api::{FenceOutcome, ProofLevel};
+use hafen_check::{Level, Line};
 use hafen_fix::{Fix, Hint};
 use hafen_operations::{Cluster, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
 use hafen_scheduler::budget::Budget;
 use hafen_scheduler::capacity::{CPU, MEMORY};
-use hafen_setup::check::{Level, Line};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use hafen_operations::{Cluster, Failure, Inquiry, PlanSummary, Printed, SiteOrder, SitePlan};
-use hafen_setup::site::Overview;
+use hafen_site_apply::Overview;
 use hafen_site_config::{Facts, Site};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -5,8 +5,10 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
-use hafen_setup::corosync_conf::{CorosyncConf, Item, Section};
-use hafen_setup::{Host, Paths, change};
+use hafen_membership::change;
+use hafen_peer::PeerAccess;
+use hafen_system::corosync_conf::{CorosyncConf, Item, Section};
+use hafen_system::{Host, Paths};
 
 use super::maintenance;
 use super::shell::{Outcome, Shell};

@@ -116,7 +116,7 @@ fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
 }
 
 fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
-    let host = hafen_setup::alerts::full_name(&message.sender)
+    let host = hafen_peer_service::alerts::full_name(&message.sender)
         .replace(|char: char| !char.is_ascii_alphanumeric() && char != '.', "-");
     let from = settings.from.clone().unwrap_or_else(|| format!("hafen@{host}"));
     let text = mail::compose(message, &from, &settings.to);

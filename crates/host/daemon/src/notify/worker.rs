@@ -12,9 +12,9 @@ use hafen_operations::alerts::{
     Configured, Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, Target, Transport,
 };
 use hafen_operations::{Cluster, Picture};
-use hafen_setup::alerts::deliver_from;
-use hafen_setup::{Host, Paths};
+use hafen_peer_service::alerts::deliver_from;
 use hafen_sys::Fsync;
+use hafen_system::{Host, Paths};
 
 use super::deliver;
 use crate::config::DaemonConfig;

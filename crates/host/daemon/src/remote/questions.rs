@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use hafen_api::{ErrorCode, Failure, Numbered, Reply, Request};
-use hafen_setup::remote::{Answer, Caller};
+use hafen_remote_link::{Answer, Caller};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Mutex, mpsc, oneshot};

@@ -74,7 +74,7 @@ impl Shell {
                 "this host stays on: it still runs resources that the cluster does not manage now"
             );
         } else if self.leaving.powers_off {
-            let services = hafen_setup::services::Services::find(&hafen_setup::Paths::default());
+            let services = hafen_system::services::Services::find(&hafen_system::Paths::default());
             if let Err(error) = services.and_then(|services| services.power_off()) {
                 tracing::error!("this host stays on: {error}");
             }

@@ -8,9 +8,9 @@ use std::sync::mpsc;
 
 use hafen_hypervisor::libvirt::identity::STATE_DIR;
 use hafen_hypervisor::libvirt::qemu;
-use hafen_setup::Paths;
-use hafen_setup::services::{Service, Services};
 use hafen_sys::{Deadline, PidFd, Signal};
+use hafen_system::Paths;
+use hafen_system::services::{Service, Services};
 use rustix::time::{ClockId, clock_gettime};
 
 const PID_FILE: &str = "/run/libvirtd.pid";

@@ -16,8 +16,8 @@ use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{Found, Step};
-use hafen_setup::Paths;
-use hafen_setup::corosync_conf::CorosyncConf;
+use hafen_system::Paths;
+use hafen_system::corosync_conf::CorosyncConf;
 use hafen_vm_definition::{Disk, Need};
 
 use super::daemon;

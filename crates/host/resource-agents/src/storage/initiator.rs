@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_setup::site::glance;
+use hafen_storage::inventory::glance;
 
 use super::Tools;
 

@@ -17,10 +17,10 @@ use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::program;
-use hafen_setup::corosync_conf::CorosyncConf;
-use hafen_setup::site::volumes::{POOLS_DIR, is_name};
-use hafen_setup::{Paths, surroundings};
+use hafen_storage::volumes::{POOLS_DIR, is_name};
 use hafen_sys::{CommandHooks, Deadline, PidFd, Signal};
+use hafen_system::corosync_conf::CorosyncConf;
+use hafen_system::{Paths, surroundings};
 
 use crate::description::{Agent, Description, parameter};
 use crate::operation::Operation;

@@ -11,8 +11,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use hafen_api::{NodeState, Request};
 use hafen_client::{Client, SOCKET_PATH};
 use hafen_hypervisor::program;
-use hafen_setup::disk;
 use hafen_sys::Deadline;
+use hafen_system::disk;
 
 pub(crate) const NAME: &str = "fence_hafen_dlm";
 /// The path at which the package installs this program.

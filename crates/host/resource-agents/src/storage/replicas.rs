@@ -5,10 +5,11 @@
 //! diverge, and one side's writes would be lost.
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_setup::site::drbd::{self, pool::Pool};
-use hafen_setup::site::volumes::is_name;
-use hafen_setup::{Host, Paths, SetupError};
 use hafen_site_config::drbd::Mirror;
+use hafen_storage::drbd;
+use hafen_storage::drbd::pool::Pool;
+use hafen_storage::volumes::is_name;
+use hafen_system::{Host, HostError, Paths};
 
 use crate::description::{Description, parameter};
 
@@ -69,7 +70,7 @@ pub(crate) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Pool, Ag
 
 pub(super) fn act(action: &str, variable: impl Fn(&str) -> Option<String>) -> Result<OcfCode, AgentError> {
     let (started, failed) =
-        (variable("OCF_RESKEY_pool").and_then(|name| Pool::started(&name)), |error: SetupError| {
+        (variable("OCF_RESKEY_pool").and_then(|name| Pool::started(&name)), |error: HostError| {
             AgentError::generic(error.to_string())
         });
     match (action, started) {
@@ -91,7 +92,7 @@ pub(crate) fn handler(action: &str) -> i32 {
     let status = Host::this(Paths::default()).and_then(|host| match action {
         "fence-peer" => drbd::fence_peer(&host, &name).map(|may| if may { PEER_OUTDATED } else { 1 }),
         "split-brain" => drbd::note_split(&host, &name).map(|()| 0),
-        _ => Err(SetupError::input(format!("there is no handler '{action}'"), "")),
+        _ => Err(HostError::input(format!("there is no handler '{action}'"), "")),
     });
     status.unwrap_or_else(|error| {
         eprintln!("{HANDLER}: {error}");

@@ -11,8 +11,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_setup::disk::sha256_hex;
 use hafen_site_config::Portal;
+use hafen_system::disk::sha256_hex;
 
 use super::Tools;
 use crate::description::{Description, parameter};

@@ -6,10 +6,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use hafen_setup::corosync_conf::{CorosyncConf, Item, NodeEntry, Section};
-use hafen_setup::pki::{Authority, CA_FILE, CA_KEY_FILE, HOST_FILE, HOST_KEY_FILE, HostKey};
-use hafen_setup::timing::{self, DETECTION_MS_DEFAULT};
-use hafen_setup::{Paths, disk};
+use hafen_membership::timing::{self, DETECTION_MS_DEFAULT};
+use hafen_peer::pki::{Authority, CA_FILE, CA_KEY_FILE, HOST_FILE, HOST_KEY_FILE, HostKey};
+use hafen_system::corosync_conf::{CorosyncConf, Item, NodeEntry, Section};
+use hafen_system::{Paths, disk};
 
 use super::Link;
 use crate::{HostSpec, LabError, LabSpec, Layout, NetSpec};
@@ -66,7 +66,7 @@ impl Configuration {
     }
 }
 
-fn setup(error: hafen_setup::SetupError) -> LabError {
+fn setup(error: hafen_system::HostError) -> LabError {
     LabError::State(format!("the hosts cannot be configured: {error}"))
 }
 
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn what_is_written_is_found_right() {
         let conf = corosync_conf(&LabSpec::with_hosts(3).expect("a spec"), &NetSpec::default()).expect("one");
-        let findings = hafen_setup::corosync_conf::check(&conf);
+        let findings = hafen_system::corosync_conf::check(&conf);
         assert!(findings.iter().all(|finding| !finding.is_error), "{findings:?}");
         assert_eq!(conf.links(), [0, 1]);
     }

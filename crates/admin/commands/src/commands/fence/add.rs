@@ -2,8 +2,8 @@
 
 use hafen_api::{Edit, StatusReport};
 use hafen_cib::Cib;
-use hafen_setup::corosync_conf::NodeEntry;
-use hafen_setup::fencing::{self, Device};
+use hafen_membership::fencing::{self, Device};
+use hafen_system::corosync_conf::NodeEntry;
 
 use super::super::secret;
 use super::super::vm::change;

@@ -1,8 +1,8 @@
 //! `hafen vm adopt`.
 
 use hafen_cib::Cib;
+use hafen_libvirt_setup::Survey;
 use hafen_operations::{Cluster, Failure, adoption};
-use hafen_setup::migration::Survey;
 use hafen_vm_config::{Adoption, VmAgent, virtual_machine};
 
 use crate::commands::setup::this_host;

@@ -2,8 +2,9 @@
 
 use std::process::ExitCode;
 
-use hafen_setup::SetupError;
-use hafen_setup::migration::{self, Leases, Options, Outcome, Survey};
+use hafen_libvirt_setup::Survey;
+use hafen_peer::request::vm::{Leases, Options, Outcome};
+use hafen_system::HostError;
 
 use crate::arguments::VmSetup;
 use crate::commands::setup::this_host;
@@ -15,7 +16,7 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
         leases: arguments.leases.map_or(otherwise, Leases::In),
         replace_tls: arguments.replace_tls,
     };
-    let outcomes = migration::set_up_all(&host, &options)?;
+    let outcomes = hafen_libvirt_setup::set_up_all(&host, &options)?;
     let mut problems = Vec::new();
     for (name, outcome) in &outcomes {
         match outcome {
@@ -29,9 +30,7 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     problems.extend(survey.broken_channels());
     problems.extend(survey.unknown.into_values());
     if !problems.is_empty() {
-        return Err(
-            SetupError::state(problems.join("\n"), "After the fix, run 'hafen vm setup' again").into()
-        );
+        return Err(HostError::state(problems.join("\n"), "After the fix, run 'hafen vm setup' again").into());
     }
     if !nodes.is_empty() {
         outln!("The migration channel works.");

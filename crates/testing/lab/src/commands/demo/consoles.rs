@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use hafen_commands::target;
-use hafen_setup::disk;
+use hafen_system::disk;
 use hafen_web_console::{PORT, Server, Settings};
 
 use crate::commands::daemons::LabDaemons;

@@ -1,0 +1,245 @@
+//! Checks of libvirt and Xen: the migration channel, leases, and anything that could start a VM outside the cluster's control.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::Cib;
+use hafen_fix::{Fix, Hint};
+use hafen_libvirt_setup::Survey;
+use hafen_peer::request::vm::LibvirtFacts;
+use hafen_scheduler::explain::names;
+use hafen_vm_config::{Adoption, VirtualMachine, VmAgent, virtual_machines};
+
+use crate::{Level, Lines, Situation, Topic};
+
+/// Longest acceptable keepalive timeout. A VM stays paused that long if the other host is lost during a hand-over.
+const KEEPALIVE_MAXIMUM_S: u64 = 20;
+/// Days before a certificate expires at which the warning begins.
+const EXPIRY_NOTICE_DAYS: i64 = 30;
+
+pub fn judge(situation: &Situation, lines: &mut Lines) {
+    let survey = &situation.machines;
+    let mut migrating = situation.cib.as_ref().map(virtual_machines).unwrap_or_default();
+    migrating.retain(|machine| machine.allow_migrate);
+    if let Some(cib) = &situation.cib {
+        agents(survey, cib, &migrating, lines);
+        hafen_operations::pitfalls(cib)
+            .into_iter()
+            .for_each(|(what, fix)| lines.warning(Topic::Machines, what, fix));
+    }
+    definitions(survey, lines);
+    xendomains(survey, lines);
+    autostart(survey, lines);
+    if survey.libvirts().next().is_none() {
+        return;
+    }
+    let uses_channel = |machine: &VirtualMachine| {
+        let resource = situation.cib.as_ref().and_then(|cib| cib.resource(&machine.id));
+        let transport = resource.and_then(|resource| resource.instance_attribute("migration_transport"));
+        machine.agent == VmAgent::HafenLibvirt && transport != Some("ssh")
+    };
+    let level = if migrating.iter().any(uses_channel) { Level::Error } else { Level::Warning };
+    channel(survey, level, lines);
+    expiry(survey, situation.now, level, lines);
+    settings(survey, lines);
+    leases(survey, lines);
+}
+
+fn definitions(survey: &Survey, lines: &mut Lines) {
+    for (host, facts) in &survey.hosts {
+        if !facts.undefined.is_empty() {
+            let what = format!(
+                "{} cannot start on {host}: the file is missing, empty or damaged",
+                names(&facts.undefined)
+            );
+            lines.warning(Topic::Machines, what, "Restore the file, or mount the storage that holds it");
+        }
+        if !facts.lasting_locks.is_empty() {
+            let what = format!(
+                "{host} has disks of {} on NFS 3 with locks, which outlast its failure",
+                names(&facts.lasting_locks)
+            );
+            lines.warning(Topic::Machines, what, "Mount them with NFS 4, or with the option nolock");
+        }
+        if !facts.defined_twice.is_empty() {
+            let what =
+                format!("`virsh start` on {host} can run a second copy of {}", names(&facts.defined_twice));
+            lines.warning(
+                Topic::Machines,
+                what,
+                Fix::Import { vm: None }
+                    .hint(|command| format!("Run {command}, which moves the definition into the cluster")),
+            );
+        }
+    }
+}
+
+fn run(fix: Fix) -> Hint {
+    fix.hint(|command| format!("Run {command}"))
+}
+
+fn autostart(survey: &Survey, lines: &mut Lines) {
+    for (name, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.autostart.is_empty()) {
+        let what = format!(
+            "{name} has autostart on for {}: its next boot can run a guest twice",
+            names(&facts.autostart)
+        );
+        lines.error(Topic::Machines, what, run(Fix::SetUpMigration));
+    }
+}
+
+fn xendomains(survey: &Survey, lines: &mut Lines) {
+    let armed = survey.hosts.iter().filter(|(_, facts)| facts.xendomains_interferes);
+    let hosts: Vec<String> = armed.map(|(name, _)| name.clone()).collect();
+    if !hosts.is_empty() {
+        let what = format!("on {}, xendomains can save, restore or stop the cluster's VMs", names(&hosts));
+        lines.warning(Topic::Machines, what, run(Fix::SetUpMigration));
+    }
+    for (host, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.saved_images.is_empty()) {
+        let level = if facts.xendomains_interferes { Level::Error } else { Level::Warning };
+        let vms = names(&facts.saved_images);
+        let what = format!("{host} has a saved image of {vms}: restoring it can run the VM twice");
+        lines.add(Topic::Machines, level, what, run(Fix::SetUpMigration));
+    }
+}
+
+fn channel(survey: &Survey, level: Level, lines: &mut Lines) {
+    let broken = survey.broken_channels();
+    if broken.is_empty() {
+        let hosts: Vec<String> = survey.libvirts().map(|(name, _)| name.clone()).collect();
+        lines.ok(Topic::Machines, format!("the migration channel works on {}", names(&hosts)));
+    }
+    for what in broken {
+        let fix = Fix::SetUpMigration.hint(|command| {
+            format!("Run {command}. libvirtd must run, and TCP ports 16514 and 49152 to 49215 must be open")
+        });
+        lines.add(Topic::Machines, level, what, fix);
+    }
+    for (name, why) in &survey.unknown {
+        lines.warning(Topic::Machines, format!("libvirt on {name} was not checked"), why);
+    }
+    let mut by_uuid: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (name, facts) in survey.libvirts() {
+        if let Some(uuid) = &facts.host_uuid {
+            by_uuid.entry(uuid).or_default().push(name.clone());
+        }
+    }
+    for hosts in by_uuid.values().filter(|hosts| hosts.len() > 1) {
+        lines.add(
+            Topic::Machines,
+            level,
+            format!("{} have the same host UUID: libvirt does not migrate between them", names(hosts)),
+            Fix::SetUpMigration.hint(|command| {
+                format!("Remove any host_uuid from /etc/libvirt/libvirtd.conf, then run {command}")
+            }),
+        );
+    }
+}
+
+fn expiry(survey: &Survey, now: u64, level: Level, lines: &mut Lines) {
+    for (name, facts) in survey.libvirts() {
+        let Some((end, file)) = &facts.expiry else { continue };
+        let days = end.saturating_sub_unsigned(now).div_euclid(24 * 3600);
+        let fix = Fix::ReplaceTls
+            .hint(|command| format!("Renew it, or change to Hafen's certificates with {command}"));
+        if days < 0 {
+            lines.add(Topic::Machines, level, format!("{file} on {name} has expired"), fix);
+        } else if days < EXPIRY_NOTICE_DAYS {
+            lines.warning(Topic::Machines, format!("{file} on {name} expires in {days} days"), fix);
+        }
+    }
+}
+
+fn settings(survey: &Survey, lines: &mut Lines) {
+    let mut warn = |is: fn(&LibvirtFacts) -> bool, what: &str, fix: Hint| {
+        let hosts: Vec<String> =
+            survey.libvirts().filter(|(_, facts)| is(facts)).map(|(name, _)| name.clone()).collect();
+        if !hosts.is_empty() {
+            lines.warning(Topic::Machines, format!("on {}, {what}", names(&hosts)), fix);
+        }
+    };
+    warn(
+        |facts| facts.keepalive_s.is_none_or(|seconds| seconds > KEEPALIVE_MAXIMUM_S),
+        &format!(
+            "libvirt's keepalive is slow or off: a broken migration can pause a guest for over {KEEPALIVE_MAXIMUM_S} s"
+        ),
+        Fix::SetUpMigration.hint(|command| {
+            format!("Remove any keepalive settings from libvirtd.conf and qemu.conf, then run {command}")
+        }),
+    );
+    warn(
+        |facts| facts.has_certificates && facts.accepts_anyone,
+        "libvirtd or QEMU does not verify the certificates of clients",
+        run(Fix::ReplaceTls),
+    );
+    warn(
+        |facts| facts.restart_due,
+        "libvirtd was not yet restarted with its new settings",
+        run(Fix::SetUpMigration),
+    );
+    warn(
+        |facts| facts.guests_service_interferes,
+        "libvirt-guests can start or stop guests past the cluster",
+        run(Fix::SetUpMigration),
+    );
+}
+
+fn leases(survey: &Survey, lines: &mut Lines) {
+    let mut by_folder: BTreeMap<Option<&str>, Vec<String>> = BTreeMap::new();
+    for (name, facts) in survey.libvirts() {
+        by_folder.entry(facts.leases.as_deref()).or_default().push(name.clone());
+        if facts.leases.is_some() && !facts.without_lease.is_empty() {
+            let what = format!("on {name}, virtlockd holds no lease of {}", names(&facts.without_lease));
+            lines.warning(Topic::Machines, what, "A guest gets its lease at its next start or migration");
+        }
+    }
+    if by_folder.len() > 1 {
+        let each = by_folder
+            .iter()
+            .map(|(folder, hosts)| format!("{} on {}", folder.unwrap_or("none"), names(hosts)));
+        lines.error(
+            Topic::Machines,
+            format!("the hosts' leases differ: {}", each.collect::<Vec<_>>().join("; ")),
+            "Run `hafen vm setup --leases FOLDER` or `hafen vm setup --no-leases`",
+        );
+    } else if let Some(why) = &survey.lease_fault {
+        lines.error(Topic::Machines, "leases do not protect the guests", why);
+    } else if let Some(Some(folder)) = by_folder.keys().next() {
+        lines.ok(Topic::Machines, format!("leases are kept in {folder}"));
+    }
+}
+
+fn agents(survey: &Survey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut Lines) {
+    let ids = |is: &dyn Fn(&VirtualMachine) -> bool| -> Vec<String> {
+        migrating.iter().filter(|machine| is(machine)).map(|machine| machine.id.clone()).collect()
+    };
+    for vm in Adoption::unfinished(cib) {
+        let what = format!("the adoption of {vm} is not complete, so it is in maintenance");
+        lines.warning(Topic::Machines, what, run(Fix::Adopt { vm: vm.to_owned() }));
+    }
+    let old = ids(&|machine| machine.agent == VmAgent::VirtualDomain);
+    if let Some(first) = old.first() {
+        lines.warning(
+            Topic::Machines,
+            format!(
+                "with ocf:heartbeat:VirtualDomain, a broken migration can run a guest twice: {}",
+                names(&old)
+            ),
+            Fix::Adopt { vm: first.clone() }
+                .hint(|command| format!("Change the agent while the guest runs: {command}")),
+        );
+    }
+    let immovable: BTreeSet<&String> = survey.hosts.values().flat_map(|facts| &facts.immovable_pv).collect();
+    let may_restart = |machine: &VirtualMachine| {
+        let operation = cib.resource(&machine.id).and_then(|resource| resource.operation("migrate_to", 0));
+        machine.agent == VmAgent::HafenXen
+            && operation.and_then(|one| one.option("on-fail")) == Some("restart")
+    };
+    let stuck = ids(&|machine| immovable.contains(&machine.id) && !may_restart(machine));
+    if !stuck.is_empty() {
+        lines.warning(
+            Topic::Machines,
+            format!("live migration of {} will fail: Xen has no shadow paging, which PV guests need for it", names(&stuck)),
+            "Change the guest to PVH or HVM. To stop and start it instead, use ocf:hafen:xen with `op migrate_to on-fail=restart`",
+        );
+    }
+}

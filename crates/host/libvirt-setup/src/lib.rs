@@ -1,0 +1,266 @@
+//! Shell: sets libvirt up on the hosts of a cluster: the TLS channel for live migration, keepalive, and leases.
+//!
+//! Hafen keeps no state of its own for this. The certificates are derived from the cluster's key and corosync.conf, and the
+//! settings are marked in libvirt's files. So each host sets itself up, and any step can be repeated.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
+
+mod autostart_watch;
+mod certificates;
+mod conf_file;
+mod facts;
+mod guests;
+mod handshake;
+mod here;
+mod leases;
+mod libvirtd;
+mod lockspace;
+mod settings;
+pub mod xen_autostart;
+mod xendomains;
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use hafen_peer::request::vm::{Guest, Leases, LibvirtFacts, Options, Outcome, Question, VmFacts};
+use hafen_peer::request::{PeerReply, PeerRequest};
+use hafen_peer::{PeerAccess, ask_all};
+use hafen_system::corosync_conf::NodeEntry;
+use hafen_system::{Host, HostError};
+
+pub use autostart_watch::keep_autostart_off;
+pub use here::{close, follow};
+pub use lockspace::keep_lockspace;
+pub use lockspace::lease_danger;
+
+/// Timeout of a host's setup or refresh, which may restart libvirtd.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(240);
+/// Timeout of all other requests.
+const ASK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Results by host name.
+pub type ByHost<T> = BTreeMap<String, Result<T, HostError>>;
+
+/// Handles a request on this host.
+pub fn answer(host: &Host, question: &Question) -> Result<PeerReply, HostError> {
+    match question {
+        Question::SetUp(options) => here::set_up(host, options).map(PeerReply::VmSetUp),
+        Question::Refresh => here::refresh(host).map(PeerReply::VmSetUp),
+        Question::Facts { guests, targets } => {
+            facts::gather(host, guests, targets).map(|facts| PeerReply::VmFacts(Box::new(facts)))
+        }
+        Question::Lock(test) => leases::check_lock(test, host).map(|()| PeerReply::Done),
+    }
+}
+
+/// Sends a request to these hosts in parallel. This host may be among them.
+fn ask(host: &Host, nodes: &[NodeEntry], question: &Question) -> Result<ByHost<PeerReply>, HostError> {
+    let others: Vec<NodeEntry> = nodes.iter().filter(|node| node.name != host.name).cloned().collect();
+    let restarts = matches!(question, Question::SetUp(_) | Question::Refresh);
+    let timeout = if restarts { SETUP_TIMEOUT } else { ASK_TIMEOUT };
+    let (credentials, request) = (host.credentials()?, PeerRequest::Vm { question: question.clone() });
+    let (mut theirs, mut own) = (ByHost::new(), None);
+    thread::scope(|scope| {
+        scope.spawn(|| theirs = ask_all(host, &credentials, &others, &request, timeout));
+        own = (others.len() < nodes.len()).then(|| (host.name.clone(), answer(host, question)));
+    });
+    for (name, reply) in &mut theirs {
+        if reply.as_ref().is_err_and(|error| error.to_string().contains("is not understood")) {
+            *reply =
+                Err(HostError::state(format!("{name} {TOO_OLD}"), "Upgrade it, then run 'hafen vm setup'"));
+        }
+    }
+    theirs.extend(own);
+    Ok(theirs)
+}
+
+const TOO_OLD: &str = "runs a release of Hafen without the agents for libvirt and Xen";
+
+fn picked<T>(replies: ByHost<PeerReply>, pick: impl Fn(PeerReply) -> Option<T>) -> ByHost<T> {
+    let wrong = || HostError::state("unexpected answer", "Use the same version of hafen on all hosts");
+    let one = |reply| pick(reply).ok_or_else(wrong);
+    replies.into_iter().map(|(name, reply)| (name, reply.and_then(one))).collect()
+}
+
+fn outcomes(replies: ByHost<PeerReply>) -> ByHost<Outcome> {
+    picked(replies, |reply| if let PeerReply::VmSetUp(outcome) = reply { Some(outcome) } else { None })
+}
+
+fn facts_of(
+    host: &Host,
+    nodes: &[NodeEntry],
+    guests: Vec<Guest>,
+    targets: Vec<String>,
+) -> Result<ByHost<VmFacts>, HostError> {
+    let replies = ask(host, nodes, &Question::Facts { guests, targets })?;
+    Ok(picked(replies, |reply| if let PeerReply::VmFacts(facts) = reply { Some(*facts) } else { None }))
+}
+
+/// The hosts' facts about libvirt and Xen.
+#[derive(Debug, Clone, Default)]
+pub struct Survey {
+    /// The hosts that replied.
+    pub hosts: BTreeMap<String, VmFacts>,
+    /// The other hosts, each with its error.
+    pub unknown: BTreeMap<String, String>,
+    /// The error, if the lease directory does not protect the VMs.
+    pub lease_fault: Option<String>,
+}
+
+impl Survey {
+    fn of(answers: ByHost<VmFacts>) -> Self {
+        let mut survey = Self::default();
+        for (name, answer) in answers {
+            match answer {
+                Ok(facts) => drop(survey.hosts.insert(name, facts)),
+                Err(error) => drop(survey.unknown.insert(name, error.to_string())),
+            }
+        }
+        survey
+    }
+
+    /// Collects the facts of these hosts. Each of them tests the migration channel to all of them.
+    ///
+    /// # Errors
+    /// If this host lacks the cluster's certificates.
+    pub fn take(host: &Host, nodes: &[NodeEntry], cib: Option<&Cib>) -> Result<Self, HostError> {
+        let targets = nodes.iter().map(|node| node.name.clone()).collect();
+        let mut survey = Self::of(facts_of(host, nodes, cib.map(guests::of).unwrap_or_default(), targets)?);
+        let own = survey.libvirt(&host.name).and_then(|facts| facts.leases.clone());
+        survey.lease_fault = own
+            .and_then(|folder| leases::prove(host, &survey.with_libvirt(nodes), &folder).err())
+            .map(|error| error.to_string());
+        Ok(survey)
+    }
+
+    /// Returns a host's libvirt facts, if it replied and has libvirt.
+    pub fn libvirt(&self, name: &str) -> Option<&LibvirtFacts> {
+        self.hosts.get(name)?.libvirt.as_ref()
+    }
+
+    /// The hosts that have libvirt.
+    pub fn libvirts(&self) -> impl Iterator<Item = (&String, &LibvirtFacts)> {
+        self.hosts.iter().filter_map(|(name, facts)| Some((name, facts.libvirt.as_ref()?)))
+    }
+
+    fn with_libvirt(&self, nodes: &[NodeEntry]) -> Vec<NodeEntry> {
+        nodes.iter().filter(|node| self.libvirt(&node.name).is_some()).cloned().collect()
+    }
+
+    /// Describes the failures of the migration channel, with one sentence for each target and reason.
+    pub fn broken_channels(&self) -> Vec<String> {
+        let missing = self.libvirts().filter(|(_, facts)| !facts.has_certificates);
+        let missing: Vec<&str> = missing.map(|(name, _)| name.as_str()).collect();
+        let mut sources: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
+        for (from, facts) in self.libvirts() {
+            for (to, why) in &facts.unreachable {
+                if self.libvirt(to).is_some_and(|facts| facts.has_certificates) {
+                    sources.entry((to, why)).or_default().push(from);
+                }
+            }
+        }
+        let failed = sources.iter().map(|((to, why), from)| {
+            format!("the migration channel from {} to {to} fails: {why}", from.join(", "))
+        });
+        let missing = (!missing.is_empty())
+            .then(|| format!("the migration channel is not set up on {}", missing.join(", ")));
+        missing.into_iter().chain(failed).collect()
+    }
+
+    /// Returns the hosts' lease directory, if any. Fails if they use different ones.
+    fn lease_folder(&self) -> Result<Option<String>, HostError> {
+        let mut folders = self.libvirts().filter_map(|(_, facts)| facts.leases.clone());
+        let first = folders.next();
+        if folders.any(|other| Some(other) != first) {
+            return Err(HostError::conflict(
+                "the hosts keep their leases in different folders",
+                "Choose one with 'hafen vm setup --leases FOLDER'",
+            ));
+        }
+        Ok(first)
+    }
+}
+
+/// `hafen vm setup`: sets libvirt up on all hosts that reply.
+///
+/// # Errors
+/// If leases are to change and a host does not reply, or if they would not work. Nothing is changed then.
+pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, HostError> {
+    let nodes = host.corosync_conf()?.nodes();
+    let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
+    let mut options = options.clone();
+    if options.leases == Leases::Keep {
+        options.leases = survey.lease_folder()?.map_or(Leases::Keep, Leases::In);
+    } else if let Some(why) = survey.unknown.values().next() {
+        return Err(HostError::unreachable(
+            format!("leases change on all hosts or on none: {why}"),
+            "Nothing was changed",
+        ));
+    }
+    if let Leases::In(folder) = &options.leases {
+        for (name, facts) in survey.libvirts() {
+            leases::must_be_possible(name, facts)?;
+        }
+        leases::prove(host, &survey.with_libvirt(&nodes), folder)?;
+    }
+    Ok(outcomes(ask(host, &nodes, &Question::SetUp(options))?))
+}
+
+/// Sets libvirt and Xen up on a host that creates or joins a cluster. Failures are returned as warnings, since they must not fail
+/// either command.
+pub fn set_up_new_host(host: &Host) -> Vec<String> {
+    if !libvirtd::is_installed(&host.paths) {
+        let failed = |error| vec![format!("xendomains is not set up: {error}. Then run 'hafen vm setup'")];
+        return here::set_up(host, &Options::default()).map_or_else(failed, |outcome| outcome.notes);
+    }
+    let mut notes = Vec::new();
+    let leases = inherited_leases(host).unwrap_or_else(|error| {
+        notes.push(format!("this host has no leases yet: {error}. Then run 'hafen vm setup'"));
+        Leases::Keep
+    });
+    match here::set_up(host, &Options { leases, replace_tls: false }) {
+        Ok(outcome) => notes.extend(outcome.notes),
+        Err(error) => notes
+            .push(format!("libvirt is not set up for live migration: {error}. Then run 'hafen vm setup'")),
+    }
+    notes
+}
+
+fn inherited_leases(host: &Host) -> Result<Leases, HostError> {
+    let nodes = host.corosync_conf()?.nodes();
+    let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
+    let (Some(folder), Some(own)) = (survey.lease_folder()?, survey.libvirt(&host.name)) else {
+        return Ok(Leases::Keep);
+    };
+    leases::must_be_possible(&host.name, own)?;
+    leases::prove(host, &survey.with_libvirt(&nodes), &folder)?;
+    Ok(Leases::In(folder))
+}
+
+/// Has all hosts update their certificates after a change of the cluster's key, hosts or addresses. Returns warnings.
+///
+/// Each daemon does the same within seconds ([`follow`]), which covers hosts that are not reached.
+pub fn refresh_all(host: &Host) -> Vec<String> {
+    if !certificates::are_installed(&host.paths) {
+        return Vec::new();
+    }
+    let replies = host.corosync_conf().and_then(|conf| ask(host, &conf.nodes(), &Question::Refresh));
+    let mut notes = Vec::new();
+    for (name, outcome) in outcomes(replies.unwrap_or_default()) {
+        match outcome {
+            Ok(outcome) => notes.extend(outcome.notes.iter().map(|note| format!("{name}: {note}"))),
+            Err(error) if error.to_string().contains(TOO_OLD) => {}
+            Err(error) => notes.push(format!("libvirt on {name} still has its old certificates: {error}")),
+        }
+    }
+    notes
+}
+
+/// Runs work that may hang on shared storage, with a timeout.
+fn in_time<T: Send + 'static>(
+    what: &str,
+    work: impl FnOnce() -> Result<T, HostError> + Send + 'static,
+) -> Result<T, HostError> {
+    hafen_system::services::in_time(what, Duration::from_secs(25), work)
+}

@@ -1,0 +1,54 @@
+//! Asks other hosts to deliver an alert, as a test or because this host cannot reach the receiver.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use hafen_operations::alerts::Message;
+use hafen_peer::PeerAccess;
+use hafen_peer::request::PeerRequest;
+use hafen_system::{Host, HostError, services};
+
+/// Timeout of the request. It is longer than that of a delivery.
+const TIMEOUT: Duration = Duration::from_secs(40);
+const NAME_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Delivers a message to a target of a configuration.
+pub type Deliver = fn(&Cib, &str, &Message) -> Result<(), String>;
+
+/// Asks each of these hosts to deliver its message, in parallel.
+pub fn deliver_from(
+    host: &Host,
+    target: &str,
+    messages: BTreeMap<String, Message>,
+) -> BTreeMap<String, Result<(), HostError>> {
+    let ask = |name: &str, message: Message| {
+        let node = host
+            .corosync_conf()?
+            .node(name)
+            .ok_or_else(|| HostError::input(format!("{name} is not in the cluster"), ""))?;
+        let request = PeerRequest::Alert { target: target.to_owned(), message: Box::new(message) };
+        host.connect(&host.credentials()?, &node)?.ask(&request, TIMEOUT).map(drop)
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = messages
+            .into_iter()
+            .map(|(name, message)| scope.spawn(move || (ask(&name, message), name)))
+            .collect();
+        threads
+            .into_iter()
+            .filter_map(|thread| thread.join().ok())
+            .map(|(outcome, name)| (name, outcome))
+            .collect()
+    })
+}
+
+/// Appends this host's domain, if any, to a short host name. Mail servers may refuse short names.
+pub fn full_name(name: &str) -> String {
+    let domain = || services::output(Path::new("hostname"), &["--domain"], NAME_TIMEOUT).ok();
+    match (!name.contains('.')).then(domain).flatten().as_deref().map(str::trim) {
+        None | Some("") => name.to_owned(),
+        Some(domain) => format!("{name}.{domain}"),
+    }
+}

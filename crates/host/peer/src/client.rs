@@ -1,0 +1,223 @@
+//! A blocking client for requests to another host, for commands and for threads that may block.
+
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use hafen_system::HostError;
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
+use crate::tls::{Credentials, PEER_ALPN, pinned_client};
+use crate::token::Token;
+use crate::{pki, wire};
+
+/// Timeout for establishing a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A connection to one host.
+pub struct PeerClient {
+    stream: StreamOwned<ClientConnection, Bounded>,
+    label: String,
+}
+
+/// The host to connect to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Connecting {
+    /// The node ID.
+    pub id: u32,
+    /// The name to use in messages.
+    pub name: String,
+    pub address: SocketAddr,
+}
+
+/// A socket with a deadline for each whole request, so that a slow trickle of bytes cannot prolong it.
+struct Bounded {
+    socket: TcpStream,
+    deadline: Instant,
+}
+
+impl Bounded {
+    fn left(&self) -> io::Result<Duration> {
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(left) }
+    }
+}
+
+impl Read for Bounded {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.socket.set_read_timeout(Some(self.left()?))?;
+        self.socket.read(buffer).map_err(timed_out)
+    }
+}
+
+impl Write for Bounded {
+    fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
+        self.socket.set_write_timeout(Some(self.left()?))?;
+        self.socket.write(buffer).map_err(timed_out)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.socket.flush()
+    }
+}
+
+/// Maps `WouldBlock` to `TimedOut`. A socket reports its timeout as `WouldBlock`, on which the TLS layer would retry.
+pub fn timed_out(error: io::Error) -> io::Error {
+    if error.kind() == io::ErrorKind::WouldBlock { io::ErrorKind::TimedOut.into() } else { error }
+}
+
+impl PeerClient {
+    /// Connects with this host's certificate, as a cluster member.
+    ///
+    /// # Errors
+    ///
+    /// The connection fails, or the server is not the expected host.
+    pub fn connect(credentials: &Credentials, to: &Connecting) -> Result<Self, HostError> {
+        let config = credentials.client(PEER_ALPN)?;
+        Self::open(config, to.id, to.name.clone(), to.address, CONNECT_TIMEOUT)
+    }
+
+    /// Connects without a certificate, to join with a token. The server's certificate must be signed by the CA whose fingerprint
+    /// is in the token.
+    ///
+    /// # Errors
+    ///
+    /// The connection fails, or the server is not the host that issued the token.
+    pub fn connect_to_join(token: &Token, host: &str, address: SocketAddr) -> Result<Self, HostError> {
+        Self::open(pinned_client(token.fingerprint)?, token.issuer, host.to_owned(), address, CONNECT_TIMEOUT)
+    }
+
+    pub fn open(
+        config: Arc<ClientConfig>,
+        id: u32,
+        name: String,
+        address: SocketAddr,
+        timeout: Duration,
+    ) -> Result<Self, HostError> {
+        let label = format!("{name} ({address})");
+        let failed = |error: io::Error| failed(&label, &error);
+        let socket = TcpStream::connect_timeout(&address, timeout).map_err(failed)?;
+        socket.set_nodelay(true).map_err(failed)?;
+        let mut bounded = Bounded { socket, deadline: Instant::now() + timeout };
+        let server = ServerName::try_from(pki::host_dns_name(id))
+            .map_err(|error| HostError::input(error.to_string(), ""))?;
+        let mut connection =
+            ClientConnection::new(config, server).map_err(|error| failed(io::Error::other(error)))?;
+        while connection.is_handshaking() {
+            connection.complete_io(&mut bounded).map_err(failed)?;
+        }
+        Ok(Self { stream: StreamOwned::new(connection, bounded), label })
+    }
+
+    /// Sends a request and returns the reply.
+    ///
+    /// # Errors
+    ///
+    /// The host refuses, or does not reply within `timeout`.
+    pub fn ask(&mut self, request: &PeerRequest, timeout: Duration) -> Result<PeerReply, HostError> {
+        match self.exchange(request, timeout)? {
+            PeerReply::Refused { kind, what, mend } => Err(self.refused(kind, &what, mend)),
+            reply => Ok(reply),
+        }
+    }
+
+    /// Sends a join request and returns the reply.
+    ///
+    /// # Errors
+    ///
+    /// The host refuses, or does not reply within `timeout`.
+    pub fn ask_to_join(&mut self, request: &JoinRequest, timeout: Duration) -> Result<JoinReply, HostError> {
+        match self.exchange(request, timeout)? {
+            JoinReply::Refused { kind, what, mend } => Err(self.refused(kind, &what, mend)),
+            reply => Ok(reply),
+        }
+    }
+
+    fn refused(&self, kind: hafen_system::Kind, what: &str, mend: String) -> HostError {
+        HostError::Refused { kind, what: format!("{}: {what}", self.label), mend }
+    }
+
+    pub fn exchange<Q: Serialize, A: DeserializeOwned>(
+        &mut self,
+        request: &Q,
+        timeout: Duration,
+    ) -> Result<A, HostError> {
+        self.stream.sock.deadline = Instant::now() + timeout;
+        let sent = wire::write(&mut self.stream, request);
+        // Read even if the write failed: a host that refuses a connection sends the reason before it closes it.
+        let answer = wire::read(&mut self.stream);
+        match (sent, answer) {
+            (_, Ok(answer)) => Ok(answer),
+            (Err(error), Err(_)) | (Ok(()), Err(error)) => Err(failed(&self.label, &error)),
+        }
+    }
+
+    /// Returns the error for a reply that does not match the request.
+    pub fn unexpected(&self) -> HostError {
+        HostError::state(
+            format!("{} answered something else than was asked", self.label),
+            "Use the same version of hafen on all hosts",
+        )
+    }
+}
+
+fn failed(label: &str, error: &io::Error) -> HostError {
+    let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+    if let Some(tls) = tls {
+        return untrusted(label, tls);
+    }
+    let mend = match error.kind() {
+        io::ErrorKind::ConnectionRefused => {
+            "Nothing listens there: start the daemon on that host ('systemctl start hafen')"
+        }
+        io::ErrorKind::TimedOut => {
+            "Look whether that host is on, and whether a firewall keeps its port closed"
+        }
+        io::ErrorKind::InvalidData => "Use the same version of hafen on all hosts",
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
+            "It ended the connection: look at the events and the log of the daemon there"
+        }
+        _ => "Look at the network between the hosts, and whether that host's daemon runs",
+    };
+    HostError::unreachable(format!("{label} does not answer: {error}"), mend)
+}
+
+const OF_ANOTHER_AUTHORITY: &str = "its certificates are of another authority";
+const REFUSED_CERTIFICATE: &str = "refused this host's certificate";
+
+/// Whether an error shows that the peer is up, but does not share a CA with this host.
+pub fn has_other_certificates(error: &HostError) -> bool {
+    let text = error.to_string();
+    text.contains(OF_ANOTHER_AUTHORITY) || text.contains(REFUSED_CERTIFICATE)
+}
+
+fn untrusted(label: &str, error: &rustls::Error) -> HostError {
+    match error {
+        rustls::Error::InvalidCertificate(
+            rustls::CertificateError::UnknownIssuer | rustls::CertificateError::BadSignature,
+        ) => HostError::input(
+            format!("{label} is not of the cluster that is meant: {OF_ANOTHER_AUTHORITY}"),
+            "Nothing was sent to it. Look whether the address is right and the token is of that cluster. Where certificates were \
+             renewed ('hafen pki renew') since the token was made, or while one of the two hosts was off, make a new token \
+             ('hafen token') and type its line on the host that was off",
+        ),
+        rustls::Error::InvalidCertificate(_) => HostError::input(
+            format!("{label} is not the host that is meant ({error})"),
+            "Look whether name and address are right; a token is good only at the host that made it",
+        ),
+        rustls::Error::AlertReceived(_) => HostError::state(
+            format!("{label} {REFUSED_CERTIFICATE} ({error})"),
+            "Look whether this host is still in that cluster. Where certificates were renewed ('hafen pki renew') while it was \
+             off, make a new token there ('hafen token') and type its line here",
+        ),
+        _ => HostError::unreachable(
+            format!("{label} does not speak as a host of Hafen does ({error})"),
+            "Look whether the port is that of Hafen's daemon, and the versions are the same",
+        ),
+    }
+}

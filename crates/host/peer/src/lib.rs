@@ -1,0 +1,32 @@
+//! Shell: the peer port, one TCP port on each host for Hafen's traffic between hosts, over TLS 1.3 with the cluster's certificates.
+//!
+//! ALPN selects the protocol:
+//!
+//! - `hafen-stream/1`: the bus's streams, passed on unchanged.
+//! - `hafen-peer/1`: requests between hosts.
+//! - `hafen-console/1`: a VM's console, passed on unchanged.
+//! - `hafen-join/1`: a joining host, which has a token and no certificate yet.
+//!
+//! The first three require the client certificate of a host in the node list, except for an offer of corosync.conf. Requests and
+//! replies are JSON with a four-byte length prefix.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
+
+mod client;
+mod hosts;
+mod listener;
+pub mod pki;
+pub mod renewal;
+pub mod request;
+pub mod slots;
+pub mod tls;
+pub mod token;
+pub mod wire;
+
+pub use client::{Connecting, PeerClient, has_other_certificates, timed_out};
+pub use hosts::{PeerAccess, ask_all};
+pub use listener::{
+    AcceptedStream, Handler, NOT_LISTED, Outside, PeerPort, StreamConnector, is_being_taken_out,
+    is_not_a_member, not_a_member, was_removed,
+};
+pub use tls::{CONSOLE_ALPN, Credentials, JOIN_ALPN, PEER_ALPN, REMOTE_ALPN, STREAM_ALPN};
+pub use wire::FRAME_BYTES_MAXIMUM;

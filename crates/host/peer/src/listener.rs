@@ -1,0 +1,436 @@
+//! The server side of the peer port: accepts connections, performs the TLS handshake, and dispatches by ALPN.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use hafen_system::{HostError, Kind};
+use rustls::pki_types::{CertificateDer, ServerName};
+use serde::de::DeserializeOwned;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+
+use crate::pki;
+use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
+use crate::slots::{Place, Places, Room};
+use crate::tls::{CONSOLE_ALPN, Credentials, Identity, JOIN_ALPN, PEER_ALPN, STREAM_ALPN};
+use crate::wire::{self, FRAME_BYTES_MAXIMUM, STRANGER_BYTES_MAXIMUM};
+
+/// Limits of unauthenticated connections from the addresses of cluster hosts.
+const HOSTS_ROOM: Room = Room { total: 128, each: 16 };
+/// Limits of unauthenticated connections from all other addresses, including joining hosts.
+const STRANGERS_ROOM: Room = Room { total: 32, each: 8 };
+/// Limit of concurrent connections from one host. Further ones wait.
+const CONNECTIONS_OF_A_HOST: usize = 16;
+/// Capacity of each queue of accepted streams, for the bus and for VM consoles.
+const STREAMS_MAXIMUM: usize = 64;
+/// Timeout for the handshake and the first request together.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(20);
+/// Timeout for each of the TCP connect and the TLS handshake of an outgoing stream.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Idle timeout between requests.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Timeout for sending one frame.
+const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause after a failed `accept`, such as when the system is out of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Lifetime of the cached host addresses.
+const ADDRESSES_AGE: Duration = Duration::from_secs(5);
+
+/// A stream that another host has opened, with that host's node ID.
+pub type AcceptedStream = (u32, TlsStream<TcpStream>);
+
+/// Handles requests. Its methods may block, since each call runs in its own thread.
+pub trait Handler: Send + Sync + 'static {
+    /// Whether the host with this node ID is currently a member.
+    fn is_member(&self, id: u32) -> bool;
+    /// Returns the status of a host that is not a member.
+    fn outside(&self, _id: u32) -> Outside {
+        Outside::Unlisted
+    }
+    /// Returns the addresses of the cluster's hosts. Connections from them have their own slots, which other clients cannot take.
+    fn addresses(&self) -> Vec<IpAddr> {
+        Vec::new()
+    }
+    /// Handles a request from the host with the node ID `from`.
+    fn peer(&self, from: u32, request: PeerRequest) -> PeerReply;
+    /// Handles a request from a client that claims to have a join token.
+    fn join(&self, request: JoinRequest) -> JoinReply;
+}
+
+/// The listening peer port.
+#[derive(Debug)]
+pub struct PeerPort {
+    /// Streams for the bus.
+    pub streams: mpsc::Receiver<AcceptedStream>,
+    /// Streams for the consoles of VMs on this host.
+    pub consoles: mpsc::Receiver<AcceptedStream>,
+    /// The bound addresses.
+    pub addresses: Vec<SocketAddr>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+impl Drop for PeerPort {
+    fn drop(&mut self) {
+        for task in &self.tasks {
+            task.abort();
+        }
+    }
+}
+
+impl PeerPort {
+    /// Listens on these addresses, in tasks of the current runtime. Dropping the result closes the port.
+    ///
+    /// # Errors
+    ///
+    /// The certificates are unusable, or an address cannot be bound.
+    pub async fn open(
+        credentials: &Credentials,
+        addresses: &[SocketAddr],
+        handler: Arc<dyn Handler>,
+    ) -> Result<Self, HostError> {
+        Self::open_with(credentials, addresses, handler, GREETING_TIMEOUT).await
+    }
+
+    /// Like [`Self::open`], with a custom timeout for the handshake and the first request.
+    pub async fn open_with(
+        credentials: &Credentials,
+        addresses: &[SocketAddr],
+        handler: Arc<dyn Handler>,
+        greeting_timeout: Duration,
+    ) -> Result<Self, HostError> {
+        let (sender, streams) = mpsc::channel(STREAMS_MAXIMUM);
+        let (console_sender, consoles) = mpsc::channel(STREAMS_MAXIMUM);
+        let shared = Arc::new(Shared {
+            identity: Identity::new(credentials)?,
+            handler,
+            streams: sender,
+            consoles: console_sender,
+            greeting_timeout,
+            hosts: Places::new(HOSTS_ROOM),
+            strangers: Places::new(STRANGERS_ROOM),
+            connections: Mutex::default(),
+            addresses: Mutex::default(),
+        });
+        let mut port = Self { streams, consoles, addresses: Vec::new(), tasks: Vec::new() };
+        for address in addresses {
+            let refused = HostError::system("listen at", PathBuf::from(address.to_string()));
+            let listener = TcpListener::bind(address).await.map_err(refused)?;
+            port.addresses.push(listener.local_addr().unwrap_or(*address));
+            port.tasks.push(tokio::spawn(accept(listener, Arc::clone(&shared))));
+        }
+        Ok(port)
+    }
+}
+
+struct Shared {
+    identity: Identity,
+    handler: Arc<dyn Handler>,
+    streams: mpsc::Sender<AcceptedStream>,
+    consoles: mpsc::Sender<AcceptedStream>,
+    greeting_timeout: Duration,
+    hosts: Arc<Places>,
+    strangers: Arc<Places>,
+    /// The connection limit of each host, by node ID.
+    connections: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
+    addresses: Mutex<HostAddresses>,
+}
+
+/// A cache of the addresses of the cluster's hosts.
+#[derive(Default)]
+struct HostAddresses {
+    known: BTreeSet<IpAddr>,
+    asked: Option<Instant>,
+}
+
+impl Shared {
+    /// Whether this is the address of a cluster host. Refreshes a stale cache in the background.
+    fn is_from_host(self: &Arc<Self>, address: IpAddr) -> bool {
+        let mut addresses = locked(&self.addresses);
+        if addresses.asked.is_none_or(|asked| asked.elapsed() >= ADDRESSES_AGE) {
+            addresses.asked = Some(Instant::now());
+            let shared = Arc::clone(self);
+            tokio::task::spawn_blocking(move || {
+                let known = shared.handler.addresses().into_iter().collect();
+                locked(&shared.addresses).known = known;
+            });
+        }
+        addresses.known.contains(&address)
+    }
+
+    fn connections_of(&self, host: u32) -> Arc<Semaphore> {
+        let mut all = locked(&self.connections);
+        Arc::clone(all.entry(host).or_insert_with(|| Arc::new(Semaphore::new(CONNECTIONS_OF_A_HOST))))
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+async fn accept(listener: TcpListener, shared: Arc<Shared>) {
+    // Start filling the address cache before the first connection.
+    shared.is_from_host(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+    loop {
+        let Ok((socket, from)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        let address = from.ip().to_canonical();
+        let places = if shared.is_from_host(address) { &shared.hosts } else { &shared.strangers };
+        // Without a free slot, the socket is closed at once.
+        let Some((place, leave)) = places.enter(address) else { continue };
+        let shared = Arc::clone(&shared);
+        tokio::spawn(async move {
+            // Errors are ignored here. Handling them is up to the client.
+            tokio::select! {
+                () = leave.notified() => {}
+                _ = serve(socket, place, shared) => {}
+            }
+        });
+    }
+}
+
+async fn serve(socket: TcpStream, place: Place, shared: Arc<Shared>) -> io::Result<()> {
+    let greeted = Instant::now() + shared.greeting_timeout;
+    socket.set_nodelay(true)?;
+    let acceptor = TlsAcceptor::from(shared.identity.server());
+    let mut stream = timeout_at(greeted, acceptor.accept(socket)).await??;
+    let connection = stream.get_ref().1;
+    let alpn = connection.alpn_protocol().unwrap_or_default().to_vec();
+    let certificate =
+        connection.peer_certificates().and_then(|chain| Some(chain.first()?.clone().into_owned()));
+    if alpn == JOIN_ALPN {
+        return join(&mut stream, greeted, &place, &shared).await;
+    }
+    let Some(certificate) = certificate else { return Ok(()) };
+    let Some(from) = pki::host_of(&certificate) else { return Ok(()) };
+    let asked = Arc::clone(&shared.handler);
+    let refusal = move || (!asked.is_member(from)).then(|| not_a_member(from, asked.outside(from)));
+    let refusal = tokio::task::spawn_blocking(refusal).await;
+    if let Some(refusal) = refusal.unwrap_or_else(|_| Some(not_a_member(from, Outside::Unlisted))) {
+        let reply = match alpn == PEER_ALPN {
+            true => answer_offer(&mut stream, greeted, from, &shared).await?.unwrap_or(refusal),
+            false => refusal,
+        };
+        return timeout_at(greeted, wire::send(&mut stream, &wire::encode(&reply)?)).await?;
+    }
+    let permit = timeout_at(greeted, shared.connections_of(from).acquire_owned()).await?;
+    let Ok(_permit) = permit else { return Ok(()) };
+    drop(place);
+    if alpn == STREAM_ALPN || alpn == CONSOLE_ALPN {
+        let taker = if alpn == STREAM_ALPN { &shared.streams } else { &shared.consoles };
+        let _ = taker.send((from, TlsStream::Server(stream))).await;
+        return Ok(());
+    }
+    if alpn == PEER_ALPN {
+        return peer(&mut stream, greeted, &Caller { from, certificate }, &shared).await;
+    }
+    Ok(())
+}
+
+/// Reads one request of a host outside the node list, and answers it only if it is an offer of corosync.conf.
+/// That host may have joined while this one was off.
+async fn answer_offer<S: AsyncRead + Unpin>(
+    stream: &mut S,
+    deadline: Instant,
+    from: u32,
+    shared: &Shared,
+) -> io::Result<Option<PeerReply>> {
+    let frame = timeout_at(deadline, wire::receive(stream, STRANGER_BYTES_MAXIMUM)).await?;
+    let request = frame.ok().flatten().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    let Some(request @ PeerRequest::Offer(_)) = request else { return Ok(None) };
+    let handler = Arc::clone(&shared.handler);
+    Ok(tokio::task::spawn_blocking(move || handler.peer(from, request)).await.ok())
+}
+
+/// Part of the refusal that a non-member gets. Clients match on this text.
+pub const NOT_LISTED: &str = "is not in this cluster's nodelist";
+
+/// The status of a host that is not in this host's node list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outside {
+    /// Not listed, but this host's list may have been edited by hand.
+    Unlisted,
+    /// Not listed, but this host's Corosync or daemon still counts it, or might after a power cut.
+    BeingTakenOut,
+    /// Removed: all hosts agreed on the list without it.
+    Agreed,
+    /// Its node ID is above all that this host has known, so this host's list is out of date.
+    Unknown,
+}
+
+const BEING_TAKEN_OUT: &str = ", and is being taken out of what runs";
+const AGREED: &str = ", as its hosts agreed";
+
+fn was_refused_with(error: &HostError, words: &str) -> bool {
+    matches!(error, HostError::Refused { what, .. } if what.contains(words))
+}
+
+/// Whether a host was refused because it is not in the cluster.
+pub fn is_not_a_member(error: &HostError) -> bool {
+    was_refused_with(error, NOT_LISTED)
+}
+
+/// Whether a host was refused as a non-member, while the peer's Corosync or daemon still counts it.
+pub fn is_being_taken_out(error: &HostError) -> bool {
+    was_refused_with(error, BEING_TAKEN_OUT)
+}
+
+/// Whether a host was refused because all others agreed on its removal.
+pub fn was_removed(error: &HostError) -> bool {
+    was_refused_with(error, AGREED)
+}
+
+/// Builds the refusal for a non-member.
+pub fn not_a_member(id: u32, outside: Outside) -> PeerReply {
+    let how_far = match outside {
+        Outside::Unlisted => "",
+        Outside::BeingTakenOut => BEING_TAKEN_OUT,
+        Outside::Agreed => AGREED,
+        // The text must not contain `NOT_LISTED`, which every release interprets as a removal.
+        Outside::Unknown => {
+            return PeerReply::Refused {
+                kind: Kind::State,
+                what: format!("its corosync.conf is older than the join of host {id}"),
+                mend: "It gets the current file within seconds. If this persists, run 'hafen status' there"
+                    .to_owned(),
+            };
+        }
+    };
+    let what = format!("host {id} {NOT_LISTED}{how_far}");
+    let mend = "It was removed, or corosync.conf differs between the hosts: look with 'hafen files'";
+    PeerReply::Refused { kind: Kind::State, what, mend: mend.to_owned() }
+}
+
+/// An authenticated host.
+struct Caller {
+    from: u32,
+    certificate: CertificateDer<'static>,
+}
+
+/// Serves a member until it closes the connection, or its certificate stops being trusted.
+async fn peer<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: &mut S,
+    greeted: Instant,
+    caller: &Caller,
+    shared: &Shared,
+) -> io::Result<()> {
+    let (mut until, mut seen) = (greeted, None);
+    while let Some(bytes) = timeout_at(until, wire::receive(stream, FRAME_BYTES_MAXIMUM)).await?? {
+        if !shared.identity.trusts(&caller.certificate, &mut seen) {
+            return Ok(());
+        }
+        let (handler, from) = (Arc::clone(&shared.handler), caller.from);
+        let answer = answer(bytes, peer_refusal, move |request| handler.peer(from, request)).await;
+        timeout(FRAME_TIMEOUT, wire::send(stream, &wire::encode(&answer)?)).await??;
+        until = Instant::now() + SILENCE_TIMEOUT;
+    }
+    Ok(())
+}
+
+/// Serves a joining host until it is refused or closes the connection.
+async fn join<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: &mut S,
+    greeted: Instant,
+    place: &Place,
+    shared: &Shared,
+) -> io::Result<()> {
+    let mut until = greeted;
+    while let Some(bytes) = timeout_at(until, wire::receive(stream, STRANGER_BYTES_MAXIMUM)).await?? {
+        place.keep();
+        let handler = Arc::clone(&shared.handler);
+        let answer = answer(bytes, join_refusal, move |request| handler.join(request)).await;
+        timeout(FRAME_TIMEOUT, wire::send(stream, &wire::encode(&answer)?)).await??;
+        if matches!(answer, JoinReply::Refused { .. }) {
+            return Ok(());
+        }
+        until = Instant::now() + SILENCE_TIMEOUT;
+    }
+    Ok(())
+}
+
+fn join_refusal(what: String) -> JoinReply {
+    JoinReply::Refused { kind: Kind::State, what, mend: "Use the same version of hafen".to_owned() }
+}
+
+fn peer_refusal(what: String) -> PeerReply {
+    PeerReply::Refused {
+        kind: Kind::State,
+        what,
+        mend: "Use the same version of hafen on all hosts".to_owned(),
+    }
+}
+
+/// Parses a request, and runs its handler in a thread that may block.
+async fn answer<Q, A, H>(bytes: Vec<u8>, refusal: fn(String) -> A, handle: H) -> A
+where
+    Q: DeserializeOwned + Send + 'static,
+    A: Send + 'static,
+    H: FnOnce(Q) -> A + Send + 'static,
+{
+    match serde_json::from_slice::<Q>(&bytes) {
+        Ok(request) => {
+            let answered = tokio::task::spawn_blocking(move || handle(request)).await;
+            answered
+                .unwrap_or_else(|error| refusal(format!("the request could not be carried out ({error})")))
+        }
+        Err(error) => refusal(format!("the request is not understood ({error})")),
+    }
+}
+
+/// Opens streams to other hosts, for the bus or for consoles.
+#[derive(Clone)]
+pub struct StreamConnector {
+    connector: TlsConnector,
+}
+
+impl std::fmt::Debug for StreamConnector {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("StreamConnector")
+    }
+}
+
+impl StreamConnector {
+    /// Creates a connector for the bus, with this host's certificate.
+    pub fn new(credentials: &Credentials) -> Result<Self, HostError> {
+        Self::of(credentials, STREAM_ALPN)
+    }
+
+    /// Creates a connector for consoles, with this host's certificate.
+    pub fn for_consoles(credentials: &Credentials) -> Result<Self, HostError> {
+        Self::of(credentials, CONSOLE_ALPN)
+    }
+
+    fn of(credentials: &Credentials, alpn: &[u8]) -> Result<Self, HostError> {
+        Ok(Self { connector: TlsConnector::from(credentials.client(alpn)?) })
+    }
+
+    /// Opens a stream to the host with this node ID.
+    ///
+    /// # Errors
+    ///
+    /// The connection fails, or the server is not that host.
+    pub fn connect(
+        &self,
+        id: u32,
+        address: SocketAddr,
+    ) -> impl Future<Output = io::Result<TlsStream<TcpStream>>> + Send + 'static {
+        let connector = self.connector.clone();
+        async move {
+            let name = ServerName::try_from(pki::host_dns_name(id)).map_err(io::Error::other)?;
+            let socket = timeout(HANDSHAKE_TIMEOUT, TcpStream::connect(address)).await??;
+            socket.set_nodelay(true)?;
+            let stream = timeout(HANDSHAKE_TIMEOUT, connector.connect(name, socket)).await??;
+            Ok(TlsStream::Client(stream))
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The blocking client with which a host calls a remote node.
+
+use std::io;
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+use hafen_api::{ErrorCode, Failure, Reply, Request};
+use hafen_peer::{PeerAccess, PeerClient, timed_out, wire};
+use hafen_protocol::remote::Link;
+use hafen_system::network::resolve;
+use hafen_system::{Host, HostError};
+use serde::Serialize;
+
+use crate::{Answer, Call, container};
+
+/// A connection for one call to a remote node.
+pub struct Line(Way);
+
+enum Way {
+    Network(Box<PeerClient>),
+    /// Through a remote node to one of its containers, with the bundle node's name.
+    Relayed(Box<PeerClient>, String),
+    /// To a container on this host, with the bundle node's name.
+    Socket(UnixStream, String),
+}
+
+impl Line {
+    /// Connects to the remote node that has the link's certificate, or to the bundle node in the link's container.
+    ///
+    /// # Errors
+    ///
+    /// The connection fails, or the server has another certificate.
+    pub fn open(host: &Host, name: &str, link: &Link, timeout: Duration) -> Result<Self, HostError> {
+        if link.container.is_none() {
+            return Ok(Self(Way::Network(Self::over_network(host, name, link, timeout)?)));
+        }
+        if link.server.is_empty() {
+            let socket = container::connect(&host.paths, name).map_err(|error| silent(name, &error))?;
+            return Ok(Self(Way::Socket(socket, name.to_owned())));
+        }
+        let mut client = Self::over_network(host, &link.server, link, timeout)?;
+        done(client.exchange(&Call::Enter { node: name.to_owned() }, timeout)?)?;
+        Ok(Self(Way::Relayed(client, name.to_owned())))
+    }
+
+    fn over_network(
+        host: &Host,
+        name: &str,
+        link: &Link,
+        timeout: Duration,
+    ) -> Result<Box<PeerClient>, HostError> {
+        let config = host.credentials()?.remote_client(&link.certificate)?;
+        let mut failed = HostError::input(format!("{} has no address", link.server), "");
+        for address in resolve(&link.server, link.port)? {
+            match PeerClient::open(config.clone(), 0, name.to_owned(), address, timeout) {
+                Ok(client) => return Ok(Box::new(client)),
+                Err(error) => failed = error,
+            }
+        }
+        Err(of_node(name, failed))
+    }
+
+    fn exchange(&mut self, said: &impl Serialize, timeout: Duration) -> Result<Answer, HostError> {
+        match &mut self.0 {
+            Way::Network(client) => client.exchange(said, timeout),
+            Way::Relayed(client, name) => client.exchange(said, timeout).map_err(|_| {
+                silent(name, &io::Error::other("the call through its remote node got no answer"))
+            }),
+            Way::Socket(socket, name) => {
+                let timeout = Some(timeout.max(Duration::from_millis(1)));
+                let sent = socket.set_write_timeout(timeout).and_then(|()| wire::write(socket, said));
+                let waits = sent.and_then(|()| socket.set_read_timeout(timeout));
+                waits.and_then(|()| wire::read(socket)).map_err(|error| silent(name, &timed_out(error)))
+            }
+        }
+    }
+
+    /// Makes the call. `reply` handles the requests that the node sends meanwhile.
+    ///
+    /// # Errors
+    ///
+    /// The connection breaks, or the final answer does not arrive within `timeout`.
+    pub fn call(
+        mut self,
+        call: &Call,
+        timeout: Duration,
+        reply: impl Fn(Request) -> Reply,
+    ) -> Result<Answer, HostError> {
+        let end = Instant::now() + timeout;
+        let mut answer = self.exchange(call, timeout)?;
+        while let Answer::Question { request } = answer {
+            answer = self.exchange(&reply(request), end.saturating_duration_since(Instant::now()))?;
+        }
+        Ok(answer)
+    }
+
+    /// Makes a call that belongs to no session.
+    pub(super) fn tell(self, call: &Call, timeout: Duration) -> Result<(), HostError> {
+        let refusal = |_| {
+            Reply::Failed(Failure {
+                kind: ErrorCode::Invalid,
+                message: "no session".into(),
+                mend: String::new(),
+            })
+        };
+        done(self.call(call, timeout, refusal)?)
+    }
+}
+
+fn done(answer: Answer) -> Result<(), HostError> {
+    match answer {
+        Answer::Done => Ok(()),
+        Answer::Refused { why } => Err(HostError::state(why, "")),
+        _ => Err(HostError::state(
+            "the node's answer is not understood",
+            "Use the same version of hafen there",
+        )),
+    }
+}
+
+fn silent(node: &str, error: &io::Error) -> HostError {
+    HostError::unreachable(container::silence(node, error), "Look at the container's log")
+}
+
+/// Replaces an error's hint, which is written for hosts, with one for a remote node.
+fn of_node(name: &str, error: HostError) -> HostError {
+    let HostError::Refused { kind, what, .. } = error else { return error };
+    let mend = match () {
+        () if what.contains("refused (os") => format!("Start the service hafen-remote on {name}"),
+        () if what.contains("timed out") || what.contains("route") || what.contains("unreachable") => {
+            format!("Check that {name} is on, and that no firewall blocks its port")
+        }
+        () => format!(
+            "Stop pacemaker-remoted on {name} if it runs: Hafen does not speak its protocol. Then run `hafen token --remote`, and type \
+             its line there"
+        ),
+    };
+    HostError::Refused { kind, what, mend }
+}

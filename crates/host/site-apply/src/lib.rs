@@ -1,0 +1,184 @@
+//! Shell: applies the site file to real hosts: collects their state, and makes them change it.
+//!
+//! No shell command is sent between hosts. Each host computes its own steps from the site file again, and runs them only if they
+//! match the previewed ones.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
+
+mod apply;
+pub mod background_apply;
+mod gather;
+mod iscsi_records;
+mod steps;
+pub mod worker;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use hafen_fix::Fix;
+use hafen_peer::request::site::{Answer, Order, Phase, Question};
+use hafen_site_config::{Facts, Findings, Site, Stage};
+use hafen_storage::requests::{self, Answers, FACTS_TIMEOUT};
+use hafen_storage::{disks, space};
+use hafen_system::local_daemon::cluster;
+use hafen_system::services::in_time;
+use hafen_system::{Host, HostError};
+use serde::{Deserialize, Serialize};
+
+pub use apply::{Apply, await_changes};
+
+fn understood(text: &str) -> Result<Site, HostError> {
+    Site::read(text.as_bytes()).map_err(|findings| {
+        HostError::input(findings.to_string(), "Use the same version of hafen on all hosts")
+    })
+}
+
+/// Handles a request on this host.
+pub fn answer(host: &Host, question: Question) -> Result<Answer, HostError> {
+    match question {
+        Question::Facts(_) if !matches!(worker::progress(host)?, Phase::Ended(_)) => Err(HostError::state(
+            "it is in the middle of a change of its network",
+            "`hafen site apply` takes that to its end",
+        )),
+        Question::Facts(text) => {
+            let (host, site) = (host.clone(), text.as_deref().map(understood).transpose()?);
+            let limit = FACTS_TIMEOUT - Duration::from_secs(10);
+            in_time("looking at the host", limit, move || gather::all(&host, site.as_ref()))
+                .map(Box::new)
+                .map(Answer::Facts)
+        }
+        Question::Work(order) => carry_out(host, &order).map(|()| Answer::Done),
+        Question::Progress(leaver) => {
+            leaver.iter().try_for_each(|name| worker::note_leaver(host, name))?;
+            worker::progress(host).map(Answer::Progress)
+        }
+        Question::Resume => worker::resume(host).map(Answer::Progress),
+        other => requests::answer(host, other),
+    }
+}
+
+fn carry_out(host: &Host, order: &Order) -> Result<(), HostError> {
+    let _lock = host.lock()?;
+    let site = understood(&order.site)?;
+    let mut facts = gather::all(host, Some(&site))?;
+    facts.level = facts.level.min(order.level);
+    let works = hafen_site_config::work(&site, &facts, &order.secrets, &mut Findings::default());
+    let work =
+        works.into_iter().nth(order.stage as usize).filter(|work| work.digest() == order.digest).ok_or_else(
+            || HostError::conflict("it has changed since the plan was made", "Run `hafen site apply` again"),
+        )?;
+    if work.restarts.is_empty() {
+        steps::all_or_nothing(host, &work).inspect(|()| {
+            if matches!(order.stage, Stage::Iscsi | Stage::Multipath) {
+                disks::await_udev();
+            }
+        })
+    } else {
+        worker::begin(host, &site, work)
+    }
+}
+
+fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, HostError> {
+    requests::send(host, name, question, answer)
+}
+
+fn ask_all(host: &Host, question: &Question) -> Result<Answers, HostError> {
+    requests::send_to_all(host, question, answer)
+}
+
+/// The facts of all hosts.
+#[derive(Debug, Default)]
+pub struct Survey {
+    /// The facts of the hosts that answered, this one first.
+    pub hosts: Vec<Facts>,
+    /// The errors of the other hosts, by name.
+    pub silent: BTreeMap<String, HostError>,
+}
+
+impl Survey {
+    /// Asks all hosts for the facts that a site needs, or with `None` for all facts.
+    pub fn take(host: &Host, site: Option<&Site>) -> Result<Self, HostError> {
+        let _waiting = hafen_client::Waiting::new("the hosts to tell their networks and storage");
+        let mut survey = Self::default();
+        for (name, answer) in ask_all(host, &Question::Facts(site.map(|site| site.text.clone())))? {
+            match answer {
+                Ok(Answer::Facts(facts)) => survey.hosts.push(*facts),
+                Ok(_) => {}
+                Err(error) if name == host.name => return Err(error),
+                Err(error) => drop(survey.silent.insert(name, error)),
+            }
+        }
+        Ok(survey)
+    }
+
+    /// Returns the facts, or an error if any host did not answer.
+    pub fn complete(mut self) -> Result<Vec<Facts>, HostError> {
+        self.silent.pop_first().map_or(Ok(self.hosts), |(_, error)| Err(error))
+    }
+}
+
+/// Reports how the hosts differ from a site, and which parts would not survive a failure.
+pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, HostError> {
+    Ok(judged(host, site, cib, &Survey::take(host, Some(site))?))
+}
+
+fn unanswered(survey: &Survey) -> Findings {
+    let mut findings = Findings::default();
+    survey
+        .silent
+        .iter()
+        .for_each(|(name, error)| findings.warning(0, name, "it was not checked", error.to_string()));
+    findings
+}
+
+/// Does the same as [`check`] with a survey that was already taken.
+pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
+    let mut findings = hafen_site_config::check(site, &survey.hosts, cib);
+    findings.0.extend(unanswered(survey).0);
+    for (name, pool) in site.pools.iter().filter(|_| !site.san_hosts.contains(&host.name)) {
+        match space(pool) {
+            Ok(space) => space
+                .warning(name, pool)
+                .into_iter()
+                .for_each(|(what, fix)| findings.warning(0, "", what, fix)),
+            Err(why) => findings.warning(
+                0,
+                &host.name,
+                format!("the pool {name} {why}"),
+                Fix::ShowStatus.hint(|command| format!("See {command}")),
+            ),
+        }
+    }
+    findings.0.sort_by_key(|one| !one.is_error);
+    findings
+}
+
+/// The hosts' links and disks, without secrets, and their differences from the stored site.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Overview {
+    /// The hosts that answered.
+    pub hosts: Vec<Facts>,
+    /// Each finding as (is an error, description, fix).
+    pub findings: Vec<(bool, String, String)>,
+}
+
+/// Collects the overview from all hosts.
+pub fn overview(host: &Host) -> Result<Overview, HostError> {
+    let cib = cluster(host)?.cib(false).map_err(|failure| HostError::state(failure.to_string(), ""))?;
+    let site = Site::stored(&cib).map_err(|why| HostError::state(why, ""))?;
+    let survey = Survey::take(host, site.as_ref())?;
+    let findings = site.map_or_else(|| unanswered(&survey), |site| judged(host, &site, &cib, &survey));
+    let public = |Facts { host, manager, links, sessions, disks, replicas, .. }| Facts {
+        replicas,
+        host,
+        manager,
+        links,
+        sessions,
+        disks,
+        ..Facts::default()
+    };
+    Ok(Overview {
+        hosts: survey.hosts.into_iter().map(public).collect(),
+        findings: findings.0.into_iter().map(|one| (one.is_error, one.text(), one.fix)).collect(),
+    })
+}

@@ -1,0 +1,45 @@
+//! Reads this host's state from small files and from programs. What cannot be read counts as empty.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::services;
+
+pub const TOOL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Returns a program's standard output, or `None` if it fails.
+pub fn printed(program: &str, arguments: &[&str]) -> Option<String> {
+    services::output(Path::new(program), arguments, TOOL_TIMEOUT).ok()
+}
+
+/// Like [`printed`], for a command line that is split at spaces.
+pub fn output(line: &str) -> Option<String> {
+    let words: Vec<&str> = line.split(' ').collect();
+    printed(words[0], &words[1..])
+}
+
+/// Returns a folder's entries, sorted. Empty if it cannot be read.
+pub fn entries(folder: impl AsRef<Path>) -> BTreeSet<PathBuf> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+}
+
+pub fn name_of(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+/// Reads and trims a small file. Empty if it cannot be read.
+pub fn text(path: impl AsRef<Path>) -> String {
+    fs::read_to_string(path).unwrap_or_default().trim().to_owned()
+}
+
+pub fn mounts() -> std::collections::BTreeMap<String, (String, String, String)> {
+    let mount = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
+        [source, point, kind, options, ..] => {
+            Some((point.to_owned(), (kind.to_owned(), source.to_owned(), options.to_owned())))
+        }
+        _ => None,
+    };
+    text("/proc/self/mounts").lines().filter_map(mount).collect()
+}

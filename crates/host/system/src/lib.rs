@@ -1,0 +1,21 @@
+//! Shell: access to this host's files, addresses and services, including corosync.conf.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
+
+pub mod accounts;
+pub mod clock;
+pub mod corosync_conf;
+pub mod corosync_links;
+pub mod disk;
+mod error;
+pub mod host;
+pub mod inspect;
+pub mod local_daemon;
+pub mod network;
+mod paths;
+pub mod roster;
+pub mod services;
+pub mod surroundings;
+
+pub use error::{HostError, Kind};
+pub use host::{Host, PEER_PORT_DEFAULT, SetupLock};
+pub use paths::Paths;
