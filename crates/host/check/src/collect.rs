@@ -13,7 +13,7 @@ use hafen_peer::request::{PeerReply, PeerRequest, Target};
 use hafen_peer::{Credentials, PeerAccess, PeerClient};
 use hafen_site_config::{Findings, Site};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
-use hafen_system::{Host, HostError, clock};
+use hafen_system::{Code, Host, HostError, clock};
 
 use crate::{Answer, DaemonView, Situation, host_facts};
 
@@ -94,6 +94,11 @@ fn fault(error: &HostError) -> (String, String) {
     }
 }
 
+fn silent(error: &HostError) -> Answer {
+    let (what, mend) = fault(error);
+    Answer::Silent { code: error.code(), what, mend }
+}
+
 fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: &mut Situation) {
     let credentials = match host.credentials() {
         Ok(credentials) => Arc::new(credentials),
@@ -101,7 +106,9 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
             let (what, mend) = fault(&error);
             for node in others {
                 let what = format!("{} cannot be asked: {what}", node.name);
-                situation.others.insert(node.name, Answer::Silent { what, mend: mend.clone() });
+                situation
+                    .others
+                    .insert(node.name, Answer::Silent { code: error.code(), what, mend: mend.clone() });
             }
             return;
         }
@@ -120,7 +127,7 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
     for node in others {
         let what = format!("{} did not answer within {} s", node.name, TOTAL_TIMEOUT.as_secs());
         let mend = "Look whether that host is on and its daemon runs".to_owned();
-        situation.others.insert(node.name, Answer::Silent { what, mend });
+        situation.others.insert(node.name, Answer::Silent { code: Code::NoResponse, what, mend });
     }
     let deadline = Instant::now() + TOTAL_TIMEOUT;
     while let Ok((name, (answer, measures))) =
@@ -144,8 +151,7 @@ fn ask(
     let targets = match host.targets(node) {
         Ok(targets) => targets,
         Err(error) => {
-            let (what, mend) = fault(&error);
-            return (Answer::Silent { what, mend }, Vec::new());
+            return (silent(&error), Vec::new());
         }
     };
     let mut measures = Vec::new();
@@ -165,9 +171,8 @@ fn ask(
     let Some(mut client) = client else {
         let none =
             HostError::state(format!("{} has no address in the nodelist", node.name), "Mend corosync.conf");
-        let (what, mend) = fault(&first_error.unwrap_or(none));
         // Report an unreachable host once, not again for each link.
-        return (Answer::Silent { what, mend }, Vec::new());
+        return (silent(&first_error.unwrap_or(none)), Vec::new());
     };
     let answer = ask_facts(&mut client);
     let theirs: Vec<Target> = conf
@@ -218,10 +223,7 @@ fn ask_facts(client: &mut PeerClient) -> Answer {
             let ahead_ms = i64::try_from(i128::from(wall_ms) - i128::from(middle)).unwrap_or(i64::MAX);
             Answer::Facts { facts, ahead_ms, took_ms: after.saturating_sub(before) }
         }
-        Err(error) => {
-            let (what, mend) = fault(&error);
-            Answer::Silent { what, mend }
-        }
+        Err(error) => silent(&error),
     }
 }
 

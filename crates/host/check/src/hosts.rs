@@ -57,7 +57,7 @@ fn certificates(situation: &Situation, lines: &mut Lines) {
 
 fn answers(situation: &Situation, lines: &mut Lines) {
     for (host, answer) in &situation.others {
-        if let Answer::Silent { what, mend } = answer {
+        if let Answer::Silent { what, mend, .. } = answer {
             let what = if what.contains(host.as_str()) { what.clone() } else { format!("{host}: {what}") };
             lines.error(Topic::Hosts, format!("{what}; it is not checked"), mend);
         }

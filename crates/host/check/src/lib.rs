@@ -25,10 +25,10 @@ use hafen_cib::views::Resource;
 use hafen_fix::{Fix, Hint};
 use hafen_libvirt_setup::Survey;
 use hafen_membership::rejoin;
-use hafen_peer::NOT_LISTED;
 use hafen_peer::request::facts::{Facts, LinkMeasure};
 use hafen_scheduler::explain::names;
 use hafen_scheduler::{Extent, protection};
+use hafen_system::Code;
 use hafen_system::corosync_conf::{CorosyncConf, Finding};
 use serde::{Deserialize, Serialize};
 
@@ -132,6 +132,7 @@ pub enum Answer {
     },
     /// The host could not be queried.
     Silent {
+        code: Code,
         /// The error message.
         what: String,
         /// Hint for fixing it.
@@ -205,7 +206,7 @@ impl Situation {
     /// Whether this host was removed: it has a removal notice, or a host refuses it as unlisted and none accepts it.
     fn was_removed(&self) -> bool {
         let strange =
-            |answer: &Answer| matches!(answer, Answer::Silent { what, .. } if what.contains(NOT_LISTED));
+            |answer: &Answer| matches!(answer, Answer::Silent { code, .. } if code.is_not_a_member());
         self.has_removal_notice || self.others.values().any(strange) && self.known().len() == 1
     }
 }

@@ -318,12 +318,7 @@ fn whatever_is_wrong_is_said_with_what_mends_it() {
         (|s| daemon(s).warnings = vec!["full".into()], Topic::Cluster, Level::Warning, "full"),
         (|s| daemon(s).failed = vec!["d1".into()], Topic::Cluster, Level::Error, "d1"),
         (
-            |s| {
-                drop(s.others.insert(
-                    "host3".into(),
-                    Answer::Silent { what: "host3 does not answer".into(), mend: "Start it".into() },
-                ))
-            },
+            |s| drop(s.others.insert("host3".into(), facts::silent_host3())),
             Topic::Hosts,
             Level::Error,
             "host3 does not answer; it is not checked",
@@ -456,7 +451,7 @@ fn before_there_is_a_cluster_it_says_how_to_begin_one() {
 #[test]
 fn a_host_that_is_off_is_told_once() {
     let mut situation = healthy();
-    let silent = Answer::Silent { what: "host3 does not answer".into(), mend: "Start it".into() };
+    let silent = facts::silent_host3();
     situation.others.insert("host3".into(), silent);
     let cut = |facts: &mut Facts| {
         facts.check.links.iter_mut().filter(|link| link.to == 3).for_each(|link| link.connected = false);

@@ -27,7 +27,7 @@ use hafen_peer::request::vm::{Guest, Leases, LibvirtFacts, Options, Outcome, Que
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{PeerAccess, ask_all};
 use hafen_system::corosync_conf::NodeEntry;
-use hafen_system::{Host, HostError};
+use hafen_system::{Code, Host, HostError};
 
 pub use autostart_watch::keep_autostart_off;
 pub use here::{close, follow};
@@ -66,16 +66,15 @@ fn ask(host: &Host, nodes: &[NodeEntry], question: &Question) -> Result<ByHost<P
         own = (others.len() < nodes.len()).then(|| (host.name.clone(), answer(host, question)));
     });
     for (name, reply) in &mut theirs {
-        if reply.as_ref().is_err_and(|error| error.to_string().contains("is not understood")) {
-            *reply =
-                Err(HostError::state(format!("{name} {TOO_OLD}"), "Upgrade it, then run 'hafen vm setup'"));
+        if reply.as_ref().is_err_and(|error| error.code() == Code::UnknownRequest) {
+            let what = format!("{name} runs a release of Hafen without the agents for libvirt and Xen");
+            *reply = Err(HostError::state(what, "Upgrade it, then run 'hafen vm setup'")
+                .with_code(Code::UnknownRequest));
         }
     }
     theirs.extend(own);
     Ok(theirs)
 }
-
-const TOO_OLD: &str = "runs a release of Hafen without the agents for libvirt and Xen";
 
 fn picked<T>(replies: ByHost<PeerReply>, pick: impl Fn(PeerReply) -> Option<T>) -> ByHost<T> {
     let wrong = || HostError::state("unexpected answer", "Use the same version of hafen on all hosts");
@@ -250,7 +249,7 @@ pub fn refresh_all(host: &Host) -> Vec<String> {
     for (name, outcome) in outcomes(replies.unwrap_or_default()) {
         match outcome {
             Ok(outcome) => notes.extend(outcome.notes.iter().map(|note| format!("{name}: {note}"))),
-            Err(error) if error.to_string().contains(TOO_OLD) => {}
+            Err(error) if error.code() == Code::UnknownRequest => {}
             Err(error) => notes.push(format!("libvirt on {name} still has its old certificates: {error}")),
         }
     }

@@ -16,12 +16,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::{Duration, SystemTime};
 
+use hafen_peer::released_texts::CHANGE_IN_PROGRESS;
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::token::TokenStore;
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Host, HostError, Kind, disk, roster};
+use hafen_system::{Code, Host, HostError, Kind, disk, roster};
 
 use crate::running::{self, Depth};
 use crate::synced_files;
@@ -32,13 +33,6 @@ const PREPARED_MAXIMUM: Duration = Duration::from_secs(60);
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Path of corosync.conf, as the hosts name it.
 pub(crate) const PATH: &str = "/etc/corosync/corosync.conf";
-
-const OTHER_UNDER_WAY: &str = "another change of corosync.conf is under way at";
-
-/// Whether a change was refused because another one is in progress.
-pub(crate) fn is_other_under_way(error: &HostError) -> bool {
-    matches!(error, HostError::Refused { what, .. } if what.contains(OTHER_UNDER_WAY))
-}
 
 /// State of corosync.conf on one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -310,6 +304,7 @@ fn all_must_answer(name: &str, error: &HostError) -> HostError {
     };
     HostError::Refused {
         kind: if error.kind() == Kind::Unreachable { Kind::Unreachable } else { Kind::State },
+        code: error.code(),
         what: format!("{name} must know of the change, and does not answer: {why}"),
         mend: format!(
             "Bring {name} back, or take it out of the cluster with 'hafen remove {name}'; nothing was changed"
@@ -336,9 +331,10 @@ pub fn prepare_here(host: &Host, base: &str, text: &str) -> Result<(), HostError
             fs::metadata(&path).and_then(|metadata| metadata.modified()).unwrap_or(SystemTime::UNIX_EPOCH);
         if written.elapsed().unwrap_or(PREPARED_MAXIMUM) < PREPARED_MAXIMUM {
             return Err(HostError::unreachable(
-                format!("{OTHER_UNDER_WAY} {}", host.name),
+                format!("{CHANGE_IN_PROGRESS} {}", host.name),
                 "Try again in a minute",
-            ));
+            )
+            .with_code(Code::ChangeInProgress));
         }
     }
     test(host, text.as_bytes())?;

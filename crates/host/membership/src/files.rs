@@ -8,7 +8,7 @@ use std::time::Duration;
 use hafen_peer::request::{FileContent, FileState, PeerReply, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{self, LINKS_MAXIMUM, NodeEntry};
-use hafen_system::{Host, HostError, disk, roster};
+use hafen_system::{Code, Host, HostError, disk, roster};
 
 use crate::{change, running, synced_files};
 
@@ -164,7 +164,7 @@ pub fn diff(host: &Host, path: &str, other: &str) -> Result<String, HostError> {
     let own = synced_files::fetch(host, path)?.and_then(|content| content.bytes());
     let theirs = match fetch(host, &credentials, node, path) {
         Ok(content) => content.and_then(|content| content.bytes()),
-        Err(error) if synced_files::is_not_agreed(&error) => {
+        Err(error) if error.code() == Code::NotSynced => {
             return Ok(format!(
                 "{other} does not know yet that {path} is to be the same on all hosts: run 'hafen files push'\n"
             ));

@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 use hafen_peer::pki::{self, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome};
 use hafen_peer::token::Token;
-use hafen_peer::{Connecting, Credentials, PeerAccess, PeerClient, is_not_a_member};
+use hafen_peer::{Connecting, Credentials, PeerAccess, PeerClient};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::host::{check_name, parse_conf};
 use hafen_system::network::resolve;
 use hafen_system::roster::{self, Roster};
 use hafen_system::services::{Manager, Service};
-use hafen_system::{Host, HostError, Kind, PEER_PORT_DEFAULT, disk};
+use hafen_system::{Code, Host, HostError, Kind, PEER_PORT_DEFAULT, disk};
 
 use crate::init::daemon_json;
 use crate::pending::{Operation, Pending, put_store_aside};
@@ -160,7 +160,7 @@ fn is_removed(host: &Host, options: &Options, token: &Token) -> Result<bool, Hos
             .and_then(|mut client| client.ask(&PeerRequest::Hello, TIMEOUT));
         match asked {
             Ok(_) => return Ok(false),
-            Err(error) if is_not_a_member(&error) => return Ok(true),
+            Err(error) if error.code().is_not_a_member() => return Ok(true),
             Err(_) => {}
         }
     }
@@ -190,7 +190,7 @@ fn take_vote(host: &Host) -> Result<String, HostError> {
             Ok(())
         });
         match changed {
-            Err(error) if change::is_other_under_way(&error) && Instant::now() < end => {
+            Err(error) if error.code() == Code::ChangeInProgress && Instant::now() < end => {
                 thread::sleep(VOTE_PAUSE);
             }
             other => return other,
@@ -219,7 +219,7 @@ fn come_back(host: &Host, options: &Options, token: &Token, conf: &CorosyncConf)
         Ok(_) => Err(client.unexpected()),
         Err(HostError::Refused { kind: Kind::Conflict, .. }) => Ok(false),
         // A release that does not understand this request has never renewed its certificates.
-        Err(HostError::Refused { what, .. }) if what.contains("is not understood") => Ok(false),
+        Err(error) if error.code() == Code::UnknownRequest => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -409,8 +409,9 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
     // Set up migration before the daemon starts: VMs may migrate here as soon as it runs.
     notes.extend(hafen_libvirt_setup::set_up_new_host(host));
     start_services(host, &conf).and_then(|()| settle(host)).map_err(|error| match error {
-        HostError::Refused { kind, what, mend } => HostError::Refused {
+        HostError::Refused { kind, code, what, mend } => HostError::Refused {
             kind,
+            code,
             what: format!("this host is in the cluster's configuration now, but {what}"),
             mend,
         },

@@ -14,12 +14,12 @@ use hafen_api::{Edit, NodeState, StatusReport};
 use hafen_cib::{Cib, Document, Element};
 use hafen_client::{Client, Waiting};
 use hafen_peer::request::PeerRequest;
-use hafen_peer::{Credentials, PeerAccess, has_other_certificates, is_being_taken_out, is_not_a_member};
+use hafen_peer::{Credentials, PeerAccess};
 use hafen_scheduler::{explain, unmanaged_on};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
 use hafen_system::services::Service;
-use hafen_system::{Host, HostError, Kind, clock, disk, roster};
+use hafen_system::{Code, Host, HostError, Kind, clock, disk, roster};
 
 use crate::pending::{Pending, put_store_aside, replaced};
 use crate::running::{self, Depth};
@@ -310,7 +310,9 @@ fn known(host: &Host, conf: &CorosyncConf) -> Result<Known, HostError> {
     }
     let answers =
         hafen_peer::ask_all(host, &host.credentials()?, &host.others(conf), &PeerRequest::Hello, ASK_TIMEOUT);
-    let strange = answers.iter().filter(|(_, answer)| answer.as_ref().is_err_and(has_other_certificates));
+    let strange = answers
+        .iter()
+        .filter(|(_, answer)| answer.as_ref().is_err_and(|error| error.code() == Code::OtherAuthority));
     let strange = strange.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ");
     if strange.is_empty() {
         return Ok(Known::Member);
@@ -380,7 +382,7 @@ fn reachable(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result
 
 /// Whether the error means that the other host has certificates of another CA, which was renewed without this host.
 fn is_unknown_there(error: &HostError) -> bool {
-    error.kind() == Kind::Input || has_other_certificates(error)
+    error.kind() == Kind::Input || error.code() == Code::OtherAuthority
 }
 
 /// Returns the other hosts that are not off.
@@ -397,7 +399,7 @@ fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -
         match host.connect(&credentials, &node).and_then(|mut client| client.ask(&request, TIMEOUT)) {
             Ok(_) => return Ok(true),
             // An earlier run has already had this host removed.
-            Err(error) if is_not_a_member(&error) => {
+            Err(error) if error.code().is_not_a_member() => {
                 return forgotten(host, &credentials, &staying(host, conf, off));
             }
             Err(error) if is_unknown_there(&error) => {}
@@ -419,7 +421,9 @@ fn forgotten(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Re
     let _waiting = Waiting::new("the other hosts to remove this one");
     loop {
         let answers = hafen_peer::ask_all(host, credentials, others, &PeerRequest::Hello, FORGET_TIMEOUT);
-        let still = answers.iter().find(|(_, answer)| answer.as_ref().is_err_and(is_being_taken_out));
+        let still = answers
+            .iter()
+            .find(|(_, answer)| answer.as_ref().is_err_and(|error| error.code() == Code::BeingRemoved));
         let Some((name, _)) = still else { return Ok(true) };
         if Instant::now() >= end {
             return Err(HostError::unreachable(

@@ -15,10 +15,10 @@ use std::time::{Duration, Instant};
 
 use hafen_api::StatusReport;
 use hafen_peer::request::{Offer, PeerReply, PeerRequest, Target};
-use hafen_peer::{Credentials, PEER_ALPN, PeerAccess, PeerClient, has_other_certificates, is_not_a_member};
+use hafen_peer::{Credentials, PEER_ALPN, PeerAccess, PeerClient};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Host, HostError, Kind, Paths, clock, disk, roster};
+use hafen_system::{Code, Host, HostError, Kind, Paths, clock, disk, roster};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -182,7 +182,7 @@ impl Sender {
         for (target, reply) in send_to_all(host, &host.credentials()?, &due, &members, offer.as_ref()) {
             match reply {
                 Err(error) if matches!(error.kind(), Kind::Unreachable | Kind::System) => continue,
-                Err(error) if is_not_a_member(&error) || has_other_certificates(&error) => {}
+                Err(error) if error.code().is_not_a_member() || error.code() == Code::OtherAuthority => {}
                 // An earlier version of hafen refuses the request as unknown, but only if the sender is a member.
                 _ => drop(still_unaware.remove(&target.name)),
             }
@@ -216,7 +216,7 @@ fn send_to_all(
                 .ask(&request, TIMEOUT)
         };
         retired.iter().fold(ask(credentials), |reply, old| match reply {
-            Err(error) if has_other_certificates(&error) => ask(&former::credentials(old, host)?),
+            Err(error) if error.code() == Code::OtherAuthority => ask(&former::credentials(old, host)?),
             reply => reply,
         })
     };

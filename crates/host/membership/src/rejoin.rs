@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hafen_peer::request::{PeerReply, PeerRequest};
-use hafen_peer::{Credentials, PeerAccess, ask_all, has_other_certificates, is_not_a_member, was_removed};
+use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
 use hafen_system::services::Service;
-use hafen_system::{Host, HostError, SetupLock, disk, roster};
+use hafen_system::{Code, Host, HostError, SetupLock, disk, roster};
 
 use crate::{change, leave, offer, ring_check, synced_files};
 
@@ -62,11 +62,11 @@ fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Answers 
             Ok(PeerReply::Configuration { text, .. }) => drop(answers.texts.insert(name, text)),
             // That host missed this host's join or a renewal of the certificates, so its refusal proves nothing.
             Err(_) if unaware.contains(&name) => {}
-            Err(error) if is_not_a_member(&error) => {
+            Err(error) if error.code().is_not_a_member() => {
                 answers.strange += 1;
-                answers.agreed += usize::from(was_removed(&error));
+                answers.agreed += usize::from(error.code() == Code::Removed);
             }
-            Err(error) if has_other_certificates(&error) => answers.renewed += 1,
+            Err(error) if error.code() == Code::OtherAuthority => answers.renewed += 1,
             _ => {}
         }
     }

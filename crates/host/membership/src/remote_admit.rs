@@ -3,9 +3,9 @@
 use hafen_api::{Edit, ErrorCode, NodeState, Request};
 use hafen_cib::{Cib, Document};
 use hafen_peer::pki::{self, Authority};
-use hafen_peer::request::{JoinReply, Joiner, PeerRequest};
+use hafen_peer::request::{Capability, JoinReply, Joiner};
 use hafen_peer::token::{Token, TokenStore};
-use hafen_peer::{PeerAccess, ask_all};
+use hafen_peer::{PeerAccess, on_all};
 use hafen_protocol::HostId;
 use hafen_remote_link::Call;
 use hafen_remote_link::nodes::{TIMEOUT, configuration, link, of_daemon, tell};
@@ -117,8 +117,10 @@ pub fn must_manage_nodes(joiner: &Joiner, cib: &hafen_cib::Cib) -> Result<(), Ho
 /// Checks that all hosts manage remote nodes. One with an older release would start a second copy of the node's resources.
 fn all_hosts_serve(host: &Host) -> Result<(), HostError> {
     let others = host.others(&host.corosync_conf()?);
-    let answers = ask_all(host, &host.credentials()?, &others, &PeerRequest::ServesRemoteNodes, TIMEOUT);
-    match answers.into_iter().find(|(_, answer)| answer.is_err()) {
+    let answers = on_all(host, &host.credentials()?, &others, |client| {
+        client.supports(Capability::RemoteNodes, TIMEOUT)
+    });
+    match answers.into_iter().find(|(_, answer)| !matches!(answer, Ok(true))) {
         Some((name, _)) => Err(HostError::state(
             format!("{name} does not answer, or runs a release that does not manage remote nodes"),
             format!("Start {name}, or update hafen on it. Then run this command again"),

@@ -11,7 +11,7 @@ use hafen_peer::request::facts::Running;
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
-use hafen_system::{Host, HostError};
+use hafen_system::{Code, Host, HostError};
 
 /// Timeout for all hosts to apply a change.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -137,7 +137,7 @@ fn all_late(
             Ok(PeerReply::Running(running)) => late_part(&running, &name, conf, depth),
             Ok(_) => None,
             // An earlier version of hafen does not support this request.
-            Err(HostError::Refused { what, .. }) if what.contains("is not understood") => None,
+            Err(error) if error.code() == Code::UnknownRequest => None,
             Err(error) => Some(Late::Daemon(error.to_string())),
         });
     }

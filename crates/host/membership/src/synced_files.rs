@@ -11,8 +11,9 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Component, Path, PathBuf};
 
 use hafen_peer::pki;
+use hafen_peer::released_texts::NOT_SYNCED;
 use hafen_peer::request::{FileContent, FileState};
-use hafen_system::{Host, HostError, disk};
+use hafen_system::{Code, Host, HostError, disk};
 
 use crate::{change, pending};
 
@@ -278,13 +279,6 @@ fn existing(host: &Host, pattern: &str) -> Result<Vec<String>, HostError> {
     Ok(found)
 }
 
-const NOT_AGREED: &str = "is not among the agreed files of";
-
-/// Whether a host refused a file because none of its patterns matches it.
-pub(crate) fn is_not_agreed(error: &HostError) -> bool {
-    matches!(error, HostError::Refused { what, .. } if what.contains(NOT_AGREED))
-}
-
 fn must_be_agreed(host: &Host, path: &str) -> Result<(), HostError> {
     let own = patterns(host)?;
     let known =
@@ -293,9 +287,10 @@ fn must_be_agreed(host: &Host, path: &str) -> Result<(), HostError> {
         return must_not_lead_to_own(host, path);
     }
     Err(HostError::input(
-        format!("{path} {NOT_AGREED} {}", host.name),
+        format!("{path} {NOT_SYNCED} {}", host.name),
         format!("Add it with 'hafen files add {path}'"),
-    ))
+    )
+    .with_code(Code::NotSynced))
 }
 
 /// Reads a synchronised file. Returns `None` if it does not exist.

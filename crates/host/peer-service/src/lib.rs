@@ -11,9 +11,11 @@ use hafen_membership::{
     change, leave, measure, offer, rejoin, remote_admit, renewal, running, switch_over_state, synced_files,
 };
 use hafen_peer::pki::Authority;
-use hafen_peer::request::{FileContent, JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome};
+use hafen_peer::request::{
+    CAPABILITIES, FileContent, JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome,
+};
 use hafen_peer::token::{Admission, TokenStore};
-use hafen_peer::{Handler, Outside, PeerAccess, not_a_member};
+use hafen_peer::{Handler, Outside, PeerAccess, not_a_member, unknown_request};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::check_name;
 use hafen_system::network::{self, InterfaceAddress, resolve};
@@ -89,6 +91,7 @@ impl Service {
                 name: host.name,
                 version: env!("CARGO_PKG_VERSION").to_owned(),
                 wall_ms: clock::wall_ms(),
+                capabilities: Some(CAPABILITIES.into()),
             }),
             PeerRequest::Measure { targets, echoes } => {
                 let measures = measure::measure(&host, &host.credentials()?, &targets, echoes);
@@ -228,10 +231,7 @@ fn carry_out(host: &Host, from: u32, request: PeerRequest) -> Result<(), HostErr
             let _lock = host.lock()?;
             renewal::step(host, &step)
         }
-        _ => Err(HostError::state(
-            "the request is not understood",
-            "Use the same version of hafen on all hosts",
-        )),
+        _ => Err(unknown_request()),
     }
 }
 
@@ -263,24 +263,11 @@ impl Handler for Service {
         if !matches!(request, PeerRequest::Echo { .. } | PeerRequest::Offer(_)) && !self.is_member(from) {
             return not_a_member(from, self.outside(from));
         }
-        self.answer(from, request).unwrap_or_else(|error| {
-            let (kind, what, mend) = parts(error);
-            PeerReply::Refused { kind, what, mend }
-        })
+        self.answer(from, request).unwrap_or_else(|error| PeerReply::Refused(error.into()))
     }
 
     fn join(&self, request: JoinRequest) -> JoinReply {
-        self.admit(request).unwrap_or_else(|error| {
-            let (kind, what, mend) = parts(error);
-            JoinReply::Refused { kind, what, mend }
-        })
-    }
-}
-
-fn parts(error: HostError) -> (hafen_system::Kind, String, String) {
-    match error {
-        HostError::Refused { kind, what, mend } => (kind, what, mend),
-        other => (other.kind(), other.to_string(), String::new()),
+        self.admit(request).unwrap_or_else(|error| JoinReply::Refused(error.into()))
     }
 }
 

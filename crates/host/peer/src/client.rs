@@ -5,13 +5,14 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use hafen_system::HostError;
+use hafen_system::{Code, HostError};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
+use crate::released_texts::{self, OTHER_AUTHORITY, REFUSED_CERTIFICATE};
+use crate::request::{Capability, JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
 use crate::tls::{Credentials, PEER_ALPN, pinned_client};
 use crate::token::Token;
 use crate::{pki, wire};
@@ -121,7 +122,7 @@ impl PeerClient {
     /// The host refuses, or does not reply within `timeout`.
     pub fn ask(&mut self, request: &PeerRequest, timeout: Duration) -> Result<PeerReply, HostError> {
         match self.exchange(request, timeout)? {
-            PeerReply::Refused { kind, what, mend } => Err(self.refused(kind, &what, mend)),
+            PeerReply::Refused(refusal) => Err(self.refused(refusal)),
             reply => Ok(reply),
         }
     }
@@ -133,13 +134,25 @@ impl PeerClient {
     /// The host refuses, or does not reply within `timeout`.
     pub fn ask_to_join(&mut self, request: &JoinRequest, timeout: Duration) -> Result<JoinReply, HostError> {
         match self.exchange(request, timeout)? {
-            JoinReply::Refused { kind, what, mend } => Err(self.refused(kind, &what, mend)),
+            JoinReply::Refused(refusal) => Err(self.refused(refusal)),
             reply => Ok(reply),
         }
     }
 
-    fn refused(&self, kind: hafen_system::Kind, what: &str, mend: String) -> HostError {
-        HostError::Refused { kind, what: format!("{}: {what}", self.label), mend }
+    /// Whether the host has a capability. Fails if it does not reply within `timeout`.
+    pub fn supports(&mut self, wanted: Capability, timeout: Duration) -> Result<bool, HostError> {
+        match self.ask(&PeerRequest::Hello, timeout)? {
+            PeerReply::Hello { capabilities: Some(all), .. } => Ok(all.contains(&wanted)),
+            // A release that lists none has a request of its own for this one.
+            PeerReply::Hello { .. } => Ok(wanted == Capability::RemoteNodes
+                && self.ask(&PeerRequest::ServesRemoteNodes, timeout).is_ok()),
+            _ => Err(self.unexpected()),
+        }
+    }
+
+    fn refused(&self, Refusal { kind, code, what, mend }: Refusal) -> HostError {
+        let code = code.unwrap_or_else(|| released_texts::code_of(&what));
+        HostError::Refused { kind, code, what: format!("{}: {what}", self.label), mend }
     }
 
     pub fn exchange<Q: Serialize, A: DeserializeOwned>(
@@ -184,16 +197,14 @@ fn failed(label: &str, error: &io::Error) -> HostError {
         }
         _ => "Look at the network between the hosts, and whether that host's daemon runs",
     };
-    HostError::unreachable(format!("{label} does not answer: {error}"), mend)
-}
-
-const OF_ANOTHER_AUTHORITY: &str = "its certificates are of another authority";
-const REFUSED_CERTIFICATE: &str = "refused this host's certificate";
-
-/// Whether an error shows that the peer is up, but does not share a CA with this host.
-pub fn has_other_certificates(error: &HostError) -> bool {
-    let text = error.to_string();
-    text.contains(OF_ANOTHER_AUTHORITY) || text.contains(REFUSED_CERTIFICATE)
+    let code = match error.kind() {
+        io::ErrorKind::ConnectionRefused => Code::PortClosed,
+        io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => {
+            Code::NoResponse
+        }
+        _ => Code::Other,
+    };
+    HostError::unreachable(format!("{label} does not answer: {error}"), mend).with_code(code)
 }
 
 fn untrusted(label: &str, error: &rustls::Error) -> HostError {
@@ -201,11 +212,11 @@ fn untrusted(label: &str, error: &rustls::Error) -> HostError {
         rustls::Error::InvalidCertificate(
             rustls::CertificateError::UnknownIssuer | rustls::CertificateError::BadSignature,
         ) => HostError::input(
-            format!("{label} is not of the cluster that is meant: {OF_ANOTHER_AUTHORITY}"),
+            format!("{label} is not of the cluster that is meant: {OTHER_AUTHORITY}"),
             "Nothing was sent to it. Look whether the address is right and the token is of that cluster. Where certificates were \
              renewed ('hafen pki renew') since the token was made, or while one of the two hosts was off, make a new token \
              ('hafen token') and type its line on the host that was off",
-        ),
+        ).with_code(Code::OtherAuthority),
         rustls::Error::InvalidCertificate(_) => HostError::input(
             format!("{label} is not the host that is meant ({error})"),
             "Look whether name and address are right; a token is good only at the host that made it",
@@ -214,7 +225,7 @@ fn untrusted(label: &str, error: &rustls::Error) -> HostError {
             format!("{label} {REFUSED_CERTIFICATE} ({error})"),
             "Look whether this host is still in that cluster. Where certificates were renewed ('hafen pki renew') while it was \
              off, make a new token there ('hafen token') and type its line here",
-        ),
+        ).with_code(Code::OtherAuthority),
         _ => HostError::unreachable(
             format!("{label} does not speak as a host of Hafen does ({error})"),
             "Look whether the port is that of Hafen's daemon, and the versions are the same",

@@ -77,17 +77,28 @@ pub fn ask_all(
     request: &PeerRequest,
     timeout: Duration,
 ) -> BTreeMap<String, Result<PeerReply, HostError>> {
+    on_all(host, credentials, nodes, |client| client.ask(request, timeout))
+}
+
+/// Connects to these hosts in parallel, and runs `exchange` on each connection. Returns the results by host name.
+pub fn on_all<T: Send>(
+    host: &Host,
+    credentials: &Credentials,
+    nodes: &[NodeEntry],
+    exchange: impl Fn(&mut PeerClient) -> Result<T, HostError> + Sync,
+) -> BTreeMap<String, Result<T, HostError>> {
+    let exchange = &exchange;
     let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     let _waiting = Waiting::new(format!("the answer of {}", names.join(", ")));
     thread::scope(|scope| {
         let threads: Vec<_> = nodes
             .iter()
             .map(|node| {
-                let ask = move || host.connect(credentials, node)?.ask(request, timeout);
+                let ask = move || exchange(&mut host.connect(credentials, node)?);
                 (node.name.clone(), scope.spawn(ask))
             })
             .collect();
-        let answer = |thread: thread::ScopedJoinHandle<'_, Result<PeerReply, HostError>>| {
+        let answer = |thread: thread::ScopedJoinHandle<'_, Result<T, HostError>>| {
             thread.join().unwrap_or_else(|_| Err(HostError::state("a thread of hafen ended", "")))
         };
         threads.into_iter().map(|(name, thread)| (name, answer(thread))).collect()

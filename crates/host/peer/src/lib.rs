@@ -15,6 +15,7 @@ mod client;
 mod hosts;
 mod listener;
 pub mod pki;
+pub mod released_texts;
 pub mod renewal;
 pub mod request;
 pub mod slots;
@@ -22,11 +23,10 @@ pub mod tls;
 pub mod token;
 pub mod wire;
 
-pub use client::{Connecting, PeerClient, has_other_certificates, timed_out};
-pub use hosts::{PeerAccess, ask_all};
+pub use client::{Connecting, PeerClient, timed_out};
+pub use hosts::{PeerAccess, ask_all, on_all};
 pub use listener::{
-    AcceptedStream, Handler, NOT_LISTED, Outside, PeerPort, StreamConnector, is_being_taken_out,
-    is_not_a_member, not_a_member, was_removed,
+    AcceptedStream, Handler, Outside, PeerPort, StreamConnector, not_a_member, unknown_request,
 };
 pub use tls::{CONSOLE_ALPN, Credentials, JOIN_ALPN, PEER_ALPN, REMOTE_ALPN, STREAM_ALPN};
 pub use wire::FRAME_BYTES_MAXIMUM;

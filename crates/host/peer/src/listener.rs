@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use hafen_system::{HostError, Kind};
+use hafen_system::{Code, HostError};
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use crate::pki;
+use crate::released_texts::{BEING_REMOVED, NOT_LISTED, NOT_UNDERSTOOD, REMOVED};
 use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
 use crate::slots::{Place, Places, Room};
 use crate::tls::{CONSOLE_ALPN, Credentials, Identity, JOIN_ALPN, PEER_ALPN, STREAM_ALPN};
@@ -44,6 +45,8 @@ const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Lifetime of the cached host addresses.
 const ADDRESSES_AGE: Duration = Duration::from_secs(5);
+
+const SAME_VERSION: &str = "Use the same version of hafen on all hosts";
 
 /// A stream that another host has opened, with that host's node ID.
 pub type AcceptedStream = (u32, TlsStream<TcpStream>);
@@ -252,9 +255,6 @@ async fn answer_offer<S: AsyncRead + Unpin>(
     Ok(tokio::task::spawn_blocking(move || handler.peer(from, request)).await.ok())
 }
 
-/// Part of the refusal that a non-member gets. Clients match on this text.
-pub const NOT_LISTED: &str = "is not in this cluster's nodelist";
-
 /// The status of a host that is not in this host's node list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outside {
@@ -268,47 +268,28 @@ pub enum Outside {
     Unknown,
 }
 
-const BEING_TAKEN_OUT: &str = ", and is being taken out of what runs";
-const AGREED: &str = ", as its hosts agreed";
-
-fn was_refused_with(error: &HostError, words: &str) -> bool {
-    matches!(error, HostError::Refused { what, .. } if what.contains(words))
-}
-
-/// Whether a host was refused because it is not in the cluster.
-pub fn is_not_a_member(error: &HostError) -> bool {
-    was_refused_with(error, NOT_LISTED)
-}
-
-/// Whether a host was refused as a non-member, while the peer's Corosync or daemon still counts it.
-pub fn is_being_taken_out(error: &HostError) -> bool {
-    was_refused_with(error, BEING_TAKEN_OUT)
-}
-
-/// Whether a host was refused because all others agreed on its removal.
-pub fn was_removed(error: &HostError) -> bool {
-    was_refused_with(error, AGREED)
-}
-
 /// Builds the refusal for a non-member.
 pub fn not_a_member(id: u32, outside: Outside) -> PeerReply {
-    let how_far = match outside {
-        Outside::Unlisted => "",
-        Outside::BeingTakenOut => BEING_TAKEN_OUT,
-        Outside::Agreed => AGREED,
-        // The text must not contain `NOT_LISTED`, which every release interprets as a removal.
+    let (code, how_far) = match outside {
+        Outside::Unlisted => (Code::NotListed, ""),
+        Outside::BeingTakenOut => (Code::BeingRemoved, BEING_REMOVED),
+        Outside::Agreed => (Code::Removed, REMOVED),
+        // The text must not contain `NOT_LISTED`, which a release without codes interprets as a removal.
         Outside::Unknown => {
-            return PeerReply::Refused {
-                kind: Kind::State,
-                what: format!("its corosync.conf is older than the join of host {id}"),
-                mend: "It gets the current file within seconds. If this persists, run 'hafen status' there"
-                    .to_owned(),
-            };
+            let what = format!("its corosync.conf is older than the join of host {id}");
+            let hint = "It gets the current file within seconds. If this persists, run 'hafen status' there";
+            return PeerReply::Refused(HostError::state(what, hint).into());
         }
     };
-    let what = format!("host {id} {NOT_LISTED}{how_far}");
-    let mend = "It was removed, or corosync.conf differs between the hosts: look with 'hafen files'";
-    PeerReply::Refused { kind: Kind::State, what, mend: mend.to_owned() }
+    let hint = "It was removed, or corosync.conf differs between the hosts: look with 'hafen files'";
+    PeerReply::Refused(
+        HostError::state(format!("host {id} {NOT_LISTED}{how_far}"), hint).with_code(code).into(),
+    )
+}
+
+/// Builds the error for a request that this host has no handler for.
+pub fn unknown_request() -> HostError {
+    HostError::state(format!("the request {NOT_UNDERSTOOD}"), SAME_VERSION).with_code(Code::UnknownRequest)
 }
 
 /// An authenticated host.
@@ -350,7 +331,7 @@ async fn join<S: AsyncRead + AsyncWrite + Unpin>(
         let handler = Arc::clone(&shared.handler);
         let answer = answer(bytes, join_refusal, move |request| handler.join(request)).await;
         timeout(FRAME_TIMEOUT, wire::send(stream, &wire::encode(&answer)?)).await??;
-        if matches!(answer, JoinReply::Refused { .. }) {
+        if matches!(answer, JoinReply::Refused(_)) {
             return Ok(());
         }
         until = Instant::now() + SILENCE_TIMEOUT;
@@ -358,20 +339,16 @@ async fn join<S: AsyncRead + AsyncWrite + Unpin>(
     Ok(())
 }
 
-fn join_refusal(what: String) -> JoinReply {
-    JoinReply::Refused { kind: Kind::State, what, mend: "Use the same version of hafen".to_owned() }
+fn join_refusal(code: Code, what: String) -> JoinReply {
+    JoinReply::Refused(HostError::state(what, "Use the same version of hafen").with_code(code).into())
 }
 
-fn peer_refusal(what: String) -> PeerReply {
-    PeerReply::Refused {
-        kind: Kind::State,
-        what,
-        mend: "Use the same version of hafen on all hosts".to_owned(),
-    }
+fn peer_refusal(code: Code, what: String) -> PeerReply {
+    PeerReply::Refused(HostError::state(what, SAME_VERSION).with_code(code).into())
 }
 
 /// Parses a request, and runs its handler in a thread that may block.
-async fn answer<Q, A, H>(bytes: Vec<u8>, refusal: fn(String) -> A, handle: H) -> A
+async fn answer<Q, A, H>(bytes: Vec<u8>, refusal: fn(Code, String) -> A, handle: H) -> A
 where
     Q: DeserializeOwned + Send + 'static,
     A: Send + 'static,
@@ -380,10 +357,11 @@ where
     match serde_json::from_slice::<Q>(&bytes) {
         Ok(request) => {
             let answered = tokio::task::spawn_blocking(move || handle(request)).await;
-            answered
-                .unwrap_or_else(|error| refusal(format!("the request could not be carried out ({error})")))
+            answered.unwrap_or_else(|error| {
+                refusal(Code::Other, format!("the request could not be carried out ({error})"))
+            })
         }
-        Err(error) => refusal(format!("the request is not understood ({error})")),
+        Err(error) => refusal(Code::UnknownRequest, format!("the request {NOT_UNDERSTOOD} ({error})")),
     }
 }
 

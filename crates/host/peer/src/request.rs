@@ -6,13 +6,13 @@ pub mod facts;
 pub mod site;
 pub mod vm;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hafen_system::Kind;
 use hafen_system::network::InterfaceAddress;
 use hafen_system::roster::RemovedHost;
+use hafen_system::{Code, HostError, Kind};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::Connecting;
@@ -28,7 +28,7 @@ pub const TARGETS_MAXIMUM: usize = 256;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "request")]
 pub enum PeerRequest {
-    /// Asks for the host's name, version and clock.
+    /// Asks for the host's name, version, clock and capabilities.
     Hello,
     /// Is answered at once, to measure a link.
     Echo {
@@ -106,7 +106,7 @@ pub enum PeerRequest {
         target: String,
         message: Box<hafen_operations::alerts::Message>,
     },
-    /// Checks that the host manages remote nodes. Earlier versions of hafen do not support this.
+    /// Checks that the host manages remote nodes. For releases without capabilities in `Hello`. The earliest do not support it.
     ServesRemoteNodes,
     /// A request about networks or storage. Earlier versions of hafen do not support this.
     Site { question: site::Question },
@@ -220,18 +220,49 @@ pub struct FileState {
     pub agreed: Option<String>,
 }
 
+/// The reason why a request was refused or failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refusal {
+    pub kind: Kind,
+    /// `None` only from a release that sends no codes.
+    #[serde(default)]
+    pub code: Option<Code>,
+    /// The cause.
+    pub what: String,
+    /// A hint on how to fix it.
+    pub mend: String,
+}
+
+impl From<HostError> for Refusal {
+    fn from(error: HostError) -> Self {
+        let (kind, code) = (error.kind(), Some(error.code()));
+        match error {
+            HostError::Refused { what, mend, .. } => Self { kind, code, what, mend },
+            other => Self { kind, code, what: other.to_string(), mend: String::new() },
+        }
+    }
+}
+
+/// A feature that another host asks about before it relies on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Capability {
+    /// Manages remote nodes.
+    RemoteNodes,
+    /// A feature of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The capabilities of this release.
+pub const CAPABILITIES: [Capability; 1] = [Capability::RemoteNodes];
+
 /// The reply to a [`PeerRequest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum PeerReply {
     /// The request was refused or failed.
-    Refused {
-        kind: Kind,
-        /// The cause.
-        what: String,
-        /// A hint on how to fix it.
-        mend: String,
-    },
+    Refused(Refusal),
     Done,
     /// Reply to `Hello`.
     Hello {
@@ -241,6 +272,9 @@ pub enum PeerReply {
         version: String,
         /// Its clock, in milliseconds since the Unix epoch.
         wall_ms: u64,
+        /// `None` from a release that does not list them.
+        #[serde(default)]
+        capabilities: Option<BTreeSet<Capability>>,
     },
     /// Reply to `Echo`.
     Echo {
@@ -341,13 +375,7 @@ fn by_link<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<u8, St
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum JoinReply {
     /// The request was refused or failed.
-    Refused {
-        kind: Kind,
-        /// The cause.
-        what: String,
-        /// A hint on how to fix it.
-        mend: String,
-    },
+    Refused(Refusal),
     /// Reply to `Join`.
     Welcome(Box<Welcome>),
     /// Reply to `Confirm`: the host was added to the cluster's configuration.
@@ -443,22 +471,4 @@ pub enum KeyStep {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_joiner_s_addresses_arrive() {
-        let joiner = Joiner {
-            manages_guest_nodes: true,
-            secret: "s".into(),
-            name: "host2".into(),
-            certificate_request: String::new(),
-            addresses: Vec::new(),
-            chosen: BTreeMap::from([(0, "10.0.0.2".to_owned()), (1, "10.0.1.2".to_owned())]),
-            version: "1".into(),
-        };
-        let asked = JoinRequest::Join(Box::new(joiner));
-        let text = serde_json::to_string(&asked).expect("written");
-        assert_eq!(serde_json::from_str::<JoinRequest>(&text).expect("read"), asked);
-    }
-}
+mod tests;

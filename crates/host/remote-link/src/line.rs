@@ -8,7 +8,7 @@ use hafen_api::{ErrorCode, Failure, Reply, Request};
 use hafen_peer::{PeerAccess, PeerClient, timed_out, wire};
 use hafen_protocol::remote::Link;
 use hafen_system::network::resolve;
-use hafen_system::{Host, HostError};
+use hafen_system::{Code, Host, HostError};
 use serde::Serialize;
 
 use crate::{Answer, Call, container};
@@ -124,16 +124,16 @@ fn silent(node: &str, error: &io::Error) -> HostError {
 
 /// Replaces an error's hint, which is written for hosts, with one for a remote node.
 fn of_node(name: &str, error: HostError) -> HostError {
-    let HostError::Refused { kind, what, .. } = error else { return error };
-    let mend = match () {
-        () if what.contains("refused (os") => format!("Start the service hafen-remote on {name}"),
-        () if what.contains("timed out") || what.contains("route") || what.contains("unreachable") => {
+    let HostError::Refused { kind, code, what, .. } = error else { return error };
+    let mend = match code {
+        Code::PortClosed => format!("Start the service hafen-remote on {name}"),
+        Code::NoResponse => {
             format!("Check that {name} is on, and that no firewall blocks its port")
         }
-        () => format!(
+        _ => format!(
             "Stop pacemaker-remoted on {name} if it runs: Hafen does not speak its protocol. Then run `hafen token --remote`, and type \
              its line there"
         ),
     };
-    HostError::Refused { kind, what, mend }
+    HostError::Refused { kind, code, what, mend }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hafen_peer::PeerAccess;
 use hafen_peer::request::site::{Act, Answer, Question};
 use hafen_peer::request::{PeerReply, PeerRequest};
-use hafen_system::{Host, HostError};
+use hafen_system::{Code, Host, HostError};
 
 use crate::{drbd, volumes};
 
@@ -29,7 +29,7 @@ pub fn answer(host: &Host, question: Question) -> Result<Answer, HostError> {
         Question::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| Answer::Done),
         Question::Release(resource) => volumes::release(&resource, &[]).map(|()| Answer::Done),
         Question::Facts(_) | Question::Work(_) | Question::Progress(_) | Question::Resume => {
-            Err(HostError::input("the request is not about volumes or replicas", ""))
+            Err(hafen_peer::unknown_request())
         }
     }
 }
@@ -51,7 +51,7 @@ pub fn send(host: &Host, name: &str, question: Question, local: LocalHandler) ->
         .ok_or_else(|| HostError::input(format!("{name} is not in the cluster"), ""))?;
     match host.connect(&host.credentials()?, &node)?.ask(&PeerRequest::Site { question }, timeout) {
         Ok(PeerReply::Site { answer }) => Ok(answer),
-        Err(error) if !error.to_string().contains("is not understood") => Err(error),
+        Err(error) if error.code() != Code::UnknownRequest => Err(error),
         _ => {
             Err(HostError::state(format!("{name} runs a release of Hafen without site files"), "Upgrade it"))
         }

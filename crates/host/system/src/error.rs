@@ -19,6 +19,40 @@ pub enum Kind {
     System,
 }
 
+/// The cause of a refusal, where a caller acts on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Code {
+    /// The peer's release does not know the request.
+    UnknownRequest,
+    /// The sender is not in the peer's node list, which may have been edited by hand.
+    NotListed,
+    /// The sender is not listed, but the peer's Corosync or daemon still counts it.
+    BeingRemoved,
+    /// All hosts agreed on a node list without the sender.
+    Removed,
+    /// The peer is up, but does not share a CA with this host.
+    OtherAuthority,
+    /// Another change of corosync.conf is in progress.
+    ChangeInProgress,
+    /// No pattern of the synchronised files matches the path.
+    NotSynced,
+    /// Nothing listens on the peer's port.
+    PortClosed,
+    /// The peer's address cannot be reached, or it does not answer in time.
+    NoResponse,
+    /// Any other cause, including those of later releases.
+    #[serde(other)]
+    Other,
+}
+
+impl Code {
+    /// Whether the peer refused this host because it is not in the cluster.
+    pub fn is_not_a_member(self) -> bool {
+        matches!(self, Self::NotListed | Self::BeingRemoved | Self::Removed)
+    }
+}
+
 /// An error whose text names the problem, its location and the next step.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
@@ -26,6 +60,7 @@ pub enum HostError {
     #[error("{what}{}{mend}", separator(what, mend))]
     Refused {
         kind: Kind,
+        code: Code,
         /// The problem and its location, as a sentence without a full stop.
         what: String,
         /// Hint for fixing it. May be empty.
@@ -51,25 +86,41 @@ fn separator(what: &str, mend: &str) -> &'static str {
 
 impl HostError {
     pub fn input(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Input, what: what.into(), mend: mend.into() }
+        Self::Refused { kind: Kind::Input, code: Code::Other, what: what.into(), mend: mend.into() }
     }
 
     pub fn state(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::State, what: what.into(), mend: mend.into() }
+        Self::Refused { kind: Kind::State, code: Code::Other, what: what.into(), mend: mend.into() }
     }
 
     pub fn unreachable(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Unreachable, what: what.into(), mend: mend.into() }
+        Self::Refused { kind: Kind::Unreachable, code: Code::Other, what: what.into(), mend: mend.into() }
     }
 
     pub fn conflict(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Conflict, what: what.into(), mend: mend.into() }
+        Self::Refused { kind: Kind::Conflict, code: Code::Other, what: what.into(), mend: mend.into() }
     }
 
     /// Returns a closure for `map_err` that wraps an I/O error.
     pub fn system(doing: &'static str, path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> Self {
         let path = path.as_ref().to_owned();
         move |source| Self::System { doing, path, source }
+    }
+
+    /// Sets the cause of a refusal.
+    #[must_use]
+    pub fn with_code(mut self, cause: Code) -> Self {
+        if let Self::Refused { code, .. } = &mut self {
+            *code = cause;
+        }
+        self
+    }
+
+    pub fn code(&self) -> Code {
+        match self {
+            Self::Refused { code, .. } => *code,
+            Self::System { .. } => Code::Other,
+        }
     }
 
     pub fn kind(&self) -> Kind {

@@ -35,3 +35,7 @@ pub(super) fn facts(name: &str, id: u8) -> Facts {
         ..Facts::default()
     }
 }
+
+pub(super) fn silent_host3() -> Answer {
+    Answer::Silent { code: Code::NoResponse, what: "host3 does not answer".into(), mend: "Start it".into() }
+}

@@ -121,8 +121,9 @@ pub(super) fn take(
         ));
     }
     host.services.reload_corosync().map_err(|error| match error {
-        HostError::Refused { kind, what, mend } => HostError::Refused {
+        HostError::Refused { kind, code, what, mend } => HostError::Refused {
             kind,
+            code,
             what: format!("{} is on all hosts now, but {what}", change::PATH),
             mend,
         },

@@ -20,7 +20,7 @@ use hafen_peer::request::{PeerReply, PeerRequest, RenewalState, RenewalStep, Ren
 use hafen_peer::{PeerAccess, ask_all};
 use hafen_remote_link::nodes;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
-use hafen_system::{Host, HostError, disk};
+use hafen_system::{Code, Host, HostError, disk};
 
 pub(crate) use here::catch_up;
 pub use here::{is_under_way, must_not_run, state, step};
@@ -74,7 +74,7 @@ fn survey(host: &Host, others: &[NodeEntry]) -> Result<BTreeMap<String, RenewalS
         match answer {
             Ok(PeerReply::Renewal(state)) => drop(states.insert(name, state)),
             Ok(_) => return Err(too_old(&name)),
-            Err(HostError::Refused { what, .. }) if what.contains("is not understood") => {
+            Err(error) if error.code() == Code::UnknownRequest => {
                 return Err(too_old(&name));
             }
             Err(error) => return Err(must_answer(&name, &error)),

@@ -12,7 +12,7 @@ use hafen_libvirt_setup::Survey;
 use hafen_membership::renewal;
 use hafen_peer::Handler;
 use hafen_peer::request::vm::{Leases, LibvirtFacts, Options, VmFacts};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
 use hafen_system::Kind;
 
 const CONF: &str = "/etc/libvirt/libvirtd.conf";
@@ -158,11 +158,12 @@ impl Handler for EarlierRelease {
     }
 
     fn peer(&self, _: u32, _: PeerRequest) -> PeerReply {
-        PeerReply::Refused {
+        PeerReply::Refused(Refusal {
             kind: Kind::State,
+            code: None,
             what: "the request is not understood".into(),
             mend: String::new(),
-        }
+        })
     }
 
     fn join(&self, _: JoinRequest) -> JoinReply {

@@ -7,7 +7,7 @@ use hafen_api::{HostReport, StatusReport};
 use hafen_membership::offer::{self, Outdated, Sender};
 use hafen_membership::rejoin::{self, Place};
 use hafen_membership::{renewal, synced_files};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
 use hafen_peer::{Handler, Outside};
 use hafen_peer_service::Service;
 use hafen_system::corosync_conf::CorosyncConf;
@@ -180,7 +180,7 @@ impl Handler for RefusesAll {
 
     fn peer(&self, from: u32, _: PeerRequest) -> PeerReply {
         let what = format!("host {from} is not in this cluster's nodelist, as its hosts agreed");
-        PeerReply::Refused { kind: hafen_system::Kind::State, what, mend: String::new() }
+        PeerReply::Refused(Refusal { kind: hafen_system::Kind::State, code: None, what, mend: String::new() })
     }
 
     fn join(&self, _: JoinRequest) -> JoinReply {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_peer::pki::{self, Authority, HostKey};
-use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest};
+use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Refusal};
 use hafen_peer::token::Token;
 use hafen_peer::{Connecting, Credentials, Handler, PeerClient, PeerPort, StreamConnector};
 use hafen_system::{Kind, disk};
@@ -40,7 +40,12 @@ impl Handler for Echoing {
     }
 
     fn join(&self, _request: JoinRequest) -> JoinReply {
-        JoinReply::Refused { kind: Kind::Input, what: "heard".into(), mend: String::new() }
+        JoinReply::Refused(Refusal {
+            kind: Kind::Input,
+            code: None,
+            what: "heard".into(),
+            mend: String::new(),
+        })
     }
 }
 

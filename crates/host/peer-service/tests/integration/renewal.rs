@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use hafen_membership::renewal::renew;
 use hafen_membership::{change, files, init, join};
 use hafen_peer::pki::{self, Authority, HostKey};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, RenewalStep};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal, RenewalStep};
 use hafen_peer::{Credentials, Handler, PeerAccess, PeerClient};
 use hafen_peer_service::Service;
 use hafen_system::{HostError, Kind, disk};
@@ -238,11 +238,12 @@ impl Handler for Before {
 
     fn peer(&self, from: u32, request: PeerRequest) -> PeerReply {
         match request {
-            PeerRequest::Renewal | PeerRequest::Renew { .. } => PeerReply::Refused {
+            PeerRequest::Renewal | PeerRequest::Renew { .. } => PeerReply::Refused(Refusal {
                 kind: Kind::State,
+                code: None,
                 what: "the request is not understood (unknown variant `renewal`)".to_owned(),
                 mend: "Use the same version of hafen on all hosts".to_owned(),
-            },
+            }),
             request => match self.0.peer(from, request) {
                 PeerReply::Configuration { text, prepared, .. } => {
                     PeerReply::Configuration { text, prepared, corosync: None }
