@@ -1,6 +1,7 @@
 //! Tests that a resource that ran on two hosts at once raises an alarm, which stays until a user acknowledges it.
 
 use hafen_api::{FenceOutcome, Reply, Request, StatusReport};
+use hafen_bus_model::sequencer::Input;
 use hafen_protocol::message::{Message, Operator};
 use hafen_protocol::{HostId, Transmission, Transport};
 
