@@ -405,7 +405,7 @@ fn what_migrates_to_a_host_that_was_off_meanwhile_starts_nowhere_else_before_tha
     let starts = |world: &World| world.ran.iter().any(|(_, task, of)| task == "start" && of == "vm1");
     assert!(!starts(&world), "{}", world.story());
     assert_eq!(
-        world.node(source).replica().hosts[&HostId(target)].state,
+        *world.node(source).replica().hosts[&HostId(target)].state(),
         HostState::DaemonLost,
         "{}",
         world.story()
