@@ -220,7 +220,7 @@ mod tests {
             to: None,
             reason: None,
             is_blocked: false,
-            interrupts: verb != "Start",
+            interrupts: true,
         }
     }
 
