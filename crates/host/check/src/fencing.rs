@@ -14,7 +14,7 @@ use crate::{DaemonView, Level, Lines, Situation, Topic};
 /// Fence agents whose success does not prove that the host is off.
 const NO_PROOF: [&str; 4] = ["ssh", "external/ssh", "null", "external/null"];
 
-pub fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     let Some(cib) = &situation.cib else {
         if situation.conf.is_some() {
             lines.advice(

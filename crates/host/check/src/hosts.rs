@@ -18,7 +18,7 @@ const CLOCK_WARNING_MS: u64 = 1_000;
 const CLOCK_ERROR_MS: u64 = 60_000;
 const TIME_SERVICE: &str = "Run a time service on all hosts: chrony or systemd-timesyncd";
 
-pub fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     answers(situation, lines);
     names(situation, lines);
     clocks(situation, lines);

@@ -14,7 +14,7 @@ use crate::{Answer, Lines, Situation, Topic};
 /// Corosync's default port for its first link.
 const COROSYNC_PORT: u16 = 5405;
 
-pub fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     let Some(conf) = &situation.conf else {
         without_cluster(situation, lines);
         return;

@@ -16,7 +16,7 @@ const KEEPALIVE_MAXIMUM_S: u64 = 20;
 /// Days before a certificate expires at which the warning begins.
 const EXPIRY_NOTICE_DAYS: i64 = 30;
 
-pub fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     let survey = &situation.machines;
     let mut migrating = situation.cib.as_ref().map(virtual_machines).unwrap_or_default();
     migrating.retain(|machine| machine.allow_migrate);

@@ -6,7 +6,7 @@ use hafen_fix::Fix;
 
 use crate::{Lines, Topic, names};
 
-pub fn judge(cib: &Cib, lines: &mut Lines) {
+pub(crate) fn judge(cib: &Cib, lines: &mut Lines) {
     for constraint in cib.constraints().into_iter().flat_map(Element::children) {
         let Some((id, text)) = constraint.id().zip(constraint.attribute("rsc-pattern")) else { continue };
         let edit = Fix::Edit { id: id.to_owned() };

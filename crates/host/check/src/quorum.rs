@@ -5,7 +5,7 @@ use hafen_system::corosync_conf::CorosyncConf;
 use crate::host_facts::NO_DEVICE_VOTE;
 use crate::{Lines, Situation, Topic};
 
-pub fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     let Some(conf) = &situation.conf else { return };
     let hosts = conf.voting_hosts();
     let device = conf.has_quorum_device();

@@ -62,7 +62,7 @@ fn bans_with_probes(cib: &Cib) -> Vec<String> {
         .collect()
 }
 
-pub fn judge(cib: &Cib, access: &Access, lines: &mut Lines) {
+pub(crate) fn judge(cib: &Cib, access: &Access, lines: &mut Lines) {
     let mut advise = |what: &str, list: &[String], fix: &str| {
         if !list.is_empty() {
             lines.advice(Topic::Protection, format!("{what}: {}", names(list)), fix);
