@@ -1,9 +1,9 @@
 //! Node attributes, cluster options and defaults: name-value pairs in sets, in the configuration or in the status.
 
+use hafen_analysis::preview;
 use hafen_cib::values::Score;
 use hafen_cib::{Cib, Element, NodeId, PairIds};
 use hafen_scheduler::bundles::primitive_on;
-use hafen_scheduler::preview;
 
 use crate::cluster::now;
 use crate::{Cluster, Failure, Transient};

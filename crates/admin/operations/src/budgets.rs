@@ -1,13 +1,13 @@
 //! Failover budgets: how long it takes until all resources of a lost host run again.
 
+use hafen_analysis::budget::{Budget, Part, PartKind, Timings, budget};
 use hafen_api::{FenceOutcome, ProofLevel};
-use hafen_cib::Cib;
+use hafen_cib::{Cib};
 use hafen_fix::{Fix, Hint};
-use hafen_scheduler::budget::{Budget, Part, PartKind, Timings, budget};
 use hafen_scheduler::{Whereabouts, whereabouts};
 
-use crate::cluster::now;
 use crate::{Cluster, Detection, Failure};
+use crate::cluster::{now};
 
 /// Limit of names in the list of resources that stay down.
 const NAMES_MAXIMUM: usize = 10;
@@ -119,7 +119,7 @@ pub fn shortening(part: &Part) -> Hint {
 
 #[cfg(test)]
 mod tests {
-    use hafen_scheduler::budget::{Path, Recovery};
+    use hafen_analysis::budget::{Path, Recovery};
 
     use super::*;
 

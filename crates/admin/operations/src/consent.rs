@@ -1,8 +1,8 @@
 //! Confirmation of changes to a running cluster, and which changes need it.
 
+use hafen_analysis::{Consequence, Extent, Preview};
 use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::{Consequence, Extent, Preview};
 
 /// Decides whether a change may be made.
 pub trait Consent: Send {
@@ -115,7 +115,7 @@ pub fn reconfigured(cluster: &Cib, wanted: &Cib) -> Cib {
 
 #[cfg(test)]
 mod tests {
-    use hafen_scheduler::Idle;
+    use hafen_analysis::Idle;
 
     use super::*;
 

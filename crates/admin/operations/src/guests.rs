@@ -13,13 +13,17 @@ mod sizes;
 mod storage;
 mod ties;
 
-use hafen_api::ErrorCode;
-use hafen_cib::Cib;
-use hafen_client::Waiting;
+use hafen_analysis::{Preview, preview};
+use hafen_api::{ErrorCode};
+use hafen_cib::{Cib};
+use hafen_client::{Waiting};
 use hafen_fix::{Fix, Objection};
-use hafen_scheduler::{Preview, preview};
 use hafen_vm_config::{VmAgent, virtual_machine, virtual_machines};
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::{Guest};
+
+use crate::{Cluster, Considered, Failure, merged, reconfigured};
+use crate::cluster::{now};
+use crate::hypervisor::{NewFile, Question};
 
 pub use change::{GUESTS_BUSY, Resize};
 pub use create::{DiskWish, NewGuest, Storage};
@@ -29,10 +33,6 @@ pub use recheck::VM_TROUBLES;
 pub use resource::is_unfit;
 pub(crate) use sizes::fill_host;
 pub use storage::OLD_STORAGE;
-
-use crate::cluster::now;
-use crate::hypervisor::{NewFile, Question};
-use crate::{Cluster, Considered, Failure, merged, reconfigured};
 
 /// How long an import waits for the probes.
 const PROBE_SECONDS: u64 = 20;

@@ -2,16 +2,17 @@
 //! few minutes. The initiator removes it as soon as everything has stopped. If the initiator is gone by then, the resource starts
 //! when the constraint expires.
 
+use hafen_analysis::{Consequence, Preview, preview};
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::{Consequence, Leftover, LeftoverKind, Preview, Whereabouts, preview};
-use hafen_scheduler::{Effect, Verb, date::parse};
-use hafen_vm_config::format_until;
+use hafen_scheduler::{Effect, Leftover, LeftoverKind, Verb, Whereabouts};
+use hafen_scheduler::date::{parse};
+use hafen_scheduler::playing::{carried_out};
+use hafen_vm_config::{format_until};
 
-use crate::cluster::now;
-use crate::moves::{append, remove};
-use crate::restart::is_active;
 use crate::{Cluster, Failure};
+use crate::cluster::{now};
+use crate::moves::{append, remove};
+use crate::restart::{is_active};
 
 /// Lifetime of the constraint. All stops must be ordered within it, and it limits the downtime if the initiator fails.
 const HALT_SECONDS: u64 = 300;

@@ -6,7 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod adopt;
-pub mod alerts;
+pub mod alert_targets;
 mod attributes;
 mod budgets;
 mod capacity;
@@ -68,12 +68,12 @@ pub use inquiry::{
 };
 pub use moves::{Move, Wish, clear_moves};
 pub use passing::Passing;
-pub use picture::{Picture, condition_of_host, word_of_host};
+pub use picture::{Picture, condition_of_host, is_fence_device, word_of_host};
 pub use pitfalls::{HOST_DANGERS, dangers_of, pitfalls};
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{
-    Act, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, problems,
+    Act, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, names, problems,
 };
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};
 pub use prospects::{Outcome, Prospect, Stranded, Way};

@@ -1,8 +1,8 @@
 //! Moves and bans: creates and clears the constraints that Pacemaker's tools write for them, with the same ids.
 
+use hafen_analysis::Moving;
 use hafen_cib::xml::{Document, NodeId};
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::Moving;
 use hafen_vm_config::format_until;
 
 use crate::halts::constraint_of;

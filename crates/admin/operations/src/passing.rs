@@ -1,8 +1,8 @@
 //! Temporary constraints of one-time moves and restarts. They are removed when the resource has arrived or stopped.
 
+use hafen_analysis::leaves;
+use hafen_analysis::{Moving, Settling, settle};
 use hafen_cib::Cib;
-use hafen_scheduler::settle::leaves;
-use hafen_scheduler::{Moving, Settling, settle};
 
 use crate::cluster::now;
 use crate::halts::Halt;

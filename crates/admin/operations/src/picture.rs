@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{
-    ErrorCode, FailedOperation, FenceRecord, HostReport, NodeState, RemoteReport, ResourceState, StatusReport,
-};
-use hafen_cib::Cib;
-use hafen_scheduler::{Leftover, Whereabouts, leftovers, planned_on_return, whereabouts};
+use hafen_analysis::{planned_on_return};
+use hafen_api::{ErrorCode, FailedOperation, FenceRecord, HostReport, NodeState, RemoteReport, ResourceState, StatusReport};
+use hafen_cib::{Cib};
+use hafen_scheduler::{Leftover, Whereabouts, leftovers, whereabouts};
 
-use crate::cluster::now;
-use crate::halts::{Halt, halts};
 use crate::{Cluster, Condition, Failure};
+use crate::cluster::{now};
+use crate::halts::{Halt, halts};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default)]
@@ -337,7 +336,7 @@ fn as_host(node: &RemoteReport) -> HostReport {
 
 /// Whether a resource is a fence device. It may start elsewhere before its old host is known to be off, since two instances
 /// cannot corrupt anything.
-pub(crate) fn is_fence_device(resource: &Whereabouts) -> bool {
+pub fn is_fence_device(resource: &Whereabouts) -> bool {
     resource.agent.starts_with("stonith:")
 }
 

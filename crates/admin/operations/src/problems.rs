@@ -3,7 +3,7 @@
 
 mod failures;
 mod hosts;
-pub(crate) mod remotes;
+mod remotes;
 mod resources;
 
 use hafen_api::{Advice, GapExtent, NodeState, ProtectionGap, StatusReport};
@@ -147,7 +147,7 @@ impl Problem {
 }
 
 /// Joins names for one line, and only counts those beyond the limit.
-pub(crate) fn names(ids: &[impl AsRef<str>]) -> String {
+pub fn names(ids: &[impl AsRef<str>]) -> String {
     let more = ids.len().saturating_sub(NAMES_MAXIMUM);
     let told: Vec<&str> = ids.iter().take(NAMES_MAXIMUM).map(AsRef::as_ref).collect();
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };

@@ -1,8 +1,8 @@
 //! Previews of moves: a quick check of all hosts, and the full effects for one host.
 
+use hafen_analysis::explain::{Destination, Explanation, destinations, turned_away};
+use hafen_analysis::{Fate, Preview, Settling, forecast, preview, settle};
 use hafen_cib::Cib;
-use hafen_scheduler::explain::{Destination, Explanation, destinations, turned_away};
-use hafen_scheduler::{Fate, Preview, Settling, forecast, preview, settle};
 
 use crate::cluster::now;
 use crate::{Cluster, Failure, Move, Named, Wish, clear_moves, hosts, named_parts};

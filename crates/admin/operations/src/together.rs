@@ -1,6 +1,6 @@
 //! Checks which of several resources reach a host if all move there at once, with one plan for all the moves.
 
-use hafen_scheduler::explain::turned_away;
+use hafen_analysis::explain::turned_away;
 
 use crate::cluster::now;
 use crate::{Cluster, Failure, Move, Named, Wish};

@@ -4,10 +4,10 @@
 use std::io::{IsTerminal, Write};
 use std::sync::{Mutex, PoisonError};
 
+use hafen_analysis::{Consequence, Preview};
 use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element, Version};
 use hafen_operations::{Consent, danger, named_parts};
-use hafen_scheduler::{Consequence, Preview};
 
 use super::interrupt;
 
@@ -208,7 +208,7 @@ pub fn lines(preview: &Preview) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use hafen_scheduler::Idle;
+    use hafen_analysis::Idle;
 
     use super::*;
 

@@ -1,19 +1,21 @@
 //! Connects the terminal UI of `crm_mon` and `hafen status --watch` to a daemon.
 
-use std::io::{self, IsTerminal};
-use std::time::Duration;
+use std::{io};
+use std::io::{IsTerminal};
+use std::time::{Duration};
 
+use hafen_analysis::explain::{explain};
+use hafen_analysis::{preview};
 use hafen_api::{FailedOperation, FailuresOf};
-use hafen_cib::Cib;
-use hafen_client::Client;
+use hafen_cib::{Cib};
+use hafen_client::{Client};
 use hafen_operations::{Cluster, Failure, Forget, Named, Picture, Wish, failure_words, forgotten};
-use hafen_scheduler::explain::explain;
-use hafen_scheduler::preview;
 use hafen_tui::{Events, Feed};
 
-pub use hafen_tui::View;
+use super::{guard};
+use super::guard::{Asks, Manner};
 
-use super::guard::{self, Asks, Manner};
+pub use hafen_tui::View;
 
 /// Client name of the terminal UI in the change history.
 const APPLET: &str = "crm_mon";

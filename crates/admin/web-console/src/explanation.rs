@@ -1,9 +1,9 @@
 //! Explains a resource's placement for the UI: the score on each host, and the conditions that would change the result, with
 //! proposals to meet them.
 
+use hafen_analysis::explain::{Counterfactual, Edit, Part, Standing, explain};
 use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Proposal};
-use hafen_scheduler::explain::{Counterfactual, Edit, Part, Standing, explain};
 use hafen_scheduler::{Change, score};
 use serde::Serialize;
 use utoipa::ToSchema;

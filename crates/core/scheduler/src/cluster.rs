@@ -1,14 +1,14 @@
-//! The scheduler's view of the cluster, readable between the steps of a run. It exists for `hafen-pacemaker-formats`, which prints nearly
-//! all of it. For a single question, use one of the crate's other functions.
+//! The scheduler's view of the cluster, readable between the steps of a run. It exists for `hafen-pacemaker-formats`, which prints it,
+//! and for `hafen-analysis`, which explains it. For a single question, use one of the crate's other functions.
 //!
 //! Outside the scheduler it is read-only: the only access is the `&Cluster` that a [`Run`] returns.
 
 use hafen_cib::Cib;
 
 use crate::plan::Plan;
-use crate::run::{Options, unpack};
+use crate::run::{Options, decide, unpack};
 
-pub use crate::actions::{Action, Outlook, Task, hashed_fewer};
+pub use crate::actions::{Action, Flag, Outlook, Reason, Task, hashed_fewer};
 pub use crate::input::bundle::container_of;
 pub use crate::input::nvpairs::Values;
 pub use crate::input::record::{Record, active_range, key_of, sorted, sorted_as_listed};
@@ -17,7 +17,7 @@ pub use crate::model::{
     ActionId, Cluster, Colocation, NoQuorumPolicy, Node, NodeIndex, Replica, Resource, ResourceId, Role,
     Variant,
 };
-pub use crate::model::{CloneOptions, Facts, NodeFacts, Operation, Placing, Weight};
+pub use crate::model::{CloneOptions, Facts, NodeFacts, Operation, Placement, Placing, Weight};
 pub use crate::names::by_name;
 pub use crate::order::relation;
 pub use crate::transition::{Change, NodeChange, Verb};
@@ -32,6 +32,12 @@ impl<'a> Run<'a> {
     #[must_use]
     pub fn of(cib: &'a Cib, now: u64, options: Options) -> Run<'a> {
         Run { cluster: unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
+    }
+
+    /// Runs all steps as [`schedule`](crate::schedule) does.
+    #[must_use]
+    pub fn decided(cib: &'a Cib, now: u64, options: Options) -> Run<'a> {
+        Run { cluster: decide(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
     }
 
     /// Returns the cluster's state after the steps done so far.
@@ -53,6 +59,16 @@ impl<'a> Run<'a> {
     /// Gives each resource its ranked colocations. Call this after `take_constraints`.
     pub fn rank_colocations(&mut self) {
         self.cluster.rank_colocations();
+    }
+
+    /// Returns the timeout of a resource's operation.
+    pub fn timeout_ms(&mut self, resource: ResourceId, task: Task, interval_ms: u64) -> u64 {
+        self.cluster.settings_for(Some(resource), task, interval_ms).timeout_ms
+    }
+
+    /// Runs all steps of [`Run::plan`] but the last, which builds the plan.
+    pub fn run_all(&mut self) {
+        self.cluster.run_all();
     }
 
     /// Runs all steps from the unpacked CIB to the plan, as [`report`](crate::report) does.

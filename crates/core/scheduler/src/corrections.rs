@@ -4,10 +4,12 @@
 //! explanations agree with the cluster. `crm_simulate` ignores it.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use hafen_cib::{Cib, Element};
 
 use crate::date::Seconds;
+use crate::model::Variant;
 use crate::run::{self, Options};
 
 /// The element of the status section that lists the corrections.
@@ -64,13 +66,13 @@ impl Correction {
     }
 
     /// Whether the correction delays a resource's start on a host, or its move there.
-    pub(crate) fn delays(&self, resource: &str, host: &str) -> bool {
+    pub fn delays(&self, resource: &str, host: &str) -> bool {
         self.effect == Effect::Wait
             && self.resource == resource
             && self.host.as_ref().is_none_or(|own| own == host)
     }
 
-    pub(crate) fn sentence(&self) -> String {
+    pub fn sentence(&self) -> String {
         format!("{} {}", self.resource, self.text)
     }
 }
@@ -139,7 +141,7 @@ pub fn write(cib: &mut Cib, corrections: &[Correction]) {
 }
 
 /// Parses the corrections in the status section. Skips unknown effects, which come from a newer release.
-pub(crate) fn read(cib: &Cib) -> Vec<Correction> {
+pub fn read(cib: &Cib) -> Vec<Correction> {
     let correction = |element: Element<'_>| {
         let (effect, _) = NAMES.iter().find(|(_, name)| Some(*name) == element.attribute("effect"))?;
         let host = element.attribute("node").map(str::to_owned);
@@ -153,7 +155,7 @@ pub(crate) fn read(cib: &Cib) -> Vec<Correction> {
 }
 
 /// Returns the CIB with the corrections of its status section applied.
-pub(crate) fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
+pub fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
     let mut corrected = Cow::Borrowed(cib);
     let (last_resorts, others): (Vec<_>, Vec<_>) =
         read(cib).into_iter().partition(|one| one.effect == Effect::LastResort);
@@ -161,10 +163,22 @@ pub(crate) fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
         correction.effect.apply(corrected.to_mut(), &correction.resource);
     }
     if !last_resorts.is_empty() {
-        let placed = run::decide(&corrected, now, Options::default()).places_planned();
-        for correction in last_resorts.iter().filter(|one| !placed.contains_key(&one.resource)) {
+        let placed = placed(&corrected, now);
+        for correction in last_resorts.iter().filter(|one| !placed.contains(&one.resource)) {
             correction.effect.apply(corrected.to_mut(), &correction.resource);
         }
     }
     corrected
+}
+
+/// Returns the names of the primitives that are planned to run.
+fn placed(cib: &Cib, now: Seconds) -> BTreeSet<String> {
+    let cluster = run::decide(cib, now, Options::default());
+    let placed = cluster.resource_ids().filter(|id| {
+        let known = cluster.rsc(*id);
+        known.variant == Variant::Primitive
+            && known.placing.assigned_to.is_some()
+            && known.placing.next_role.is_active()
+    });
+    placed.map(|id| cluster.shared_name(id)).collect()
 }

@@ -1,5 +1,8 @@
 //! The subset of ISO 8601 dates and durations that rules use. Times without a zone are in UTC.
 
+use jiff::SignedDuration;
+use jiff::civil::{Date, ISOWeekDate, Weekday, date};
+
 /// Seconds since 1970.
 pub type Seconds = i64;
 
@@ -28,69 +31,48 @@ pub struct Fields {
     pub weekyear: i64,
 }
 
-fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
+const DAY: Seconds = 86_400;
+const EPOCH: Date = date(1970, 1, 1);
+
+/// The calendar repeats after 400 years, with its weekdays. Pacemaker accepts years far beyond the 9999 of `jiff`, so a date is
+/// split into a number of such cycles and a date near 1970.
+const CYCLE_YEARS: i64 = 400;
+const CYCLE_DAYS: i64 = 146_097;
+
+/// Returns the year from 2000 to 2399 that has the same calendar, and the days from it to `year`.
+fn equivalent_year(year: i64) -> (i16, i64) {
+    let near = 2000 + year.rem_euclid(CYCLE_YEARS);
+    (i16::try_from(near).unwrap_or_default(), (year - near) / CYCLE_YEARS * CYCLE_DAYS)
 }
 
-/// Days from 1970-01-01 to the given day; months and days beyond their range carry over.
-#[must_use]
-pub fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
-    let months = year * 12 + (month - 1);
-    let (year, month) = (months.div_euclid(12), months.rem_euclid(12) + 1);
-    let shifted = if month <= 2 { year - 1 } else { year };
-    let era = shifted.div_euclid(400);
-    let year_of_era = shifted.rem_euclid(400);
-    let day_of_year = (153 * (if month > 2 { month - 3 } else { month + 9 }) + 2) / 5 + day - 1;
-    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
+/// Returns the date from 1970 to 2369 with the same place in the calendar as `moment`, and the years from it to `moment`.
+fn equivalent_date(moment: Seconds) -> (Date, i64) {
+    let days = moment.div_euclid(DAY);
+    let near = EPOCH.saturating_add(SignedDuration::from_secs(days.rem_euclid(CYCLE_DAYS) * DAY));
+    (near, days.div_euclid(CYCLE_DAYS) * CYCLE_YEARS)
 }
 
-fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let day_of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_index = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_index + 2) / 5 + 1;
-    let month = if month_index < 10 { month_index + 3 } else { month_index - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
-}
-
-fn weekday(days: i64) -> i64 {
-    (days + 3).rem_euclid(7) + 1
-}
-
-/// The Monday of the first ISO week of a year, in days since 1970.
-fn first_week(year: i64) -> i64 {
-    let january_fourth = days_from_civil(year, 1, 4);
-    january_fourth - (weekday(january_fourth) - 1)
+fn days_since_epoch(date: Date) -> i64 {
+    date.duration_since(EPOCH).as_secs() / DAY
 }
 
 impl Fields {
     /// Returns the fields of a point in time, in UTC.
     #[must_use]
     pub fn of(moment: Seconds) -> Fields {
-        let days = moment.div_euclid(86_400);
-        let rest = moment.rem_euclid(86_400);
-        let (year, month, monthday) = civil_from_days(days);
-        let weekyear = if days < first_week(year) {
-            year - 1
-        } else if days >= first_week(year + 1) {
-            year + 1
-        } else {
-            year
-        };
+        let ((date, years), rest) = (equivalent_date(moment), moment.rem_euclid(DAY));
+        let week = date.iso_week_date();
         Fields {
-            year,
-            month,
-            monthday,
+            year: years + i64::from(date.year()),
+            month: date.month().into(),
+            monthday: date.day().into(),
             hour: rest / 3600,
             minute: rest / 60 % 60,
             second: rest % 60,
-            yearday: days - days_from_civil(year, 1, 1) + 1,
-            weekday: weekday(days),
-            week: (days - first_week(weekyear)) / 7 + 1,
-            weekyear,
+            yearday: date.day_of_year().into(),
+            weekday: week.weekday().to_monday_one_offset().into(),
+            week: week.week().into(),
+            weekyear: years + i64::from(week.year()),
         }
     }
 }
@@ -122,18 +104,20 @@ const ANY_WIDTH: usize = 20;
 /// Parses a date into days since 1970: `2023-11-14`, `20231114`, `2023-318` or `2023-W46-2`.
 fn parse_day(text: &str) -> Option<i64> {
     let dashed = numbers(text, [ANY_WIDTH; 3], ["-", "-"]);
-    let day = match dashed[..] {
+    let weekly = match dashed[..] {
         [year, month, day] => return civil_day(year, month, day),
         [year, day] if year > 0 => {
-            let limit = if is_leap(year) { 366 } else { 365 };
-            return (1..=limit).contains(&day).then(|| days_from_civil(year, 1, 1) + day - 1);
+            return day_in(year, |year| {
+                date(year, 1, 1).with().day_of_year(day.try_into().ok()?).build().ok()
+            });
         }
         _ => numbers(text, [ANY_WIDTH; 3], ["-W", "-"]),
     };
-    if let [year, week, day] = day[..] {
-        let weeks = (first_week(year + 1) - first_week(year)) / 7;
-        let known = year > 0 && (1..=weeks).contains(&week) && (1..=7).contains(&day);
-        return known.then(|| first_week(year) + (week - 1) * 7 + day - 1);
+    if let [year, week, day] = weekly[..] {
+        let weekday = Weekday::from_monday_one_offset(day.try_into().ok()?).ok()?;
+        return day_in(year, |year| {
+            Some(ISOWeekDate::new(year, week.try_into().ok()?, weekday).ok()?.date())
+        });
     }
     match numbers(text, [4, 2, 2], ["", ""])[..] {
         [year, month, day] => civil_day(year, month, day),
@@ -142,12 +126,13 @@ fn parse_day(text: &str) -> Option<i64> {
 }
 
 fn civil_day(year: i64, month: i64, day: i64) -> Option<i64> {
-    if year < 1 || !(1..=12).contains(&month) {
-        return None;
-    }
-    let first = days_from_civil(year, month, 1);
-    let last = days_from_civil(year, month + 1, 1) - first;
-    (1..=last).contains(&day).then(|| first + day - 1)
+    day_in(year, |year| Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok())
+}
+
+/// Returns the days since 1970 of the date that `pick` chooses in a year after 0.
+fn day_in(year: i64, pick: impl FnOnce(i16) -> Option<Date>) -> Option<i64> {
+    let (near, shift) = equivalent_year(year);
+    pick(near).filter(|_| year > 0).map(|date| days_since_epoch(date) + shift)
 }
 
 /// Parses a time of day into seconds: `22:13:20` or `221320`. Minutes and seconds are optional.
@@ -189,9 +174,9 @@ pub fn parse(text: &str, now: Seconds) -> Option<Seconds> {
         return Some(0);
     }
     let (days, clock) = if let Some(clock) = text.strip_prefix('T') {
-        (now.div_euclid(86_400), clock)
+        (now.div_euclid(DAY), clock)
     } else if text.as_bytes().get(2) == Some(&b':') {
-        (now.div_euclid(86_400), text)
+        (now.div_euclid(DAY), text)
     } else if text.starts_with(char::is_whitespace) {
         return None;
     } else {
@@ -199,9 +184,9 @@ pub fn parse(text: &str, now: Seconds) -> Option<Seconds> {
         (parse_day(text)?, clock)
     };
     if clock.is_empty() || clock.starts_with(char::is_whitespace) {
-        return Some(days * 86_400);
+        return Some(days * DAY);
     }
-    Some(days * 86_400 + parse_clock(clock)? - parse_offset(clock)?)
+    Some(days * DAY + parse_clock(clock)? - parse_offset(clock)?)
 }
 
 /// A duration. The length of its months and years depends on when it starts.
@@ -217,11 +202,14 @@ impl Span {
     /// Returns `start` plus this duration.
     #[must_use]
     pub fn after(self, start: Seconds) -> Seconds {
-        let (year, month, day) = civil_from_days(start.div_euclid(86_400));
-        let months = (year.saturating_add(self.years)).saturating_mul(12) + month - 1 + self.months;
-        let (year, month) = (months.div_euclid(12).clamp(-9999, 9999), months.rem_euclid(12) + 1);
-        let last = days_from_civil(year, month + 1, 1) - days_from_civil(year, month, 1);
-        days_from_civil(year, month, day.min(last)) * 86_400 + start.rem_euclid(86_400) + self.seconds
+        let (from, years) = equivalent_date(start);
+        let year = (years + i64::from(from.year())).saturating_add(self.years);
+        let months =
+            year.saturating_mul(12).saturating_add(i64::from(from.month()) - 1).saturating_add(self.months);
+        let (year, shift) = equivalent_year(months.div_euclid(12).clamp(-9999, 9999));
+        let first = date(year, i8::try_from(months.rem_euclid(12)).unwrap_or_default() + 1, 1);
+        let days = days_since_epoch(first) + shift + i64::from(from.day().min(first.days_in_month()) - 1);
+        (days * DAY + start.rem_euclid(DAY)).saturating_add(self.seconds)
     }
 }
 
@@ -248,6 +236,40 @@ pub fn readable(milliseconds: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn days_from_civil(year: i16, month: i8, day: i8) -> i64 {
+        days_since_epoch(date(year, month, day))
+    }
+
+    #[test]
+    fn years_beyond_those_of_jiff() {
+        assert_eq!(parse("0001-01-01", 0), Some(-62_135_596_800));
+        assert_eq!(parse("10000-01-01", 0), Some(253_402_300_800));
+        assert_eq!(parse("10000-366", 0), parse("10000-12-31", 0));
+        assert_eq!(parse("10020-W53-7", 0), parse("10021-01-03", 0));
+        assert_eq!(parse("10100-02-29", 0), None);
+        for text in ["2023-300-1", "2023-1-300", "2023-70000", "2023-W300-1", "2023-W1-300", "0-W1-1"] {
+            assert_eq!(parse(text, 0), None, "{text}");
+        }
+        let day = |moment| {
+            let Fields { year, month, monthday, .. } = Fields::of(moment);
+            (year, month, monthday)
+        };
+        assert_eq!(parse("2147483647-12-31", 0).map(day), Some((2_147_483_647, 12, 31)));
+        assert_eq!(day(-1), (1969, 12, 31));
+        assert_eq!(day(Seconds::MAX), (292_277_026_596, 12, 4));
+        assert_eq!(day(Seconds::MIN), (-292_277_022_657, 1, 27));
+    }
+
+    #[test]
+    fn extreme_durations_end_at_the_limits() {
+        let years = |years| Span { years, ..Span::default() }.after(0);
+        assert_eq!(years(100_000), days_from_civil(9999, 1, 1) * DAY);
+        assert_eq!(years(-100_000), days_from_civil(-9999, 1, 1) * DAY);
+        for limit in [i64::MIN, i64::MAX] {
+            assert_eq!(Span { years: limit, months: limit, seconds: limit }.after(limit), limit);
+        }
+    }
 
     /// The expected values are those of `iso8601 -d`.
     #[test]

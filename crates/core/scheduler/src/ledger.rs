@@ -313,7 +313,7 @@ impl Journal {
 
 impl Cluster<'_> {
     /// The journal with names instead of indices.
-    pub(crate) fn ledger(&self) -> Ledger {
+    pub fn ledger(&self) -> Ledger {
         let name = |resource: ResourceId| self.rsc(resource).id.clone();
         let entry = |note: &Note| {
             let (source, rule, reason) = self.named_cause(note.cause);

@@ -40,6 +40,13 @@ pub struct ResourceId(pub(crate) u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ActionId(pub u32);
 
+impl ResourceId {
+    /// The position in `Cluster::resources`.
+    pub fn at(self) -> usize {
+        self.0 as usize
+    }
+}
+
 impl NodeIndex {
     pub fn at(self) -> usize {
         self.0 as usize
@@ -58,7 +65,7 @@ pub enum NoQuorumPolicy {
 
 /// The `placement-strategy` option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Placement {
+pub enum Placement {
     Default,
     Utilization,
     Balanced,
@@ -75,17 +82,17 @@ pub struct Properties {
     pub stonith: bool,
     pub(crate) stonith_action: String,
     pub(crate) concurrent_fencing: bool,
-    pub(crate) startup_fencing: bool,
+    pub startup_fencing: bool,
     /// `have-watchdog`: a lost node is trusted to be reset by its own watchdog.
     pub(crate) watchdog: bool,
     pub maintenance: bool,
-    pub(crate) managed_default: bool,
+    pub managed_default: bool,
     pub stop_all: bool,
     pub(crate) stop_orphans: bool,
     pub(crate) cancel_orphans: bool,
-    pub(crate) probe: bool,
+    pub probe: bool,
     pub(crate) start_failure_is_fatal: bool,
-    pub(crate) placement: Placement,
+    pub placement: Placement,
     pub(crate) shutdown_lock: bool,
     pub(crate) shutdown_lock_limit_seconds: i64,
     pub(crate) node_pending_timeout_seconds: i64,
@@ -135,11 +142,11 @@ pub(crate) enum LossPolicy {
 
 /// A resource's dependence on a ticket.
 #[derive(Clone, Debug)]
-pub(crate) struct TicketConstraint {
+pub struct TicketConstraint {
     pub(crate) id: String,
-    pub(crate) resource: ResourceId,
+    pub resource: ResourceId,
     pub(crate) role: Option<Role>,
-    pub(crate) ticket: String,
+    pub ticket: String,
     pub(crate) loss: LossPolicy,
 }
 
@@ -154,7 +161,7 @@ pub(crate) struct Ticket {
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of the input")]
 pub struct Input<'a> {
     pub document: &'a Document,
-    pub(crate) now: Seconds,
+    pub now: Seconds,
     pub(crate) next_change: NextChange,
     pub properties: Properties,
     /// Whether this run schedules any remote or guest nodes.
@@ -169,7 +176,7 @@ pub struct Input<'a> {
     pub by_id: BTreeMap<String, ResourceId>,
     pub locations: Vec<Location>,
     pub colocations: Vec<Colocation>,
-    pub(crate) ticket_constraints: Vec<TicketConstraint>,
+    pub ticket_constraints: Vec<TicketConstraint>,
     pub(crate) tickets: BTreeMap<String, Ticket>,
     /// The IDs of each template's resources and each tag's members.
     pub(crate) tags: BTreeMap<String, Vec<String>>,
@@ -182,7 +189,7 @@ pub struct Input<'a> {
     pub(crate) unfencing: bool,
     pub(crate) have_stonith_devices: bool,
     /// Nothing is started or stopped: fencing is enabled, and there is no device.
-    pub(crate) hold_still: bool,
+    pub hold_still: bool,
     /// Recurring operations that history shows as running.
     pub(crate) active_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
     /// Whether secrets in the CIB may have been redacted.
@@ -269,7 +276,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// The clone that a resource is, or is an instance of.
-    pub(crate) fn clone_of(&self, resource: ResourceId) -> Option<ResourceId> {
+    pub fn clone_of(&self, resource: ResourceId) -> Option<ResourceId> {
         let top = self.top_of(resource);
         (self.rsc(top).variant == Variant::Clone).then_some(top)
     }

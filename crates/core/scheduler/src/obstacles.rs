@@ -61,7 +61,7 @@ impl Cluster<'_> {
     }
 
     /// A warning for each planned move that an obstacle affects.
-    pub(crate) fn obstacle_warnings(&self) -> Vec<String> {
+    pub fn obstacle_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for resource in self.resource_ids() {
             let known = self.rsc(resource);

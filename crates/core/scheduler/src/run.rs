@@ -53,20 +53,9 @@ pub fn schedule(cib: &Cib, now: u64) -> Plan {
 /// Runs all steps as a cluster does. Pacemaker's rules can migrate a resource while one that it is ordered after restarts. That
 /// cycle cannot be executed, so the resource is stopped and started instead.
 pub(crate) fn decide(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
-    decide_with(cib, now, options, |_| ()).0
-}
-
-/// Like `decide`, but also returns the result of calling `inspect` on the state before the decision.
-pub(crate) fn decide_with<T>(
-    cib: &Cib,
-    now: Seconds,
-    options: Options,
-    inspect: impl Fn(&Cluster<'_>) -> T,
-) -> (Cluster<'_>, T) {
     let mut restarted = BTreeSet::new();
     loop {
         let mut cluster = unpack(cib, now, options);
-        let before = inspect(&cluster);
         restarted.iter().for_each(|id: &String| cluster.forbid_migration(id));
         cluster.run_all();
         let count = restarted.len();
@@ -74,7 +63,7 @@ pub(crate) fn decide_with<T>(
             restarted.extend(migrations_on_cycles(&cluster.build_plan()));
         }
         if restarted.len() == count {
-            return (cluster, before);
+            return cluster;
         }
     }
 }

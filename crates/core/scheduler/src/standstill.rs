@@ -2,10 +2,10 @@
 
 use hafen_fix::{Fix, Hint};
 
-use crate::model::Properties;
+use crate::model::{Properties};
 
 /// Returns the warning that fencing is enabled without a fence device, and its hint.
-pub(crate) fn no_fence_device() -> (&'static str, Hint) {
+pub fn no_fence_device() -> (&'static str, Hint) {
     let hint = Fix::AddFenceDevice { target: None }.hint(|command| {
         format!("Add one with {command}, or set stonith-enabled=false where nothing is shared")
     });
@@ -14,7 +14,7 @@ pub(crate) fn no_fence_device() -> (&'static str, Hint) {
 
 impl Properties {
     /// Whether fencing is enabled with neither a fence device nor a watchdog.
-    pub(crate) fn lacks_fence_device(&self, has_devices: bool) -> bool {
+    pub fn lacks_fence_device(&self, has_devices: bool) -> bool {
         self.stonith && !has_devices && !self.watchdog
     }
 }

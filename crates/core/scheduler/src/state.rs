@@ -33,6 +33,13 @@ impl Cluster<'_> {
         })
     }
 
+    /// Returns a resource's name. Instances of an anonymous clone share one.
+    pub fn shared_name(&self, resource: ResourceId) -> String {
+        let known = self.rsc(resource);
+        let anonymous = self.clone_of(resource).is_some_and(|clone| !self.rsc(clone).unique);
+        if anonymous { base_name(&known.id).to_owned() } else { known.id.clone() }
+    }
+
     /// The role to show: instances that can be promoted are unpromoted rather than started.
     pub fn shown_role(&self, resource: ResourceId) -> Role {
         let role = self.rsc(resource).role;

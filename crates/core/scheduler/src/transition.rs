@@ -60,6 +60,14 @@ impl Verb {
             Verb::Reload => "Reload",
         }
     }
+
+    /// Whether the action interrupts a running resource, at least temporarily.
+    pub fn interrupts(self) -> bool {
+        match self {
+            Verb::Stop | Verb::Restart | Verb::Recover | Verb::Move | Verb::Demote | Verb::RePromote => true,
+            Verb::Start | Verb::Migrate | Verb::Promote | Verb::Reload => false,
+        }
+    }
 }
 
 impl Cluster<'_> {

@@ -17,18 +17,18 @@ mod quorum;
 mod rights;
 pub mod warnings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap};
 
+use hafen_analysis::{Extent, protection};
+use hafen_analysis::explain::{names};
 use hafen_api::{FailedDevice, FenceCheck};
-use hafen_cib::Cib;
-use hafen_cib::views::Resource;
+use hafen_cib::{Cib};
+use hafen_cib::views::{Resource};
 use hafen_fix::{Fix, Hint};
-use hafen_libvirt_setup::Survey;
-use hafen_membership::rejoin;
+use hafen_libvirt_setup::{Survey};
+use hafen_membership::{rejoin};
 use hafen_peer::request::facts::{Facts, LinkMeasure};
-use hafen_scheduler::explain::names;
-use hafen_scheduler::{Extent, protection};
-use hafen_system::Code;
+use hafen_system::{Code};
 use hafen_system::corosync_conf::{CorosyncConf, Finding};
 use serde::{Deserialize, Serialize};
 
@@ -316,7 +316,7 @@ fn protected(situation: &Situation, lines: &mut Lines) {
     }
     let mut ended = cib.clone();
     ended.set_property("maintenance-mode", "false");
-    let preview = || Some(hafen_scheduler::preview(cib, &ended, situation.now));
+    let preview = || Some(hafen_analysis::preview(cib, &ended, situation.now));
     for what in hafen_operations::fencings_after_maintenance(cib, &ended, preview) {
         lines.warning(Topic::Protection, what, "Bring it back first");
     }

@@ -1,14 +1,15 @@
 //! Runs Pacemaker-style alert agents, as user `hacluster` like Pacemaker. The daemon never waits for them, and limits how many
 //! run at once.
 
-use std::process::Stdio;
-use std::sync::Arc;
-use std::time::Duration;
+use std::process::{Stdio};
+use std::sync::{Arc};
+use std::time::{Duration};
 
-use hafen_node::api::AlertCall;
-use jiff::{Timestamp, tz::TimeZone};
-use tokio::process::Command;
-use tokio::sync::Semaphore;
+use hafen_node::api::{AlertCall};
+use jiff::{Timestamp};
+use jiff::tz::{TimeZone};
+use tokio::process::{Command};
+use tokio::sync::{Semaphore};
 
 /// Limit of concurrent alert agents.
 const RUNNING_MAXIMUM: usize = 16;
@@ -16,9 +17,6 @@ const RUNNING_MAXIMUM: usize = 16;
 const WAITING_MAXIMUM: usize = 1_000;
 /// Default format of `CRM_alert_timestamp`.
 const TIMESTAMP_FORMAT: &str = "%H:%M:%S.%06N";
-/// Pacemaker's user, and the fallback if that does not exist.
-const USERS: [&str; 2] = ["hacluster", "nobody"];
-const NOBODY: (u32, u32) = (65_534, 65_534);
 /// The Pacemaker version that agents get as `CRM_alert_version`.
 const VERSION: &str = "3.0.0";
 
@@ -34,7 +32,7 @@ pub(crate) struct Alerts {
 impl Alerts {
     pub(crate) fn new() -> Self {
         Self {
-            user: user(),
+            user: hafen_alerts::user(),
             sequence: 0,
             turns: Arc::new(Semaphore::new(RUNNING_MAXIMUM)),
             places: Arc::new(Semaphore::new(WAITING_MAXIMUM)),
@@ -72,20 +70,6 @@ impl Alerts {
             drop(place);
         });
     }
-}
-
-/// Returns the UID and GID for alert agents. `None` if this process is not root.
-pub(crate) fn user() -> Option<(u32, u32)> {
-    rustix::process::geteuid().is_root().then(|| USERS.into_iter().find_map(ids_of).unwrap_or(NOBODY))
-}
-
-/// Like [`user`], for curl. It connects to outside servers, so it gets an account without rights in the cluster.
-pub(crate) fn network_user() -> Option<(u32, u32)> {
-    rustix::process::geteuid().is_root().then(|| ids_of("hafen-alerts").unwrap_or(NOBODY))
-}
-
-fn ids_of(name: &str) -> Option<(u32, u32)> {
-    hafen_sys::UserDatabase::default().user(name).map(|user| (user.uid, user.gid))
 }
 
 fn environment(call: &AlertCall, sequence: u64) -> Vec<(String, String)> {

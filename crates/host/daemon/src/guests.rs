@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use hafen_analysis::GUESTS_DIFFER;
+use hafen_analysis::capacity::MEMORY;
 use hafen_client::Client;
 use hafen_node::Node;
 use hafen_node::history::runs_since;
 use hafen_node::replica::HostState;
 use hafen_operations::{Cluster, Failure, GUESTS_BUSY};
-use hafen_scheduler::GUESTS_DIFFER;
-use hafen_scheduler::capacity::MEMORY;
 use hafen_vm_config::{DEFINITION, VmAgent, WatchedVm};
 
 use crate::config::DaemonConfig;

@@ -39,5 +39,4 @@ mod users;
 pub use bus::Network;
 pub use config::{BOOT_ID_VARIABLE, BusConfig, DaemonConfig, HostEntry, WatchdogSettings};
 pub use error::DaemonError;
-pub use notify::deliver;
 pub use shell::run;

@@ -1,25 +1,20 @@
-//! The shell around [`hafen_operations::alerts::Notifier`]. The daemon's loop only forwards data that it already has. A worker
+//! The shell around [`hafen_alerts::Notifier`]. The daemon's loop only forwards data that it already has. A worker
 //! thread does the rest. It starts when the first alert target is configured.
 
-mod delivery;
-mod mail;
-mod payload;
-mod program;
 mod worker;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap};
 use std::sync::mpsc::{Receiver, SyncSender};
 
+use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal};
 use hafen_api::{Event, EventKind, EventResult};
-use hafen_node::Node;
+use hafen_node::{Node};
 use hafen_node::replica::{HostState, Replica};
-use hafen_operations::alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal, configured};
+use hafen_operations::alert_targets::{configured};
 
-pub use self::delivery::deliver;
-pub(crate) use self::delivery::deliver_for_peer;
-use self::worker::Item;
-use crate::config::DaemonConfig;
-use crate::log::EventLog;
+use crate::config::{DaemonConfig};
+use crate::log::{EventLog};
+use self::worker::{Item};
 
 /// The event loop's side of alerting. It never blocks.
 pub(crate) struct Notify {

@@ -46,7 +46,7 @@ impl Default for PeerSettings {
 pub(crate) fn open(settings: &PeerSettings) -> Streams {
     let (sender, accepted) = mpsc::channel(ACCEPTED_MAXIMUM);
     let handler: Arc<dyn Handler> =
-        Arc::new(Service::new(Paths::default()).delivering(crate::notify::deliver_for_peer));
+        Arc::new(Service::new(Paths::default()).delivering(hafen_alerts::deliver_for_peer));
     tokio::spawn(host(settings.clone(), handler, sender));
     Streams { transport: Arc::new(TlsTransport { settings: settings.clone() }), accepted }
 }

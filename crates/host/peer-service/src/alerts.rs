@@ -1,18 +1,16 @@
 //! Asks other hosts to deliver an alert, as a test or because this host cannot reach the receiver.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::time::Duration;
+use std::collections::{BTreeMap};
+use std::time::{Duration};
 
-use hafen_cib::Cib;
-use hafen_operations::alerts::Message;
-use hafen_peer::PeerAccess;
-use hafen_peer::request::PeerRequest;
+use hafen_alerts::{Message};
+use hafen_cib::{Cib};
+use hafen_peer::{PeerAccess};
+use hafen_peer::request::{PeerRequest};
 use hafen_system::{Host, HostError, services};
 
 /// Timeout of the request. It is longer than that of a delivery.
 const TIMEOUT: Duration = Duration::from_secs(40);
-const NAME_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Delivers a message to a target of a configuration.
 pub type Deliver = fn(&Cib, &str, &Message) -> Result<(), String>;
@@ -42,13 +40,4 @@ pub fn deliver_from(
             .map(|(outcome, name)| (name, outcome))
             .collect()
     })
-}
-
-/// Appends this host's domain, if any, to a short host name. Mail servers may refuse short names.
-pub fn full_name(name: &str) -> String {
-    let domain = || services::output(Path::new("hostname"), &["--domain"], NAME_TIMEOUT).ok();
-    match (!name.contains('.')).then(domain).flatten().as_deref().map(str::trim) {
-        None | Some("") => name.to_owned(),
-        Some(domain) => format!("{name}.{domain}"),
-    }
 }

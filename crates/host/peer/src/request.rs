@@ -104,7 +104,7 @@ pub enum PeerRequest {
     Alert {
         /// The name of its target.
         target: String,
-        message: Box<hafen_operations::alerts::Message>,
+        message: Box<hafen_alerts::Message>,
     },
     /// Checks that the host manages remote nodes. For releases without capabilities in `Hello`. The earliest do not support it.
     ServesRemoteNodes,

@@ -170,7 +170,7 @@ fn a_site_file_is_read_without_a_cluster() {
 
 #[test]
 fn explanations_of_a_file_need_no_daemon() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/scheduler/explain/stickiness/cib.xml");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/analysis/explain/stickiness/cib.xml");
     let output = hafen(&["explain", "vm1", "--host", "host3", "--file", file]);
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(

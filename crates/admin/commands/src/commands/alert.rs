@@ -3,11 +3,10 @@
 use std::io;
 use std::process::ExitCode;
 
+use hafen_alerts::{Ledger, Message};
 use hafen_api::{Edit, StatusReport};
 use hafen_operations::Cluster;
-use hafen_operations::alerts::{
-    Configured, Ledger, Mail, Message, Smtp, Target, Tls, Transport, Webhook, configured,
-};
+use hafen_operations::alert_targets::{Configured, Mail, Smtp, Target, Tls, Transport, Webhook, configured};
 use serde_json::json;
 
 use super::alarm::utc;
@@ -143,7 +142,7 @@ fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     }
     let (name, destination) = (&target.name, target.transport.destination());
     let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
-    let result = hafen_daemon::deliver(target, &Message::test(&status.cluster, &status.host, now_ms, name));
+    let result = hafen_alerts::deliver(target, &Message::test(&status.cluster, &status.host, now_ms, name));
     match &result {
         Ok(()) => outln!("Sent a test message to {name} ({destination})."),
         Err(error) => eprintln!("hafen: cannot send a test message to {name} ({destination}): {error}"),

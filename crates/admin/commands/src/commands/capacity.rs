@@ -2,9 +2,9 @@
 
 use std::process::ExitCode;
 
+use hafen_analysis::capacity::{CPU, HostLoad, MEMORY};
+use hafen_analysis::explain::names;
 use hafen_operations::CapacityReport;
-use hafen_scheduler::capacity::{CPU, HostLoad, MEMORY};
-use hafen_scheduler::explain::names;
 use serde_json::{Value, json};
 
 use super::editing::{cluster, manner};

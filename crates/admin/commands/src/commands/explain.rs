@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hafen_analysis::explain::{Contribution, Counterfactual, Explanation, Part, Standing, explain};
 use hafen_cib::Cib;
-use hafen_scheduler::explain::{Contribution, Counterfactual, Explanation, Part, Standing, explain};
 use hafen_scheduler::{Change, score};
 use serde_json::{Value, json};
 

@@ -132,7 +132,7 @@ fn to_json(place: &Place) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use hafen_scheduler::Preview;
+    use hafen_analysis::Preview;
 
     use super::*;
 

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_analysis::preview;
 use hafen_cib::Cib;
 use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, Obstacle};
-use hafen_scheduler::preview;
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
 use hafen_vm_definition::{Guest, Hypervisor, Need};
 

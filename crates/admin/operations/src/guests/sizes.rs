@@ -1,7 +1,7 @@
 //! The utilization attributes of hosts and VMs.
 
+use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_cib::{Cib, NodeId};
-use hafen_scheduler::capacity::{CPU, MEMORY};
 use hafen_vm_definition::Guest;
 
 use super::Prepared;

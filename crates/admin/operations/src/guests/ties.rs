@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_analysis::explain::names;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_scheduler::explain::names;
 use hafen_vm_config::virtual_machine;
 use hafen_vm_definition::{Guest, Hypervisor, Need, Role};
 

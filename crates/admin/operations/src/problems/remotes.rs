@@ -128,4 +128,4 @@ fn of_offline(picture: &Picture, node: &RemoteReport) -> Option<Problem> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use hafen_analysis::{Fate, ResourceForecast, forecast};
 use hafen_api::{Advice, FenceCheck, LinkReport, Reply, Request};
 use hafen_operations::{Cluster, Drilled, Failure, Fence, fencing_words};
-use hafen_scheduler::{Fate, ResourceForecast, forecast};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

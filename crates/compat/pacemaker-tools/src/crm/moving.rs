@@ -3,28 +3,29 @@
 
 mod effect;
 
-use std::collections::BTreeSet;
-use std::process::ExitCode;
+use std::collections::{BTreeSet};
+use std::process::{ExitCode};
 use std::time::{Duration, Instant};
 
-use hafen_api::StatusReport;
-use hafen_cib::Cib;
-use hafen_cib::values::parse_duration_ms;
-use hafen_operations::{Move, Passing};
-use hafen_scheduler::explain::Explanation;
-use hafen_scheduler::settle::{has_arrived, leaves};
-use hafen_scheduler::{Moving, Settling, leftovers, settle};
-use hafen_terminal::guard;
-use hafen_terminal::interrupt::{self, Interrupt};
-use jiff::civil::DateTime;
-use jiff::{Span, Timestamp, tz::TimeZone};
-
 use effect::{hosts_of, no_effect, not_moved};
+use hafen_analysis::{Moving, Settling, has_arrived, leaves, settle};
+use hafen_analysis::explain::{Explanation};
+use hafen_api::{StatusReport};
+use hafen_cib::{Cib};
+use hafen_cib::values::{parse_duration_ms};
+use hafen_operations::{Move, Passing};
+use hafen_scheduler::{leftovers};
+use hafen_terminal::{guard, interrupt};
+use hafen_terminal::interrupt::{Interrupt};
+use jiff::{Span, Timestamp};
+use jiff::civil::{DateTime};
+use jiff::tz::{TimeZone};
 
-use super::shell::{Outcome, Shell};
 use crate::crm_resource::moves::{end_of, move_text};
-use crate::output::{self, CrmExit, Failed};
-use crate::source::Source;
+use crate::{output};
+use crate::output::{CrmExit, Failed};
+use crate::source::{Source};
+use super::shell::{Outcome, Shell};
 
 /// Client name in the change history.
 const APPLET: &str = "crm_resource";

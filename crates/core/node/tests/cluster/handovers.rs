@@ -59,7 +59,7 @@ fn the_guest_stays_is_monitored_and_is_tried_again_after_growing_pauses() {
     assert_eq!(done_after(&mut world, 50), ROLLED_BACK);
     assert!(settled(&world, 3) && world.status(3).failures[0].contains("stays on host1"));
     assert_eq!(world.agents.watched(1, "vm1"), [10_000]);
-    let why = hafen_scheduler::explain::explain(&world.node(3).live_cib(), 0, "vm1", None).expect("known");
+    let why = hafen_analysis::explain::explain(&world.node(3).live_cib(), 0, "vm1", None).expect("known");
     assert!(why.to_text().contains("migration of vm1 to host2 failed"));
     assert_eq!(done_after(&mut world, 120), ROLLED_BACK);
     world.agents.work(1, "vm1", "migrate_to");

@@ -1,12 +1,12 @@
 //! A resource with `retry-pause` is started again after it has failed on all hosts.
 
 use hafen_api::{Edit, edited};
-use hafen_protocol::HostId;
-use hafen_scheduler::Verb;
+use hafen_protocol::{HostId};
+use hafen_scheduler::{Verb};
 
-use crate::recovery::{change, cluster, count, set_role};
-use crate::world::World;
 use crate::{property, running_on};
+use crate::recovery::{change, cluster, count, set_role};
+use crate::world::{World};
 
 fn set_meta(world: &mut World, name: &str, value: &str) {
     change(world, Edit::ResourceMeta { resource: "c".into(), name: name.into(), value: Some(value.into()) });
@@ -130,6 +130,6 @@ fn a_healthy_vm_migrates_to_a_host_where_it_has_failed_if_no_other_is_left() {
     change(&mut world, standby);
     world.until("c has moved", |world| running_on(world, "c") == [3]);
     assert_eq!((count(&world, "migrate_to", "c"), count(&world, "start", "c")), (1, 0), "{}", world.story());
-    let effects = hafen_scheduler::preview(&before, &after, world.now().epoch_seconds()).consequences;
+    let effects = hafen_analysis::preview(&before, &after, world.now().epoch_seconds()).consequences;
     assert!(effects.iter().any(|one| one.subject == "c" && one.is(Verb::Migrate)), "{effects:?}");
 }

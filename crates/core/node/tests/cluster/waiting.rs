@@ -1,8 +1,8 @@
 //! The status, previews and explanations name what a resource waits for, and agree with what the cluster does.
 
+use hafen_analysis::{Preview, preview};
 use hafen_api::{Edit, Reply, Request, ResourceState, edited};
 use hafen_cib::Cib;
-use hafen_scheduler::{Preview, preview};
 
 use crate::recovery::{cluster, count, move_to, set_role, stop_slowly, with_unfenceable_host};
 use crate::world::World;
@@ -17,7 +17,7 @@ pub(crate) fn cib(world: &mut World) -> Cib {
 
 fn explain(world: &mut World, resource: &str) -> String {
     let now = world.now().epoch_seconds();
-    let text = hafen_scheduler::explain::explain(&cib(world), now, resource, None).expect("known").to_text();
+    let text = hafen_analysis::explain::explain(&cib(world), now, resource, None).expect("known").to_text();
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

@@ -12,13 +12,13 @@ use crate::model::{ActionId, Cluster};
 pub struct Outlook {
     /// Whether this is a pseudo-action, which executes nothing and only serves ordering.
     pub pseudo: bool,
-    pub(crate) runnable: bool,
+    pub runnable: bool,
     /// Whether nothing requires the action.
     pub optional: bool,
     /// Whether the action is in the plan even if it is optional.
     pub(crate) shown: bool,
     pub(crate) migratable: bool,
-    pub(crate) reason: Option<Reason>,
+    pub reason: Option<Reason>,
 }
 
 /// An `Outlook` that only this file can write.

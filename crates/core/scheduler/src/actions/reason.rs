@@ -5,7 +5,7 @@ use crate::model::{ActionId, Cluster, ResourceId};
 
 /// A flag of an action that another action can cause to be cleared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flag {
+pub enum Flag {
     /// Cleared because the other action is required.
     Optional,
     /// Cleared because the other action is unrunnable.
@@ -16,7 +16,7 @@ pub(crate) enum Flag {
 
 /// The reason why an action is required or unrunnable. It is formatted only on demand, because most reasons are never read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub enum Reason {
     Text(Box<str>),
     Because(Flag, ActionId),
     /// The resource is colocated with this one, which cannot run there.
@@ -31,7 +31,7 @@ impl From<&str> for Reason {
 
 impl Cluster<'_> {
     /// Formats an action's reason.
-    pub(crate) fn reason_text(&self, action: ActionId) -> Option<String> {
+    pub fn reason_text(&self, action: ActionId) -> Option<String> {
         Some(match self.act(action).reason.as_ref()? {
             Reason::Text(text) => text.to_string(),
             Reason::Because(flag, other) => {

@@ -136,7 +136,7 @@ impl Cluster<'_> {
         })
     }
 
-    pub(crate) fn task_name(&self, task: Task) -> &str {
+    pub fn task_name(&self, task: Task) -> &str {
         match task {
             Task::Other(at) => self.catalogue.task_names.get(usize::from(at)).map_or("", String::as_str),
             known => NAMES.iter().find(|(task, _)| *task == known).map_or("", |(_, name)| name),
@@ -167,7 +167,7 @@ impl Cluster<'_> {
     }
 
     /// Returns an action's key, with the ID of its resource.
-    pub(crate) fn key_of(&self, action: ActionId) -> String {
+    pub fn key_of(&self, action: ActionId) -> String {
         let resource = self.act(action).resource.map_or("", |resource| self.rsc(resource).id.as_str());
         self.key_with(action, resource)
     }

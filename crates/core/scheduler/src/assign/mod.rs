@@ -223,7 +223,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns all nodes to which a resource or its parts are assigned.
-    pub(crate) fn assigned_nodes(&self, resource: ResourceId) -> Vec<NodeIndex> {
+    pub fn assigned_nodes(&self, resource: ResourceId) -> Vec<NodeIndex> {
         let mut nodes = Vec::new();
         for member in self.family(resource) {
             if let Some(node) = self.rsc(member).placing.assigned_to

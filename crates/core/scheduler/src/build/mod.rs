@@ -16,7 +16,7 @@ use crate::plan::{Action, GraphParameters, Plan};
 use crate::score;
 
 impl<'a> Cluster<'a> {
-    pub(crate) fn build_plan(&self) -> Plan {
+    pub fn build_plan(&self) -> Plan {
         let is_wanted: Vec<bool> = (0..u32::try_from(self.actions.len()).unwrap_or(u32::MAX))
             .map(|at| self.is_wanted(ActionId(at)))
             .collect();

@@ -14,7 +14,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the note about a resource's failed migration, for explanations.
-    pub(crate) fn failed_migration_note(&self, resource: ResourceId) -> Option<String> {
+    pub fn failed_migration_note(&self, resource: ResourceId) -> Option<String> {
         let id = &self.rsc(resource).id;
         let (_, operation) = self.failed_operations.iter().find(|(_, operation)| {
             operation

@@ -211,7 +211,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns a sentence on why a resource or its parent is left alone, or `None` if it is not.
-    pub(crate) fn left_alone_line(&self, resource: ResourceId) -> Option<String> {
+    pub fn left_alone_line(&self, resource: ResourceId) -> Option<String> {
         let top = self.outermost(resource);
         let (_, why) = self.left_alone.iter().find(|(left, _)| *left == top)?;
         let with = if top == resource { String::new() } else { format!(" with {}", self.rsc(top).id) };

@@ -313,7 +313,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns a guest node's host: the current one if `now`, otherwise the assigned one.
-    pub(crate) fn host_of(&self, guest: NodeIndex, now: bool) -> Option<NodeIndex> {
+    pub fn host_of(&self, guest: NodeIndex, now: bool) -> Option<NodeIndex> {
         let machine = self.machine_of(guest)?;
         if now { self.current_node(machine) } else { self.rsc(machine).placing.assigned_to }
     }

@@ -189,7 +189,7 @@ impl<'a> Cluster<'a> {
 
     /// Returns `target-role` if it restricts the resource. `Started` and `Promoted` give `None`, because they are the default
     /// behavior.
-    pub(crate) fn target_role(&self, resource: ResourceId) -> Option<Role> {
+    pub fn target_role(&self, resource: ResourceId) -> Option<Role> {
         match Role::parse(self.rsc(resource).meta.get("target-role")?)? {
             Role::Stopped => Some(Role::Stopped),
             Role::Unpromoted if self.is_promotable_part(resource) => Some(Role::Unpromoted),

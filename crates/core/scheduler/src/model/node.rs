@@ -11,7 +11,7 @@ use crate::{assign, input};
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) facts: input::Sealed<NodeFacts>,
-    pub(crate) usage: assign::Sealed<Usage>,
+    pub usage: assign::Sealed<Usage>,
 }
 
 impl Deref for Node {
@@ -25,9 +25,9 @@ impl Deref for Node {
 
 /// The resources assigned to a node, and its remaining capacity.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Usage {
+pub struct Usage {
     /// Remaining capacity.
-    pub(crate) utilization: Amounts,
+    pub utilization: Amounts,
     /// Number of resources assigned here. Breaks ties.
     pub(crate) load: u32,
     pub(crate) assigned: Vec<ResourceId>,
@@ -45,12 +45,12 @@ pub struct NodeFacts {
     /// Whether it is a guest node, inside a VM or container that the cluster runs.
     pub guest: bool,
     /// Whether it is the guest node of a bundle.
-    pub(crate) bundled: bool,
+    pub bundled: bool,
     /// Whether it is only a placeholder, because its bundle or connection has not been read yet.
     pub latent: bool,
     /// Whether it is an unjoined remote or guest node, which this run does not schedule.
-    pub(crate) left_alone: bool,
-    pub(crate) link: Remote,
+    pub left_alone: bool,
+    pub link: Remote,
     pub online: bool,
     pub standby: bool,
     pub standby_on_fail: bool,
@@ -77,13 +77,13 @@ pub struct NodeFacts {
 /// State of a remote or guest node.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a node's state")]
-pub(crate) struct Remote {
+pub struct Remote {
     /// Whether the node has joined, so that the running cluster manages it.
-    pub(crate) is_managed: bool,
+    pub is_managed: bool,
     /// Whether the node has joined but the state of its resources is unknown.
-    pub(crate) is_doubted: bool,
+    pub is_doubted: bool,
     /// The connection resource, which has the node's name.
-    pub(crate) connection: Option<ResourceId>,
+    pub connection: Option<ResourceId>,
     /// Whether the node must be fenced before its resources count as stopped.
     pub(crate) needs_reset: bool,
     /// Whether the node was fenced and has not been connected since.
@@ -97,13 +97,13 @@ pub(crate) struct Remote {
 
 impl NodeFacts {
     /// Whether the node can run resources at all: it is online, and not in standby, shutting down, unclean or similar.
-    pub(crate) fn available(&self) -> bool {
+    pub fn available(&self) -> bool {
         let ready = self.online && !self.shutdown && !self.unclean;
         ready && !self.standby && !self.maintenance && !self.pending && !self.left_alone
     }
 
     /// Whether it counts as in maintenance only because its daemon is away or still joining.
-    pub(crate) fn lacks_daemon(&self) -> bool {
+    pub fn lacks_daemon(&self) -> bool {
         self.attributes.contains_key(crate::LEFT_ALONE)
     }
 }

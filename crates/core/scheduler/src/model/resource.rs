@@ -14,7 +14,7 @@ use crate::{actions, assign, input};
 pub struct Resource<'a> {
     pub(crate) facts: input::Sealed<Facts<'a>>,
     pub placing: assign::Sealed<Placing>,
-    pub(crate) actions: actions::Sealed<Vec<ActionId>>,
+    pub actions: actions::Sealed<Vec<ActionId>>,
     pub(crate) reload: actions::Sealed<bool>,
 }
 
@@ -31,13 +31,13 @@ impl<'a> Deref for Resource<'a> {
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a decision")]
 pub struct Placing {
-    pub(crate) next_role: Role,
+    pub next_role: Role,
     pub allowed: Vec<Weight>,
     pub(crate) provisional: bool,
     pub(crate) assigning: bool,
-    pub(crate) assigned_to: Option<NodeIndex>,
+    pub assigned_to: Option<NodeIndex>,
     /// The score on the assigned node.
-    pub(crate) assigned_score: i32,
+    pub assigned_score: i32,
     /// Set while its colocation preferences are being merged, to prevent endless recursion.
     pub(crate) merged: bool,
     /// An instance's promotion score, from its agent, constraints and colocations.
@@ -152,7 +152,7 @@ pub struct Facts<'a> {
     /// The parameters of an implied primitive, which has no XML of its own. `element` is then the element that implies it.
     pub(crate) implied: Option<Values>,
     /// For a connection resource, its remote or guest node.
-    pub(crate) connects: Option<NodeIndex>,
+    pub connects: Option<NodeIndex>,
     /// Whether a failed connection waits for `reconnect_interval` before it is retried.
     pub(crate) reconnects_later: bool,
     pub children: Vec<ResourceId>,
@@ -172,24 +172,24 @@ pub struct Facts<'a> {
     pub(crate) notify: bool,
     pub managed: bool,
     /// Whether it is left alone because of an unjoined node (`input/left_alone.rs`).
-    pub(crate) left_alone: bool,
+    pub left_alone: bool,
     /// For the connection to a guest node, the ID of the VM.
     pub guest_of: Option<String>,
     pub blocked: bool,
     pub maintenance: bool,
     pub orphan: bool,
-    pub(crate) orphan_filler: bool,
+    pub orphan_filler: bool,
     pub failed: bool,
     pub failure_ignored: bool,
     pub(crate) start_pending: bool,
     pub(crate) stop_on_fail: bool,
-    pub(crate) allow_migrate: bool,
+    pub allow_migrate: bool,
     pub(crate) critical: bool,
-    pub(crate) stonith_device: bool,
+    pub stonith_device: bool,
     pub(crate) fence_device_unfences: bool,
     pub(crate) requires: Requires,
     pub(crate) priority: i32,
-    pub(crate) stickiness: i32,
+    pub stickiness: i32,
     pub migration_threshold: i32,
     pub(crate) failure_timeout_seconds: i64,
     pub(crate) recovery: Recovery,
@@ -198,7 +198,7 @@ pub struct Facts<'a> {
     pub(crate) dangling_migrations: Vec<NodeIndex>,
     pub(crate) migration_source: Option<NodeIndex>,
     pub(crate) migration_target: Option<NodeIndex>,
-    pub(crate) pending_task: Option<(String, NodeIndex)>,
+    pub pending_task: Option<(String, NodeIndex)>,
     pub known_on: BTreeSet<NodeIndex>,
     /// The colocations in which it is the dependent, in the order in which they are applied.
     pub this_with: Vec<usize>,
@@ -206,7 +206,7 @@ pub struct Facts<'a> {
     pub with_this: Vec<usize>,
     pub locations: Vec<usize>,
     pub(crate) tickets: Vec<usize>,
-    pub(crate) utilization: Amounts,
+    pub utilization: Amounts,
     pub lock_node: Option<NodeIndex>,
     pub(crate) lock_time: i64,
 }
@@ -227,7 +227,7 @@ pub struct Operation<'a> {
     pub(crate) implied_timeout: Option<String>,
     pub name: String,
     pub interval_ms: u64,
-    pub(crate) enabled: bool,
+    pub enabled: bool,
     pub(crate) role: Option<Role>,
     /// Whether another operation of the resource has the same name and interval.
     pub(crate) ambiguous: bool,

@@ -19,7 +19,7 @@ static UNLINKED: Links =
 impl Cluster<'_> {
     /// Returns an action's predecessors with the relation flags, oldest first. A disabled relation has the flags 0.
     #[inline]
-    pub(crate) fn before(&self, then: ActionId) -> &[(ActionId, u32)] {
+    pub fn before(&self, then: ActionId) -> &[(ActionId, u32)] {
         &self.links(then).before
     }
 

@@ -30,7 +30,7 @@ pub mod relation {
     /// Like `THEN_IMPLIES_FIRST`, but only if then's resource is promoted.
     pub(crate) const PROMOTED_THEN_IMPLIES_FIRST: u32 = 1 << 3;
     /// Then cannot run when first cannot.
-    pub(crate) const UNRUNNABLE_FIRST_BLOCKS: u32 = 1 << 4;
+    pub const UNRUNNABLE_FIRST_BLOCKS: u32 = 1 << 4;
     /// First is unrunnable unless then is runnable and part of a migration.
     pub(crate) const UNMIGRATABLE_THEN_BLOCKS: u32 = 1 << 5;
     /// Only on the same node.

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use hafen_analysis::preview;
 use hafen_cib::Cib;
 use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::{Action, ActionKind, Plan, preview, schedule};
+use hafen_scheduler::{Action, ActionKind, Plan, schedule};
 
 const NOW: u64 = 1_700_000_000;
 const NAMES: [&str; 3] = ["x", "y", "z"];
@@ -109,7 +110,7 @@ fn a_resource_restarts_instead_of_migrating_when_what_it_follows_restarts() {
     assert_eq!(operations(&plan, "start").len(), 4);
     assert!(!format!("{:?}", preview(&before, &after, NOW)).contains("Migrate"));
     for (id, _) in operations(&plan, "start") {
-        let explained = hafen_scheduler::explain::explain(&after, NOW, id, None).expect("known");
+        let explained = hafen_analysis::explain::explain(&after, NOW, id, None).expect("known");
         assert!(!explained.parts[0].headline.ends_with("live."), "{explained:?}");
     }
 }

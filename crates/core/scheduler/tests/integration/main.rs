@@ -1,11 +1,8 @@
-//! The scheduler and its analyses.
+//! The scheduler on whole CIBs.
 
 mod bad_input;
-mod capacity;
 mod cases;
 mod cycles;
-mod explain;
-mod joined;
 mod migration;
 mod parameters;
 mod patterns;

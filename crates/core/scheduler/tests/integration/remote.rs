@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use hafen_analysis::explain::explain;
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::explain::explain;
 use hafen_scheduler::{ActionKind, Plan, bundles, left_alone, schedule, second_starts};
 
 const NOW: u64 = 1_700_000_000;

@@ -1,7 +1,8 @@
 //! A SAN of two hosts, and pools with DRBD and OCFS2.
 
+use hafen_analysis::preview;
 use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::{preview, whereabouts};
+use hafen_scheduler::whereabouts;
 use hafen_site_config::drbd::{self, Replica};
 use hafen_site_config::facts::{Content, Disk};
 use hafen_site_config::{Stage, pools, san, troubles};

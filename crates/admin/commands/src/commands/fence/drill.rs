@@ -3,10 +3,10 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hafen_analysis::{Fate, Forecast, ResourceForecast, forecast};
 use hafen_api::FenceCheck;
 use hafen_cib::Cib;
 use hafen_operations::Drilled;
-use hafen_scheduler::{Fate, Forecast, ResourceForecast, forecast};
 
 use super::super::text::{confirm_to, span, wrapped};
 use super::{FENCING_TIMEOUT, cluster_of, known, patient, tell_end};
@@ -122,7 +122,7 @@ fn fate(one: &ResourceForecast) -> String {
             format!("loses its instance here, and goes on on {}", hosts.join(", "))
         }
         Fate::Nowhere { reasons } => {
-            let reason = |one: &hafen_scheduler::Hindrance| match &one.host {
+            let reason = |one: &hafen_analysis::Hindrance| match &one.host {
                 Some(host) => format!("{host}: {}", one.reason),
                 None => one.reason.clone(),
             };
@@ -180,7 +180,7 @@ mod tests {
             lost: true,
             fate,
         };
-        let hindrance = hafen_scheduler::Hindrance { host: None, source: None, reason: "no room".into() };
+        let hindrance = hafen_analysis::Hindrance { host: None, source: None, reason: "no room".into() };
         let forecast = Forecast {
             lost_hosts: vec!["host2".into()],
             have_quorum: true,

@@ -142,8 +142,3 @@ fn a_guest_node_that_is_off_with_its_machine_names_the_machine() {
                 `hafen crm resource start vm` starts it";
     assert_eq!(scene.rows(), [(Urgency::Stuck, text.to_owned())]);
 }
-
-/// `far` is lost, and ran `web`.
-pub(crate) fn with_lost_node() -> Picture {
-    Scene::connected("unclean", "it does not answer").failed("monitor").picture()
-}

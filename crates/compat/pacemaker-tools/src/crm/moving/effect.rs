@@ -1,7 +1,8 @@
 //! Finds the hosts of a resource, and explains why a move would have no effect.
 
+use hafen_analysis::{Moving, Settling, settle};
 use hafen_cib::Cib;
-use hafen_scheduler::{Moving, Settling, settle, whereabouts};
+use hafen_scheduler::whereabouts;
 
 use super::present;
 use crate::crm::shell::Shell;

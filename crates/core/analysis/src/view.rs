@@ -1,0 +1,32 @@
+//! The scheduler's model of one CIB, read-only. The analyses add their own methods to it.
+
+use std::ops::Deref;
+
+use hafen_cib::Cib;
+use hafen_scheduler::Options;
+use hafen_scheduler::cluster::{Cluster, Run};
+use hafen_scheduler::date::Seconds;
+
+pub(crate) struct ClusterView<'a> {
+    pub(crate) run: Run<'a>,
+}
+
+impl<'a> ClusterView<'a> {
+    /// Returns the state before planning.
+    pub(crate) fn unpack(cib: &'a Cib, now: Seconds, options: Options) -> Self {
+        Self { run: Run::of(cib, u64::try_from(now).unwrap_or(0), options) }
+    }
+
+    /// Returns the state after planning, as a running cluster plans.
+    pub(crate) fn decide(cib: &'a Cib, now: Seconds, options: Options) -> Self {
+        Self { run: Run::decided(cib, u64::try_from(now).unwrap_or(0), options) }
+    }
+}
+
+impl<'a> Deref for ClusterView<'a> {
+    type Target = Cluster<'a>;
+
+    fn deref(&self) -> &Cluster<'a> {
+        self.run.cluster()
+    }
+}

@@ -1,0 +1,5 @@
+//! The analyses on whole CIBs.
+
+mod capacity;
+mod explain;
+mod joined;
