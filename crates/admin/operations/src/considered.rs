@@ -11,9 +11,9 @@ use hafen_scheduler::playing::{carried_out};
 
 use crate::{Cluster, Failure, Forget, Passing, Proposal, merged};
 use crate::cluster::{now};
-use crate::halts::{PLANS_MAXIMUM, preview_with, without};
 use crate::history::{state_before};
 use crate::hosts::{ends_of};
+use crate::restart::expiring::{PLANS_MAXIMUM, preview_with, without};
 
 /// The preview of several changes.
 #[derive(Debug, Clone, Default)]

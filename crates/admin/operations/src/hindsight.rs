@@ -7,8 +7,8 @@ use hafen_cib::merge::merge;
 use hafen_scheduler::playing::carried_out;
 use hafen_scheduler::whereabouts;
 
-use crate::halts::PLANS_MAXIMUM;
 use crate::history::state_before;
+use crate::restart::expiring::PLANS_MAXIMUM;
 use crate::{Cluster, Failure};
 
 /// Limit of changes before a failure that are tested, since each takes several plans.

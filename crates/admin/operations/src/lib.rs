@@ -19,7 +19,6 @@ mod failure;
 mod failures;
 mod fencing;
 mod guests;
-mod halts;
 mod hindsight;
 mod history;
 mod hosts;

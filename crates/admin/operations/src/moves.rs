@@ -5,7 +5,7 @@ use hafen_cib::xml::{Document, NodeId};
 use hafen_cib::{Cib, Element};
 use hafen_vm_config::format_until;
 
-use crate::halts::constraint_of;
+use crate::restart::expiring::constraint_of;
 use crate::{Cluster, Failure, Named, hosts};
 
 /// The options of a move or a ban.

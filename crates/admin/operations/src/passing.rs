@@ -5,9 +5,9 @@ use hafen_analysis::{Moving, Settling, settle};
 use hafen_cib::Cib;
 
 use crate::cluster::now;
-use crate::halts::Halt;
 use crate::moves::remove;
 use crate::prospects::reasons;
+use crate::restart::expiring::Halt;
 use crate::{Cluster, Failure};
 
 /// Limit of moves that are checked when they are proposed, since each takes at least one plan. The others are checked when they

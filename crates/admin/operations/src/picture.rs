@@ -9,7 +9,7 @@ use hafen_scheduler::{Leftover, Whereabouts, leftovers, whereabouts};
 
 use crate::{Cluster, Condition, Failure};
 use crate::cluster::{now};
-use crate::halts::{Halt, halts};
+use crate::restart::expiring::{Halt, halts};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default)]

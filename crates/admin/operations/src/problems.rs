@@ -11,7 +11,7 @@ use hafen_fix::{Fix, Hint};
 use hafen_scheduler::Leftover;
 use serde::Serialize;
 
-use crate::halts::Halt;
+use crate::restart::expiring::Halt;
 use crate::{Condition, Picture};
 
 pub use failures::failure_words;

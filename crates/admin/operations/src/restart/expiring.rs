@@ -12,7 +12,7 @@ use hafen_vm_config::{format_until};
 use crate::{Cluster, Failure};
 use crate::cluster::{now};
 use crate::moves::{append, remove};
-use crate::restart::{is_active};
+use super::{is_active, subject};
 
 /// Lifetime of the constraint. All stops must be ordered within it, and it limits the downtime if the initiator fails.
 const HALT_SECONDS: u64 = 300;
@@ -88,7 +88,7 @@ impl Cluster {
     /// Stops a resource and its dependents. They start again when the constraint is removed or expires.
     pub(crate) fn halt(&mut self, resource: &str) -> Result<Halt, Failure> {
         let (_, named) = self.named(resource)?;
-        let found = named.within_clone().map_or_else(|| named.resource(), Ok)?;
+        let found = subject(&named)?;
         let refused = |why| Failure::NoRestart { resource: resource.to_owned(), why };
         if !is_active(&named.all, &found.id) {
             return Err(refused("it does not run"));
