@@ -190,14 +190,6 @@ impl TransitionKey {
         let uuid = parts.next()?.trim_end().to_owned();
         Some(TransitionKey { action, transition, expected_rc, uuid })
     }
-
-    /// Reads `OP_STATUS:RC;KEY`, returning the status, the result and the key.
-    #[must_use]
-    pub fn parse_magic(text: &str) -> Option<(i32, i32, TransitionKey)> {
-        let (result, key) = text.split_once(';')?;
-        let (status, rc) = result.split_once(':')?;
-        Some((status.parse().ok()?, rc.parse().ok()?, TransitionKey::parse(key)?))
-    }
 }
 
 /// The text of an operation's `transition-magic`: `OP_STATUS:RC;KEY`.

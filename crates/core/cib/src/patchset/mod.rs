@@ -110,14 +110,6 @@ impl Patchset {
         Patchset::diff(old, &new)
     }
 
-    /// Replaces the digest with Pacemaker's digest of the result, for Pacemaker's own tools.
-    pub fn with_digest_v3(mut self, new: &Cib) -> Patchset {
-        let root = self.document.root().node();
-        self.document.remove_attribute(root, DIGEST);
-        self.document.set_attribute(root, DIGEST_V3, &new.digest_v3());
-        self
-    }
-
     /// Applies all changes, or none on an error.
     ///
     /// Fails if the CIB is not at [`Patchset::source`], if a path matches no node, or if the result does not have the version

@@ -50,11 +50,6 @@ impl<'a> Location<'a> {
         self.0.attribute("rsc")
     }
 
-    /// The regular expression that selects resource IDs, if any.
-    pub fn resource_pattern(self) -> Option<&'a str> {
-        self.0.attribute("rsc-pattern")
-    }
-
     pub fn node(self) -> Option<&'a str> {
         self.0.attribute("node")
     }
@@ -70,11 +65,6 @@ impl<'a> Location<'a> {
 
     pub fn role(self) -> Option<&'a str> {
         self.0.attribute("role")
-    }
-
-    /// `always`, `never` or `exclusive`.
-    pub fn resource_discovery(self) -> &'a str {
-        self.0.attribute("resource-discovery").unwrap_or("always")
     }
 
     pub fn sets(self) -> impl Iterator<Item = ResourceSet<'a>> {

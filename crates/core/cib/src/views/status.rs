@@ -156,24 +156,9 @@ impl<'a> LrmOperation<'a> {
         self.number("call-id").unwrap_or(0) as i32
     }
 
-    /// When the operation last ran, in seconds since the epoch.
-    pub fn last_run_s(self) -> Option<i64> {
-        self.number("last-run")
-    }
-
-    /// When the result last changed, in seconds since the epoch.
-    pub fn last_rc_change_s(self) -> Option<i64> {
-        self.number("last-rc-change")
-    }
-
     /// The digest of all parameters.
     pub fn op_digest(self) -> Option<&'a str> {
         self.0.attribute("op-digest")
-    }
-
-    /// The digest of the parameters that need a restart when they change.
-    pub fn op_restart_digest(self) -> Option<&'a str> {
-        self.0.attribute("op-restart-digest")
     }
 
     /// The agent's explanation of a failure.
