@@ -143,7 +143,7 @@ pub(crate) enum LossPolicy {
 /// A resource's dependence on a ticket.
 #[derive(Clone, Debug)]
 pub struct TicketConstraint {
-    pub(crate) id: String,
+    pub id: String,
     pub resource: ResourceId,
     pub(crate) role: Option<Role>,
     pub ticket: String,

@@ -68,7 +68,7 @@ pub struct Action {
     pub(crate) cancels: Task,
     pub node: Option<NodeIndex>,
     pub resource: Option<ResourceId>,
-    pub(crate) interval_ms: u64,
+    pub interval_ms: u64,
     pub(crate) requires: Requires,
     pub(crate) priority: i32,
     /// Additional `CRM_meta_*` values for the graph.

@@ -62,7 +62,7 @@ pub(crate) enum Discovery {
 /// A resource's score and discovery setting on one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Weight {
-    pub(crate) score: i32,
+    pub score: i32,
     /// Whether the node is in the resource's table at all.
     pub present: bool,
     pub(crate) discovery: Discovery,
