@@ -5,16 +5,16 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_analysis::{Preview, preview};
 use hafen_api::{Edit, ErrorCode};
-use hafen_cib::{Cib, Patchset, acl};
-use hafen_cib::acl::{User};
+use hafen_cib::acl::User;
 use hafen_cib::text::{Packing, plain};
+use hafen_cib::{Cib, Patchset, acl};
 use hafen_client::{Client, ClientError};
 
-use crate::{Failure, Named, Refusal};
-use crate::capacity::{admit};
+use crate::capacity::admit;
 use crate::consent::{Consent, Unasked, fencings_after_maintenance, reconfigured};
-use crate::rights::{refuse_beyond_role};
+use crate::rights::refuse_beyond_role;
 use crate::validity::{count, fault, stays_valid};
+use crate::{Failure, Named, Refusal};
 
 /// Limit of attempts when concurrent changes keep coming first.
 const ATTEMPTS: u32 = 100;

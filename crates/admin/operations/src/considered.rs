@@ -1,19 +1,19 @@
 //! Previews several proposed changes together, and applies them together.
 
-use std::collections::{BTreeMap};
+use std::collections::BTreeMap;
 
-use hafen_analysis::{Preview};
+use hafen_analysis::Preview;
 use hafen_api::{ChangeRecord, ErrorCode};
-use hafen_cib::{Cib};
+use hafen_cib::Cib;
 use hafen_cib::merge::{Conflict, touched};
+use hafen_scheduler::playing::carried_out;
 use hafen_scheduler::{Whereabouts, whereabouts};
-use hafen_scheduler::playing::{carried_out};
 
-use crate::{Cluster, Failure, Forget, Passing, Proposal, merged};
-use crate::cluster::{now};
-use crate::history::{state_before};
-use crate::hosts::{ends_of};
+use crate::cluster::now;
+use crate::history::state_before;
+use crate::hosts::ends_of;
 use crate::restart::expiring::{PLANS_MAXIMUM, preview_with, without};
+use crate::{Cluster, Failure, Forget, Passing, Proposal, merged};
 
 /// The preview of several changes.
 #[derive(Debug, Clone, Default)]

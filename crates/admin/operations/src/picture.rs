@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_analysis::{planned_on_return};
-use hafen_api::{ErrorCode, FailedOperation, FenceRecord, HostReport, NodeState, RemoteReport, ResourceState, StatusReport};
-use hafen_cib::{Cib};
+use hafen_analysis::planned_on_return;
+use hafen_api::{
+    ErrorCode, FailedOperation, FenceRecord, HostReport, NodeState, RemoteReport, ResourceState, StatusReport,
+};
+use hafen_cib::Cib;
 use hafen_scheduler::{Leftover, Whereabouts, leftovers, whereabouts};
 
-use crate::{Cluster, Condition, Failure};
-use crate::cluster::{now};
+use crate::cluster::now;
 use crate::restart::expiring::{Halt, halts};
+use crate::{Cluster, Condition, Failure};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default)]

@@ -5,16 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{EventKind};
-use hafen_operations::{Picture};
-use hafen_protocol::{Now};
+use hafen_api::EventKind;
+use hafen_operations::Picture;
+use hafen_protocol::Now;
 use serde::{Deserialize, Serialize};
 
-use crate::{Ledger, Message, Signal};
-use crate::causes::{Scene};
-use crate::ledger::{Queued};
-use crate::outbox::{Outbox};
+use crate::causes::Scene;
+use crate::ledger::Queued;
+use crate::outbox::Outbox;
 use crate::tracker::{GATHER_MS, Tracker};
+use crate::{Ledger, Message, Signal};
 
 /// Intervals between cluster snapshots: while a message is pending, after other changes, and when idle.
 const LOOK_SOON_MS: u64 = 1_000;

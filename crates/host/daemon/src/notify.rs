@@ -3,18 +3,18 @@
 
 mod worker;
 
-use std::collections::{BTreeMap};
+use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
 use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal};
 use hafen_api::{Event, EventKind, EventResult};
-use hafen_node::{Node};
+use hafen_node::Node;
 use hafen_node::replica::{HostState, Replica};
-use hafen_operations::alert_targets::{configured};
+use hafen_operations::alert_targets::configured;
 
-use crate::config::{DaemonConfig};
-use crate::log::{EventLog};
-use self::worker::{Item};
+use self::worker::Item;
+use crate::config::DaemonConfig;
+use crate::log::EventLog;
 
 /// The event loop's side of alerting. It never blocks.
 pub(crate) struct Notify {

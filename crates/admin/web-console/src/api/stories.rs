@@ -1,25 +1,25 @@
 //! Routes for the event log and for past transitions. Events are grouped by their root cause into "stories".
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc};
+use std::sync::Arc;
 
-use axum::{Json};
+use axum::Json;
 use axum::extract::{Path, Query, State};
-use axum::http::{StatusCode};
-use hafen_analysis::{forecast};
+use axum::http::StatusCode;
+use hafen_analysis::forecast;
 use hafen_api::{Event, EventKind, EventResult};
-use hafen_cib::{Cib};
+use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Inquiry, Regret};
 use hafen_scheduler::{ActionKind, Plan, schedule};
 use serde::{Deserialize, Serialize};
-use utoipa::{ToSchema};
+use utoipa::ToSchema;
 
-use crate::access::{User};
+use super::configuration::shown;
+use super::hosts::{FateView, fates};
+use crate::access::User;
 use crate::answers::{RefusalCode, Refused};
 use crate::past::{PastView, is_told};
-use crate::server::{Console};
-use super::configuration::{shown};
-use super::hosts::{FateView, fates};
+use crate::server::Console;
 
 /// Limit of the steps of a plan that are returned for drawing.
 const STEPS_MAXIMUM: usize = 200;
