@@ -2,12 +2,12 @@
 
 use hafen_analysis::budget::{Budget, Part, PartKind, Timings, budget};
 use hafen_api::{FenceOutcome, ProofLevel};
-use hafen_cib::{Cib};
+use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::{Whereabouts, whereabouts};
 
+use crate::cluster::now;
 use crate::{Cluster, Detection, Failure};
-use crate::cluster::{now};
 
 /// Limit of names in the list of resources that stay down.
 const NAMES_MAXIMUM: usize = 10;

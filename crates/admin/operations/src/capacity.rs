@@ -1,21 +1,21 @@
 //! Capacity and balance of a cluster, and the sizes that they are computed from.
 
-use std::{thread};
-use std::time::{Duration};
+use std::thread;
+use std::time::Duration;
 
 use hafen_analysis::balance::{Balance, Shift, balance};
-use hafen_analysis::{capacity};
+use hafen_analysis::capacity;
 use hafen_analysis::capacity::{CASES_MAXIMUM, CPU, Capacity, HostLoad, MEMORY, Shortfall};
 use hafen_cib::{Cib, Element};
 use hafen_client::{Client, Waiting};
-use hafen_fix::{Hint};
+use hafen_fix::Hint;
 use hafen_vm_config::{free_id, virtual_machines};
-use hafen_vm_definition::{Guest};
+use hafen_vm_definition::Guest;
 
-use crate::{Cluster, Failure, Passing, Wish, reconfigured};
-use crate::cluster::{now};
+use crate::cluster::now;
 use crate::guests::{Hosts, fill_host};
 use crate::hypervisor::{Facts, Question, Session};
+use crate::{Cluster, Failure, Passing, Wish, reconfigured};
 
 /// Limit of shortfalls that get advice, since each takes several plans.
 const ADVISED_MAXIMUM: usize = 8;

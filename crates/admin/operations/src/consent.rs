@@ -121,7 +121,7 @@ mod tests {
 
     fn stop(subject: &str) -> Consequence {
         Consequence {
-            effect: hafen_scheduler::Effect::Resource(hafen_scheduler::Verb::Stop),
+            effect: hafen_analysis::Effect::Resource(hafen_scheduler::Verb::Stop),
             subject: subject.into(),
             from: Some("host3".into()),
             to: None,

@@ -14,16 +14,16 @@ mod storage;
 mod ties;
 
 use hafen_analysis::{Preview, preview};
-use hafen_api::{ErrorCode};
-use hafen_cib::{Cib};
-use hafen_client::{Waiting};
+use hafen_api::ErrorCode;
+use hafen_cib::Cib;
+use hafen_client::Waiting;
 use hafen_fix::{Fix, Objection};
 use hafen_vm_config::{VmAgent, virtual_machine, virtual_machines};
-use hafen_vm_definition::{Guest};
+use hafen_vm_definition::Guest;
 
-use crate::{Cluster, Considered, Failure, merged, reconfigured};
-use crate::cluster::{now};
+use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};
+use crate::{Cluster, Considered, Failure, merged, reconfigured};
 
 pub use change::{GUESTS_BUSY, Resize};
 pub use create::{DiskWish, NewGuest, Storage};

@@ -1,18 +1,18 @@
 //! Connects the terminal UI of `crm_mon` and `hafen status --watch` to a daemon.
 
-use std::{io};
-use std::io::{IsTerminal};
-use std::time::{Duration};
+use std::io;
+use std::io::IsTerminal;
+use std::time::Duration;
 
-use hafen_analysis::explain::{explain};
-use hafen_analysis::{preview};
+use hafen_analysis::explain::explain;
+use hafen_analysis::preview;
 use hafen_api::{FailedOperation, FailuresOf};
-use hafen_cib::{Cib};
-use hafen_client::{Client};
+use hafen_cib::Cib;
+use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, Forget, Named, Picture, Wish, failure_words, forgotten};
 use hafen_tui::{Events, Feed};
 
-use super::{guard};
+use super::guard;
 use super::guard::{Asks, Manner};
 
 pub use hafen_tui::View;

@@ -1,17 +1,18 @@
 //! The preview of changes for the UI. Its lines have a fixed set of kinds, so that users recognize them at a glance.
 
-use std::collections::{BTreeSet};
+use std::collections::BTreeSet;
 
+use hafen_analysis::Effect;
 use hafen_analysis::{Consequence, Hindrance, Idle};
-use hafen_cib::{old_names};
-use hafen_cib::views::{ResourceKind};
+use hafen_cib::old_names;
+use hafen_cib::views::ResourceKind;
 use hafen_operations::{Considered, Proposal};
-use hafen_scheduler::{Effect, Verb};
-use hafen_validation::{editors};
-use hafen_vm_definition::{Guest};
+use hafen_scheduler::Verb;
+use hafen_validation::editors;
+use hafen_vm_definition::Guest;
 use ring::digest::{SHA256, digest};
-use serde::{Serialize};
-use utoipa::{ToSchema};
+use serde::Serialize;
+use utoipa::ToSchema;
 
 /// What changes lead to.
 #[derive(Debug, Serialize, ToSchema)]

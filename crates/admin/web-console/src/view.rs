@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_analysis::{Fate, forecast};
 use hafen_analysis::capacity::{CPU, MEMORY};
+use hafen_analysis::{Fate, forecast};
 use hafen_api::{Advice, Event, FenceOutcome, NodeState};
-use hafen_cib::{Cib};
-use hafen_fix::{Fix};
+use hafen_cib::Cib;
+use hafen_fix::Fix;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
-use hafen_scheduler::{Whereabouts};
-use hafen_vm_config::{virtual_machines};
-use serde::{Serialize};
-use utoipa::{ToSchema};
+use hafen_scheduler::Whereabouts;
+use hafen_vm_config::virtual_machines;
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::past::{PastView, recent};
 use crate::remotes::{RemoteView, remote_nodes};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
+use hafen_scheduler::Verb;
 use hafen_scheduler::playing::carried_out;
 
 use crate::capacity::{Amounts, CPU, HostLoad, MEMORY, Planned, add};
 use crate::settle::PLANS_MAXIMUM;
-use crate::transition::Verb;
 
 /// Limit of moves in one proposal.
 pub const MOVES_MAXIMUM: usize = 20;

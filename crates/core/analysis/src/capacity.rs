@@ -1,22 +1,22 @@
 //! Checks whether all resources with a utilization can still run after the loss of hosts. The scheduler itself plans each case.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::{fmt};
+use std::fmt;
 
-use hafen_cib::{Cib};
+use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
-use hafen_scheduler::{Options};
+use hafen_scheduler::Options;
+use hafen_scheduler::Verb;
 use hafen_scheduler::cluster::{NodeIndex, Placement, Role};
-use hafen_scheduler::date::{Seconds};
-use hafen_scheduler::playing::{carried_out};
+use hafen_scheduler::date::Seconds;
+use hafen_scheduler::playing::carried_out;
 
-use crate::explain::{names};
-use crate::forecast::{Fate};
+use crate::explain::names;
+use crate::forecast::Fate;
+use crate::lose::remote::without_offline_remotes;
 use crate::lose::{Gone, without_host};
-use crate::lose::remote::{without_offline_remotes};
-use crate::settle::{PLANS_MAXIMUM};
-use crate::transition::{Verb};
-use crate::view::{ClusterView};
+use crate::settle::PLANS_MAXIMUM;
+use crate::view::ClusterView;
 
 /// The utilization attribute for memory, in MiB. Pacemaker's agents use the same names.
 pub const MEMORY: &str = "hv_memory";

@@ -5,6 +5,8 @@ use std::fmt;
 
 use hafen_cib::Cib;
 use hafen_scheduler::Options;
+use hafen_scheduler::Verb;
+use hafen_scheduler::cluster::DEFAULT_STOP_REASON;
 use hafen_scheduler::cluster::{Role, Variant};
 use hafen_scheduler::corrections;
 use hafen_scheduler::date::Seconds;
@@ -27,9 +29,6 @@ pub struct Preview {
     /// New problems of the changed configuration, and delays of its consequences.
     pub warnings: Vec<String>,
 }
-
-/// The reason of a stop that has no other, as `crm_simulate` prints it.
-pub(crate) const DEFAULT_STOP_REASON: &str = "node availability";
 
 /// The kind of a consequence. It is displayed as in `crm_simulate`'s transition summary.
 #[derive(Clone, Debug, PartialEq, Eq)]

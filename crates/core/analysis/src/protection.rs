@@ -2,18 +2,17 @@
 //! `hafen status`, `check`, `budget`, the terminal UI and previews all show its findings.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::{fmt};
+use std::fmt;
 
-use hafen_cib::{Cib};
-use hafen_cib::views::{FencingDevice};
+use hafen_cib::Cib;
+use hafen_cib::views::FencingDevice;
 use hafen_fix::{Fix, Hint};
-use hafen_scheduler::{LEFT_ALONE, NO_FENCE_DEVICE, Options, SHUTDOWN_ALL};
 use hafen_scheduler::cluster::{NoQuorumPolicy, NodeIndex, ResourceId};
-use hafen_scheduler::date::{Seconds};
+use hafen_scheduler::date::Seconds;
+use hafen_scheduler::{LEFT_ALONE, Options, SHUTDOWN_ALL, no_fence_device};
 
-use crate::explain::{names};
-use crate::standstill::{no_fence_device};
-use crate::view::{ClusterView};
+use crate::explain::names;
+use crate::view::ClusterView;
 
 /// Severity of a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -8,7 +8,7 @@ use hafen_cib::Cib;
 use crate::plan::Plan;
 use crate::run::{Options, decide, unpack};
 
-pub use crate::actions::{Action, Flag, Outlook, Reason, Task, hashed_fewer};
+pub use crate::actions::{Action, DEFAULT_STOP_REASON, Flag, Outlook, Reason, Task, hashed_fewer};
 pub use crate::input::bundle::container_of;
 pub use crate::input::nvpairs::Values;
 pub use crate::input::record::{Record, active_range, key_of, sorted, sorted_as_listed};

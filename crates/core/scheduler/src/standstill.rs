@@ -2,7 +2,7 @@
 
 use hafen_fix::{Fix, Hint};
 
-use crate::model::{Properties};
+use crate::model::Properties;
 
 /// Returns the warning that fencing is enabled without a fence device, and its hint.
 pub fn no_fence_device() -> (&'static str, Hint) {

@@ -17,4 +17,3 @@ pub(crate) fn network_user() -> Option<(u32, u32)> {
 fn ids_of(name: &str) -> Option<(u32, u32)> {
     hafen_sys::UserDatabase::default().user(name).map(|user| (user.uid, user.gid))
 }
-

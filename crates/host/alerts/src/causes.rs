@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Absence, FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
-use hafen_operations::{Condition, Picture, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device, names, problems};
-use hafen_scheduler::{Whereabouts};
+use hafen_operations::{
+    Condition, Picture, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device, names,
+    problems,
+};
+use hafen_scheduler::Whereabouts;
 
+use crate::message::utc;
 use crate::{Alert, Ledger, Severity, Status};
-use crate::message::{utc};
 
 const HOST: &str = "host-lost";
 const RESOURCE: &str = "resource-failed";

@@ -5,14 +5,14 @@ mod payload;
 mod program;
 
 use std::io::{ErrorKind, Seek};
-use std::process::{Command};
-use std::time::{Duration};
+use std::process::Command;
+use std::time::Duration;
 
-use hafen_agent_runner::secrets::{Secrets};
-use hafen_cib::{Cib};
+use hafen_agent_runner::secrets::Secrets;
+use hafen_cib::Cib;
 use hafen_operations::alert_targets::{Mail, Target, Tls, Transport, Webhook, configured};
 
-use crate::{Message};
+use crate::Message;
 use crate::accounts::{network_user, user};
 
 const TIME_LIMIT: Duration = Duration::from_secs(30);

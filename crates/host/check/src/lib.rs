@@ -17,18 +17,18 @@ mod quorum;
 mod rights;
 pub mod warnings;
 
-use std::collections::{BTreeMap};
+use std::collections::BTreeMap;
 
+use hafen_analysis::explain::names;
 use hafen_analysis::{Extent, protection};
-use hafen_analysis::explain::{names};
 use hafen_api::{FailedDevice, FenceCheck};
-use hafen_cib::{Cib};
-use hafen_cib::views::{Resource};
+use hafen_cib::Cib;
+use hafen_cib::views::Resource;
 use hafen_fix::{Fix, Hint};
-use hafen_libvirt_setup::{Survey};
-use hafen_membership::{rejoin};
+use hafen_libvirt_setup::Survey;
+use hafen_membership::rejoin;
 use hafen_peer::request::facts::{Facts, LinkMeasure};
-use hafen_system::{Code};
+use hafen_system::Code;
 use hafen_system::corosync_conf::{CorosyncConf, Finding};
 use serde::{Deserialize, Serialize};
 

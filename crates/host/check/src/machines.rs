@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_analysis::explain::{names};
-use hafen_cib::{Cib};
+use hafen_analysis::explain::names;
+use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
-use hafen_libvirt_setup::{Survey};
-use hafen_peer::request::vm::{LibvirtFacts};
+use hafen_libvirt_setup::Survey;
+use hafen_peer::request::vm::LibvirtFacts;
 use hafen_vm_config::{Adoption, VirtualMachine, VmAgent, virtual_machines};
 
 use crate::{Level, Lines, Situation, Topic};

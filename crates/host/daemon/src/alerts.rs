@@ -1,15 +1,15 @@
 //! Runs Pacemaker-style alert agents, as user `hacluster` like Pacemaker. The daemon never waits for them, and limits how many
 //! run at once.
 
-use std::process::{Stdio};
-use std::sync::{Arc};
-use std::time::{Duration};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
 
-use hafen_node::api::{AlertCall};
-use jiff::{Timestamp};
-use jiff::tz::{TimeZone};
-use tokio::process::{Command};
-use tokio::sync::{Semaphore};
+use hafen_node::api::AlertCall;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use tokio::process::Command;
+use tokio::sync::Semaphore;
 
 /// Limit of concurrent alert agents.
 const RUNNING_MAXIMUM: usize = 16;

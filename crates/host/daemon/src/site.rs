@@ -2,21 +2,21 @@
 //! host logs the changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::{thread};
-use std::thread::{JoinHandle};
+use std::thread;
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use hafen_analysis::{SITE_TROUBLES};
-use hafen_client::{Client};
-use hafen_node::{Node};
+use hafen_analysis::SITE_TROUBLES;
+use hafen_client::Client;
+use hafen_node::Node;
 use hafen_operations::{Cluster, Failure, Transient};
 use hafen_site_config::{CHANGING, PROPERTY, Site, Space};
-use hafen_storage::inventory::{glance};
-use hafen_storage::{space};
+use hafen_storage::inventory::glance;
+use hafen_storage::space;
 
-use crate::config::{DaemonConfig};
+use crate::config::DaemonConfig;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the coordinator measures the pools, if the configuration does not change.

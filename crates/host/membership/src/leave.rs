@@ -5,28 +5,28 @@
 //! a host that is in the ring, or that the local daemon reports as unclean. Leaving is also refused if the remaining hosts would
 //! lose quorum, because they would stop everything.
 
-use std::collections::{BTreeSet};
-use std::{fs, thread};
-use std::path::{PathBuf};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use hafen_analysis::{explain};
+use hafen_analysis::explain;
 use hafen_api::{Edit, NodeState, StatusReport};
 use hafen_cib::{Cib, Document, Element};
 use hafen_client::{Client, Waiting};
+use hafen_peer::request::PeerRequest;
 use hafen_peer::{Credentials, PeerAccess};
-use hafen_peer::request::{PeerRequest};
-use hafen_scheduler::{unmanaged_on};
-use hafen_system::{Code, Host, HostError, Kind, clock, disk, roster};
+use hafen_scheduler::unmanaged_on;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
-use hafen_system::host::{parse_conf};
-use hafen_system::services::{Service};
+use hafen_system::host::parse_conf;
+use hafen_system::services::Service;
+use hafen_system::{Code, Host, HostError, Kind, clock, disk, roster};
 
-use crate::{change, interrupted, rejoin, running};
 use crate::pending::{Pending, put_store_aside, replaced};
-use crate::running::{Depth};
-use crate::state::{not_pacemakers};
+use crate::running::Depth;
+use crate::state::not_pacemakers;
 use crate::switch_over_state::{SAVED_CIB, UNFINISHED};
+use crate::{change, interrupted, rejoin, running};
 
 /// Timeout of a request to the host that performs the removal, which contacts all others.
 const TIMEOUT: Duration = Duration::from_secs(120);

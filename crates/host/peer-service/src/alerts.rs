@@ -1,12 +1,12 @@
 //! Asks other hosts to deliver an alert, as a test or because this host cannot reach the receiver.
 
-use std::collections::{BTreeMap};
-use std::time::{Duration};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-use hafen_alerts::{Message};
-use hafen_cib::{Cib};
-use hafen_peer::{PeerAccess};
-use hafen_peer::request::{PeerRequest};
+use hafen_alerts::Message;
+use hafen_cib::Cib;
+use hafen_peer::PeerAccess;
+use hafen_peer::request::PeerRequest;
 use hafen_system::{Host, HostError, services};
 
 /// Timeout of the request. It is longer than that of a delivery.

@@ -2,22 +2,22 @@
 //!
 //! Progress is not recorded. The plan is computed from the hosts' current state, so the next apply finds the remaining work.
 
-use std::{thread};
+use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_analysis::{Idle};
+use hafen_analysis::Idle;
 use hafen_api::{NodeState, StatusReport};
-use hafen_cib::{Cib};
-use hafen_client::{Waiting};
-use hafen_membership::{running};
+use hafen_cib::Cib;
+use hafen_client::Waiting;
+use hafen_membership::running;
 use hafen_operations::{Failure, HostMode, Transient};
 use hafen_peer::request::site::{Answer, Order, Phase, Question};
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
+use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError};
-use hafen_system::local_daemon::{cluster};
 
+use crate::worker::CHANGE_TIMEOUT;
 use crate::{Survey, ask, ask_all, steps, worker};
-use crate::worker::{CHANGE_TIMEOUT};
 
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for a host to answer again after a network change or a reset.

@@ -1,17 +1,17 @@
 //! `hafen budget`: estimates how long the recovery of a lost host's resources takes.
 
-use std::process::{ExitCode};
+use std::process::ExitCode;
 
 use hafen_analysis::budget::{Budget, Part, Path, Recovery};
-use hafen_api::{ProtectionGap};
+use hafen_api::ProtectionGap;
 use hafen_operations::{Cluster, shortening};
 use hafen_system::{Host, Paths};
-use serde_json::{json};
+use serde_json::json;
 
-use crate::arguments::{BudgetArguments, Connection};
-use crate::{target};
-use super::fence::{known};
+use super::fence::known;
 use super::text::{span, wrapped};
+use crate::arguments::{BudgetArguments, Connection};
+use crate::target;
 
 pub(super) fn run(arguments: &BudgetArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
     let mut client = target::connect(connection)?;

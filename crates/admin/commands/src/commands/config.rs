@@ -1,23 +1,23 @@
 //! `hafen config`.
 
 use std::io::{ErrorKind, Write};
-use std::path::{Path};
-use std::process::{ExitCode};
+use std::path::Path;
+use std::process::ExitCode;
 
-use anyhow::{Context};
-use hafen_api::{Edit};
-use hafen_cib::{Cib, Document, Patchset};
+use anyhow::Context;
+use hafen_api::Edit;
 use hafen_cib::old_names::{Note, translate};
 use hafen_cib::upgrade::{Loss, losses, upgrade};
+use hafen_cib::{Cib, Document, Patchset};
 use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
-use hafen_terminal::{guard};
+use hafen_terminal::guard;
 
-use crate::arguments::{ConfigCommand, Connection};
-use crate::exit::{WrongInput};
-use crate::{target, trial};
-use super::alarm::{utc};
+use super::alarm::utc;
 use super::editing::{cluster, guarded, manner, tell};
-use super::text::{wrapped};
+use super::text::wrapped;
+use crate::arguments::{ConfigCommand, Connection};
+use crate::exit::WrongInput;
+use crate::{target, trial};
 
 /// Size limit of a configuration file. It stays below the daemon's limit of 64 MiB for a request.
 const FILE_BYTES_MAXIMUM: usize = 60 << 20;

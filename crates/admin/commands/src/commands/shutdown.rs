@@ -1,14 +1,14 @@
 //! `hafen shutdown`.
 
-use std::process::{ExitCode};
+use std::process::ExitCode;
 
-use hafen_analysis::explain::{names};
-use hafen_terminal::guard::{at_terminal};
+use hafen_analysis::explain::names;
+use hafen_terminal::guard::at_terminal;
 
-use crate::arguments::{Connection};
-use crate::exit::{WrongInput};
-use crate::{target};
 use super::editing::{agree, cluster, manner};
+use crate::arguments::Connection;
+use crate::exit::WrongInput;
+use crate::target;
 
 pub(super) fn all(
     connection: &Connection,

@@ -1,24 +1,24 @@
 //! `hafen switch-over`.
 
-use std::collections::{BTreeMap};
-use std::process::{ExitCode};
+use std::collections::BTreeMap;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use hafen_agent_runner::{AgentName, AgentPaths, FenceFamily, FindError, translated};
-use hafen_analysis::{Consequence};
+use hafen_analysis::Consequence;
 use hafen_cib::{Cib, PairIds};
 use hafen_client::{Client, Waiting};
+use hafen_membership::switch_over_state::MAINTENANCE;
 use hafen_membership::{join, switch_over_state};
-use hafen_membership::switch_over_state::{MAINTENANCE};
 use hafen_operations::{Cluster, Scope};
 use hafen_system::{Host, HostError, disk, surroundings};
 use hafen_vm_config::{VmAgent, virtual_machines};
 
+use super::setup::this_host;
+use super::text::difference;
+use super::token::given;
 use crate::arguments::{Connection, SwitchOverCommand};
-use crate::{target};
-use super::setup::{this_host};
-use super::text::{difference};
-use super::token::{given};
+use crate::target;
 
 /// Interval between checks whether all hosts have probed their resources.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,21 +1,21 @@
 //! Reads and changes a VM's definition. No change restarts the VM.
 
-use hafen_analysis::{GUESTS_DIFFER};
-use hafen_api::{ChangeRecord};
-use hafen_cib::{Cib};
-use hafen_fix::{Objection};
-use hafen_vm_config::{format_mib};
+use hafen_analysis::GUESTS_DIFFER;
+use hafen_api::ChangeRecord;
+use hafen_cib::Cib;
+use hafen_fix::Objection;
+use hafen_vm_config::format_mib;
 use hafen_vm_definition::{Followed, Guest, Hypervisor, Sizes};
 
-use crate::{Cluster, Failure, Transient};
-use crate::history::{state_before};
-use crate::hypervisor::{DiskQuestion, Question, Session};
-use crate::problems::{names};
-use super::{Prepared, refuse, stored};
-use super::create::{sizes_in_words};
-use super::resource::{Ban};
+use super::create::sizes_in_words;
+use super::resource::Ban;
 use super::storage::{leave, named_by, needed_by, old_storage};
-use super::ties::{Fit};
+use super::ties::Fit;
+use super::{Prepared, refuse, stored};
+use crate::history::state_before;
+use crate::hypervisor::{DiskQuestion, Question, Session};
+use crate::problems::names;
+use crate::{Cluster, Failure, Transient};
 
 /// The node attribute that lists a host's domains that temporarily cannot migrate. When it changes, all VMs are checked again.
 pub const GUESTS_BUSY: &str = "#guests-busy";

@@ -1,23 +1,23 @@
 //! A VM in the configuration: its resource, definition, sizes and constraints.
 
-use std::collections::{BTreeMap};
+use std::collections::BTreeMap;
 
 use hafen_analysis::capacity::{CPU, Capacity, MEMORY};
-use hafen_analysis::explain::{names};
-use hafen_analysis::{preview};
-use hafen_cib::{Cib, Element};
+use hafen_analysis::explain::names;
+use hafen_analysis::preview;
 use hafen_cib::views::{Resource, ResourceKind};
+use hafen_cib::{Cib, Element};
 use hafen_fix::{Fix, Objection};
 use hafen_scheduler::{Verb, parameters_digest};
 use hafen_vm_config::{DEFINITION, XlConfig, format_mib, free_id};
 use hafen_vm_definition::{Guest, Hypervisor, Need, Role};
 
-use crate::{Failure, reconfigured};
-use crate::capacity::{set_value};
-use crate::cluster::{now};
+use super::storage::order_after;
+use super::ties::Fit;
 use super::{Prepared, all_stored, fill_host, refuse};
-use super::storage::{order_after};
-use super::ties::{Fit};
+use crate::capacity::set_value;
+use crate::cluster::now;
+use crate::{Failure, reconfigured};
 
 /// The `migrate_to` timeout that the previous release gave to all VMs.
 const OLD_MIGRATION_TIMEOUT: &str = "1200s";

@@ -2,17 +2,18 @@
 //! few minutes. The initiator removes it as soon as everything has stopped. If the initiator is gone by then, the resource starts
 //! when the constraint expires.
 
+use hafen_analysis::Effect;
 use hafen_analysis::{Consequence, Preview, preview};
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::{Effect, Leftover, LeftoverKind, Verb, Whereabouts};
-use hafen_scheduler::date::{parse};
-use hafen_scheduler::playing::{carried_out};
-use hafen_vm_config::{format_until};
+use hafen_scheduler::date::parse;
+use hafen_scheduler::playing::carried_out;
+use hafen_scheduler::{Leftover, LeftoverKind, Verb, Whereabouts};
+use hafen_vm_config::format_until;
 
-use crate::{Cluster, Failure};
-use crate::cluster::{now};
-use crate::moves::{append, remove};
 use super::{is_active, subject};
+use crate::cluster::now;
+use crate::moves::{append, remove};
+use crate::{Cluster, Failure};
 
 /// Lifetime of the constraint. All stops must be ordered within it, and it limits the downtime if the initiator fails.
 const HALT_SECONDS: u64 = 300;

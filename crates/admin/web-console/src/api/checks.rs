@@ -1,24 +1,24 @@
 //! Routes that check whether the cluster would survive the next failure: findings, capacity, recovery times and fence drills.
 
-use std::sync::{Arc};
+use std::sync::Arc;
 
-use axum::{Json};
-use axum::extract::{State};
-use hafen_analysis::budget::{Budget};
+use axum::Json;
+use axum::extract::State;
+use hafen_analysis::budget::Budget;
 use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_check::{Level, Line};
 use hafen_fix::{Fix, Hint};
 use hafen_operations::{Cluster, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
 use serde::{Deserialize, Serialize};
-use utoipa::{ToSchema};
+use utoipa::ToSchema;
 
-use crate::access::{User};
-use crate::answers::{Refused};
-use crate::jobs::{Job};
-use crate::server::{ANSWER_TIMEOUT, Console};
 use super::hosts::{DeviceAnswer, answer};
-use super::site::{here};
+use super::site::here;
+use crate::access::User;
+use crate::answers::Refused;
+use crate::jobs::Job;
+use crate::server::{ANSWER_TIMEOUT, Console};
 
 /// A line of `hafen check`.
 #[derive(Debug, Serialize, ToSchema)]

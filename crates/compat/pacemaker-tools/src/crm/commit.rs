@@ -1,21 +1,23 @@
 //! Commits a draft: previews its effects first, and does not overwrite concurrent changes.
 
-use std::process::{ExitCode};
+use std::process::ExitCode;
 
 use hafen_analysis::{Preview, preview};
-use hafen_cib::{Cib, Document, Element, merge};
-use hafen_cib::checks::{wrong_values};
+use hafen_cib::checks::wrong_values;
 use hafen_cib::merge::{Conflict, Touch};
-use hafen_operations::{Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice};
-use hafen_terminal::{guard, interrupt};
+use hafen_cib::{Cib, Document, Element, merge};
+use hafen_operations::{
+    Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
+};
 use hafen_terminal::guard::{Asks, LINES_MAXIMUM, lines};
-use hafen_terminal::interrupt::{Doing};
-use hafen_validation::{Findings};
+use hafen_terminal::interrupt::Doing;
+use hafen_terminal::{guard, interrupt};
+use hafen_validation::Findings;
 
-use crate::{output};
-use crate::output::{CrmExit, Failed};
-use super::cibstatus::{simulate_cib};
+use super::cibstatus::simulate_cib;
 use super::shell::{Mode, Outcome, Shell};
+use crate::output;
+use crate::output::{CrmExit, Failed};
 
 pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
     let force = match words {

@@ -3,29 +3,29 @@
 
 mod effect;
 
-use std::collections::{BTreeSet};
-use std::process::{ExitCode};
+use std::collections::BTreeSet;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use effect::{hosts_of, no_effect, not_moved};
+use hafen_analysis::explain::Explanation;
 use hafen_analysis::{Moving, Settling, has_arrived, leaves, settle};
-use hafen_analysis::explain::{Explanation};
-use hafen_api::{StatusReport};
-use hafen_cib::{Cib};
-use hafen_cib::values::{parse_duration_ms};
+use hafen_api::StatusReport;
+use hafen_cib::Cib;
+use hafen_cib::values::parse_duration_ms;
 use hafen_operations::{Move, Passing};
-use hafen_scheduler::{leftovers};
+use hafen_scheduler::leftovers;
+use hafen_terminal::interrupt::Interrupt;
 use hafen_terminal::{guard, interrupt};
-use hafen_terminal::interrupt::{Interrupt};
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
-use jiff::civil::{DateTime};
-use jiff::tz::{TimeZone};
 
-use crate::crm_resource::moves::{end_of, move_text};
-use crate::{output};
-use crate::output::{CrmExit, Failed};
-use crate::source::{Source};
 use super::shell::{Outcome, Shell};
+use crate::crm_resource::moves::{end_of, move_text};
+use crate::output;
+use crate::output::{CrmExit, Failed};
+use crate::source::Source;
 
 /// Client name in the change history.
 const APPLET: &str = "crm_resource";

@@ -1,15 +1,15 @@
 //! Finds where resources could be moved: one resource to each host, or several resources to one host. Each answer needs only one
 //! plan.
 
-use hafen_cib::{Cib};
-use hafen_scheduler::{Options};
-use hafen_scheduler::cluster::{ResourceId};
-use hafen_scheduler::date::{Seconds};
-use hafen_scheduler::score::{INFINITY};
+use hafen_cib::Cib;
+use hafen_scheduler::Options;
+use hafen_scheduler::cluster::ResourceId;
+use hafen_scheduler::date::Seconds;
+use hafen_scheduler::score::INFINITY;
+use hafen_scheduler::{Change, Entry, Measure, Reason};
 
-use crate::ledger::{Change, Entry, Measure, Reason};
-use crate::view::{ClusterView};
 use super::{Unknown, unknown_host, unknown_resource};
+use crate::view::ClusterView;
 
 /// A host, and whether a resource could be moved there.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Remote nodes and guest nodes that have joined, in explanations, forecasts and the other what-if analyses.
 
-use hafen_analysis::{Fate, forecast, planned_on_return, preview, protection};
 use hafen_analysis::budget::{Timings, budget};
-use hafen_analysis::capacity::{Capacity};
-use hafen_analysis::explain::{explain};
-use hafen_cib::{Cib};
+use hafen_analysis::capacity::Capacity;
+use hafen_analysis::explain::explain;
+use hafen_analysis::{Fate, forecast, planned_on_return, preview, protection};
+use hafen_cib::Cib;
+use hafen_scheduler::cluster::Run;
 use hafen_scheduler::{Action, Options, Verb, schedule};
-use hafen_scheduler::cluster::{Run};
 
 const NOW: u64 = 1_700_000_000;
 const DUMMY: &str = r#"class="ocf" provider="pacemaker" type="Dummy""#;

@@ -1,12 +1,12 @@
 //! A resource with `retry-pause` is started again after it has failed on all hosts.
 
 use hafen_api::{Edit, edited};
-use hafen_protocol::{HostId};
-use hafen_scheduler::{Verb};
+use hafen_protocol::HostId;
+use hafen_scheduler::Verb;
 
-use crate::{property, running_on};
 use crate::recovery::{change, cluster, count, set_role};
-use crate::world::{World};
+use crate::world::World;
+use crate::{property, running_on};
 
 fn set_meta(world: &mut World, name: &str, value: &str) {
     change(world, Edit::ResourceMeta { resource: "c".into(), name: name.into(), value: Some(value.into()) });

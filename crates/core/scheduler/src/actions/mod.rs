@@ -353,7 +353,7 @@ impl<'a> Cluster<'a> {
 pub(crate) use attributes::Shared;
 pub use digests::{hashed_fewer, parameters_digest};
 pub use outlook::Outlook;
-pub use reason::{Flag, Reason};
+pub use reason::{DEFAULT_STOP_REASON, Flag, Reason};
 pub(crate) use settings::Settings;
 pub use task::Task;
 pub(crate) use task::{Key, operation_key};

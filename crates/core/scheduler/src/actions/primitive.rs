@@ -273,7 +273,7 @@ impl<'a> Cluster<'a> {
             }
             let stop = self.resource_action(resource, Task::Stop, Some(node), optional);
             if chosen.is_none() {
-                self.give_reason(stop, crate::preview::DEFAULT_STOP_REASON, true);
+                self.give_reason(stop, super::DEFAULT_STOP_REASON, true);
             } else if restart.restarting && restart.stop_unexpected {
                 self.give_reason(stop, "being multiply active", true);
             }

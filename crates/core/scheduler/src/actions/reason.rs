@@ -3,6 +3,9 @@
 use super::Task;
 use crate::model::{ActionId, Cluster, ResourceId};
 
+/// The reason of a stop that has no other, as `crm_simulate` prints it.
+pub const DEFAULT_STOP_REASON: &str = "node availability";
+
 /// A flag of an action that another action can cause to be cleared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flag {

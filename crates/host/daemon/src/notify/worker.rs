@@ -1,21 +1,21 @@
 //! The thread that runs the notifier. It is a client of its own daemon, and starts a thread for each delivery.
 
-use std::{fs, io, thread};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::time::{Duration};
+use std::time::Duration;
+use std::{fs, io, thread};
 
 use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, deliver};
 use hafen_api::{AttributeMode, Event, EventKind, Request};
-use hafen_client::{Client};
-use hafen_operations::{Cluster, Picture};
+use hafen_client::Client;
 use hafen_operations::alert_targets::{Configured, Target, Transport};
-use hafen_peer_service::alerts::{deliver_from};
-use hafen_sys::{Fsync};
+use hafen_operations::{Cluster, Picture};
+use hafen_peer_service::alerts::deliver_from;
+use hafen_sys::Fsync;
 use hafen_system::{Host, Paths};
 
+use crate::config::DaemonConfig;
 use crate::{clock, private};
-use crate::config::{DaemonConfig};
 
 /// Capacities of the queues to the worker and to the event loop.
 const ITEMS_MAXIMUM: usize = 4096;

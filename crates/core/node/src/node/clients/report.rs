@@ -1,19 +1,22 @@
 //! Builds the status report for clients.
 
 use hafen_analysis::{Extent, Gap, protection};
-use hafen_api::{Absence, Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel, ProtectionGap, ResourceReport, ResourceState, StatusReport};
+use hafen_api::{
+    Absence, Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel,
+    ProtectionGap, ResourceReport, ResourceState, StatusReport,
+};
 use hafen_cib::{Cib, Element};
-use hafen_protocol::{HostId};
+use hafen_protocol::HostId;
 use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION};
 use hafen_scheduler::{left_alone, leftovers};
-use hafen_task::{Task};
-use hafen_vm_config::{VmAgent};
+use hafen_task::Task;
+use hafen_vm_config::VmAgent;
 
-use crate::{fence_devices, history};
-use crate::membership::{Phase};
-use crate::node::{Node};
+use super::advice::AdviceList;
+use crate::membership::Phase;
+use crate::node::Node;
 use crate::replica::{HostRecord, HostState};
-use super::advice::{AdviceList};
+use crate::{fence_devices, history};
 
 impl Node {
     /// The state of the cluster as this member sees it.
