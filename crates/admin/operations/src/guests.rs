@@ -7,6 +7,7 @@ mod delete;
 mod follow;
 mod hosts;
 mod import;
+mod plain;
 mod recheck;
 mod resource;
 mod sizes;
@@ -18,7 +19,7 @@ use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_fix::{Fix, Objection};
-use hafen_vm_config::{VmAgent, virtual_machine, virtual_machines};
+use hafen_vm_config::{VmAgent, VmDefinition, virtual_machine, virtual_machines};
 use hafen_vm_definition::Guest;
 
 use crate::cluster::now;
@@ -26,7 +27,7 @@ use crate::hypervisor::{NewFile, Question};
 use crate::{Cluster, Considered, Failure, merged, reconfigured};
 
 pub use change::{GUESTS_BUSY, Resize};
-pub use create::{DiskWish, NewGuest, Storage};
+pub use create::{DiskWish, NewGuest, Storage, VmKind};
 pub(crate) use hosts::Hosts;
 pub use import::Import;
 pub use recheck::VM_TROUBLES;
@@ -52,6 +53,8 @@ pub struct Prepared {
     hosts: Hosts,
     /// The definitions to store, by resource.
     guests: Vec<(String, Guest)>,
+    /// A plain QEMU machine to add.
+    plain: Option<VmDefinition>,
     /// The host that creates files before the commit, and those files.
     files: Option<(String, Vec<NewFile>)>,
     /// The resource whose disks are copied.
@@ -63,6 +66,24 @@ pub struct Prepared {
 }
 
 impl Prepared {
+    fn unchanged(base: Cib, hosts: Hosts) -> Self {
+        Self {
+            hosts,
+            states: (base.clone(), base.clone()),
+            work: base.clone(),
+            base,
+            lines: Vec::new(),
+            preview: Preview::default(),
+            refused: Vec::new(),
+            guests: Vec::new(),
+            plain: None,
+            files: None,
+            original: None,
+            act: None,
+            afterwards: Vec::new(),
+        }
+    }
+
     /// Returns the preview in the form used for configuration changes.
     #[must_use]
     pub fn considered(&self) -> Considered {
@@ -79,7 +100,7 @@ impl Prepared {
     /// Whether it changes nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.base == self.work && self.afterwards.is_empty() && self.act.is_none()
+        self.base == self.work && self.afterwards.is_empty() && self.act.is_none() && self.plain.is_none()
     }
 }
 
@@ -114,20 +135,8 @@ fn all_stored(cib: &Cib) -> impl Iterator<Item = (String, Guest)> {
 impl Cluster {
     fn prepare(&mut self) -> Result<Prepared, Failure> {
         let base = self.cib(false)?;
-        Ok(Prepared {
-            hosts: Hosts::survey(self, &base)?,
-            states: (base.clone(), base.clone()),
-            work: base.clone(),
-            base,
-            lines: Vec::new(),
-            preview: Preview::default(),
-            refused: Vec::new(),
-            guests: Vec::new(),
-            files: None,
-            original: None,
-            act: None,
-            afterwards: Vec::new(),
-        })
+        let hosts = Hosts::survey(self, &base)?;
+        Ok(Prepared::unchanged(base, hosts))
     }
 
     /// Adds the sizes of the hosts and the preview.
@@ -148,6 +157,9 @@ impl Cluster {
 
     /// Creates the files and commits the change, all or nothing. Returns the errors of the steps after the commit.
     pub fn carry_out_prepared(&mut self, mut change: Prepared) -> Result<Vec<String>, Failure> {
+        if let Some(definition) = &change.plain {
+            return self.create_machine(definition).map(|()| Vec::new());
+        }
         if let Some((host, question)) = change.act.take() {
             return change.hosts.ask(&host, &question).map(|()| Vec::new());
         }

@@ -24,7 +24,6 @@ mod history;
 mod hosts;
 pub mod hypervisor;
 mod inquiry;
-mod machines;
 mod moves;
 mod passing;
 mod picture;
@@ -57,7 +56,8 @@ pub use failure::{Failure, Refusal};
 pub use failures::{Forget, forgotten};
 pub use fencing::{Drilled, Fence};
 pub use guests::{
-    DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage, VM_TROUBLES, is_unfit,
+    DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage, VM_TROUBLES, VmKind,
+    is_unfit,
 };
 pub use hindsight::Regret;
 pub use history::{ChangedObject, PastChange};

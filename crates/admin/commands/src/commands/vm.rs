@@ -5,31 +5,27 @@ mod consoles;
 mod life;
 mod setup;
 
-use std::fs::File;
-use std::io::Read;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_api::{Edit, ResourceState};
 use hafen_cib::Cib;
 use hafen_client::Client;
-use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Way, Wish};
+use hafen_operations::{Cluster, Prospect, Resize, Switch, Way, Wish};
 use hafen_terminal::guard::Asks;
-use hafen_vm_config::{VmDefinition, parse_until, virtual_machine, virtual_machines};
+use hafen_vm_config::{parse_until, virtual_machine, virtual_machines};
 use hafen_vm_definition::Guest;
 
 use super::alarm::utc;
 use super::editing::{self, manner};
 use super::prospects;
-use crate::arguments::{Connection, VmCommand, VmCreate};
+use crate::arguments::{Connection, VmCommand};
 use crate::exit::WrongInput;
 use crate::target;
 
 pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     match command {
-        VmCommand::Create(options) if options.is_plain() => create(&options, connection)?,
-        VmCommand::Create(options) => life::create(*options, connection)?,
+        VmCommand::Create(options) => life::create(&options, connection)?,
         VmCommand::Import { guests, how, .. } => life::import(&guests, &how, connection)?,
         VmCommand::Show { vm, history } => life::show(&vm, history, connection)?,
         VmCommand::Edit { vm, file, how } => life::edit(&vm, file.as_deref(), &how, connection)?,
@@ -101,56 +97,6 @@ fn known(cib: &Cib, vm: &str) -> anyhow::Result<()> {
     let names: Vec<String> = virtual_machines(cib).into_iter().map(|one| one.id).collect();
     let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
     Err(WrongInput(format!("there is no virtual machine '{vm}': there are {names}")).into())
-}
-
-fn is_qcow2(path: &str) -> bool {
-    let mut magic = [0; 4];
-    Path::new(path).is_file()
-        && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
-        && magic == *b"QFI\xfb"
-}
-
-fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
-    let definition = options.template.clone().unwrap_or_else(|| definition(options));
-    // Validate the definition before the daemon is contacted.
-    definition.check().map_err(|error| WrongInput(error.to_string()))?;
-    if let Some(disk) = definition.disks.iter().find(|disk| is_qcow2(disk)) {
-        return Err(WrongInput(format!(
-            "{disk} is a qcow2 image, and a plain QEMU machine opens its disks as raw. Add --kvm"
-        ))
-        .into());
-    }
-    if options.how.dry_run {
-        outln!(
-            "Create {} as a plain QEMU machine without a network. For libvirt or Xen, add --kvm or --xen.",
-            options.name
-        );
-        return Ok(());
-    }
-    let what = format!("vm create {}", options.name);
-    let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[&options.name]), &what);
-    cluster.create_machine(&definition)?;
-    editing::tell(&mut cluster);
-    outln!("{} is part of the cluster; the cluster starts it: look with `hafen status`", options.name);
-    if options.template.is_none() {
-        eprintln!(
-            "It is a plain QEMU machine without a network. --kvm or --xen makes a guest of libvirt or Xen."
-        );
-    }
-    Ok(())
-}
-
-fn definition(options: &VmCreate) -> VmDefinition {
-    let text = |path: &std::path::PathBuf| path.display().to_string();
-    let mut definition = VmDefinition::new(&options.name, options.memory);
-    definition.cpus = options.cpus;
-    definition.disks = options.disks.iter().filter_map(DiskWish::path).map(str::to_owned).collect();
-    definition.kernel = options.kernel.as_ref().map(text);
-    definition.initrd = options.initrd.as_ref().map(text);
-    definition.append = options.append.clone();
-    definition.serial = options.serial.as_ref().map(text);
-    definition.migrate_dir = options.migrate_dir.as_ref().map(text);
-    definition
 }
 
 fn list(connection: &Connection) -> anyhow::Result<()> {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use hafen_fix::Objection;
-use hafen_vm_config::{check_name, format_mib, virtual_machine};
+use hafen_vm_config::{VmDefinition, check_name, format_mib, virtual_machine};
 use hafen_vm_definition::{Disk, Guest, Hypervisor, Need, Recipe, Role};
 
 use super::ties::Fit;
@@ -87,6 +87,21 @@ pub struct Storage {
     pub is_thin: bool,
 }
 
+/// What runs a new VM.
+#[derive(Debug, Clone, Default)]
+pub enum VmKind {
+    /// libvirt or Xen, whichever the hosts have.
+    #[default]
+    Detected,
+    Hypervisor(Hypervisor),
+    /// The agent `ocf:hafen:qemu`, without a network. It migrates live only through a shared folder.
+    PlainQemu {
+        migrate_dir: Option<String>,
+    },
+    /// Plain QEMU with a complete definition, which replaces the rest of the spec.
+    Template(Box<VmDefinition>),
+}
+
 /// The spec of a VM for `hafen vm create`.
 #[derive(Debug, Clone, Default)]
 pub struct NewGuest {
@@ -96,8 +111,7 @@ pub struct NewGuest {
     pub disks: Vec<DiskWish>,
     /// For new disks.
     pub storage: Storage,
-    /// `None` chooses the hypervisor that the hosts have.
-    pub hypervisor: Option<Hypervisor>,
+    pub kind: VmKind,
     /// The `priority` meta attribute.
     pub priority: Option<i32>,
     /// Whether the VM stays off after its creation.
@@ -215,11 +229,21 @@ impl Prepared {
 impl Cluster {
     /// Prepares a new VM. With `restrict`, it is banned from the hosts that lack something it needs.
     pub fn prepare_creation(&mut self, wish: &NewGuest, restrict: bool) -> Result<Prepared, Failure> {
+        match wish.plain_definition()? {
+            Some(definition) => self.prepare_plain(definition),
+            None => self.prepare_stored(wish, restrict),
+        }
+    }
+
+    fn prepare_stored(&mut self, wish: &NewGuest, restrict: bool) -> Result<Prepared, Failure> {
         let (mut change, name) = (self.prepare()?, &wish.recipe.name);
         change.must_be_free(name)?;
         let has = |kind| change.hosts.all.iter().any(|host| host.facts.hypervisors.contains(&kind));
-        let hypervisor =
-            wish.hypervisor.unwrap_or(if has(Hypervisor::Xl) { Hypervisor::Xl } else { Hypervisor::Kvm });
+        let hypervisor = match wish.kind {
+            VmKind::Hypervisor(chosen) => chosen,
+            _ if has(Hypervisor::Xl) => Hypervisor::Xl,
+            _ => Hypervisor::Kvm,
+        };
         if hypervisor == Hypervisor::Xl && has(Hypervisor::LibvirtXen) {
             return refuse(
                 "libvirt manages Xen here. Create the guest with virt-install, then run `hafen vm import`. \

@@ -9,7 +9,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_fix::Fix;
 use hafen_operations::{
-    Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Resize, Storage, pool_spaces,
+    Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Resize, Storage, VmKind, pool_spaces,
 };
 use hafen_site_config::{Kind, Site};
 use hafen_vm_config::parse_mib;
@@ -204,7 +204,7 @@ impl NewMachine {
         Ok(NewGuest {
             disks: self.disks.iter().map(disk).collect::<Result<_, Failure>>()?,
             storage: Storage { folder: absolute(self.folder.as_ref())?, is_thin: false },
-            hypervisor: None,
+            kind: VmKind::Detected,
             priority: self.priority,
             is_stopped: self.is_stopped,
             recipe: Recipe {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context;
-use hafen_operations::{Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Storage};
+use hafen_operations::{Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Storage, VmKind};
 use hafen_terminal::guard::{self, asked, at_terminal};
 use hafen_vm_definition::{Guest, Hypervisor, Recipe, Sizes};
 
@@ -79,35 +79,71 @@ fn storage(disks: &NewDisks) -> anyhow::Result<Storage> {
     Ok(Storage { folder: disks.folder.as_ref().map(absolute).transpose()?, is_thin: disks.thin })
 }
 
-pub(super) fn create(options: VmCreate, connection: &Connection) -> anyhow::Result<()> {
-    let path = |path: &Option<PathBuf>| path.as_ref().map(absolute).transpose();
+/// Builds the spec of a new VM from the options.
+fn spec(options: &VmCreate) -> anyhow::Result<NewGuest> {
+    let is_plain = options.is_plain();
+    let as_given = |path: &Path| path.display().to_string();
+    let kind = match &options.template {
+        Some(definition) => VmKind::Template(Box::new(definition.clone())),
+        None if is_plain => VmKind::PlainQemu { migrate_dir: options.migrate_dir.as_deref().map(as_given) },
+        None if options.kvm => VmKind::Hypervisor(Hypervisor::Kvm),
+        None if options.xen => VmKind::Hypervisor(Hypervisor::Xl),
+        None => VmKind::Detected,
+    };
+    // The parameters of a plain QEMU machine are stored as they were typed.
+    let resolved = |path: &Path| if is_plain { Ok(as_given(path)) } else { absolute(path) };
+    let path = |path: &Option<PathBuf>| path.as_deref().map(resolved).transpose();
     let disk = |wish: &DiskWish| match wish {
-        DiskWish::Existing(path, format) => absolute(path).map(|path| DiskWish::Existing(path, *format)),
+        DiskWish::Existing(path, format) => {
+            resolved(Path::new(path)).map(|path| DiskWish::Existing(path, *format))
+        }
         new => Ok(new.clone()),
     };
     let max_memory_mib = options.max_memory.unwrap_or(options.memory);
-    let wish = NewGuest {
+    Ok(NewGuest {
         disks: options.disks.iter().map(disk).collect::<Result<_, _>>()?,
         storage: storage(&options.storage)?,
-        hypervisor: options.kvm.then_some(Hypervisor::Kvm).or(options.xen.then_some(Hypervisor::Xl)),
+        kind,
         priority: options.priority,
         is_stopped: options.stopped,
         recipe: Recipe {
-            name: options.name,
+            name: options.name.clone(),
             sizes: Sizes { memory_mib: options.memory, max_memory_mib, cpus: options.cpus.into() },
             iso: path(&options.iso)?,
-            bridges: options.bridges,
+            bridges: options.bridges.clone(),
             kernel: path(&options.kernel)?,
             initrd: path(&options.initrd)?,
-            append: options.append,
+            append: options.append.clone(),
             serial: path(&options.serial)?,
             ..Recipe::default()
         },
-    };
-    let what = format!("vm create {}", wish.recipe.name);
-    let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[]), &what);
-    let change = cluster.prepare_creation(&wish, options.how.restrict)?;
-    carry_out(&mut cluster, change, &options.how)
+    })
+}
+
+pub(super) fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
+    let (spec, name) = (spec(options)?, options.name.as_str());
+    spec.check()?;
+    if spec.is_plain() && options.how.dry_run {
+        outln!(
+            "Create {name} as a plain QEMU machine without a network. For libvirt or Xen, add --kvm or --xen."
+        );
+        return Ok(());
+    }
+    let what = format!("vm create {name}");
+    let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[name]), &what);
+    let change = cluster.prepare_creation(&spec, options.how.restrict)?;
+    if !spec.is_plain() {
+        return carry_out(&mut cluster, change, &options.how);
+    }
+    cluster.carry_out_prepared(change)?;
+    editing::tell(&mut cluster);
+    outln!("{name} is part of the cluster; the cluster starts it: look with `hafen status`");
+    if options.template.is_none() {
+        eprintln!(
+            "It is a plain QEMU machine without a network. --kvm or --xen makes a guest of libvirt or Xen."
+        );
+    }
+    Ok(())
 }
 
 pub(super) fn clone(
