@@ -9,6 +9,7 @@ use hafen_system::{Host, Paths};
 use serde_json::json;
 
 use super::fence::known;
+use super::table::Column::Right;
 use super::text::{span, wrapped};
 use crate::arguments::{BudgetArguments, Connection};
 use crate::target;
@@ -81,7 +82,7 @@ fn render(budget: &Budget) -> String {
 fn render_part(part: &Part) -> String {
     let how = if part.seen { "seen" } else { "allowed" };
     wrapped(
-        &format!("    {:>12}  ", span(part.duration_ms)),
+        &format!("    {}  ", Right(12).pad(span(part.duration_ms))),
         &format!("{} ({how}; {})", part.what, part.setting),
     )
 }

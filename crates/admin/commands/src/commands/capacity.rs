@@ -8,6 +8,7 @@ use hafen_operations::CapacityReport;
 use serde_json::{Value, json};
 
 use super::editing::{cluster, manner};
+use super::table::Column::{Left, Right};
 use super::text::wrapped;
 use crate::arguments::Connection;
 use crate::target;
@@ -57,9 +58,14 @@ fn tell_unsized(vms: &[String]) {
 }
 
 fn tell(report: &CapacityReport) {
-    outln!("{:<16} {:>20} {:>14}", "HOST", "MEMORY (MiB)", "VIRTUAL CPUS");
+    outln!("{} {} {}", Left(16).pad("HOST"), Right(20).pad("MEMORY (MiB)"), Right(14).pad("VIRTUAL CPUS"));
     for host in &report.hosts {
-        outln!("{:<16} {:>20} {:>14}", host.host, share(host, MEMORY), share(host, CPU));
+        outln!(
+            "{} {} {}",
+            Left(16).pad(&host.host),
+            Right(20).pad(share(host, MEMORY)),
+            Right(14).pad(share(host, CPU))
+        );
     }
     outln!();
     let loss = if report.hosts_lost == 1 {

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use hafen_check::{Level, Line, Topic, collect, judge, worst};
 
 use super::setup::this_host;
+use super::table::Column::Left;
 use super::text::wrapped;
 use crate::arguments::CheckArguments;
 
@@ -57,7 +58,7 @@ fn render(lines: &[Line]) -> String {
             Level::Warning => "warning",
             Level::Error => "ERROR",
         };
-        let head = format!("{level:<7} {:<8} ", line.topic.name());
+        let head = format!("{} {} ", Left(7).pad(level), Left(8).pad(line.topic.name()));
         let mend = match line.mend.as_str() {
             "" => String::new(),
             mend => wrapped(&" ".repeat(head.len()), &format!("-> {mend}")),

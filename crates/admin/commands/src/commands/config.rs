@@ -14,6 +14,7 @@ use hafen_terminal::guard;
 
 use super::alarm::utc;
 use super::editing::{cluster, guarded, manner, tell};
+use super::table::Column::Left;
 use super::text::wrapped;
 use crate::arguments::{ConfigCommand, Connection};
 use crate::exit::WrongInput;
@@ -109,7 +110,7 @@ fn history(last: usize, json: bool, connection: &Connection) -> anyhow::Result<(
     }
     for PastChange { record, objects, undone_by } in &past {
         let undone = undone_by.as_ref().map_or_else(String::new, |by| format!(" (undone by {by})"));
-        outln!("{} {:<10} {}{undone}", utc(record.wall_ms), record.version, record.origin);
+        outln!("{} {} {}{undone}", utc(record.wall_ms), Left(10).pad(&record.version), record.origin);
         let objects: Vec<String> = objects.iter().flatten().map(ChangedObject::words).collect();
         out!("{}", wrapped("    ", &objects.join(", ")));
     }

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use hafen_api::{Event, EventKind};
 use jiff::Timestamp;
 
+use super::table::Column::{Left, Right};
 use crate::arguments::Connection;
 use crate::target;
 
@@ -70,7 +71,7 @@ pub fn short(event: &Event) -> String {
     let Event { host, subject, text, cause, .. } = event;
     let is_named = subject.is_empty() || text.split([' ', ',', ':']).any(|word| word == subject);
     let about = if is_named { String::new() } else { format!("{subject}: ") };
-    let line = format!("{} {host:<8} {about}{text}", time(event, "%H:%M:%S"));
+    let line = format!("{} {} {about}{text}", time(event, "%H:%M:%S"), Left(8).pad(host));
     let with_cause = format!("{line} [{cause}]");
     // A transition key is of no use to a human reader.
     let is_key = cause.split(':').count() == 4;
@@ -84,7 +85,13 @@ fn whole(event: &Event) -> String {
     let time = time(event, "%H:%M:%S%.3f");
     let subject = if event.subject.is_empty() { String::new() } else { format!(" {}:", event.subject) };
     let cause = if event.cause.is_empty() { String::new() } else { format!(" [{}]", event.cause) };
-    format!("{:>5} {time} {:<8} {:<12}{subject} {}{cause}", event.number, event.host, event.kind, event.text)
+    format!(
+        "{} {time} {} {}{subject} {}{cause}",
+        Right(5).pad(event.number),
+        Left(8).pad(&event.host),
+        Left(12).pad(&event.kind),
+        event.text
+    )
 }
 
 #[cfg(test)]

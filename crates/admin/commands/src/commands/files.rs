@@ -8,6 +8,7 @@ use hafen_membership::synced_files;
 use hafen_system::Host;
 
 use super::setup::this_host;
+use super::table::Column::Left;
 use crate::arguments::FilesCommand;
 
 pub(super) fn run(command: Option<FilesCommand>) -> anyhow::Result<ExitCode> {
@@ -57,7 +58,7 @@ fn list(host: &Host) -> anyhow::Result<ExitCode> {
                 writeln!(out, "conflict  {path}: {} versions", versions.len())?;
                 for (digest, hosts) in versions {
                     let short = digest.as_deref().map_or("missing", |digest| &digest[..12.min(digest.len())]);
-                    writeln!(out, "            {short:<12} on {}", joined(hosts.iter()))?;
+                    writeln!(out, "            {} on {}", Left(12).pad(short), joined(hosts.iter()))?;
                 }
             }
         }

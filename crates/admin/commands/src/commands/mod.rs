@@ -23,6 +23,7 @@ mod site;
 pub(crate) mod status;
 mod storage;
 mod switch_over;
+mod table;
 mod text;
 mod token;
 mod user;

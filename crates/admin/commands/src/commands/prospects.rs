@@ -3,6 +3,8 @@
 use hafen_operations::{Cluster, Failure, Outcome, Prospect, Stranded, Way, Wish};
 use serde_json::{Value, json};
 
+use super::table::Column::Left;
+use super::table::widest;
 use super::text::wrapped;
 
 /// Largest cluster for which the hosts are checked and a host failure after each move is simulated. That takes a forecast for
@@ -24,7 +26,7 @@ pub(super) fn show(cluster: &mut Cluster, vm: &str, json: bool) -> anyhow::Resul
         outln!("{}", serde_json::to_string_pretty(&places)?);
         return Ok(());
     }
-    let width = places.iter().map(|place| place.host.chars().count()).max().unwrap_or(0);
+    let width = widest(places.iter().map(|place| &place.host));
     for place in &places {
         out!("{}", text(vm, place, width));
     }
@@ -87,7 +89,7 @@ fn others<'a>(vm: &'a str, outcome: &'a Outcome) -> impl Iterator<Item = String>
 }
 
 fn text(vm: &str, place: &Place, width: usize) -> String {
-    let head = format!("{:<width$}  ", place.host);
+    let head = format!("{}  ", Left(width).pad(&place.host));
     let line = |text: &str| wrapped(&head, text);
     let more = |text: &str| wrapped(&" ".repeat(width + 4), text);
     let outcome = match &place.prospect {

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::editing::{cluster, manner};
 use super::fence::{known, patient, read_power, tell_word, what_runs};
+use super::table::Column::Left;
 use super::text::{confirm, wrapped};
 use crate::arguments::{Connection, QuorumArguments, QuorumCommand, Vouch};
 use crate::target;
@@ -132,7 +133,10 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
     for host in &status.hosts {
         let here = if is_here(host) { "here" } else { "MISSING" };
         let reason = if host.reason.is_empty() { String::new() } else { format!(": {}", host.reason) };
-        text += &wrapped(&format!("  {:<12} {here:<8} ", host.name), &format!("{}{reason}", host.state));
+        text += &wrapped(
+            &format!("  {} {} ", Left(12).pad(&host.name), Left(8).pad(here)),
+            &format!("{}{reason}", host.state),
+        );
     }
     if let Some(conf) = &corosync.conf {
         let yes = |flag: bool| if flag { "yes" } else { "no" };

@@ -9,6 +9,8 @@ use hafen_operations::{Cluster, Overview, Picture, Problem, Urgency, problems};
 use hafen_terminal::screen::{self, FailureText, View};
 
 use super::alarm::utc;
+use super::table::Column::Left;
+use super::table::widest;
 use super::text::wrapped;
 use crate::arguments::Connection;
 use crate::{exit, target};
@@ -122,11 +124,11 @@ pub fn render(picture: &Picture) -> String {
     lines.extend(later.into_iter().map(|problem| format!("WARNING: {}", problem.text_with_fix())));
     lines.push(String::new());
     lines.push("Hosts".to_owned());
-    let width = report.hosts.iter().map(|host| host.name.len()).max().unwrap_or(0).clamp(8, 24);
+    let width = widest(report.hosts.iter().map(|host| &host.name)).clamp(8, 24);
     lines.extend(report.hosts.iter().map(|host| host_line(host, width)));
     lines.extend(remote_lines(&report.remote_nodes));
     let (machines, others): (Vec<_>, Vec<_>) = report.resources.iter().partition(|one| one.virtual_machine);
-    let width = report.resources.iter().map(|one| one.id.len()).max().unwrap_or(0).clamp(8, 24);
+    let width = widest(report.resources.iter().map(|one| &one.id)).clamp(8, 24);
     for (title, resources) in [("Virtual machines", machines), ("Other resources", others)] {
         if !resources.is_empty() {
             lines.push(String::new());
@@ -137,7 +139,7 @@ pub fn render(picture: &Picture) -> String {
     for (at, (name, space)) in hafen_operations::pool_spaces(report).iter().enumerate() {
         lines.extend([String::new(), "Pools".to_owned()].into_iter().filter(|_| at == 0));
         let [free, size] = [space.free_mib, space.size_mib].map(hafen_site_config::Space::words);
-        lines.push(format!("  {name:<width$}  {free} of {size} free"));
+        lines.push(format!("  {}  {free} of {size} free", Left(width).pad(name)));
     }
     let fencings: Vec<String> = report.fencings.iter().rev().take(FENCINGS_SHOWN).rev().cloned().collect();
     if !fencings.is_empty() {
@@ -150,11 +152,14 @@ pub fn render(picture: &Picture) -> String {
 
 fn host_line(host: &HostReport, width: usize) -> String {
     let reason = if host.reason.is_empty() { String::new() } else { format!("  ({})", host.reason) };
-    format!("  {:<width$}  {}{reason}", host.name, host.state)
+    format!("  {}  {}{reason}", Left(width).pad(&host.name), host.state)
 }
 
 fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
-    let Some(width) = nodes.iter().map(|node| node.name.len().clamp(8, 24)).max() else { return Vec::new() };
+    if nodes.is_empty() {
+        return Vec::new();
+    }
+    let width = widest(nodes.iter().map(|node| &node.name)).clamp(8, 24);
     let line = |node: &RemoteReport| {
         let guest = node.machine.as_ref().map(|machine| format!("guest in {machine}"));
         let host = node.host.as_ref().map(|host| format!("connected by {host}"));
@@ -163,14 +168,14 @@ fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
             .flatten()
             .filter(|fact| !fact.is_empty())
             .collect();
-        format!("  {:<width$}  {}  ({})", node.name, node.state, facts.join("; "))
+        format!("  {}  {}  ({})", Left(width).pad(&node.name), node.state, facts.join("; "))
     };
     [String::new(), "Remote nodes".to_owned()].into_iter().chain(nodes.iter().map(line)).collect()
 }
 
 fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> String {
     let state = resource.resource_state();
-    let mut line = format!("  {:<width$}  {state:<10}", resource.id);
+    let mut line = format!("  {}  {}", Left(width).pad(&resource.id), Left(10).pad(state));
     if !resource.hosts.is_empty() {
         line += &format!(" {}", resource.hosts.join(", "));
     }

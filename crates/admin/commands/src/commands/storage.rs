@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use super::editing::agree;
 use super::setup::this_host;
+use super::table::fitted;
 use crate::arguments::{Connection, StorageCommand};
 use crate::exit::WrongInput;
 use crate::target;
@@ -124,11 +125,6 @@ fn print(rows: &[Row<'_>]) {
     };
     let heads = ["POOL", "TYPE", "SIZE", "FREE", "USED", "PATH", "VMS"].map(str::to_owned);
     let table: Vec<[String; 7]> = [heads].into_iter().chain(rows.iter().map(cells)).collect();
-    for line in &table {
-        let padded = line.iter().enumerate().map(|(at, cell)| {
-            format!("{cell:<0$}", table.iter().map(|line| line[at].len()).max().unwrap_or(0))
-        });
-        outln!("{}", padded.collect::<Vec<_>>().join("  ").trim_end());
-    }
+    fitted(&table).iter().for_each(|line| outln!("{line}"));
     rows.iter().filter_map(|row| row.warning.as_ref()).for_each(|what| outln!("WARNING: {what}."));
 }

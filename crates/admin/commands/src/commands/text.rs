@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, Write};
 
+use super::table::width;
 use crate::arguments::Vouch;
 use crate::exit::WrongInput;
 
@@ -10,11 +11,11 @@ const COLUMNS: usize = 80;
 
 /// Wraps `text` at word boundaries after `head`. Continuation lines are indented by the length of `head`.
 pub(super) fn wrapped(head: &str, text: &str) -> String {
-    let margin = head.chars().count();
+    let margin = width(head);
     let mut lines = vec![head.to_owned()];
     let mut column = margin;
     for word in text.split_whitespace() {
-        let length = word.chars().count();
+        let length = width(word);
         if column > margin && column + 1 + length > COLUMNS {
             lines.push(" ".repeat(margin));
             column = margin;

@@ -9,6 +9,8 @@ use hafen_sys::tickets::SERVER_USER;
 use serde_json::json;
 
 use super::editing;
+use super::table::Column::Left;
+use super::table::widest;
 use crate::arguments::{Connection, RoleName, UserCommand, UserGrant};
 use crate::exit::WrongInput;
 use crate::target;
@@ -200,13 +202,13 @@ fn list(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()> {
         outln!("{}", serde_json::to_string_pretty(&report)?);
         return Ok(());
     }
-    let width = all.keys().map(|one| one.name.chars().count()).fold("NAME".len(), usize::max);
-    outln!("{:<width$}  TYPE   ROLES", "NAME");
+    let width = widest(all.keys().map(|one| &one.name)).max("NAME".len());
+    outln!("{}  TYPE   ROLES", Left(width).pad("NAME"));
     for (one, roles) in &all {
         let roles = if roles.is_empty() { "none".to_owned() } else { role_names(roles).join(", ") };
         let hosts = accounts.lacking(one).join(", ");
         let note = if hosts.is_empty() { hosts } else { format!("  (not in haclient on {hosts})") };
-        outln!("{:<width$}  {:<5}  {roles}{note}", one.name, kind(one));
+        outln!("{}  {}  {roles}{note}", Left(width).pad(&one.name), Left(5).pad(kind(one)));
     }
     warn_if_off(&cib);
     Ok(())

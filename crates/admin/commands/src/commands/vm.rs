@@ -19,6 +19,7 @@ use hafen_vm_definition::Guest;
 use super::alarm::utc;
 use super::editing::{self, manner};
 use super::prospects;
+use super::table::Column::{Left, Right};
 use crate::arguments::{Connection, VmCommand};
 use crate::exit::WrongInput;
 use crate::target;
@@ -104,7 +105,16 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
     let (cib, status) = (configuration(&mut client)?, client.status()?);
     let row = |[name, state, host, memory, cpus, live, since, used, load]: [&str; 9]| {
         outln!(
-            "{name:<16} {state:<10} {host:<12} {memory:>10} {cpus:>4}  {live:<14}  {since:<23} {used:>10} {load:>5}"
+            "{} {} {} {} {}  {}  {} {} {}",
+            Left(16).pad(name),
+            Left(10).pad(state),
+            Left(12).pad(host),
+            Right(10).pad(memory),
+            Right(4).pad(cpus),
+            Left(14).pad(live),
+            Left(23).pad(since),
+            Right(10).pad(used),
+            Right(5).pad(load)
         );
     };
     row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);

@@ -11,6 +11,7 @@ use hafen_operations::Drilled;
 use super::super::text::{confirm_to, span, wrapped};
 use super::{FENCING_TIMEOUT, cluster_of, known, patient, tell_end};
 use crate::arguments::{Connection, Vouch};
+use crate::commands::table::Column::Left;
 
 pub(super) fn run(
     target: Option<String>,
@@ -67,7 +68,7 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
                 "{}: not tried here: {}; ask another host: `hafen fence drill` there",
                 check.device, check.answer
             );
-            return wrapped(&format!("{:<7} ", "-"), &text);
+            return wrapped(&format!("{} ", Left(7).pad("-")), &text);
         }
         let level = if check.succeeded { "ok" } else { "FAILED" };
         let target = check.target.as_ref().map(|target| format!(" {target}")).unwrap_or_default();
@@ -82,7 +83,7 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
             check.action,
             span(check.took_ms)
         );
-        wrapped(&format!("{level:<7} "), &text)
+        wrapped(&format!("{} ", Left(7).pad(level)), &text)
     };
     let mut text: String = checks.iter().map(line).collect();
     match checks.iter().filter(|check| !check.succeeded).count() {
@@ -129,7 +130,7 @@ fn fate(one: &ResourceForecast) -> String {
             format!("dies, and STAYS DOWN: {}", reasons.iter().map(reason).collect::<Vec<_>>().join("; "))
         }
     };
-    wrapped(&format!("  {:<12} ", one.resource), &what)
+    wrapped(&format!("  {} ", Left(12).pad(&one.resource)), &what)
 }
 
 #[cfg(test)]
