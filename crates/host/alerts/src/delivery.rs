@@ -4,13 +4,14 @@ mod mail;
 mod payload;
 mod program;
 
-use std::io::{ErrorKind, Seek};
+use std::io::ErrorKind;
 use std::process::Command;
 use std::time::Duration;
 
 use hafen_agent_runner::secrets::Secrets;
 use hafen_cib::Cib;
 use hafen_operations::alert_targets::{Mail, Target, Tls, Transport, Webhook, configured};
+use hafen_sys::{Capture, Runner};
 
 use crate::Message;
 use crate::accounts::{network_user, user};
@@ -19,6 +20,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(30);
 /// Less than [`TIME_LIMIT`], so that curl times out first and reports what it waited for.
 const CURL_SECONDS: &str = "25";
 const NAME_TIMEOUT: Duration = Duration::from_secs(3);
+const NAME_BYTES_MAXIMUM: usize = 1024;
 const ERROR_CHARS_MAXIMUM: usize = 300;
 const SENDMAIL: &str = "/usr/sbin/sendmail";
 /// The path from which curl reads the payload. Its standard input carries the configuration, with the secrets. It prints nothing,
@@ -145,10 +147,13 @@ fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
 /// Appends this host's domain, if any, to a short host name. Mail servers may refuse short names.
 fn full_name(name: &str) -> String {
     let domain = || {
-        let (mut command, mut output) = (program::command("hostname"), program::memory_file("").ok()?);
-        command.arg("--domain").stdout(output.try_clone().ok()?);
-        program::run(command, None, "", NAME_TIMEOUT).ok().filter(|(status, _)| status.success())?;
-        output.rewind().and_then(|()| std::io::read_to_string(output)).ok()
+        let runner = Runner {
+            timeout: Some(NAME_TIMEOUT),
+            stdout: Capture::Pipe(NAME_BYTES_MAXIMUM),
+            ..Runner::default()
+        };
+        let ended = runner.run(program::command("hostname").arg("--domain")).ok()??;
+        ended.status.success().then_some(ended.stdout.text)
     };
     match (!name.contains('.')).then(domain).flatten().as_deref().map(str::trim) {
         None | Some("") => name.to_owned(),

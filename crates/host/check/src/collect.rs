@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use hafen_api::{NodeState, Reply, Request, ResourceState, failed_devices};
 use hafen_cib::Cib;
-use hafen_client::{Client, ClientError};
+use hafen_client::{Client, ClientError, REPLY_TIMEOUT};
 use hafen_libvirt_setup::Survey;
 use hafen_peer::request::facts::LinkMeasure;
 use hafen_peer::request::{PeerReply, PeerRequest, Target};
@@ -21,8 +21,6 @@ use crate::{Answer, DaemonView, Situation, host_facts};
 const FACTS_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for a host to measure its links.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout of requests to the daemon, except for the fence drill.
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout of the fence drill, for all devices together.
 const DRILL_TIMEOUT: Duration = Duration::from_secs(120);
 /// Timeout for all other hosts together.
@@ -231,7 +229,7 @@ fn ask_facts(client: &mut PeerClient) -> Answer {
 fn daemon(host: &Host, drill: bool, situation: &mut Situation, tell: &mut dyn FnMut(&str)) {
     let mut view = DaemonView::default();
     let socket = host.paths.daemon_socket();
-    let asked = Client::connect(&socket, DAEMON_TIMEOUT).and_then(|mut client| {
+    let asked = Client::connect(&socket, REPLY_TIMEOUT).and_then(|mut client| {
         let status = client.status()?;
         let cib = client.cib(true)?;
         Ok((status, cib, client.fence_history(None)?))

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hafen_cib::{Cib, Document};
-use hafen_client::Client;
+use hafen_client::{Client, REPLY_TIMEOUT};
 use hafen_peer::request::vm::Guest;
 use hafen_system::{Host, HostError, Paths, disk, services};
 use hafen_vm_config::{VirtualMachine, VmAgent, XlConfig, virtual_machines};
 
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
+const VIRSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of symbolic links in a chain, as in Linux.
 const LINKS_MAXIMUM: usize = 40;
 /// The URI of each libvirt driver, with its directory of autostart links.
@@ -143,7 +143,7 @@ impl GuestFiles for Guest {
 /// Returns the VMs in the local daemon's configuration. The list is empty without a daemon, as on a joining host.
 pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
     let xml =
-        Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT).and_then(|mut client| client.cib(false));
+        Client::connect(&host.paths.daemon_socket(), REPLY_TIMEOUT).and_then(|mut client| client.cib(false));
     xml.ok().and_then(|xml| Cib::parse(&xml).ok()).map(|cib| of(&cib)).unwrap_or_default()
 }
 
@@ -155,7 +155,7 @@ pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<Strin
     found.iter().try_for_each(|(_, _, link)| disk::remove(link))?;
     let end = |(name, uri, _): (String, &str, PathBuf)| {
         let arguments = ["-c", uri, "autostart", "--disable", "--domain", &name];
-        let _ = services::output(&paths.at("/usr/bin/virsh"), &arguments, DAEMON_TIMEOUT);
+        let _ = services::output(&paths.at("/usr/bin/virsh"), &arguments, VIRSH_TIMEOUT);
         format!("autostart of {name} is now off: the cluster starts it")
     };
     Ok(found.into_iter().map(end).collect())
@@ -196,7 +196,7 @@ pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<Str
             let _ = services::output(
                 &paths.at("/usr/bin/virsh"),
                 &[&["-c", uri, "undefine", "--domain", &name], keep].concat(),
-                DAEMON_TIMEOUT,
+                VIRSH_TIMEOUT,
             );
             disk::remove(&file)?;
             notes.push(format!(

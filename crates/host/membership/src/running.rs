@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::{NodeState, StatusReport};
-use hafen_client::{Client, Waiting};
+use hafen_client::{Client, SHORT_REPLY_TIMEOUT, Waiting};
 use hafen_peer::request::facts::Running;
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess, ask_all};
@@ -17,8 +17,6 @@ use hafen_system::{Code, Host, HostError};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for a host's reply.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for the local daemon's reply.
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(5);
 /// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval for repeating the reload while some Corosync has missed the change.
@@ -26,7 +24,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns the cluster status from the local daemon, or `None` if the daemon does not answer.
 pub fn status(host: &Host) -> Option<StatusReport> {
-    let asked = Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT);
+    let asked = Client::connect(&host.paths.daemon_socket(), SHORT_REPLY_TIMEOUT);
     asked.and_then(|mut client| client.status()).ok()
 }
 

@@ -13,7 +13,7 @@ use crate::state::is_example;
 /// Timeout for Corosync to form a ring with the other hosts.
 const RING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for the daemon to answer after its start.
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -72,7 +72,7 @@ pub fn daemon(host: &Host) -> Result<(), HostError> {
     interrupted::end_leaving(&host.paths)?;
     host.services.start(Service::Hafen)?;
     let socket = host.paths.daemon_socket();
-    let end = Instant::now() + DAEMON_TIMEOUT;
+    let end = Instant::now() + START_TIMEOUT;
     let _waiting = Waiting::new("this host's daemon to answer");
     loop {
         let asked = Client::connect(&socket, Duration::from_secs(5)).and_then(|mut client| client.status());

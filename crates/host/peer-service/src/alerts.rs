@@ -7,7 +7,7 @@ use hafen_alerts::Message;
 use hafen_cib::Cib;
 use hafen_peer::PeerAccess;
 use hafen_peer::request::PeerRequest;
-use hafen_system::{Host, HostError, services};
+use hafen_system::{Host, HostError};
 
 /// Timeout of the request. It is longer than that of a delivery.
 const TIMEOUT: Duration = Duration::from_secs(40);

@@ -2,11 +2,10 @@
 //! that information.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use hafen_api::StatusReport;
 use hafen_cib::Cib;
-use hafen_client::{Client, SOCKET_PATH};
+use hafen_client::{Client, SHORT_REPLY_TIMEOUT, SOCKET_PATH};
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::overlays;
@@ -16,10 +15,8 @@ use hafen_site_config::Site;
 use hafen_vm_config::virtual_machines;
 use hafen_vm_definition::{Disk, DiskLog, Guest, Role};
 
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(5);
-
 fn daemon() -> Option<Cluster> {
-    Client::connect(SOCKET_PATH.as_ref(), DAEMON_TIMEOUT).ok().map(Cluster::of_daemon)
+    Client::connect(SOCKET_PATH.as_ref(), SHORT_REPLY_TIMEOUT).ok().map(Cluster::of_daemon)
 }
 
 pub(crate) fn configuration() -> Option<Cib> {

@@ -19,7 +19,7 @@ use hafen_system::{Host, HostError};
 use crate::worker::CHANGE_TIMEOUT;
 use crate::{Survey, ask, ask_all, steps, worker};
 
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(30);
+const ABSENCE_MAXIMUM: Duration = Duration::from_secs(30);
 /// Timeout for a host to answer again after a network change or a reset.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Timeout for LUNs and multipath devices to appear.
@@ -257,7 +257,7 @@ impl Apply<'_> {
     /// Waits until the cluster is idle, and returns its status.
     fn settled(&self) -> Result<StatusReport, HostError> {
         let (_waiting, end) = (Waiting::new("the cluster to settle"), Instant::now() + CHANGE_TIMEOUT);
-        let (away, mut heard) = (Instant::now() + DAEMON_TIMEOUT, Instant::now());
+        let (away, mut heard) = (Instant::now() + ABSENCE_MAXIMUM, Instant::now());
         loop {
             let status = running::status(self.host);
             // A busy host occasionally misses a reply, so only a long silence is an error.
@@ -271,7 +271,7 @@ impl Apply<'_> {
                 {
                     return Ok(status);
                 }
-                status if Instant::now() > end || heard.elapsed() > DAEMON_TIMEOUT => {
+                status if Instant::now() > end || heard.elapsed() > ABSENCE_MAXIMUM => {
                     let what = status
                         .and_then(|status| status.waiting_for)
                         .unwrap_or_else(|| "this host's daemon".to_owned());

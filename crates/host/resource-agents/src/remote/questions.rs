@@ -12,7 +12,7 @@ use hafen_scheduler::bundles;
 use hafen_vm_config::secrets::masked_cib;
 
 /// Timeout of a forwarded request to the host's daemon.
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(15);
+const REMOTE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The reason why a request is not forwarded.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ enum Refusal {
 pub(super) fn reply(node: &str, request: Request) -> Reply {
     let failure = |kind, message, mend: &str| Reply::Failed(Failure { kind, message, mend: mend.to_owned() });
     let socket = std::env::var_os(SOCKET_VARIABLE).map_or(PathBuf::from(SOCKET_PATH), PathBuf::from);
-    let asked = Client::connect(&socket, DAEMON_TIMEOUT).map(|mut client| {
+    let asked = Client::connect(&socket, REMOTE_TIMEOUT).map(|mut client| {
         let request = permitted(node, request, || Cib::parse(&client.cib(false).ok()?).ok());
         request.map(|request| client.request(request))
     });
