@@ -20,7 +20,7 @@ pub(super) enum Column {
 
 impl Column {
     pub(super) fn pad(self, cell: impl ToString) -> String {
-        let (cell, (Self::Left(columns) | Self::Right(columns))) = (cell.to_string(), self);
+        let (cell, Self::Left(columns) | Self::Right(columns)) = (cell.to_string(), self);
         let padding = " ".repeat(columns.saturating_sub(width(&cell)));
         if matches!(self, Self::Left(_)) { format!("{cell}{padding}") } else { format!("{padding}{cell}") }
     }
