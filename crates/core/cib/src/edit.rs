@@ -283,8 +283,14 @@ mod tests {
             "<cib epoch='77'><configuration><resources/></configuration><status><x/></status></cib>",
         )
         .expect("parses");
-        let patchset = Patchset::diff_configuration(&old, loaded.configuration().expect("configuration"));
-        assert!(patchset.changes_configuration() && !patchset.changes_status());
+        let mut new = old.clone();
+        new.replace_configuration(loaded.configuration().expect("configuration"));
+        new.bump_epoch();
+        let patchset = Patchset::diff(&old, &new);
+        assert!(
+            !patchset.is_empty()
+                && patchset.changes().all(|change| !change.path().starts_with("/cib/status"))
+        );
         patchset.apply(&mut old).expect("applies");
         assert_eq!(old.version().to_string(), "0.1.0");
         assert_eq!(

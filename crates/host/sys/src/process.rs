@@ -118,11 +118,6 @@ pub fn group_members(group: u32) -> io::Result<Vec<ProcessStatus>> {
     matching(|status| status.group == group)
 }
 
-/// The members of a session, zombies included.
-pub fn session_members(session: u32) -> io::Result<Vec<ProcessStatus>> {
-    matching(|status| status.session == session)
-}
-
 /// The children of a process, including zombies and, for a subreaper, adopted orphans.
 pub fn children_of(parent: u32) -> io::Result<Vec<ProcessStatus>> {
     matching(|status| status.parent == parent)
@@ -202,7 +197,6 @@ mod tests {
         let own = process_status(std::process::id()).expect("own status");
         assert!(own.identity().is_running());
         assert!(group_members(own.group).expect("group").iter().any(|member| member.pid == own.pid));
-        assert!(session_members(own.session).expect("session").iter().any(|member| member.pid == own.pid));
         let later = ProcessIdentity { start_time_ticks: own.start_time_ticks + 1, ..own.identity() };
         assert!(!later.is_running(), "another start time is another process");
     }

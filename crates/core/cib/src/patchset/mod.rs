@@ -101,15 +101,6 @@ impl Patchset {
         diff::diff(old, new)
     }
 
-    /// Returns the changes that replace the configuration of `old` and keep its status. They increment `epoch` and reset
-    /// `num_updates`.
-    pub fn diff_configuration(old: &Cib, configuration: Element<'_>) -> Patchset {
-        let mut new = old.clone();
-        new.replace_configuration(configuration);
-        new.bump_epoch();
-        Patchset::diff(old, &new)
-    }
-
     /// Applies all changes, or none on an error.
     ///
     /// Fails if the CIB is not at [`Patchset::source`], if a path matches no node, or if the result does not have the version
@@ -188,17 +179,6 @@ impl Patchset {
         self.changes().next().is_none()
     }
 
-    /// Whether a change touches `/cib/configuration`.
-    pub fn changes_configuration(&self) -> bool {
-        self.changes()
-            .any(|change| change.path().starts_with("/cib/configuration") || change.holds("configuration"))
-    }
-
-    /// Whether a change touches `/cib/status`.
-    pub fn changes_status(&self) -> bool {
-        self.changes().any(|change| change.path().starts_with("/cib/status") || change.holds("status"))
-    }
-
     /// Creates a patchset without changes.
     fn new(source: Version, target: Version) -> Patchset {
         let mut document = Document::new("diff");
@@ -234,15 +214,6 @@ impl<'a> Change<'a> {
             Change::Create { parent, .. } => parent,
             Change::Modify { path, .. } | Change::Delete { path, .. } | Change::Move { path, .. } => path,
             Change::Replace { .. } => "/cib",
-        }
-    }
-
-    /// Whether the change creates or replaces this whole section of `/cib`.
-    fn holds(&self, section: &str) -> bool {
-        match self {
-            Change::Create { parent: "/cib", holder, .. } => holder.child(section).is_some(),
-            Change::Replace { .. } => true,
-            _ => false,
         }
     }
 }

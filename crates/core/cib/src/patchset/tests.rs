@@ -69,7 +69,9 @@ fn a_patchset_reads_like_pacemakers() {
     let mut patched = old.clone();
     Patchset::from_xml(&patchset.to_xml()).expect("reads").apply(&mut patched).expect("applies");
     assert_eq!(patched.to_xml(), new.to_xml());
-    assert!(patchset.changes_configuration() && !patchset.changes_status());
+    assert!(
+        !patchset.is_empty() && patchset.changes().all(|change| !change.path().starts_with("/cib/status"))
+    );
 }
 
 /// The patchset is the output of Pacemaker's `crm_diff --cib` for a move, a comment and two changed elements.

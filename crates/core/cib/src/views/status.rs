@@ -54,10 +54,6 @@ impl<'a> NodeState<'a> {
         Some(Pairs::of(holder, "instance_attributes", None, NO_RULES))
     }
 
-    pub fn transient_attribute(self, name: &str) -> Option<&'a str> {
-        self.transient_attributes()?.get(name)
-    }
-
     /// The resources that have a history on this node.
     pub fn resources(self) -> impl Iterator<Item = LrmResource<'a>> {
         let holder = self.0.child("lrm").and_then(|lrm| lrm.child("lrm_resources"));

@@ -120,7 +120,7 @@ fn the_status_is_read() {
     let state = cib.node_state("n1").expect("n1");
     assert!(state.is_member() && state.is_peer());
     assert_eq!((state.join(), state.expected()), ("member", "member"));
-    assert_eq!(state.transient_attribute("fail-count-vm#start_0"), Some("INFINITY"));
+    assert_eq!(state.transient_attributes().expect("some").get("fail-count-vm#start_0"), Some("INFINITY"));
     let operation = state.resource("vm").expect("vm").operations().next().expect("operation");
     assert_eq!((operation.rc_code(), operation.call_id(), operation.interval_ms()), (1, 8, 0));
     let magic = operation.transition_magic().expect("magic");

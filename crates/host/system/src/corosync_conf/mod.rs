@@ -8,9 +8,6 @@ pub use check::{Finding, check};
 pub use views::LINKS_MAXIMUM;
 pub use views::{NodeEntry, Transport};
 
-/// The file's name without its directory, for messages.
-pub const FILE_NAME: &str = "corosync.conf";
-
 /// An entry of a section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Item {
