@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hafen_cib::metadata::AgentMetadata;
 use hafen_protocol::message::OperationResult;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use hafen_executor_core::wire;
 use hafen_node::Input;
@@ -109,7 +109,7 @@ fn name_of(result: &OperationResult) -> Option<String> {
         && !calls_a_node(order)
         && matches!(
             order.task,
-            Task::Start | Task::Monitor | Task::Promote | Task::ReloadAgent | Task::MigrateFrom
+            OperationName::Start | OperationName::Monitor | OperationName::Promote | OperationName::ReloadAgent | OperationName::MigrateFrom
         );
     let provider = order.provider.as_deref().filter(|_| counts && order.class == "ocf")?;
     Some(format!("{provider}:{}", order.agent))
@@ -136,7 +136,7 @@ mod tests {
             class: class.to_owned(),
             provider,
             agent: agent.to_owned(),
-            task: Task::Monitor,
+            task: OperationName::Monitor,
             host: hafen_protocol::HostId(1),
             place: None,
             resource: "vm1".to_owned(),

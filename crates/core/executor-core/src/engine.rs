@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::{OcfExitCode, OpStatus};
 
@@ -88,7 +88,7 @@ struct Resource {
     /// The number of the run in progress.
     running: Option<u64>,
     queue: VecDeque<Queued>,
-    recurring: BTreeMap<(Task, u64), Recurring>,
+    recurring: BTreeMap<(OperationName, u64), Recurring>,
 }
 
 #[derive(Debug)]
@@ -155,7 +155,7 @@ impl Engine {
             let end = End::bare(OcfExitCode::ERROR, OpStatus::Error, Some(reason), now);
             if let Some(operation) = self.state.operations.get(&call_id).cloned() {
                 interrupted.push(operation.key());
-                if operation.interval_ms > 0 || matches!(operation.task, Task::Monitor | Task::Stop) {
+                if operation.interval_ms > 0 || matches!(operation.task, OperationName::Monitor | OperationName::Stop) {
                     self.record(Record::Ended { run });
                 } else {
                     let seconds = now.wall_seconds;
@@ -274,7 +274,7 @@ impl Engine {
         }
         // Stop a resource with the agent and parameters that it runs with. Its configuration may have changed or been deleted
         // since.
-        if matches!(operation.task, Task::Stop | Task::Demote)
+        if matches!(operation.task, OperationName::Stop | OperationName::Demote)
             && let Some(known) = self.state.operation_in_force(&operation.resource, &operation.agent)
         {
             operation.agent.clone_from(&known.agent);
@@ -414,7 +414,7 @@ impl Engine {
     fn cancel_what_is_void(&mut self, operation: &Operation) {
         if !matches!(
             operation.task,
-            Task::Start | Task::Stop | Task::Promote | Task::Demote | Task::MigrateFrom
+            OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote | OperationName::MigrateFrom
         ) {
             return;
         }
@@ -432,7 +432,7 @@ impl Engine {
     fn recurring_keys(&self, resource: &str) -> Vec<OperationKey> {
         let recurring =
             self.resources.get(resource).into_iter().flat_map(|resource| resource.recurring.keys());
-        let key = |(task, interval_ms): &(Task, u64)| OperationKey {
+        let key = |(task, interval_ms): &(OperationName, u64)| OperationKey {
             resource: resource.to_owned(),
             task: task.clone(),
             interval_ms: *interval_ms,
@@ -452,7 +452,7 @@ impl Engine {
         true
     }
 
-    fn forget(&mut self, resource: String, only: Option<(Task, u64)>) {
+    fn forget(&mut self, resource: String, only: Option<(OperationName, u64)>) {
         match &only {
             None => self.cancel_all_recurring(&resource),
             Some((task, interval_ms)) => {

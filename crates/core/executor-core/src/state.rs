@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::{AgentName, OcfExitCode, OpStatus};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::wire::{AgentResult, FenceAgentResult, FenceOperation, Operation, OperationKey};
@@ -63,7 +63,7 @@ pub enum Record {
     Forgotten {
         resource: String,
         /// Only this task and interval in milliseconds.
-        only: Option<(Task, u64)>,
+        only: Option<(OperationName, u64)>,
     },
     /// A result that is carried over into a rewritten journal.
     Remembered {
@@ -221,7 +221,7 @@ impl JournalState {
         }
     }
 
-    fn forget(&mut self, resource: &str, only: Option<&(Task, u64)>) {
+    fn forget(&mut self, resource: &str, only: Option<&(OperationName, u64)>) {
         let covered = |key: &OperationKey| {
             key.resource == resource
                 && only.is_none_or(|(task, interval_ms)| (&key.task, key.interval_ms) == (task, *interval_ms))
@@ -246,11 +246,11 @@ impl JournalState {
             .max_by_key(|result| result.call_id)?;
         let supersedes = |later: &AgentResult| {
             later.call_id > latest.call_id
-                && matches!(later.operation.task, Task::Start | Task::MigrateFrom | Task::Monitor)
+                && matches!(later.operation.task, OperationName::Start | OperationName::MigrateFrom | OperationName::Monitor)
                 && (later.operation.agent != latest.operation.agent || later.end.finds_nothing())
         };
         let is_current = latest.operation.agent == *configured || !once.any(supersedes);
-        (latest.operation.task != Task::Stop && is_current).then_some(&latest.operation)
+        (latest.operation.task != OperationName::Stop && is_current).then_some(&latest.operation)
     }
 
     /// The shortest journal with this state as its fold.
@@ -306,7 +306,7 @@ impl AgentResult {
         let task = &self.operation.task;
         let tells = matches!(
             task,
-            Task::Start | Task::Stop | Task::MigrateFrom | Task::Reload | Task::ReloadAgent | Task::Monitor
+            OperationName::Start | OperationName::Stop | OperationName::MigrateFrom | OperationName::Reload | OperationName::ReloadAgent | OperationName::Monitor
         );
         tells && self.end.finds_running()
     }
@@ -319,7 +319,7 @@ impl AgentResult {
         }
         let healthy =
             [OcfExitCode::OK, OcfExitCode::PROMOTED, OcfExitCode::DEGRADED, OcfExitCode::DEGRADED_PROMOTED];
-        let is_probe = self.operation.task == Task::Monitor && self.operation.interval_ms == 0;
+        let is_probe = self.operation.task == OperationName::Monitor && self.operation.interval_ms == 0;
         let rc = self.end.rc;
         match self.operation.expected_rc() {
             Some(expected) if !is_probe => {

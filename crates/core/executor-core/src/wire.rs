@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use crate::{AgentName, OcfExitCode, OpStatus};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use serde::{Deserialize, Serialize};
 
 /// The version of this protocol. Both sides must speak the same.
@@ -39,12 +39,12 @@ pub enum Request {
     /// Run a fence agent.
     Fence(FenceOperation),
     /// Cancel a recurring operation. The reply is [`Event::Cancelled`]. A run in progress finishes, and its result is dropped.
-    CancelRecurring { resource: String, task: Task, interval_ms: u64 },
+    CancelRecurring { resource: String, task: OperationName, interval_ms: u64 },
     /// Erase the history of a resource, or of one of its tasks. This cancels the recurring operations that it covers.
     ForgetResource {
         resource: String,
         /// Only this task and interval in milliseconds.
-        only: Option<(Task, u64)>,
+        only: Option<(OperationName, u64)>,
     },
     /// List everything that the executor knows. The reply is one or more [`Event::Snapshot`]s.
     List,
@@ -83,7 +83,7 @@ pub struct Operation {
     pub resource: String,
     pub agent: AgentName,
     /// The agent's action: `start`, `stop`, `monitor`, `migrate_to`, ...
-    pub task: Task,
+    pub task: OperationName,
     /// For a recurring operation, the time from the end of one run to the start of the next. Otherwise 0.
     pub interval_ms: u64,
     pub timeout_ms: u64,
@@ -152,7 +152,7 @@ pub enum Event {
         /// The resource's id, or the fencing's.
         id: String,
         /// The task or action.
-        task: Task,
+        task: OperationName,
         /// The transition key of the request.
         transition_key: String,
         reason: String,
@@ -187,7 +187,7 @@ pub enum Event {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OperationKey {
     pub resource: String,
-    pub task: Task,
+    pub task: OperationName,
     /// The interval in milliseconds, 0 for an operation that does not recur.
     pub interval_ms: u64,
 }
@@ -272,7 +272,7 @@ mod tests {
         Operation {
             resource: "vm1".to_owned(),
             agent: "ocf:hafen:qemu".parse().expect("a name"),
-            task: Task::Start,
+            task: OperationName::Start,
             interval_ms: 0,
             timeout_ms: u64::MAX,
             start_delay_ms: 1,
@@ -337,7 +337,7 @@ mod tests {
 
     #[test]
     fn requests_survive_the_wire() {
-        let only = Some((Task::Monitor, 10_000));
+        let only = Some((OperationName::Monitor, 10_000));
         for request in [
             Request::Execute(operation()),
             Request::ForgetResource { resource: "vm1".to_owned(), only },

@@ -12,7 +12,7 @@ use hafen_cib::acl::User;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostUsage, OperationResult};
 use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::fence_devices::DeviceKnowledge;
 use crate::node::Checkpoint;
@@ -204,7 +204,7 @@ pub enum Output {
     /// Run an operation on this host. A recurring one repeats until it is cancelled.
     Run(Box<Admitted<Execute>>),
     /// Cancel a recurring operation.
-    Cancel { resource: String, task: Task, interval_ms: u64 },
+    Cancel { resource: String, task: OperationName, interval_ms: u64 },
     /// The results up to this sequence number are recorded, so the executor may drop them.
     AcknowledgeResults {
         /// `OperationResult::sequence`.

@@ -6,7 +6,7 @@
 use hafen_ownership::{Claims, Evidence};
 use hafen_protocol::handover::{Found, Step};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::history::{
     RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_CANCELLED, STATUS_DONE,
@@ -18,7 +18,7 @@ const RC_FAILED_PROMOTED: i32 = 9;
 /// Pacemaker's `op-status` for an agent that does not exist on the host.
 const STATUS_NOT_INSTALLED: i32 = 7;
 
-fn evidence(task: &Task, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evidence> {
+fn evidence(task: &OperationName, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evidence> {
     let status = (op_status == STATUS_DONE).then_some(rc);
     if let Some(step) = Step::of(task) {
         return match Found::of_status(status?)? {
@@ -29,19 +29,19 @@ fn evidence(task: &Task, interval_ms: u64, rc: i32, op_status: i32) -> Option<Ev
         };
     }
     match (task, status) {
-        (Task::Stop | Task::MigrateTo, Some(0)) => Some(Evidence::Stopped),
-        (Task::Stop, _) => Some(Evidence::Inconclusive),
-        (Task::Demote, Some(0)) => Some(Evidence::Demoted),
-        (Task::Monitor, Some(0 | RC_DEGRADED)) => Some(Evidence::Unpromoted),
-        (Task::Monitor, Some(RC_PROMOTED | RC_FAILED_PROMOTED | RC_DEGRADED_PROMOTED)) => {
+        (OperationName::Stop | OperationName::MigrateTo, Some(0)) => Some(Evidence::Stopped),
+        (OperationName::Stop, _) => Some(Evidence::Inconclusive),
+        (OperationName::Demote, Some(0)) => Some(Evidence::Demoted),
+        (OperationName::Monitor, Some(0 | RC_DEGRADED)) => Some(Evidence::Unpromoted),
+        (OperationName::Monitor, Some(RC_PROMOTED | RC_FAILED_PROMOTED | RC_DEGRADED_PROMOTED)) => {
             Some(Evidence::Promoted)
         }
         // A resource that a recurring monitor finds dead may have left parts behind. A stop follows.
-        (Task::Monitor, _) if interval_ms > 0 => None,
-        (Task::Monitor, Some(RC_NOT_RUNNING)) => Some(Evidence::Stopped),
-        (Task::Monitor, Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => Some(Evidence::NotInstalled),
-        (Task::Monitor, _) if op_status == STATUS_NOT_INSTALLED => Some(Evidence::NotInstalled),
-        (Task::Monitor, _) => Some(Evidence::Inconclusive),
+        (OperationName::Monitor, _) if interval_ms > 0 => None,
+        (OperationName::Monitor, Some(RC_NOT_RUNNING)) => Some(Evidence::Stopped),
+        (OperationName::Monitor, Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => Some(Evidence::NotInstalled),
+        (OperationName::Monitor, _) if op_status == STATUS_NOT_INSTALLED => Some(Evidence::NotInstalled),
+        (OperationName::Monitor, _) => Some(Evidence::Inconclusive),
         _ => None,
     }
 }
@@ -50,8 +50,8 @@ fn evidence(task: &Task, interval_ms: u64, rc: i32, op_status: i32) -> Option<Ev
 /// plan probes again.
 pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Option<Execute> {
     let order = &result.order;
-    let is_look = order.task == Task::Monitor
-        || (&order.task, result.rc, result.op_status) == (&Task::Stop, 0, STATUS_DONE);
+    let is_look = order.task == OperationName::Monitor
+        || (&order.task, result.rc, result.op_status) == (&OperationName::Stop, 0, STATUS_DONE);
     status
         .arriving
         .get(&order.resource)
@@ -63,7 +63,7 @@ pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Op
 pub(crate) fn apply_result(status: &mut HostStatus, result: &OperationResult) {
     let order = &result.order;
     let Some(HostStatus { claims, .. }) = status.of_order(order) else { return };
-    let never_ran = result.op_status == STATUS_NOT_INSTALLED && order.task != Task::Monitor;
+    let never_ran = result.op_status == STATUS_NOT_INSTALLED && order.task != OperationName::Monitor;
     if result.op_status == STATUS_CANCELLED || never_ran {
         return claims.withdraw(order);
     }
@@ -87,15 +87,15 @@ pub(crate) fn derive_missing(status: &mut HostStatus) {
 
 fn replay(claims: &mut Claims, resource: &str, record: &OperationRecord) {
     let found = match &record.task {
-        Task::Start => Some(Evidence::Unpromoted),
-        Task::MigrateFrom => Some(Evidence::Present),
-        Task::Promote => Some(Evidence::Promoted),
+        OperationName::Start => Some(Evidence::Unpromoted),
+        OperationName::MigrateFrom => Some(Evidence::Present),
+        OperationName::Promote => Some(Evidence::Promoted),
         // The history keeps only the last operation, so a failed one stands for the state before it, too.
-        Task::Demote if (record.rc, record.op_status) != (0, STATUS_DONE) => Some(Evidence::Promoted),
-        Task::Demote => Some(Evidence::Unpromoted),
+        OperationName::Demote if (record.rc, record.op_status) != (0, STATUS_DONE) => Some(Evidence::Promoted),
+        OperationName::Demote => Some(Evidence::Unpromoted),
         task => evidence(task, record.interval_ms, record.rc, record.op_status),
     };
-    let is_failed_migration = record.task == Task::MigrateTo && found.is_none();
+    let is_failed_migration = record.task == OperationName::MigrateTo && found.is_none();
     if let Some(found) = found.or(is_failed_migration.then_some(Evidence::Present)) {
         claims.observe(resource, found);
     }

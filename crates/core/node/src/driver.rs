@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 pub use command::Command;
 pub(crate) use command::{probe_of, probe_order};
@@ -196,7 +196,7 @@ impl Driver {
 
     /// Whether the plan has an unfinished action with the task `wanted` for the resource `of`.
     #[must_use]
-    pub fn has_open(&self, wanted: &Task, of: &str) -> bool {
+    pub fn has_open(&self, wanted: &OperationName, of: &str) -> bool {
         self.plan.actions.iter().any(|action| {
             matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == wanted && resource.id == of)
                 && !matches!(self.steps.get(&action.id), Some(Step::Done | Step::Failed(_)))
@@ -383,9 +383,9 @@ impl Driver {
         match &action.kind {
             ActionKind::Pseudo { .. } => told,
             ActionKind::Resource { task, .. } => match task {
-                Task::Notify => told,
-                Task::MigrateFrom => true,
-                Task::Stop => self.ends_migration(action),
+                OperationName::Notify => told,
+                OperationName::MigrateFrom => true,
+                OperationName::Stop => self.ends_migration(action),
                 _ => false,
             },
             _ => false,
@@ -397,7 +397,7 @@ impl Driver {
         let ActionKind::Resource { resource: stopped, .. } = &stop.kind else { return false };
         stop.inputs.iter().filter_map(|&input| self.plan.action(input)).any(|input| {
             matches!(&input.kind, ActionKind::Resource { resource, task, .. }
-                if *task == Task::MigrateFrom && resource.id == stopped.id)
+                if *task == OperationName::MigrateFrom && resource.id == stopped.id)
         })
     }
 
@@ -473,7 +473,7 @@ impl Driver {
 
 /// Whether an action runs an agent once, and so ends by itself.
 fn runs_once(action: &Action) -> bool {
-    matches!(&action.kind, ActionKind::Resource { task, interval_ms: 0, .. } if !matches!(task, Task::Cancel | Task::Delete))
+    matches!(&action.kind, ActionKind::Resource { task, interval_ms: 0, .. } if !matches!(task, OperationName::Cancel | OperationName::Delete))
 }
 
 /// The result of beginning an action.

@@ -12,7 +12,7 @@ mod tests;
 
 use hafen_protocol::CopyOnChange;
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ResourceHistory};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};
@@ -125,19 +125,19 @@ pub fn record_result(
         record.last_rc_change = latest + 1;
     }
     write_record(history, record, failed);
-    if order.task == Task::Stop {
+    if order.task == OperationName::Stop {
         forget_watches(history);
     }
-    if order.task == Task::Monitor && (result.rc, result.op_status) == (RC_NOT_RUNNING, STATUS_DONE) {
+    if order.task == OperationName::Monitor && (result.rc, result.op_status) == (RC_NOT_RUNNING, STATUS_DONE) {
         take_as_stopped(history, &order.resource);
     }
     if !failed {
         failures::end_degraded(history, order);
         tidy_after_success(history, order);
-    } else if order.task == Task::MigrateFrom {
+    } else if order.task == OperationName::MigrateFrom {
         // Drop the previous record, which any other operation would overwrite. Otherwise it would count again once the failure
         // has expired, and the resource would not be probed here.
-        history.operations.remove(&record_id(&order.resource, &Task::Monitor, 0));
+        history.operations.remove(&record_id(&order.resource, &OperationName::Monitor, 0));
     }
     // A planned operation with on-fail=ignore is recorded but not counted. A later failure of a recurring one is counted.
     let is_allowed = was_pending && order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "ignore");
@@ -161,8 +161,8 @@ pub fn record_asserted_failure(
     let Some(history) = status.resources.get_mut(resource) else { return false };
     let latest = history.operations.values().max_by_key(|record| record.call_id);
     let record = OperationRecord {
-        operation_key: format!("{resource}_{}_0", Task::ReportedFailure),
-        task: Task::ReportedFailure,
+        operation_key: format!("{resource}_{}_0", OperationName::ReportedFailure),
+        task: OperationName::ReportedFailure,
         interval_ms: 0,
         transition_key: format!("{call_id}:-1:0:00000000-0000-0000-0000-000000000000"),
         call_id,
@@ -180,12 +180,12 @@ pub fn record_asserted_failure(
     };
     // The record of the last real operation is kept.
     history.operations.insert(last_failure_id(resource), record);
-    raise_count(status, &format!("{resource}#{}_0", Task::ReportedFailure), false, ended_wall_ms);
+    raise_count(status, &format!("{resource}#{}_0", OperationName::ReportedFailure), false, ended_wall_ms);
     true
 }
 
 /// Removes the records of a cancelled recurring operation.
-pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &Task, interval_ms: u64) {
+pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &OperationName, interval_ms: u64) {
     if let Some(history) = status.resources.get_mut(resource) {
         let key = format!("{resource}_{task}_{interval_ms}");
         history.operations.remove(&key);
@@ -235,11 +235,11 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
     for record in records {
         active = match (&record.task, record.op_status, record.rc) {
             (_, STATUS_DONE, RC_NOT_RUNNING) => false,
-            (Task::Stop | Task::MigrateTo, STATUS_DONE, 0) => false,
+            (OperationName::Stop | OperationName::MigrateTo, STATUS_DONE, 0) => false,
             (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
             // A failed start, stop, migration, promote or demote may have left the resource active.
-            (Task::Start | Task::Stop | Task::Promote | Task::Demote, ..) => true,
-            (Task::MigrateTo | Task::MigrateFrom, ..) => true,
+            (OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote, ..) => true,
+            (OperationName::MigrateTo | OperationName::MigrateFrom, ..) => true,
             _ => active,
         };
     }
@@ -250,7 +250,7 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
 pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
     let has_recovered = |failure: &OperationRecord| {
         history.operations.values().any(|record| {
-            let is_up = matches!(record.task, Task::Start | Task::Promote | Task::MigrateFrom);
+            let is_up = matches!(record.task, OperationName::Start | OperationName::Promote | OperationName::MigrateFrom);
             is_up && (record.rc, record.op_status) == (0, STATUS_DONE) && record.call_id > failure.call_id
         })
     };
@@ -271,11 +271,11 @@ pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
         since = match (&record.task, record.op_status, record.rc) {
             (_, STATUS_DONE, RC_NOT_RUNNING) => None,
             (
-                Task::Monitor | Task::Start | Task::MigrateFrom,
+                OperationName::Monitor | OperationName::Start | OperationName::MigrateFrom,
                 STATUS_DONE,
                 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED,
             ) => since.or(Some(record.last_rc_change)),
-            (Task::Monitor | Task::Promote | Task::Demote | Task::ReportedFailure, ..) => since,
+            (OperationName::Monitor | OperationName::Promote | OperationName::Demote | OperationName::ReportedFailure, ..) => since,
             _ => None,
         };
     }
@@ -292,7 +292,7 @@ pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
 #[must_use]
 pub fn told_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
     last_failure(history).filter(|record| {
-        let is_probe = record.task == Task::Monitor && record.interval_ms == 0;
+        let is_probe = record.task == OperationName::Monitor && record.interval_ms == 0;
         let found =
             matches!(record.rc, 0 | RC_NOT_RUNNING | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED);
         !(is_probe && record.op_status == STATUS_DONE && found)
@@ -307,10 +307,10 @@ pub(crate) fn failed_operation(history: &CopyOnChange<ResourceHistory>, operatio
 }
 
 /// Returns the ID of the record for an operation that did not fail.
-pub(crate) fn record_id(resource: &str, task: &Task, interval_ms: u64) -> String {
+pub(crate) fn record_id(resource: &str, task: &OperationName, interval_ms: u64) -> String {
     match (task, interval_ms) {
         // Migration records are kept beside `R_last_0`, because the scheduler needs both hosts' halves to judge a migration.
-        (Task::MigrateTo | Task::MigrateFrom, _) => format!("{resource}_{task}_0"),
+        (OperationName::MigrateTo | OperationName::MigrateFrom, _) => format!("{resource}_{task}_0"),
         (_, 0) => format!("{resource}_last_0"),
         _ => format!("{resource}_{task}_{interval_ms}"),
     }
@@ -327,7 +327,7 @@ pub(crate) fn migration_of(order: &Execute) -> Option<(String, String)> {
 /// have none.
 fn restart_of(result: &OperationResult) -> Option<(String, String)> {
     let order = &result.order;
-    if order.interval_ms > 0 || matches!(order.task, Task::Stop | Task::Demote) {
+    if order.interval_ms > 0 || matches!(order.task, OperationName::Stop | OperationName::Demote) {
         return None;
     }
     let names = result.restart_parameters.as_ref()?;
@@ -340,8 +340,8 @@ fn last_failure_id(resource: &str) -> String {
 }
 
 /// Whether a task is recorded. Notifications, queries of the agent, and tasks that only edit the history are not.
-fn is_recorded(task: &Task) -> bool {
-    !matches!(task, Task::Notify | Task::Cancel | Task::Delete | Task::MetaData | Task::ValidateAll)
+fn is_recorded(task: &OperationName) -> bool {
+    !matches!(task, OperationName::Notify | OperationName::Cancel | OperationName::Delete | OperationName::MetaData | OperationName::ValidateAll)
 }
 
 fn history_of<'a>(status: &'a mut HostStatus, order: &Execute) -> &'a mut ResourceHistory {
@@ -394,8 +394,8 @@ pub(crate) fn record_of(result: &OperationResult, uname: &str, call_id: u64) -> 
     let order = &result.order;
     // A reload is recorded as a start with the new parameters, and a failed reload as a monitor.
     let (task, operation_key) = match &order.task {
-        Task::Reload | Task::ReloadAgent => {
-            let task = if is_failure(result) { Task::Monitor } else { Task::Start };
+        OperationName::Reload | OperationName::ReloadAgent => {
+            let task = if is_failure(result) { OperationName::Monitor } else { OperationName::Start };
             let key = format!("{}_{task}_0", order.resource);
             (task, key)
         }
@@ -449,8 +449,8 @@ fn forget_watches(history: &mut ResourceHistory) {
 /// Records a failed stop as successful, after a monitor has found the resource stopped. Otherwise, with fencing off, the resource
 /// would stay blocked.
 fn take_as_stopped(history: &mut ResourceHistory, resource: &str) {
-    let last = history.operations.get_mut(&record_id(resource, &Task::Stop, 0));
-    if let Some(stop) = last.filter(|last| last.task == Task::Stop) {
+    let last = history.operations.get_mut(&record_id(resource, &OperationName::Stop, 0));
+    if let Some(stop) = last.filter(|last| last.task == OperationName::Stop) {
         (stop.rc, stop.op_status) = (0, STATUS_DONE);
         stop.exit_reason.clear();
     }
@@ -458,21 +458,21 @@ fn take_as_stopped(history: &mut ResourceHistory, resource: &str) {
 
 fn tidy_after_success(history: &mut ResourceHistory, order: &Execute) {
     match &order.task {
-        Task::Stop => {
+        OperationName::Stop => {
             // Earlier migrations to or from this host are over. If kept, their records would be taken for those of the next one.
-            forget_migration(history, &Task::MigrateTo);
-            forget_migration(history, &Task::MigrateFrom);
+            forget_migration(history, &OperationName::MigrateTo);
+            forget_migration(history, &OperationName::MigrateFrom);
         }
-        Task::Start => history.operations.retain(|_, record| !record.task.belongs_to_migration()),
+        OperationName::Start => history.operations.retain(|_, record| !record.task.belongs_to_migration()),
         // The other half of an earlier migration does not apply to this one.
-        Task::MigrateTo => forget_migration(history, &Task::MigrateFrom),
-        Task::MigrateFrom => forget_migration(history, &Task::MigrateTo),
+        OperationName::MigrateTo => forget_migration(history, &OperationName::MigrateFrom),
+        OperationName::MigrateFrom => forget_migration(history, &OperationName::MigrateTo),
         _ => {}
     }
 }
 
 /// Removes the record of one half of a migration, unless it is the failure record.
-fn forget_migration(history: &mut ResourceHistory, task: &Task) {
+fn forget_migration(history: &mut ResourceHistory, task: &OperationName) {
     history.operations.retain(|id, record| record.task != *task || id.ends_with("_last_failure_0"));
 }
 
@@ -481,14 +481,14 @@ fn forget_migration(history: &mut ResourceHistory, task: &Task) {
 pub fn forget_departure(status: &mut HostStatus, resource: &str, stopped_on: Option<&str>) {
     let Some(history) = status.resources.get(resource) else { return };
     let last = history.operations.get(&format!("{resource}_last_0"));
-    let Some(found) = last.filter(|last| last.task == Task::Monitor && last.rc == RC_NOT_RUNNING) else {
+    let Some(found) = last.filter(|last| last.task == OperationName::Monitor && last.rc == RC_NOT_RUNNING) else {
         return;
     };
     let found = found.call_id;
     let is_over = |record: &OperationRecord| {
         let went_there =
             record.migration.as_ref().is_some_and(|(_, to)| stopped_on.is_none_or(|host| to == host));
-        record.task == Task::MigrateTo && went_there && record.call_id < found
+        record.task == OperationName::MigrateTo && went_there && record.call_id < found
     };
     if history.operations.values().any(is_over)
         && let Some(history) = status.resources.get_mut(resource)

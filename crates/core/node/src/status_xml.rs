@@ -17,7 +17,7 @@ use hafen_cib::{Cib, Document, NodeId};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, ResourceHistory};
 use hafen_scheduler::{FAILED_MIGRATION, LEFT_ALONE};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 pub use self::absences::Absences;
 use self::operation::Operation;
@@ -121,9 +121,9 @@ fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
     };
     for host in hosts.iter().filter(is_here) {
         for (resource, history) in &host.status.resources {
-            let ended = history.operations.values().filter(|record| record.task == Task::MigrateTo);
+            let ended = history.operations.values().filter(|record| record.task == OperationName::MigrateTo);
             let ended = ended.filter_map(|record| record.migration.clone());
-            let pending = history.pending.values().filter(|order| order.task == Task::MigrateTo);
+            let pending = history.pending.values().filter(|order| order.task == OperationName::MigrateTo);
             let pending = pending.filter_map(crate::history::migration_of);
             told.extend(ended.chain(pending).map(|(_, target)| (resource.clone(), target)));
         }

@@ -9,7 +9,7 @@
 //! arrived: it destroys it and boots the VM. `monitor` reports the source's copy as running, an incomplete copy as stopped, and a
 //! complete one that arrived and was not resumed as failed.
 
-use hafen_task::Task;
+use hafen_task::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::message::OperationResult;
@@ -79,19 +79,19 @@ impl Step {
 
     /// The task of an order for this step.
     #[must_use]
-    pub fn task(self) -> Task {
+    pub fn task(self) -> OperationName {
         match self {
-            Self::Abort => Task::MigrateAbort,
-            Self::Inspect => Task::MigrateInspect,
-            Self::Release => Task::MigrateRelease,
-            Self::Discard => Task::MigrateDiscard,
-            Self::Resume => Task::MigrateResume,
+            Self::Abort => OperationName::MigrateAbort,
+            Self::Inspect => OperationName::MigrateInspect,
+            Self::Release => OperationName::MigrateRelease,
+            Self::Discard => OperationName::MigrateDiscard,
+            Self::Resume => OperationName::MigrateResume,
         }
     }
 
     /// Returns the step that an order with this task carries out.
     #[must_use]
-    pub fn of(task: &Task) -> Option<Self> {
+    pub fn of(task: &OperationName) -> Option<Self> {
         Self::ALL.into_iter().find(|step| step.task() == *task)
     }
 

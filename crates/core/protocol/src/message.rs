@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Alarm, Failure, ProofLevel};
 use hafen_ownership::Claims;
-use hafen_task::Task;
+use hafen_task::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::handover::BrokenMigration;
@@ -104,7 +104,7 @@ pub enum Message {
         host: HostId,
         resource: String,
         /// `Some((task, interval_ms))`: only that recurring operation; `None`: the whole history.
-        operation: Option<(Task, u64)>,
+        operation: Option<(OperationName, u64)>,
         /// The key of the transition's action that this message carries out, if any.
         transition_key: Option<String>,
     },
@@ -367,7 +367,7 @@ pub struct OperationRecord {
     /// `R_start_0`.
     pub operation_key: String,
     /// `start`, `stop`, `monitor`, ….
-    pub task: Task,
+    pub task: OperationName,
     /// 0 for an operation that does not recur.
     pub interval_ms: u64,
     /// `ACTION:TRANSITION:EXPECTED-RC:UUID` of the order.
@@ -415,7 +415,7 @@ pub struct Execute {
     #[serde(rename = "type")]
     pub agent: String,
     /// `start`, `stop`, `monitor`, `migrate_to`, ….
-    pub task: Task,
+    pub task: OperationName,
     /// 0 for an operation that does not recur.
     pub interval_ms: u64,
     pub timeout_ms: u64,

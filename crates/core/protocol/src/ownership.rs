@@ -2,7 +2,7 @@
 //! that can bring up a copy needs an [`Act`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
 use hafen_ownership::{Act, Operation};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::handover::Step;
 use crate::message::Execute;
@@ -21,12 +21,12 @@ impl Operation for Execute {
 
     fn act(&self) -> Option<Act> {
         match (&self.task, Step::of(&self.task)) {
-            (Task::Start, _) => Some(Act::Start),
-            (Task::Promote, _) => Some(Act::Promote),
-            (Task::MigrateTo, _) => Some(Act::Send),
-            (Task::MigrateFrom, _) => Some(Act::Receive),
+            (OperationName::Start, _) => Some(Act::Start),
+            (OperationName::Promote, _) => Some(Act::Promote),
+            (OperationName::MigrateTo, _) => Some(Act::Send),
+            (OperationName::MigrateFrom, _) => Some(Act::Receive),
             (_, Some(Step::Resume)) => Some(Act::Resume),
-            (Task::Stop | Task::Demote | Task::Monitor, _) | (_, Some(_)) if self.interval_ms == 0 => {
+            (OperationName::Stop | OperationName::Demote | OperationName::Monitor, _) | (_, Some(_)) if self.interval_ms == 0 => {
                 Some(Act::Check)
             }
             _ => None,

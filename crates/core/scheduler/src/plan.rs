@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::ledger::Ledger;
 
@@ -113,7 +113,7 @@ pub enum ActionKind {
         resource: Arc<ResourceRef>,
         /// `start`, `stop`, `monitor`, `migrate_to`, `migrate_from`, `promote`, `demote`, `notify`, `reload-agent`,
         /// `delete` (forget the history) or `cancel` (of a recurring monitor; `operation_key` names what to cancel).
-        task: Task,
+        task: OperationName,
         /// Milliseconds; 0 for an operation that runs once.
         interval_ms: u64,
         /// Milliseconds.
@@ -126,10 +126,10 @@ pub enum ActionKind {
         expected_rc: i32,
     },
     /// A pseudo-action, which only orders other actions.
-    Pseudo { task: Task, operation_key: String },
+    Pseudo { task: OperationName, operation_key: String },
     /// An action that the controller performs itself: `clear_failcount`, `lrm_delete`, `do_shutdown`.
     Cluster {
-        task: Task,
+        task: OperationName,
         operation_key: String,
         /// The affected resource, if any.
         resource: Option<Arc<ResourceRef>>,
@@ -215,7 +215,7 @@ impl Action {
     /// Returns the target host of a `migrate_to`, or `None` for other actions.
     #[must_use]
     pub fn migration_target(&self) -> Option<&str> {
-        let attributes = (*self.task() == Task::MigrateTo).then_some(&self.attributes)?;
+        let attributes = (*self.task() == OperationName::MigrateTo).then_some(&self.attributes)?;
         attributes.iter().find(|(name, _)| *name == "CRM_meta_migrate_target").map(|(_, target)| target)
     }
 
@@ -234,12 +234,12 @@ impl Action {
 
     /// The operation's name as the graph prints it.
     #[must_use]
-    pub fn task(&self) -> &Task {
+    pub fn task(&self) -> &OperationName {
         match &self.kind {
             ActionKind::Resource { task, .. }
             | ActionKind::Pseudo { task, .. }
             | ActionKind::Cluster { task, .. } => task,
-            ActionKind::Fence { .. } => &Task::Fence,
+            ActionKind::Fence { .. } => &OperationName::Fence,
         }
     }
 

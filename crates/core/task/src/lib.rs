@@ -1,6 +1,6 @@
 //! Pure: the name of an operation, as a type.
 //!
-//! Plans, messages, the history and the executor's journal all name operations. A [`Task`] is serialized, sorted and printed as
+//! Plans, messages, the history and the executor's journal all name operations. A [`OperationName`] is serialized, sorted and printed as
 //! its name, which is also what an agent gets.
 
 use std::cmp::Ordering;
@@ -13,30 +13,30 @@ macro_rules! tasks {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
         /// What an operation, or another action of a plan, does.
         #[derive(Clone, PartialEq, Eq)]
-        pub enum Task {
+        pub enum OperationName {
             $($(#[$doc])* $variant,)*
             /// An agent's own action, the end of a group or clone in a plan, or a task of a later release.
             Other(OtherName),
         }
 
-        impl Task {
+        impl OperationName {
             #[cfg(test)]
-            const KNOWN: &[Task] = &[$(Task::$variant),*];
+            const KNOWN: &[OperationName] = &[$(OperationName::$variant),*];
 
             #[must_use]
             pub fn as_str(&self) -> &str {
                 match self {
-                    $(Task::$variant => $name,)*
-                    Task::Other(name) => &name.0,
+                    $(OperationName::$variant => $name,)*
+                    OperationName::Other(name) => &name.0,
                 }
             }
         }
 
-        impl From<&str> for Task {
-            fn from(name: &str) -> Task {
+        impl From<&str> for OperationName {
+            fn from(name: &str) -> OperationName {
                 match name {
-                    $($name => Task::$variant,)*
-                    _ => Task::Other(OtherName(name.into())),
+                    $($name => OperationName::$variant,)*
+                    _ => OperationName::Other(OtherName(name.into())),
                 }
             }
         }
@@ -76,11 +76,11 @@ tasks! {
     Fence = "stonith",
 }
 
-/// A name that no variant of [`Task`] has. Only `Task::from` makes one, so each name has one representation.
+/// A name that no variant of [`OperationName`] has. Only `OperationName::from` makes one, so each name has one representation.
 #[derive(Clone, PartialEq, Eq)]
 pub struct OtherName(Box<str>);
 
-impl Task {
+impl OperationName {
     /// Whether the task is part of a migration or of its recovery, in this release or a later one.
     #[must_use]
     pub fn belongs_to_migration(&self) -> bool {
@@ -88,54 +88,54 @@ impl Task {
     }
 }
 
-impl Ord for Task {
-    fn cmp(&self, other: &Task) -> Ordering {
+impl Ord for OperationName {
+    fn cmp(&self, other: &OperationName) -> Ordering {
         self.as_str().cmp(other.as_str())
     }
 }
 
-impl PartialOrd for Task {
-    fn partial_cmp(&self, other: &Task) -> Option<Ordering> {
+impl PartialOrd for OperationName {
+    fn partial_cmp(&self, other: &OperationName) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Hash for Task {
+impl Hash for OperationName {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.as_str().hash(state);
     }
 }
 
-impl fmt::Display for Task {
+impl fmt::Display for OperationName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.pad(self.as_str())
     }
 }
 
-impl fmt::Debug for Task {
+impl fmt::Debug for OperationName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self.as_str(), formatter)
     }
 }
 
-impl Serialize for Task {
+impl Serialize for OperationName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.as_str())
     }
 }
 
-impl<'de> Deserialize<'de> for Task {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Task, D::Error> {
+impl<'de> Deserialize<'de> for OperationName {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<OperationName, D::Error> {
         struct Name;
 
         impl de::Visitor<'_> for Name {
-            type Value = Task;
+            type Value = OperationName;
 
             fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
                 formatter.write_str("a string")
             }
 
-            fn visit_str<E: de::Error>(self, name: &str) -> Result<Task, E> {
+            fn visit_str<E: de::Error>(self, name: &str) -> Result<OperationName, E> {
                 Ok(name.into())
             }
         }
@@ -152,9 +152,9 @@ mod tests {
 
     #[test]
     fn a_task_is_read_and_sorted_as_its_name() {
-        let all = || Task::KNOWN.iter().cloned().chain(["", "sing", "Start"].map(Task::from));
+        let all = || OperationName::KNOWN.iter().cloned().chain(["", "sing", "Start"].map(OperationName::from));
         for task in all() {
-            assert_eq!(Task::deserialize(StrDeserializer::<Error>::new(task.as_str())).as_ref(), Ok(&task));
+            assert_eq!(OperationName::deserialize(StrDeserializer::<Error>::new(task.as_str())).as_ref(), Ok(&task));
             for other in all() {
                 assert_eq!(task.cmp(&other), task.as_str().cmp(other.as_str()));
                 assert_eq!(task == other, task.as_str() == other.as_str());

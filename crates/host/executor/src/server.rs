@@ -12,7 +12,7 @@ use hafen_agent_runner::{
     Agents, FenceInvocation, Invocation, NotStarted, OcfExitCode, OpStatus, RunningAgent, metadata_of,
 };
 use hafen_sys::{ProcessIdentity, become_subreaper, boot_id, reap_child};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -327,7 +327,7 @@ impl Shell {
     }
 
     fn check_or_run(&mut self, run: u64, call_id: u64, operation: Operation) {
-        if operation.task == Task::Monitor
+        if operation.task == OperationName::Monitor
             && operation.interval_ms > 0
             && let Some(check) = (self.quick_check)(&operation)
         {

@@ -10,7 +10,7 @@ use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
 use hafen_remote_link::{Answer, Call, Line};
 use hafen_system::{Host, Paths};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::PARAMETER;
 
@@ -31,8 +31,8 @@ pub(crate) fn main() -> i32 {
     match (order.place.clone(), link) {
         (Some(node), Some(link)) => run(&node, &link, order),
         (None, Some(link)) => connection(&link, &order).map_or_else(|error| error.report(), |()| 0),
-        (None, None) if order.task == Task::Monitor => OcfCode::NotRunning.exit_status(),
-        (None, None) if matches!(order.task, Task::Stop | Task::MigrateTo) => 0,
+        (None, None) if order.task == OperationName::Monitor => OcfCode::NotRunning.exit_status(),
+        (None, None) if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) => 0,
         _ => AgentError::generic("the order does not say how its node is reached").report(),
     }
 }
@@ -81,7 +81,7 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
         let name = name.filter(|name| !name.starts_with("CRM_meta_") && *name != "crm_feature_set");
         order.parameters.extend(name.map(|name| (name.to_owned(), value)));
     }
-    if order.task == Task::Monitor {
+    if order.task == OperationName::Monitor {
         // Each run of a recurring monitor is a separate operation on the node, so it needs its own key.
         order.transition_key += &format!("/{}/{}", std::process::id(), hafen_system::clock::wall_ms());
     }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::dice::{Bounds, Dice, bounds};
 
@@ -108,7 +108,7 @@ pub struct Agents {
 impl Agents {
     /// Draws the course of an operation.
     pub fn begin(order: &Execute, conduct: &Conduct, dice: &mut Dice) -> Course {
-        let migration = matches!(order.task, Task::MigrateTo | Task::MigrateFrom);
+        let migration = matches!(order.task, OperationName::MigrateTo | OperationName::MigrateFrom);
         let honest_ms = dice.within(if migration { MIGRATION_MS } else { OPERATION_MS });
         let ends_after_ms = honest_ms.min(order.timeout_ms.max(1));
         let holds_after_ms = Some(dice.within(bounds(0, ends_after_ms)));
@@ -122,23 +122,23 @@ impl Agents {
         let honest = Course { holds_after_ms, ends_after_ms, answer: Answer::Truth };
         let lie = Course { holds_after_ms: None, ends_after_ms, answer: Answer::Good };
         let (hangs, failing, lying) = match &order.task {
-            Task::Start => (conduct.start_hangs, conduct.start_fails, conduct.start_lies),
-            Task::Stop => (conduct.stop_hangs, conduct.stop_fails, conduct.stop_lies),
-            Task::Monitor if order.interval_ms == 0 && conduct.probe_fails > 0 => (0, conduct.probe_fails, 0),
-            Task::Promote | Task::Demote => (0, conduct.role_change_fails, 0),
-            Task::Monitor => (conduct.monitor_hangs, conduct.monitor_fails, conduct.monitor_lies),
-            Task::MigrateTo => (conduct.migrate_hangs, conduct.migrate_fails, 0),
+            OperationName::Start => (conduct.start_hangs, conduct.start_fails, conduct.start_lies),
+            OperationName::Stop => (conduct.stop_hangs, conduct.stop_fails, conduct.stop_lies),
+            OperationName::Monitor if order.interval_ms == 0 && conduct.probe_fails > 0 => (0, conduct.probe_fails, 0),
+            OperationName::Promote | OperationName::Demote => (0, conduct.role_change_fails, 0),
+            OperationName::Monitor => (conduct.monitor_hangs, conduct.monitor_fails, conduct.monitor_lies),
+            OperationName::MigrateTo => (conduct.migrate_hangs, conduct.migrate_fails, 0),
             _ => (0, 0, 0),
         };
         if fails(hangs, dice) {
             return hang;
         }
         if fails(failing, dice) {
-            let holds_after_ms = holds_after_ms.filter(|_| half && order.task != Task::Stop);
+            let holds_after_ms = holds_after_ms.filter(|_| half && order.task != OperationName::Stop);
             return Course { holds_after_ms, ends_after_ms, answer: Answer::Error };
         }
         if fails(lying, dice) {
-            return if order.task == Task::Monitor {
+            return if order.task == OperationName::Monitor {
                 Course { answer: Answer::Opposite, ..honest }
             } else {
                 lie
@@ -151,13 +151,13 @@ impl Agents {
     pub fn hold(&mut self, order: &Execute, now_ms: u64, reachable: &BTreeMap<String, HostId>) {
         let here = self.active.entry(order.host).or_default();
         match &order.task {
-            Task::Start => self.run(order.host, &order.resource, now_ms),
-            Task::Promote if here.contains_key(&order.resource) => {
+            OperationName::Start => self.run(order.host, &order.resource, now_ms),
+            OperationName::Promote if here.contains_key(&order.resource) => {
                 self.run(order.host, &promoted(&order.resource), now_ms)
             }
-            Task::Demote => drop(here.remove(&promoted(&order.resource))),
-            Task::Stop => drop(self.die(order.host, &order.resource)),
-            Task::MigrateTo => {
+            OperationName::Demote => drop(here.remove(&promoted(&order.resource))),
+            OperationName::Stop => drop(self.die(order.host, &order.resource)),
+            OperationName::MigrateTo => {
                 let target = migration_target(order).and_then(|name| reachable.get(name)).copied();
                 let Some(target) = target else { return };
                 if let Some(moved) = here.remove(&order.resource) {
@@ -179,11 +179,11 @@ impl Agents {
     pub fn end(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
         let running = self.is_active(order.host, &order.resource);
         let truth = match &order.task {
-            Task::Monitor if running && self.is_active(order.host, &promoted(&order.resource)) => RC_PROMOTED,
-            Task::Monitor if running => RC_OK,
-            Task::Monitor => RC_NOT_RUNNING,
-            Task::Start | Task::MigrateFrom | Task::Promote if !running => RC_ERROR,
-            Task::Stop | Task::MigrateTo if running => RC_ERROR,
+            OperationName::Monitor if running && self.is_active(order.host, &promoted(&order.resource)) => RC_PROMOTED,
+            OperationName::Monitor if running => RC_OK,
+            OperationName::Monitor => RC_NOT_RUNNING,
+            OperationName::Start | OperationName::MigrateFrom | OperationName::Promote if !running => RC_ERROR,
+            OperationName::Stop | OperationName::MigrateTo if running => RC_ERROR,
             _ => RC_OK,
         };
         let (rc, status) = match course.answer {
@@ -193,8 +193,8 @@ impl Agents {
             Answer::Error => (RC_ERROR, STATUS_DONE),
             Answer::Timeout => (RC_ERROR, STATUS_TIMEOUT),
         };
-        let probe = order.task == Task::Monitor && order.interval_ms == 0;
-        let stopped = order.task == Task::Stop && rc == RC_OK;
+        let probe = order.task == OperationName::Monitor && order.interval_ms == 0;
+        let stopped = order.task == OperationName::Stop && rc == RC_OK;
         let denied = (probe && rc == RC_NOT_RUNNING) || (stopped && status == STATUS_DONE);
         for name in [&order.resource, &promoted(&order.resource)] {
             if let Some(instance) = self.active.entry(order.host).or_default().get_mut(name) {

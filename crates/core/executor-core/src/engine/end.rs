@@ -1,7 +1,7 @@
 //! Handles the end of an agent's run. A result is recorded in the journal before it is sent, so that a crash of the daemon or
 //! executor does not lose it. A recurring operation reports only its first result and changes.
 
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 
@@ -35,7 +35,7 @@ impl Engine {
                     }
                     _ => (operation, end),
                 };
-            let void = operation.task == Task::MigrateTo && end.is_ok();
+            let void = operation.task == OperationName::MigrateTo && end.is_ok();
             let resource = operation.resource.clone();
             let since = end.started_at_seconds;
             self.finish_operation(Some(number), run.call_id, operation, end, (run.queue_time_ms, since));
@@ -51,7 +51,7 @@ impl Engine {
     /// Returns a second probe with the previous agent, if a new agent's probe found no running resource. The new agent may not
     /// see what the previous one started.
     fn second_probe(&self, probe: &Operation, end: &End) -> Option<Operation> {
-        if probe.task != Task::Monitor || end.finds_running() {
+        if probe.task != OperationName::Monitor || end.finds_running() {
             return None;
         }
         let Operation { agent, parameters, .. } =
@@ -147,13 +147,13 @@ impl Operation {
     /// An unrecorded start could lead to a second one after a crash, so it is refused. A refused stop would get the whole host
     /// fenced, and a refused monitor would hide a failure. Both are harmless to repeat.
     pub fn may_run_unrecorded(&self) -> bool {
-        matches!(self.task, Task::Stop | Task::Demote | Task::Monitor)
+        matches!(self.task, OperationName::Stop | OperationName::Demote | OperationName::Monitor)
             || self.agent.class == AgentClass::Stonith
     }
 
     /// Whether the operation brings up something that other hosts take over if this host is lost.
     pub fn begins_something(&self) -> bool {
-        matches!(self.task, Task::Start | Task::Promote | Task::MigrateFrom)
+        matches!(self.task, OperationName::Start | OperationName::Promote | OperationName::MigrateFrom)
             && self.agent.class != AgentClass::Stonith
     }
 }

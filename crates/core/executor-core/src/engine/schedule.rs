@@ -1,7 +1,7 @@
 //! Starts the operations and fencings that are due. A resource runs one operation at a time, so its results arrive in the order
 //! in which they took effect. The limit of concurrent runs does not apply to fencings, so busy agents cannot delay them.
 
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 
@@ -11,7 +11,7 @@ use crate::wire::{End, Operation, OperationKey};
 /// A resource's next operation: a position in its queue, or the key of a recurring one.
 enum Next {
     Queued(usize),
-    Recurring((Task, u64)),
+    Recurring((OperationName, u64)),
 }
 
 impl Engine {
@@ -108,17 +108,17 @@ impl Engine {
     /// Answers the probe of a fence device from the history, since no agent knows whether the device was started on this host.
     fn end_without_agent(&self, operation: &Operation, now: Now) -> Option<End> {
         if operation.agent.class != AgentClass::Stonith
-            || operation.task != Task::Monitor
+            || operation.task != OperationName::Monitor
             || operation.interval_ms > 0
         {
             return None;
         }
-        let last = |task: Task| {
+        let last = |task: OperationName| {
             let key = OperationKey { resource: operation.resource.clone(), task, interval_ms: 0 };
             self.state.history.get(&key).and_then(|history| history.last.as_ref())
         };
-        let started = last(Task::Start).filter(|start| !start.is_failure());
-        let stopped = last(Task::Stop).map(|stop| stop.call_id);
+        let started = last(OperationName::Start).filter(|start| !start.is_failure());
+        let stopped = last(OperationName::Stop).map(|stop| stop.call_id);
         let running = started.is_some_and(|start| stopped.is_none_or(|stopped| stopped < start.call_id));
         let rc = if running { OcfExitCode::OK } else { OcfExitCode::NOT_RUNNING };
         Some(End::bare(rc, OpStatus::Done, None, now))

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hafen_protocol::message::Execute;
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, FenceAction, NodeRef, ResourceRef};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 /// The prefix of attributes that are not an agent's parameters.
 const META_PREFIX: &str = "CRM_meta_";
@@ -25,7 +25,7 @@ pub enum Command {
         host: HostId,
         resource: String,
         /// The task and interval of the recurring operation to cancel, or `None` to delete the whole history.
-        operation: Option<(Task, u64)>,
+        operation: Option<(OperationName, u64)>,
         transition_key: String,
     },
     /// Clear the fail count of a resource.
@@ -56,7 +56,7 @@ impl Command {
 /// Returns the host and the resource of a probe, or `None` for any other action.
 pub(crate) fn probe_of(action: &Action) -> Option<(HostId, &str)> {
     let ActionKind::Resource { resource, task, interval_ms: 0, .. } = &action.kind else { return None };
-    (*task == Task::Monitor).then(|| Some((host_of(action).ok()?, known_name(resource))))?
+    (*task == OperationName::Monitor).then(|| Some((host_of(action).ok()?, known_name(resource))))?
 }
 
 /// The order for a probe that runs outside of any transition.
@@ -87,8 +87,8 @@ pub(super) fn command(action: &Action, key: &str, now: Now) -> Result<Option<Com
                 transition_key: key.to_owned(),
             };
             match task {
-                Task::Delete => Ok(Some(forget(None))),
-                Task::Cancel => Ok(Some(forget(Some(recurring(resource, operation_key)?)))),
+                OperationName::Delete => Ok(Some(forget(None))),
+                OperationName::Cancel => Ok(Some(forget(Some(recurring(resource, operation_key)?)))),
                 _ => execute(action, host, transition_key, now).map(Some),
             }
         }
@@ -100,7 +100,7 @@ pub(super) fn command(action: &Action, key: &str, now: Now) -> Result<Option<Com
 
 fn cluster(
     action: &Action,
-    task: &Task,
+    task: &OperationName,
     resource: Option<&ResourceRef>,
     transition_key: String,
 ) -> Result<Option<Command>, String> {
@@ -110,16 +110,16 @@ fn cluster(
         resource.map(|resource| known_name(resource).to_owned()).ok_or_else(missing)
     };
     match task {
-        Task::ClearFailcount => {
+        OperationName::ClearFailcount => {
             Ok(Some(Command::ClearFailcount { host: host()?, resource: resource()?, transition_key }))
         }
-        Task::LrmDelete => Ok(Some(Command::Forget {
+        OperationName::LrmDelete => Ok(Some(Command::Forget {
             host: host()?,
             resource: resource()?,
             operation: None,
             transition_key,
         })),
-        Task::Shutdown => Ok(Some(Command::Shutdown { host: host()?, transition_key })),
+        OperationName::Shutdown => Ok(Some(Command::Shutdown { host: host()?, transition_key })),
         // Remote nodes need no notification of maintenance mode.
         _ => Ok(None),
     }
@@ -189,7 +189,7 @@ fn known_name(resource: &ResourceRef) -> &str {
 }
 
 /// Parses the task and interval from a recurring operation's key, such as `R_monitor_10000` or `R:3_monitor_10000`.
-fn recurring(resource: &ResourceRef, operation_key: &str) -> Result<(Task, u64), String> {
+fn recurring(resource: &ResourceRef, operation_key: &str) -> Result<(OperationName, u64), String> {
     operation_key
         .strip_prefix(known_name(resource))
         .and_then(|rest| rest.rsplit_once('_'))

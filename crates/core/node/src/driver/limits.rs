@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::{HostLoad, LoadLevel};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{DriverSettings, OPERATIONS_PER_HOST_MAXIMUM};
 
@@ -12,8 +12,8 @@ use super::{DriverSettings, OPERATIONS_PER_HOST_MAXIMUM};
 pub type Loads = BTreeMap<HostId, HostLoad>;
 
 /// Whether a task takes a resource off its host. For a VM that may take minutes, mostly of waiting.
-pub(super) fn is_departure(task: &Task) -> bool {
-    matches!(task, Task::Stop | Task::MigrateTo)
+pub(super) fn is_departure(task: &OperationName) -> bool {
+    matches!(task, OperationName::Stop | OperationName::MigrateTo)
 }
 
 /// The number of operations in flight on a host.
@@ -26,7 +26,7 @@ pub(super) struct Load {
 
 impl Load {
     /// Updates the counts with `change`, when an operation begins or ends.
-    pub(super) fn count(&mut self, task: &Task, change: impl Fn(usize) -> usize) {
+    pub(super) fn count(&mut self, task: &OperationName, change: impl Fn(usize) -> usize) {
         self.operations = change(self.operations);
         if super::waiting::is_migration(task) {
             self.migrations = change(self.migrations);
@@ -54,9 +54,9 @@ pub struct Others {
 
 impl Others {
     /// Adds an operation.
-    pub fn add(&mut self, host: HostId, task: &Task, resource: &str) {
+    pub fn add(&mut self, host: HostId, task: &OperationName, resource: &str) {
         self.load.entry(host).or_default().count(task, |count| count + 1);
-        self.starting.extend((*task == Task::Start).then(|| resource.to_owned()));
+        self.starting.extend((*task == OperationName::Start).then(|| resource.to_owned()));
     }
 
     /// Adds the target of a migration.

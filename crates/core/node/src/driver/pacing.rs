@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::limits::is_departure;
 use super::{Driver, WaitingFor, command};
@@ -34,18 +34,18 @@ pub struct Pacing {
 
 impl Pacing {
     /// Returns the VM of an action, if the action has the task `wanted` and its resource is a VM.
-    fn subject<'a>(&self, action: &'a Action, wanted: &Task) -> Option<&'a String> {
+    fn subject<'a>(&self, action: &'a Action, wanted: &OperationName) -> Option<&'a String> {
         let ActionKind::Resource { resource, task, .. } = &action.kind else { return None };
         (task == wanted && self.priorities.contains_key(&resource.id)).then_some(&resource.id)
     }
 
     pub(super) fn default_migration_limit(&self, action: &Action) -> Option<usize> {
-        self.subject(action, &Task::MigrateTo).and(self.migration_limit)
+        self.subject(action, &OperationName::MigrateTo).and(self.migration_limit)
     }
 
     /// Returns the rank of each action: that of the most urgent VM that waits for it.
     pub(super) fn ranks(&self, plan: &Plan) -> BTreeMap<u32, i32> {
-        let (task, sign) = if self.stops_all { (Task::Stop, -1) } else { (Task::Start, 1) };
+        let (task, sign) = if self.stops_all { (OperationName::Stop, -1) } else { (OperationName::Start, 1) };
         let own =
             |action: &Action| Some((sign * self.priorities.get(self.subject(action, &task)?)?, action.id));
         let mut open: Vec<(i32, u32)> = plan.actions.iter().filter_map(own).collect();
@@ -62,7 +62,7 @@ impl Pacing {
             let counts = match &action.kind {
                 ActionKind::Resource { task, .. } => {
                     self.stops_all
-                        || matches!(task, Task::Start | Task::Promote | Task::Monitor | Task::Notify)
+                        || matches!(task, OperationName::Start | OperationName::Promote | OperationName::Monitor | OperationName::Notify)
                 }
                 other => matches!(other, ActionKind::Pseudo { .. }),
             };
@@ -95,12 +95,12 @@ impl Driver {
         }
         let active = || self.keys.values().chain(self.ready.ids());
         let starting =
-            self.keys.values().filter_map(|id| pacing.subject(self.plan.action(*id)?, &Task::Start));
+            self.keys.values().filter_map(|id| pacing.subject(self.plan.action(*id)?, &OperationName::Start));
         let starting =
             starting.chain(self.others.starting.iter().filter(|id| pacing.priorities.contains_key(*id)));
         let leaving = active()
             .filter_map(|id| self.plan.action(*id))
-            .filter(|one| pacing.subject(one, &Task::MigrateTo).is_some());
+            .filter(|one| pacing.subject(one, &OperationName::MigrateTo).is_some());
         let mut traffic = Traffic {
             top_rank: active().filter_map(|id| self.ranks.get(id)).max().copied(),
             booting: pacing.booting.len() + starting.filter(|vm| !pacing.booting.contains_key(*vm)).count(),
@@ -114,7 +114,7 @@ impl Driver {
         // The next migration may be waiting for a VM that is just arriving.
         if active()
             .filter_map(|id| self.plan.action(*id))
-            .any(|one| pacing.subject(one, &Task::MigrateFrom).is_some())
+            .any(|one| pacing.subject(one, &OperationName::MigrateFrom).is_some())
         {
             traffic.migrating.clone_from(&pacing.draining);
         }
@@ -123,9 +123,9 @@ impl Driver {
 
     pub(super) fn paced(&self, action: &Action, host: HostId) -> Option<WaitingFor> {
         let pacing = &self.settings.pacing;
-        let [starts, stops] = [Task::Start, Task::Stop].map(|task| pacing.subject(action, &task).is_some());
+        let [starts, stops] = [OperationName::Start, OperationName::Stop].map(|task| pacing.subject(action, &task).is_some());
         let priority = |vm: &String| pacing.priorities.get(vm);
-        let own = pacing.subject(action, &Task::Start).and_then(priority);
+        let own = pacing.subject(action, &OperationName::Start).and_then(priority);
         if stops && self.ends_migration(action) {
             None
         } else if starts && self.others.starting.iter().any(|other| priority(other) > own)
@@ -147,7 +147,7 @@ impl Driver {
     fn departure_before(&self, migration: &Action) -> Option<&Action> {
         let pacing = &self.settings.pacing;
         let (apart, target) =
-            (pacing.apart.get(pacing.subject(migration, &Task::MigrateTo)?)?, migration.migration_target()?);
+            (pacing.apart.get(pacing.subject(migration, &OperationName::MigrateTo)?)?, migration.migration_target()?);
         self.keys.values().chain(self.ready.ids()).filter_map(|id| self.plan.action(*id)).find(|other| {
             matches!(&other.kind, ActionKind::Resource { resource, task, .. } if is_departure(task) && apart.contains(&resource.id))
                 && other.node.as_ref().is_some_and(|node| node.uname == target)
@@ -171,7 +171,7 @@ impl Driver {
 
     pub(super) fn note_boot(&mut self, id: u32, now: Now) {
         let pacing = &mut self.settings.pacing;
-        if let Some(vm) = self.plan.action(id).and_then(|action| pacing.subject(action, &Task::Start))
+        if let Some(vm) = self.plan.action(id).and_then(|action| pacing.subject(action, &OperationName::Start))
             && pacing.start_limit > 0
             && pacing.boot_ms > 0
         {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use hafen_protocol::{HostId, Now, handover};
 use hafen_scheduler::{Action, ActionKind};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{Driver, Outcome, Step, command, limits};
 
@@ -177,10 +177,10 @@ impl Driver {
 pub(super) fn limited_host(action: &Action) -> Option<HostId> {
     let ActionKind::Resource { task, resource, .. } = &action.kind else { return None };
     let resumes =
-        *task == Task::MigrateFrom && handover::is_kept_by(resource.provider.as_deref(), &resource.type_);
+        *task == OperationName::MigrateFrom && handover::is_kept_by(resource.provider.as_deref(), &resource.type_);
     command::host_of(action).ok().filter(|_| !resumes)
 }
 
-pub(super) fn is_migration(task: &Task) -> bool {
-    matches!(task, Task::MigrateTo | Task::MigrateFrom)
+pub(super) fn is_migration(task: &OperationName) -> bool {
+    matches!(task, OperationName::MigrateTo | OperationName::MigrateFrom)
 }

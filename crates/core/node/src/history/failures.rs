@@ -1,7 +1,7 @@
 //! Maintains the `fail-count-*` and `last-failure-*` attributes.
 
 use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE, last_failure_id};
 
@@ -30,7 +30,7 @@ pub(super) fn count_failure(
     is_allowed: bool,
 ) -> Option<String> {
     let order = &result.order;
-    let is_probe = order.task == Task::Monitor && order.interval_ms == 0;
+    let is_probe = order.task == OperationName::Monitor && order.interval_ms == 0;
     if is_probe || is_degraded(result.op_status, result.rc) {
         return None;
     }
@@ -39,7 +39,7 @@ pub(super) fn count_failure(
         note_failure(status, &operation, result.ended_wall_ms);
         return None;
     }
-    let is_fatal = order.task == Task::Stop || order.task == Task::Start && start_failure_is_fatal;
+    let is_fatal = order.task == OperationName::Stop || order.task == OperationName::Start && start_failure_is_fatal;
     Some(raise_count(status, &operation, is_fatal, result.ended_wall_ms))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::*;
 
@@ -232,7 +232,7 @@ fn a_cancelled_operation_leaves_no_record() {
 #[test]
 fn forgetting_keeps_what_is_being_done() {
     let mut status = running();
-    forget_recurring(&mut status, "vm", &Task::Monitor, 10_000);
+    forget_recurring(&mut status, "vm", &OperationName::Monitor, 10_000);
     assert_eq!(ids(&status), ["vm_last_0"]);
     let stop = order("stop", 0, 4, 0);
     record_pending(&mut status, &stop);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_api::Event;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, OperationResult};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::Node;
 use crate::api::Output;
@@ -135,7 +135,7 @@ impl Node {
 
     pub(super) fn log_execute(&mut self, order: &Execute) {
         let plan = self.own_plan(&order.transition_key);
-        let waited = self.log.fenced.iter().filter(|_| plan.is_some() && order.task == Task::Start);
+        let waited = self.log.fenced.iter().filter(|_| plan.is_some() && order.task == OperationName::Start);
         let causes = plan.into_iter().chain(waited.copied()).collect();
         let number = self.log_because(
             events::execute(order, order.place.as_ref().unwrap_or(&self.identity.uname)),
@@ -152,7 +152,7 @@ impl Node {
             .to_recover
             .get(&result.order.resource)
             .copied()
-            .filter(|_| result.order.task == Task::Start);
+            .filter(|_| result.order.task == OperationName::Start);
         self.log_because(events::result(result, host), began.into_iter().chain(fencing).collect())
     }
 

@@ -10,7 +10,7 @@ use hafen_api::ProofLevel;
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 use hafen_protocol::{HostId, handover};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::{HostEvent, HostRecord, HostState, Replica};
@@ -55,7 +55,7 @@ impl Replica {
     /// The scheduler compares a migration's records from different hosts by their times. Clock skew would make it restart a
     /// healthy resource repeatedly, or treat each failure as expired.
     pub(crate) fn after_earlier_records(&self, result: &OperationResult) -> Option<OperationResult> {
-        let is_migration = |task: &Task| matches!(task, Task::MigrateTo | Task::MigrateFrom);
+        let is_migration = |task: &OperationName| matches!(task, OperationName::MigrateTo | OperationName::MigrateFrom);
         let histories = self.places().filter_map(|place| place.status.resources.get(&result.order.resource));
         let records = histories.flat_map(|history| history.operations.values());
         let compared =
@@ -71,7 +71,7 @@ impl Replica {
 
     /// Returns the target host of a `migrate_to`, or `None` for other orders.
     pub(crate) fn target_of(&self, order: &Execute) -> Option<HostId> {
-        let (_, target) = history::migration_of(order).filter(|_| order.task == Task::MigrateTo)?;
+        let (_, target) = history::migration_of(order).filter(|_| order.task == OperationName::MigrateTo)?;
         self.host_by_name(&target)
     }
 
@@ -82,7 +82,7 @@ impl Replica {
         let orders = histories.flat_map(|history| history.pending.values());
         let open = self.broken_migrations().filter(|(host, broken)| *host == source && broken.next.is_some());
         let open = open.map(|(_, broken)| &broken.failure.order);
-        orders.filter(|order| order.task == Task::MigrateTo).chain(open).cloned().collect()
+        orders.filter(|order| order.task == OperationName::MigrateTo).chain(open).cloned().collect()
     }
 
     /// Records that a migration has ended, or its source is off. The target's earlier probes are void, since the resource may

@@ -10,7 +10,7 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{Claim, Claims, Evidence, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{OperationRecord, ResourceHistory};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use hafen_vm_config::{Pause, VmAgent, agent_name};
 use serde::{Deserialize, Serialize};
 
@@ -198,7 +198,7 @@ fn ancestors(resource: Resource<'_>) -> impl Iterator<Item = Resource<'_>> {
 pub(super) fn running_since(history: &ResourceHistory) -> Option<Since> {
     let at = history::runs_since(history)?;
     let began = |record: &OperationRecord| {
-        matches!(record.task, Task::Start | Task::MigrateFrom) && record.last_rc_change == at
+        matches!(record.task, OperationName::Start | OperationName::MigrateFrom) && record.last_rc_change == at
     };
     Some(Since { at, is_exact: history.operations.values().any(began) })
 }
@@ -213,8 +213,8 @@ pub(crate) fn promoted_since(history: &ResourceHistory) -> Option<Since> {
     records.into_iter().fold(None, |since, record| {
         let from_now = |is_exact| Some(Since { at: record.last_rc_change, is_exact });
         match (&record.task, record.op_status, record.rc) {
-            (Task::Promote, 0, 0) => from_now(true),
-            (Task::Monitor, 0, rc) if is_promoted(rc) => since.or(from_now(false)),
+            (OperationName::Promote, 0, 0) => from_now(true),
+            (OperationName::Monitor, 0, rc) if is_promoted(rc) => since.or(from_now(false)),
             _ => None,
         }
     })

@@ -9,7 +9,7 @@ use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, BrokenMigration, Found, Step};
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{HostRecord, Replica};
 use crate::history;
@@ -102,7 +102,7 @@ impl Replica {
         let is_kept = handover::is_kept_by(order.provider.as_deref(), &order.agent);
         let has_failed = (result.rc, result.op_status) != (0, 0);
         let breaks =
-            is_kept && order.task == Task::MigrateTo && has_failed && self.runs_once(&order.resource);
+            is_kept && order.task == OperationName::MigrateTo && has_failed && self.runs_once(&order.resource);
         let status = &mut self.hosts.get_mut(&order.host)?.status;
         if let Some(step) = Step::of(&order.task) {
             history::drop_pending(status, order);
@@ -123,7 +123,7 @@ impl Replica {
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
         }
-        if matches!(order.task, Task::Stop | Task::MigrateTo) || found_by(result) == Some(Found::Absent) {
+        if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) || found_by(result) == Some(Found::Absent) {
             match &mut status.broken_migrations.get_mut(&order.resource)?.next {
                 None => drop(status.broken_migrations.remove(&order.resource)),
                 Some(Step::Resume) => {}

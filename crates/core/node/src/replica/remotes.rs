@@ -11,7 +11,7 @@ use hafen_ownership::Evidence;
 use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult};
 use hafen_protocol::remote::{Closed, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{HostRecord, HostState, Replica};
 use crate::history;
@@ -156,7 +156,7 @@ impl Replica {
     /// the stops on the hosts.
     pub(crate) fn is_in_vain(&self, order: &Execute, has_quorum: bool) -> bool {
         let connection =
-            (!has_quorum && order.is_of_connection() && order.task == Task::Stop).then_some(&order.resource);
+            (!has_quorum && order.is_of_connection() && order.task == OperationName::Stop).then_some(&order.resource);
         order.place.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
@@ -164,7 +164,7 @@ impl Replica {
     /// queue another one. The last would be overdue when quorum returns, and its healthy host would be fenced.
     pub(crate) fn is_under_way(&self, order: &Execute) -> bool {
         let is_same = |other: &Execute| other.place.is_none() && other.operation_key == order.operation_key;
-        order.task == Task::Stop
+        order.task == OperationName::Stop
             && order.is_of_connection()
             && self.hosts.get(&order.host).is_some_and(|record| record.status.orders().any(is_same))
     }
@@ -198,8 +198,8 @@ impl Replica {
         let (order, name) = (&result.order, &result.order.resource);
         let Some(link) = Link::read(|name| order.meta.get(name).cloned()) else { return };
         match (&order.task, result.rc, result.op_status) {
-            (task @ (Task::Start | Task::MigrateFrom), 0, 0) => {
-                let last = self.take_remote(name, |other| other != host && *task == Task::Start);
+            (task @ (OperationName::Start | OperationName::MigrateFrom), 0, 0) => {
+                let last = self.take_remote(name, |other| other != host && *task == OperationName::Start);
                 let status = last.map(|last| history::inherited(last.status)).unwrap_or_default();
                 let remote =
                     RemoteStatus { link, unconfirmed: status.resources.keys().cloned().collect(), status };
@@ -207,7 +207,7 @@ impl Replica {
                     record.status.remotes.insert(name.clone(), remote);
                 }
             }
-            (Task::Stop, ..) | (Task::Monitor, history::RC_NOT_RUNNING, 0)
+            (OperationName::Stop, ..) | (OperationName::Monitor, history::RC_NOT_RUNNING, 0)
                 if order.interval_ms == 0 && self.last_session(name) == link.session =>
             {
                 let Some(last) = self.take_remote(name, |_| false) else { return };
@@ -287,7 +287,7 @@ impl Replica {
         let Some(record) = self.hosts.get_mut(&host) else { return };
         // A pending connection may have succeeded and started something, so the node must not count as empty.
         for order in
-            record.status.orders().filter(|order| order.is_of_connection() && order.task == Task::Start)
+            record.status.orders().filter(|order| order.is_of_connection() && order.task == OperationName::Start)
         {
             self.closed.retain(|name, closed| *name != order.resource || matches!(closed, Closed::Lost(_)));
         }

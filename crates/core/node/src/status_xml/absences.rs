@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::message::{HostStatus, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::PROBED_ABSENT;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{operation, write_history};
 use crate::history;
@@ -40,7 +40,7 @@ fn is_absent(history: &ResourceHistory) -> bool {
         && history.operations.len() == 1
         && history.operations.values().all(|one| {
             (one.rc, one.op_status, one.interval_ms) == (history::RC_NOT_RUNNING, history::STATUS_DONE, 0)
-                && one.task == Task::Monitor
+                && one.task == OperationName::Monitor
         })
 }
 

@@ -6,7 +6,7 @@ use hafen_cib::xml::Shape;
 use hafen_cib::{Document, FEATURE_SET, NodeId};
 use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, OperationRecord, ResourceHistory};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::ORIGIN;
 use crate::history;
@@ -61,10 +61,10 @@ pub(super) fn assumed_of(
     uname: &str,
 ) -> BTreeMap<String, OperationRecord> {
     let mut pending = pending_of(resource, history, uname);
-    pending.retain(|_, record| !matches!(record.task, Task::Stop | Task::Demote));
+    pending.retain(|_, record| !matches!(record.task, OperationName::Stop | OperationName::Demote));
     let newest = history.operations.values().map(|record| record.call_id).max().unwrap_or(0);
     let is_up = |record: &&mut OperationRecord| {
-        matches!(record.task, Task::Start | Task::MigrateFrom | Task::Promote)
+        matches!(record.task, OperationName::Start | OperationName::MigrateFrom | OperationName::Promote)
     };
     for record in pending.values_mut().filter(is_up) {
         (record.rc, record.op_status, record.call_id) = (0, 0, newest + 1);
@@ -82,7 +82,7 @@ pub(super) fn write_as_started(
 ) {
     let record = OperationRecord {
         operation_key: format!("{}_start_0", order.resource),
-        task: Task::Start,
+        task: OperationName::Start,
         call_id: 1,
         rc: 0,
         op_status: 0,

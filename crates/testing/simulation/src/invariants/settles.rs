@@ -10,7 +10,7 @@ use hafen_cib::Cib;
 use hafen_node::Node;
 use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::agents::Agents;
 use crate::configuration::uname;
@@ -52,7 +52,7 @@ pub fn settles(hosts: &BTreeMap<HostId, Host>, now: u64) -> Option<String> {
 fn nothing_to_do(cib: &Cib, now: u64) -> Option<String> {
     let plan = hafen_scheduler::schedule(cib, now);
     // An expired failure is only cleared at the coordinator's next recheck, so that action does not count.
-    let left = plan.actions.iter().filter(|action| *action.task() != Task::ClearFailcount);
+    let left = plan.actions.iter().filter(|action| *action.task() != OperationName::ClearFailcount);
     let names: Vec<String> = left.take(6).map(|action| action.operation_key().into_owned()).collect();
     if names.is_empty() {
         return None;

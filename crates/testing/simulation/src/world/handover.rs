@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, Found, Step};
 use hafen_protocol::message::Execute;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{Happening, World};
 use crate::agents::{Agents, Answer, Conduct, Course, RC_ERROR, RC_OK, STATUS_DONE, migration_target};
@@ -92,7 +92,7 @@ impl World {
         let honest = Conduct { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..conduct };
         let course = Agents::begin(order, &honest, &mut self.agent_dice);
         let is_step = Step::of(&order.task).is_some();
-        let chance = if order.task == Task::MigrateTo {
+        let chance = if order.task == OperationName::MigrateTo {
             BREAKS
         } else if is_step {
             UNKNOWN
@@ -116,18 +116,18 @@ impl World {
             self.run_guest(&here);
         }
         match (&order.task, step, self.copies.at(&here)) {
-            (Task::Start | Task::Stop, ..) => {
+            (OperationName::Start | OperationName::Stop, ..) => {
                 self.copies.jobs.remove(&here);
                 self.copies.remains.remove(&here);
                 self.agents.die(order.host, &order.resource);
-                if order.task == Task::Start {
+                if order.task == OperationName::Start {
                     self.run_guest(&here);
                 }
             }
-            (Task::MigrateTo, ..) => {
+            (OperationName::MigrateTo, ..) => {
                 self.guest_leaves(here, migration_target(order).unwrap_or_default(), answer)
             }
-            (Task::MigrateFrom, _, Some(Remains::Arrived)) => {
+            (OperationName::MigrateFrom, _, Some(Remains::Arrived)) => {
                 let is_source =
                     |place: &&Place| place.1 == here.1 && self.copies.at(place) == Some(Remains::Outgoing);
                 if let Some((source, resource)) = self.copies.remains.keys().find(is_source).cloned() {
@@ -220,8 +220,8 @@ impl World {
         let remains = self.copies.at(&(order.host, order.resource.clone()));
         let rc = match (&order.task, remains) {
             _ if course.answer != Answer::Truth => return self.agents.end(order, course),
-            (Task::MigrateTo, Some(Remains::Left)) | (Task::Monitor, Some(Remains::Outgoing)) => RC_OK,
-            (Task::MigrateTo, _) | (Task::Monitor, Some(Remains::Arrived)) => RC_ERROR,
+            (OperationName::MigrateTo, Some(Remains::Left)) | (OperationName::Monitor, Some(Remains::Outgoing)) => RC_OK,
+            (OperationName::MigrateTo, _) | (OperationName::Monitor, Some(Remains::Arrived)) => RC_ERROR,
             (task, _) if Step::of(task).is_none() => return self.agents.end(order, course),
             (_, Some(Remains::Left)) => Found::Left as i32,
             (_, Some(_)) => Found::Held as i32,

@@ -8,7 +8,7 @@ use hafen_executor_core::wire::End;
 use hafen_executor_core::{OcfExitCode, OpStatus};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::handover::is_for_guest;
 use super::remote::called;
@@ -37,7 +37,7 @@ impl World {
         self.note_progress(&order);
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let (boot, holds_after_ms) =
-            (host.boot, course.holds_after_ms.filter(|_| order.task != Task::Monitor));
+            (host.boot, course.holds_after_ms.filter(|_| order.task != OperationName::Monitor));
         if order.interval_ms == 0 {
             let text = format!("runs {}{} {}", order.operation_key, place_of(&order), order.transition_key);
             self.trace.note(now_ms, &host.uname, text);
@@ -123,7 +123,7 @@ impl World {
             result.op_status
         );
         self.note(Some(id), text);
-        if order.task != Task::Monitor && (result.rc, result.op_status) != (0, 0) {
+        if order.task != OperationName::Monitor && (result.rc, result.op_status) != (0, 0) {
             let text = format!("the {} of {} on host{id} fails", order.task, order.resource);
             self.tell_about(&order.resource, text);
         }
@@ -133,7 +133,7 @@ impl World {
 
     /// Records a failed stop on a host as a cause for fencing.
     pub(super) fn count_failed_stop(&mut self, id: HostId, result: &OperationResult) {
-        if result.order.task == Task::Stop
+        if result.order.task == OperationName::Stop
             && result.order.place.is_none()
             && (result.rc != 0 || result.op_status != 0)
         {
@@ -149,7 +149,7 @@ impl World {
     /// Records a cause for fencing the target of a migration that may have succeeded, if the target is in no other host's view.
     /// It may have been fenced meanwhile, and be up again with the VM.
     pub(super) fn count_late_arrival(&mut self, result: &OperationResult) {
-        let named = migration_target(&result.order).filter(|_| result.order.task == Task::MigrateTo);
+        let named = migration_target(&result.order).filter(|_| result.order.task == OperationName::MigrateTo);
         let views =
             || self.hosts.values().filter_map(|host| Some((host.id, host.daemon.as_ref()?.view.as_ref()?)));
         let is_away =

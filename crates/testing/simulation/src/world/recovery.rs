@@ -5,7 +5,7 @@ use hafen_node::replica::HostState;
 use hafen_protocol::message::Execute;
 use hafen_protocol::{HostId, MemberId, ViewId};
 use hafen_scheduler::ActionKind;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{Happening, World};
 use crate::agents::{Answer, Course};
@@ -39,7 +39,7 @@ fn is_independent(node: &Node, resource: &str) -> bool {
 fn planned_starts(node: &Node, now: u64) -> Vec<String> {
     let actions = hafen_scheduler::schedule(&node.planning_cib(), now).actions.into_iter();
     let starts = actions.filter_map(|action| match action.kind {
-        ActionKind::Resource { resource, task, .. } if task == Task::Start => Some(resource.id.clone()),
+        ActionKind::Resource { resource, task, .. } if task == OperationName::Start => Some(resource.id.clone()),
         _ => None,
     });
     starts.collect()
@@ -51,7 +51,7 @@ impl World {
         let may_be_slow = self.options.seed.kind == Kind::Slow
             && !self.quiet
             && course.answer == Answer::Truth
-            && matches!(order.task, Task::Stop | Task::MigrateTo)
+            && matches!(order.task, OperationName::Stop | OperationName::MigrateTo)
             && order.timeout_ms > 200_000;
         if !may_be_slow || !self.agent_dice.chance(SLOW_CHANCE) {
             return course;
@@ -120,7 +120,7 @@ impl World {
         // A start waits for its probe, and a freshly booted host runs only a limited number of probes at a time.
         let awaits_probe = |id: &str| {
             let mut probing = node.replica().hosts.values().filter(|host| {
-                host.status.orders().any(|one| one.task == Task::Monitor && one.interval_ms == 0)
+                host.status.orders().any(|one| one.task == OperationName::Monitor && one.interval_ms == 0)
             });
             probing.any(|host| !host.status.resources.contains_key(id))
         };

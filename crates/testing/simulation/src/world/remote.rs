@@ -6,7 +6,7 @@ use hafen_api::{NodeState, StatusReport};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::{Happening, World};
 use crate::agents::{Answer, Course, RC_ERROR, RC_NOT_RUNNING, RC_OK, STATUS_DONE};
@@ -62,7 +62,7 @@ pub(super) fn called(order: &Execute) -> Option<HostId> {
 }
 
 fn connects(order: &Execute) -> bool {
-    order.is_of_connection() && matches!(order.task, Task::Start | Task::MigrateFrom)
+    order.is_of_connection() && matches!(order.task, OperationName::Start | OperationName::MigrateFrom)
 }
 
 impl World {
@@ -93,7 +93,7 @@ impl World {
     pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: Course) -> Course {
         let limit_ms =
             order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
-        let is_local = order.session().is_none() || order.place.is_none() && order.task == Task::MigrateTo;
+        let is_local = order.session().is_none() || order.place.is_none() && order.task == OperationName::MigrateTo;
         let waits_ms =
             self.reached_from_ms(node, order.host).map_or(limit_ms, |ms| ms.saturating_sub(self.now_ms()));
         let waits_ms = if is_local { 0 } else { waits_ms.min(limit_ms) };
@@ -112,7 +112,7 @@ impl World {
             remote.session = order.session().map(str::to_owned);
         } else if obeys && order.place.is_some() {
             self.agents.hold(&Execute { host: node, ..order.clone() }, self.now_us / 1_000, &BTreeMap::new());
-        } else if obeys && order.task == Task::Stop {
+        } else if obeys && order.task == OperationName::Stop {
             remote.session = None;
         }
     }
@@ -125,8 +125,8 @@ impl World {
                 return self.agents.end(&Execute { host: node, ..order.clone() }, course);
             }
             _ if order.place.is_some() => return (RC_ERROR, STATUS_NOT_CONNECTED),
-            Task::Stop | Task::MigrateTo => RC_OK,
-            Task::Monitor if order.session().is_none() || !obeys && self.reaches(node, order) => {
+            OperationName::Stop | OperationName::MigrateTo => RC_OK,
+            OperationName::Monitor if order.session().is_none() || !obeys && self.reaches(node, order) => {
                 RC_NOT_RUNNING
             }
             _ if obeys => RC_OK,

@@ -2,7 +2,7 @@
 
 use hafen_api::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
 use hafen_scheduler::{Action, ActionKind, TransitionKey};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::driver::{Driver, WaitingFor};
 use crate::history;
@@ -19,7 +19,7 @@ impl Node {
                 report.under_way.extend(
                     self.earlier_operations()
                         .iter()
-                        .filter(|one| one.task != Task::Fence)
+                        .filter(|one| one.task != OperationName::Fence)
                         .map(Operation::describe),
                 );
                 report.under_way.truncate(UNDER_WAY_MAXIMUM);
@@ -110,7 +110,7 @@ fn fencing(target: &str, action: &str) -> String {
     format!("fencing of {target} ({action})")
 }
 
-pub(crate) fn operation(task: &Task, interval_ms: u64, resource: &str, host: &str) -> String {
-    let task = if *task == Task::Monitor && interval_ms == 0 { "probe" } else { task.as_str() };
+pub(crate) fn operation(task: &OperationName, interval_ms: u64, resource: &str, host: &str) -> String {
+    let task = if *task == OperationName::Monitor && interval_ms == 0 { "probe" } else { task.as_str() };
     format!("{task} of {resource} on {host}")
 }

@@ -9,7 +9,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION};
 use hafen_scheduler::{left_alone, leftovers};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use hafen_vm_config::VmAgent;
 
 use super::advice::AdviceList;
@@ -272,7 +272,7 @@ impl Node {
             });
             for (_, history) in its {
                 // Nobody knows how an operation on a lost host has ended.
-                let may_have_started = || history.pending.values().any(|order| order.task != Task::Monitor);
+                let may_have_started = || history.pending.values().any(|order| order.task != OperationName::Monitor);
                 if history::is_active(history) || may_have_started() && self.is_lost(place.name) {
                     hosts.push(place.name.to_owned());
                 }
@@ -280,12 +280,12 @@ impl Node {
                     doing = Some(&order.task);
                 }
                 if let Some(record) = history::told_failure(history) {
-                    blocked |= record.task == Task::Stop
+                    blocked |= record.task == OperationName::Stop
                         && (!self.fencing_enabled() || self.failing_everywhere().contains(id.as_str()));
                     let why = because(&record.exit_reason);
                     let text = format!("{} ended with {} on {}{why}", record.task, record.rc, record.on_node);
                     // Prefer a failed action to a failed probe, such as one whose agent is not installed.
-                    let is_probe = record.task == Task::Monitor && record.interval_ms == 0;
+                    let is_probe = record.task == OperationName::Monitor && record.interval_ms == 0;
                     failed = failed.max(Some((!is_probe, record.last_rc_change, text)));
                 }
             }
@@ -298,8 +298,8 @@ impl Node {
         hosts.extend(lost_node.map(str::to_owned));
         let claimed = if hosts.is_empty() { self.unconfirmed_sites(&id) } else { Vec::new() };
         let state = match doing {
-            Some(Task::Start) => ResourceState::Starting,
-            Some(Task::Stop) => ResourceState::Stopping,
+            Some(OperationName::Start) => ResourceState::Starting,
+            Some(OperationName::Stop) => ResourceState::Stopping,
             Some(task) if task.belongs_to_migration() => ResourceState::Migrating,
             _ if is_unsettled => ResourceState::Migrating,
             // The state after a failed stop is unknown, and fencing may not be used to resolve it.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
 use hafen_scheduler::readable;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::progress::words;
 use crate::dependencies::Dependencies;
@@ -40,7 +40,7 @@ impl Node {
             let unit = dependencies.unit(&order.resource);
             // One instance of a clone blocks only its own host, unless a role changes.
             let holds_all =
-                !dependencies.has_instances(unit) || matches!(order.task, Task::Promote | Task::Demote);
+                !dependencies.has_instances(unit) || matches!(order.task, OperationName::Promote | OperationName::Demote);
             if busy.insert(unit, order).is_none() && holds_all {
                 for dependent in dependencies.dependents(unit) {
                     busy.entry(dependent).or_insert(order);

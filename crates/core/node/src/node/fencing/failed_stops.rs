@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceReason, Message};
 use hafen_protocol::remote::STATUS_NOT_CONNECTED;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::history;
 use crate::node::Node;
@@ -92,7 +92,7 @@ impl Node {
             }
             for (name, history) in &place.status.resources {
                 let Some(failure) = history::told_failure(history) else { continue };
-                if failure.task == Task::Stop && failure.op_status != STATUS_NOT_CONNECTED {
+                if failure.task == OperationName::Stop && failure.op_status != STATUS_NOT_CONNECTED {
                     let (attribute, key) = (format!("{BLOCKED}{name}"), failure.transition_key.as_str());
                     let is_marked = place.status.attributes.get(&attribute).is_some_and(|value| value == key);
                     let resource = name.split(':').next().unwrap_or(name);

@@ -6,7 +6,7 @@ use hafen_api::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_device
 use hafen_fix::Fix;
 use hafen_protocol::HostId;
 use hafen_scheduler::date::Fields;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::node::Node;
 use crate::node::clients::advice::AdviceList;
@@ -170,7 +170,7 @@ impl Node {
 }
 
 pub(super) fn is_of_stop(failure: &FailedOperation) -> bool {
-    Task::from(failure.task.as_str()) == Task::Stop
+    OperationName::from(failure.task.as_str()) == OperationName::Stop
 }
 
 /// Describes a failed operation as the reason for a fencing.

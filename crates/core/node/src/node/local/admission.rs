@@ -17,7 +17,7 @@ use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::membership::{Membership, Phase};
 use crate::node::Node;
@@ -128,7 +128,7 @@ impl Node {
     pub(crate) fn record_evidence(&mut self, in_order: InOrder, host: HostId, result: &OperationResult) {
         let order = &result.order;
         let is_found = order.act() == Some(Act::Check)
-            && order.task == Task::Monitor
+            && order.task == OperationName::Monitor
             && result.rc != history::RC_NOT_RUNNING;
         let uuid = result.identity.clone().or_else(|| is_found.then(|| self.replica.identity_for(order))?);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
@@ -182,7 +182,7 @@ impl Node {
         if !matches!(order.act(), Some(Act::Start | Act::Promote)) {
             return;
         }
-        let plans = |wanted: &dyn Fn(&str, &Task) -> bool| {
+        let plans = |wanted: &dyn Fn(&str, &OperationName) -> bool| {
             plan.actions.iter().any(|action| {
                 matches!(&action.kind, ActionKind::Resource { resource, task, .. } if wanted(&resource.id, task))
             })
@@ -190,10 +190,10 @@ impl Node {
         let is_same = |id: &str| id == order.resource || id.split(':').next() == Some(&order.resource);
         let remotes = &self.replica.properties().remotes;
         if !self.may_hand_over() {
-            let restarts = plans(&|id, task| is_same(id) && matches!(task, Task::Stop | Task::Demote));
+            let restarts = plans(&|id, task| is_same(id) && matches!(task, OperationName::Stop | OperationName::Demote));
             if restarts { Waiver::Restart } else { Waiver::NoQuorum }.write(order);
         } else if !remotes.is_empty()
-            && plans(&|id, task| *task == Task::Start && remotes.contains_key(id) && self.is_doubted(id))
+            && plans(&|id, task| *task == OperationName::Start && remotes.contains_key(id) && self.is_doubted(id))
         {
             Waiver::BeforeConnection.write(order);
         } else if self.lost_hosts_are_known() {
@@ -274,7 +274,7 @@ impl Node {
             remote.link.clone().write(&mut probe);
         }
         self.local.admission.probed_at.insert(key, now_ms);
-        self.order_outside_plan(probe, &Task::Monitor, history::RC_NOT_RUNNING);
+        self.order_outside_plan(probe, &OperationName::Monitor, history::RC_NOT_RUNNING);
     }
 
     fn refusal_reason(&self, refused: &Refused) -> String {
@@ -335,7 +335,7 @@ impl Node {
         let unconfirmed = sites.filter(|site| {
             let mut records =
                 site.status.resources.get(resource).into_iter().flat_map(|one| one.operations.values());
-            !records.any(|record| record.rc == history::RC_NOT_RUNNING || record.task != Task::Monitor)
+            !records.any(|record| record.rc == history::RC_NOT_RUNNING || record.task != OperationName::Monitor)
         });
         unconfirmed.map(|site| site.name).collect()
     }
@@ -351,8 +351,8 @@ impl Node {
             status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
         let is_healthy =
             status.claims.may_run(&stop.resource) && !has_failed && self.drain_age_ms(stop.host).is_none();
-        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if *task == Task::Start && resource.id == stop.resource);
-        let is_move = stop.task == Task::Stop
+        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if *task == OperationName::Start && resource.id == stop.resource);
+        let is_move = stop.task == OperationName::Stop
             && self.quorate()
             && plan.actions.iter().any(|action| starts(&action.kind));
         let is_checked = self.fencing_enabled() && self.replica.runs_once(&stop.resource);

@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceResult, FenceStart, OperationResult};
 use hafen_scheduler::{execution_status, exit_status, rule_holds_at};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::api::{AlertCall, Output};
 use crate::node::Node;
@@ -133,7 +133,7 @@ impl Node {
         let order = &result.order;
         let expected =
             order.transition_key.split(':').nth(2).and_then(|rc| rc.parse::<i32>().ok()).unwrap_or(0);
-        if order.task == Task::Monitor && order.interval_ms == 0 && result.rc == expected {
+        if order.task == OperationName::Monitor && order.interval_ms == 0 && result.rc == expected {
             return;
         }
         let described = match result.op_status {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, Message, OperationResult};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::api::Output;
 use crate::events;
@@ -92,7 +92,7 @@ impl Node {
 
     /// Queues the result of a local operation for the bus.
     pub(crate) fn operation_ended(&mut self, mut result: OperationResult) {
-        if result.order.is_of_connection() && result.order.task == Task::Stop {
+        if result.order.is_of_connection() && result.order.task == OperationName::Stop {
             // Nothing of a connection is left on its host, even if the agent was killed.
             (result.rc, result.op_status) = (0, 0);
         }

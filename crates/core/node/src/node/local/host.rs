@@ -6,7 +6,7 @@ use hafen_api::LEFT_RUNNING;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, OperationResult};
 use hafen_protocol::{CopyOnChange, HostId};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::admission::Admission;
@@ -18,7 +18,7 @@ use crate::node::membership::recall::HostsOff;
 use crate::replica::{HostRecord, HostState, Replica};
 
 /// The executor's name for the resource, the task, and the interval in milliseconds.
-type RecurringKey = (String, Task, u64);
+type RecurringKey = (String, OperationName, u64);
 
 /// The state that the daemon's next run in the same boot needs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -226,7 +226,7 @@ impl Local {
             self.runs.push_back(order);
             return None;
         }
-        if matches!(order.task, Task::Stop | Task::Demote | Task::Promote | Task::MigrateTo) {
+        if matches!(order.task, OperationName::Stop | OperationName::Demote | OperationName::Promote | OperationName::MigrateTo) {
             self.cancel_recurring(&order.executor_name(), outputs);
         }
         if order.interval_ms > 0 {
@@ -264,7 +264,7 @@ impl Local {
     pub(crate) fn forget(
         &mut self,
         resource: &str,
-        operation: Option<&(Task, u64)>,
+        operation: Option<&(OperationName, u64)>,
         outputs: &mut VecDeque<Output>,
     ) {
         match operation {

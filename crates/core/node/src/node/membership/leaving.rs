@@ -11,7 +11,7 @@ use hafen_ownership::{Claim, Role};
 use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::api::Output;
 use crate::driver::probe_of;
@@ -34,7 +34,7 @@ impl Node {
     /// whatever they find. A shutdown that will be refused waits for all other actions, because the refusal would end the plan
     /// before they begin.
     pub(crate) fn probe_before_leaving(&self, plan: &mut Plan) {
-        let shutdowns = plan.actions.iter().filter(|action| *action.task() == Task::Shutdown);
+        let shutdowns = plan.actions.iter().filter(|action| *action.task() == OperationName::Shutdown);
         let shutdowns: Vec<(u32, HostId)> = shutdowns
             .filter_map(|action| Some((action.id, self.replica.host_by_name(&action.node.as_ref()?.uname)?)))
             .collect();

@@ -13,7 +13,7 @@ use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, Effect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::events;
 use crate::node::Node;
@@ -51,7 +51,7 @@ fn target_name(broken: &BrokenMigration) -> &str {
 /// Returns the host to which a plan migrates a resource.
 pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
     let leaves = plan.actions.iter().find(|action| {
-        matches!(&action.kind, ActionKind::Resource { resource, task, .. } if *task == Task::MigrateTo && resource.id == wanted)
+        matches!(&action.kind, ActionKind::Resource { resource, task, .. } if *task == OperationName::MigrateTo && resource.id == wanted)
     })?;
     leaves.migration_target()
 }
@@ -73,7 +73,7 @@ impl Node {
         let order = &result.order;
         self.local.mark_dirty();
         let event = self.log_result(result, &self.replica.uname(order.host));
-        if order.task == Task::MigrateTo {
+        if order.task == OperationName::MigrateTo {
             self.replica.change(in_order).migration_ended(order);
             self.planner.operation_ended(result);
         }
@@ -150,11 +150,11 @@ impl Node {
         }
         let mut waiting = self.replica.handed_over();
         waiting.retain(|(_, order)| {
-            current.is_none_or(|driver| !driver.has_open(&Task::MigrateFrom, &order.resource))
+            current.is_none_or(|driver| !driver.has_open(&OperationName::MigrateFrom, &order.resource))
         });
         for (target, order) in waiting {
             if [order.host, target].iter().all(|&host| self.is_ready_for(host, &order.resource)) {
-                self.order_step(target, &Task::MigrateFrom, order);
+                self.order_step(target, &OperationName::MigrateFrom, order);
             }
         }
     }
@@ -163,7 +163,7 @@ impl Node {
     /// a restart.
     pub(crate) fn end_unplanned_migration(&mut self, result: &OperationResult) {
         let order = &result.order;
-        let has_arrived = order.task == Task::MigrateFrom && (result.rc, result.op_status) == (0, 0);
+        let has_arrived = order.task == OperationName::MigrateFrom && (result.rc, result.op_status) == (0, 0);
         if has_arrived
             && is_kept_by(order.provider.as_deref(), &order.agent)
             && self.is_coordinator()
@@ -171,12 +171,12 @@ impl Node {
                 order.meta.get("migrate_source").and_then(|name| self.replica.host_by_name(name))
             && self.is_ready_for(source, &order.resource)
         {
-            self.order_step(source, &Task::Stop, Execute { meta: BTreeMap::new(), ..order.clone() });
+            self.order_step(source, &OperationName::Stop, Execute { meta: BTreeMap::new(), ..order.clone() });
         }
     }
 
     /// Orders an action outside of any plan, with the parameters of a migration.
-    fn order_step(&mut self, host: HostId, task: &Task, migration: Execute) {
+    fn order_step(&mut self, host: HostId, task: &OperationName, migration: Execute) {
         let mut order = Execute { host, task: task.clone(), ..migration };
         order.meta.retain(|name, _| name.starts_with("migrate_"));
         // No plan paces these orders, so a refused one would be sent again at once.
@@ -186,7 +186,7 @@ impl Node {
     }
 
     /// Orders an action that belongs to no plan, with the host and the parameters of `like`.
-    pub(crate) fn order_outside_plan(&mut self, like: Execute, task: &Task, expected_rc: i32) {
+    pub(crate) fn order_outside_plan(&mut self, like: Execute, task: &OperationName, expected_rc: i32) {
         let (number, transition) =
             (FIRST_STEP_NUMBER + self.planner.next_step_number(), self.planner.transition());
         let mut order = Execute {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use hafen_protocol::message::ResourceHistory;
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::graph::{Graph, with_inputs};
 use super::in_flight::Operation;
@@ -19,16 +19,16 @@ use crate::node::Node;
 use crate::replica::HostState;
 
 /// Whether a task brings a resource up somewhere. The end of a migration never waits, because the VM is paused until then.
-fn brings_up(task: &Task) -> bool {
-    matches!(task, Task::Start | Task::Promote | Task::MigrateTo | Task::Reload | Task::ReloadAgent)
+fn brings_up(task: &OperationName) -> bool {
+    matches!(task, OperationName::Start | OperationName::Promote | OperationName::MigrateTo | OperationName::Reload | OperationName::ReloadAgent)
 }
 
-fn takes_down(task: &Task) -> bool {
-    matches!(task, Task::Stop | Task::Demote | Task::MigrateTo)
+fn takes_down(task: &OperationName) -> bool {
+    matches!(task, OperationName::Stop | OperationName::Demote | OperationName::MigrateTo)
 }
 
-fn changes_state(task: &Task) -> bool {
-    brings_up(task) || takes_down(task) || *task == Task::MigrateFrom
+fn changes_state(task: &OperationName) -> bool {
+    brings_up(task) || takes_down(task) || *task == OperationName::MigrateFrom
 }
 
 /// The resource of an action, and the name of its instance.
@@ -65,7 +65,7 @@ impl Node {
             return false;
         }
         let dependencies = Dependencies::of(self.replica.cib(), self.replica.properties());
-        let busy = operations.iter().filter(|one| one.task != Task::Fence).map(|operation| {
+        let busy = operations.iter().filter(|one| one.task != OperationName::Fence).map(|operation| {
             let unit = dependencies.unit(&operation.subject);
             let (dependents, primaries) = (dependencies.dependents(unit), dependencies.primaries(unit));
             Busy { operation, unit, dependents, primaries, ordered_before: dependencies.ordered_before(unit) }
@@ -90,7 +90,7 @@ impl Node {
         busy: &[Busy<'_>],
         dependencies: &Dependencies<'_>,
     ) -> BTreeSet<&'a str> {
-        let fenced = operations.iter().filter(|one| one.task == Task::Fence).map(|one| one.subject.as_str());
+        let fenced = operations.iter().filter(|one| one.task == OperationName::Fence).map(|one| one.subject.as_str());
         let is_busy = |name: &&String| busy.iter().any(|one| one.unit == dependencies.unit(name));
         fenced.chain(self.replica.properties().remotes.keys().filter(is_busy).map(String::as_str)).collect()
     }
@@ -117,7 +117,7 @@ impl Node {
                     busy.iter().any(|one| one.unit == dependencies.unit(&target.uname)) || uses(&target.uname)
                 }
             },
-            (ActionKind::Cluster { .. }, None) if *action.task() == Task::Shutdown => {
+            (ActionKind::Cluster { .. }, None) if *action.task() == OperationName::Shutdown => {
                 nodes_of(action).any(|name| {
                     uses(name) || closed.contains(name) || name == self.identity.uname && !busy.is_empty()
                 })
@@ -153,9 +153,9 @@ impl Node {
             return true;
         }
         // One instance of a clone affects only its own node, unless a role changes.
-        let concerns = |unit: &str, task: &Task| {
+        let concerns = |unit: &str, task: &OperationName| {
             !dependencies.has_instances(unit)
-                || matches!(task, Task::Promote | Task::Demote)
+                || matches!(task, OperationName::Promote | OperationName::Demote)
                 || nodes_of(action).any(|name| operation.nodes.iter().any(|node| node == name))
         };
         // The plan may be wrong about a busy resource, and a stop cannot be undone.
@@ -194,7 +194,7 @@ impl Node {
         let graph = Graph::of(plan);
         let unit = |action| subject(action).map(|(resource, _)| dependencies.unit(resource));
         let notifying: BTreeSet<_> =
-            plan.actions.iter().filter(|action| *action.task() == Task::Notify).filter_map(unit).collect();
+            plan.actions.iter().filter(|action| *action.task() == OperationName::Notify).filter_map(unit).collect();
         let mut held = graph.with_followers(waiting);
         loop {
             let blocked = graph.with_followers(held.iter().chain(stuck).copied());
@@ -216,27 +216,27 @@ impl Node {
 
     /// Returns the `free` actions that interrupt a healthy resource whose restart is `late`, and that no other free action needs.
     fn needless(&self, graph: &Graph<'_>, late: &[&Action], free: &[&Action]) -> Vec<u32> {
-        let returns: BTreeSet<(&Task, &str)> = (late.iter())
+        let returns: BTreeSet<(&OperationName, &str)> = (late.iter())
             .filter_map(|action| {
                 let (resource, instance) = subject(action)?;
                 // Any instance may be the one to be promoted instead.
-                Some((action.task(), if *action.task() == Task::Promote { resource } else { instance }))
+                Some((action.task(), if *action.task() == OperationName::Promote { resource } else { instance }))
             })
             .collect();
         let is_early = |action: &Action| {
             let Some((resource, instance)) = subject(action) else { return false };
             let has = |task, name| returns.contains(&(task, name));
             let is_late = match action.task() {
-                Task::Stop => has(&Task::Start, instance),
-                Task::Demote => has(&Task::Start, instance) || has(&Task::Promote, resource),
-                Task::MigrateTo => has(&Task::MigrateFrom, instance),
+                OperationName::Stop => has(&OperationName::Start, instance),
+                OperationName::Demote => has(&OperationName::Start, instance) || has(&OperationName::Promote, resource),
+                OperationName::MigrateTo => has(&OperationName::MigrateFrom, instance),
                 _ => false,
             };
             is_late && self.is_healthy(action)
         };
         let (early, others): (Vec<&Action>, Vec<&Action>) = free.iter().partition(|action| is_early(action));
         let is_goal = |action: &&Action| {
-            !matches!(action.kind, ActionKind::Pseudo { .. }) && *action.task() != Task::Notify
+            !matches!(action.kind, ActionKind::Pseudo { .. }) && *action.task() != OperationName::Notify
         };
         let needed = with_inputs(graph.plan, others.into_iter().filter(is_goal).map(|action| action.id));
         early.into_iter().map(|action| action.id).filter(|id| !needed.contains(id)).collect()

@@ -10,7 +10,7 @@ use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::ActionKind;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::driver::{Driver, Others};
 use crate::history;
@@ -24,8 +24,8 @@ pub(crate) struct Operation {
     pub(super) key: String,
     /// The resource, or the target of the fencing.
     pub(super) subject: String,
-    /// [`Task::Fence`] for a fencing.
-    pub(crate) task: Task,
+    /// [`OperationName::Fence`] for a fencing.
+    pub(crate) task: OperationName,
     /// The host that runs it.
     pub(super) host: HostId,
     /// The names of the hosts and remote nodes that it uses, with the target of a migration.
@@ -38,7 +38,7 @@ impl Operation {
     /// Describes the operation, such as `stop of vm1 on host2`.
     pub(crate) fn describe(&self) -> String {
         match &self.task {
-            Task::Fence => format!("fencing of {}", self.subject),
+            OperationName::Fence => format!("fencing of {}", self.subject),
             task => crate::node::clients::progress::operation(task, 0, &self.subject, &self.nodes[0]),
         }
     }
@@ -67,7 +67,7 @@ impl Node {
         found.extend(fencings.map(|start| Operation {
             key: start.id.clone(),
             subject: start.target_uname.clone(),
-            task: Task::Fence,
+            task: OperationName::Fence,
             host: start.by.host,
             nodes: vec![start.target_uname.clone()],
             target: None,
@@ -83,7 +83,7 @@ impl Node {
             task: order.task.clone(),
             host: order.host,
             nodes: order.place.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
-            target: order.meta.get("migrate_target").filter(|_| order.task == Task::MigrateTo).cloned(),
+            target: order.meta.get("migrate_target").filter(|_| order.task == OperationName::MigrateTo).cloned(),
         }
     }
 
@@ -105,7 +105,7 @@ impl Node {
         let mut pins = Vec::new();
         for order in self.replica.awaited_orders(self.quorate()) {
             pins.extend(history::migration_of(order).map(|(_, target)| (&order.resource, target)));
-            if matches!(order.task, Task::Start | Task::Promote | Task::MigrateFrom) {
+            if matches!(order.task, OperationName::Start | OperationName::Promote | OperationName::MigrateFrom) {
                 continue;
             }
             if let Some(record) = before.hosts.get_mut(&order.host) {
@@ -130,7 +130,7 @@ impl Node {
 /// Returns the slots that these operations use on their hosts.
 pub(super) fn load_of(operations: &[Operation]) -> Others {
     let mut others = Others::default();
-    for operation in operations.iter().filter(|one| one.task != Task::Fence) {
+    for operation in operations.iter().filter(|one| one.task != OperationName::Fence) {
         others.add(operation.host, &operation.task, &operation.subject);
         operation.target.iter().for_each(|target| others.add_arrival(target));
     }

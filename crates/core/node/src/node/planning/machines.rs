@@ -7,7 +7,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, SHUTDOWN_STOP_LIMIT, score};
-use hafen_task::Task;
+use hafen_task::OperationName;
 use hafen_vm_config::{DEFINITION, SHUTDOWN_LIMIT, virtual_machine};
 
 use super::handovers::planned_target;
@@ -28,7 +28,7 @@ const VM_MIGRATION_LIMIT: usize = 2;
 /// Returns, for each resource that a plan migrates, the resources that a colocation of `-INFINITY` keeps apart from it.
 fn kept_apart(cib: &Cib, plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
     let migrating = plan.actions.iter().filter_map(|action| match &action.kind {
-        ActionKind::Resource { resource, task, .. } if *task == Task::MigrateTo => Some(resource.id.as_str()),
+        ActionKind::Resource { resource, task, .. } if *task == OperationName::MigrateTo => Some(resource.id.as_str()),
         _ => None,
     });
     let (migrating, mut apart): (BTreeSet<&str>, BTreeMap<String, BTreeSet<String>>) =
@@ -77,7 +77,7 @@ impl Node {
         let priority =
             |id: &str| cib.resource(id).and_then(|one| one.meta("priority")).and_then(score::parse);
         let planned = plan.actions.iter().filter_map(|action| match &action.kind {
-            ActionKind::Resource { resource, task, .. } if *task != Task::Monitor => Some(&resource.id),
+            ActionKind::Resource { resource, task, .. } if *task != OperationName::Monitor => Some(&resource.id),
             _ => None,
         });
         let ids: BTreeSet<&String> = planned
@@ -137,21 +137,21 @@ impl Node {
         }
         let more = match (&order.task, self.drain_left_ms(order.host)) {
             // The definition is a meta attribute. As a parameter, each change of it would restart the VM.
-            (Task::Start, _) if is_own => {
+            (OperationName::Start, _) if is_own => {
                 let packed =
                     self.replica.cib().resource(&order.resource).and_then(|one| one.meta(DEFINITION));
                 packed.map(|packed| (DEFINITION, packed.to_owned()))
             }
-            (Task::MigrateTo, Some(left_ms)) if is_own => {
+            (OperationName::MigrateTo, Some(left_ms)) if is_own => {
                 order.timeout_ms = order.timeout_ms.min(left_ms.max(LAST_MIGRATION_MS));
                 Some(("timeout", order.timeout_ms.to_string()))
             }
-            (Task::Stop, _) if self.stops_all() => {
+            (OperationName::Stop, _) if self.stops_all() => {
                 let limit_ms =
                     self.present_hosts().find_map(|record| record.status.attributes.get(SHUTDOWN_STOP_LIMIT));
                 limit_ms.map(|limit_ms| (SHUTDOWN_LIMIT, limit_ms.clone()))
             }
-            (Task::Stop, Some(left_ms)) => {
+            (OperationName::Stop, Some(left_ms)) => {
                 self.why_not_live(order, plan, left_ms).map(|why| (DRAIN_REASON, why))
             }
             _ => None,
@@ -165,7 +165,7 @@ impl Node {
         if planned_target(plan, vm).is_some() || !status.resources.get(vm).is_some_and(history::is_active) {
             return None;
         }
-        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if *task == Task::Start && resource.id == *vm);
+        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if *task == OperationName::Start && resource.id == *vm);
         Some(match status.broken_migrations.get(vm) {
             _ if !plan.actions.iter().any(|action| starts(&action.kind)) => {
                 format!("no other host can take it (`hafen explain {vm}`)")

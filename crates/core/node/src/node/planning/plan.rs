@@ -8,7 +8,7 @@ use hafen_cib::Cib;
 use hafen_protocol::handover;
 use hafen_protocol::message::Message;
 use hafen_scheduler::Plan;
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::in_flight::Operation;
 use crate::api::Output;
@@ -60,17 +60,17 @@ impl Node {
         if hands_over && order.task.belongs_to_migration() && !self.may_hand_over() {
             return Some(format!("{} is not handed over without quorum", order.resource));
         }
-        if self.link.is_alone() && order.task == Task::Start && order.class == "stonith" {
+        if self.link.is_alone() && order.task == OperationName::Start && order.class == "stonith" {
             return Some(format!("without the cluster's messaging {} would not be used", order.resource));
         }
         let target = match &order.task {
-            Task::Start | Task::Promote => Some(order.host),
+            OperationName::Start | OperationName::Promote => Some(order.host),
             _ => self.replica.target_of(order),
         }?;
         let properties = self.replica.properties();
         // The scheduler recovers a failed instance to its old role, whatever the policy.
         let keeps_roles = matches!(properties.no_quorum_policy.as_deref(), Some("freeze" | "ignore"));
-        if order.task == Task::Promote && !keeps_roles {
+        if order.task == OperationName::Promote && !keeps_roles {
             return Some(format!("{} is not promoted without quorum", order.resource));
         }
         // A host that ran nothing has kept feeding its watchdog, so it would be reset only after the other hosts' wait has ended.
@@ -129,7 +129,7 @@ impl Node {
         self.sabotage_plan(&mut plan);
         #[cfg(feature = "mutants")]
         if makes!(self, WaitForAll) && !operations.is_empty() {
-            plan.actions.retain(|action| matches!(action.task(), Task::Fence) && action.inputs.is_empty());
+            plan.actions.retain(|action| matches!(action.task(), OperationName::Fence) && action.inputs.is_empty());
             self.planner.note_held_back(true);
         }
         (cib, absences, plan)

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::driver::probe_of;
 use crate::history;
@@ -31,7 +31,7 @@ impl Node {
             !self.planner.refreshing().any(|(_, name)| name == id) && !histories.any(history::is_healthy)
         };
         let recovers = |action: &Action| match &action.kind {
-            ActionKind::Resource { resource, task, .. } => *task == Task::Start && is_down(&resource.id),
+            ActionKind::Resource { resource, task, .. } => *task == OperationName::Start && is_down(&resource.id),
             _ => false,
         };
         if plan.actions.iter().any(recovers) {

@@ -13,7 +13,7 @@ use hafen_protocol::remote::{
     BUNDLE_NODE, CONNECT_LIMIT, LEAVES_EMPTY, Link, PORT_DEFAULT, STATUS_NOT_CONNECTED,
 };
 use hafen_scheduler::{Action, ActionKind, FenceAction, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::graph::with_inputs;
 use crate::driver::probe_of;
@@ -33,7 +33,7 @@ const GUEST_CALL_WITHOUT_QUORUM_MS: u64 = 10_000;
 const HOSTS_THAT_TRY: usize = 2;
 
 /// The resource and the task of an action.
-fn operation(action: &Action) -> Option<(&str, &Task)> {
+fn operation(action: &Action) -> Option<(&str, &OperationName)> {
     let ActionKind::Resource { resource, task, .. } = &action.kind else { return None };
     Some((&resource.id, task))
 }
@@ -45,7 +45,7 @@ fn fenced(action: &Action) -> Option<&str> {
 }
 
 fn starts(plan: &Plan, resource: &str) -> bool {
-    plan.actions.iter().any(|action| operation(action) == Some((resource, &Task::Start)))
+    plan.actions.iter().any(|action| operation(action) == Some((resource, &OperationName::Start)))
 }
 
 impl Node {
@@ -61,7 +61,7 @@ impl Node {
         let members = || self.replica.hosts.iter().filter(|(_, record)| *record.state() == HostState::Member);
         let failure_age_ms = |(host, record): (&HostId, &HostRecord)| {
             let failure = history::last_failure(record.status.resources.get(name)?)?;
-            (failure.task == Task::Start).then(|| self.age_ms(*host, failure.last_rc_change * 1000))
+            (failure.task == OperationName::Start).then(|| self.age_ms(*host, failure.last_rc_change * 1000))
         };
         let failed: Vec<u64> = members().filter_map(failure_age_ms).collect();
         let last_ms = failed.iter().min().copied();
@@ -96,7 +96,7 @@ impl Node {
         let fencings: Vec<(String, u32)> =
             plan.actions.iter().filter_map(|action| Some((fenced(action)?.to_owned(), action.id))).collect();
         for action in &mut plan.actions {
-            let started = operation(action).filter(|(_, task)| **task == Task::Start).map(|(name, _)| name);
+            let started = operation(action).filter(|(_, task)| **task == OperationName::Start).map(|(name, _)| name);
             let before = fencings
                 .iter()
                 .find(|(name, _)| Some(name.as_str()) == started && managed.contains(name.as_str()));
@@ -165,7 +165,7 @@ impl Node {
         };
         let closings: BTreeMap<u32, String> = (plan.actions.iter())
             .filter_map(|action| match operation(action)? {
-                (name, Task::Stop) if is_silent(name) => {
+                (name, OperationName::Stop) if is_silent(name) => {
                     Some((action.id, self.replica.machine_of(name)?.to_owned()))
                 }
                 _ => None,
@@ -173,7 +173,7 @@ impl Node {
             .collect();
         for action in &mut plan.actions {
             let ActionKind::Resource { resource, task, .. } = &action.kind else { continue };
-            action.inputs.retain(|input| *task != Task::Stop || closings.get(input) != Some(&resource.id));
+            action.inputs.retain(|input| *task != OperationName::Stop || closings.get(input) != Some(&resource.id));
         }
     }
 
@@ -181,7 +181,7 @@ impl Node {
     /// Pacemaker's rules wait for one stop. Without quorum nothing starts, so no probe is awaited.
     fn await_guests_off(&self, plan: &mut Plan) {
         let fencings = plan.actions.iter().filter_map(|action| match &action.kind {
-            ActionKind::Pseudo { task, .. } if *task == Task::Fence => {
+            ActionKind::Pseudo { task, .. } if *task == OperationName::Fence => {
                 Some((action.id, self.replica.machine_of(&action.node.as_ref()?.uname)?))
             }
             _ => None,
@@ -189,7 +189,7 @@ impl Node {
         for (fencing, machine) in fencings.collect::<Vec<_>>() {
             let key = format!("{machine}_stop_0");
             let is_stop = |action: &&Action| {
-                operation(action) == Some((machine, &Task::Stop))
+                operation(action) == Some((machine, &OperationName::Stop))
                     || matches!(&action.kind, ActionKind::Pseudo { operation_key, .. } if *operation_key == key)
             };
             let is_remote_probe = |action: &Action| {
@@ -216,10 +216,10 @@ impl Node {
         }
         let is_unknown = |name: &str| matches!(self.replica.standing(name), Standing::Doubted(_));
         match (task, self.replica.guest_in(resource)) {
-            (Task::Start, None) => {
+            (OperationName::Start, None) => {
                 self.replica.properties().remotes.contains_key(resource) && self.is_doubted(resource)
             }
-            (Task::Stop, Some(guest)) => self.is_doubted(guest),
+            (OperationName::Stop, Some(guest)) => self.is_doubted(guest),
             (_, Some(guest)) => is_probe && is_unknown(guest),
             _ => false,
         }
@@ -245,7 +245,7 @@ impl Node {
         } else if order.is_of_connection() {
             let name = order.resource.clone();
             match &order.task {
-                Task::Start | Task::MigrateFrom => self.begin_session(&name, order)?,
+                OperationName::Start | OperationName::MigrateFrom => self.begin_session(&name, order)?,
                 _ => self.continue_session(&name, order, plan),
             }
         }
@@ -286,7 +286,7 @@ impl Node {
         // A node is empty only after the last stop of a healthy connection, with quorum, and with an answer to every probe.
         let goes_on = starts(plan, name) || plan.actions.iter().any(|action| fenced(action) == Some(name));
         let is_unknown = |id: &String| remote.status.claims.claim(id, Role::Started) == Claim::Unknown;
-        if order.task == Task::Stop
+        if order.task == OperationName::Stop
             && !goes_on
             && !plan.unprobed.get(name).into_iter().flatten().any(is_unknown)
             && self.may_hand_over()
@@ -298,7 +298,7 @@ impl Node {
 
     /// Marks a guest node as empty when the start of its VM or container is ordered.
     pub(crate) fn machine_ordered(&mut self, in_order: InOrder, order: &Execute) {
-        if order.task == Task::Start {
+        if order.task == OperationName::Start {
             self.guest_is_off(in_order, order, order.ordered_at * 1000);
         }
     }
@@ -315,7 +315,7 @@ impl Node {
             self.note_connected(&order.resource);
             self.replica.change(in_order).connection_ended(host, result);
             if makes!(self, TrustClosedConnections)
-                && order.task == Task::Stop
+                && order.task == OperationName::Stop
                 && self.is_doubted(&order.resource)
             {
                 self.replica.change(in_order).remote_is_off(&order.resource, None, result.ended_wall_ms);
@@ -333,7 +333,7 @@ impl Node {
                     &result.exit_reason,
                 );
             }
-        } else if (&order.task, result.rc, result.op_status) == (&Task::Stop, 0, 0) {
+        } else if (&order.task, result.rc, result.op_status) == (&OperationName::Stop, 0, 0) {
             self.guest_is_off(in_order, order, result.ended_wall_ms);
         }
     }

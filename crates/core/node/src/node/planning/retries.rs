@@ -8,7 +8,7 @@ use std::ops::Bound;
 
 use hafen_protocol::HostId;
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::membership::Phase;
 use crate::node::Node;
@@ -141,7 +141,7 @@ impl Node {
         });
         for (id, state, sites) in due {
             // A start that is only queued must not be sent back to the first host.
-            let is_planned = self.planner.driver().is_some_and(|driver| driver.has_open(&Task::Start, &id));
+            let is_planned = self.planner.driver().is_some_and(|driver| driver.has_open(&OperationName::Start, &id));
             if self.is_coordinator() && self.may_hand_over() && !is_planned {
                 let why = if state == State::Down {
                     "so that it is started again"
@@ -173,7 +173,7 @@ impl Node {
         if !self.may_hand_over() || self.stops_all() {
             return false;
         }
-        let has = |id: &str, wanted: &Task| {
+        let has = |id: &str, wanted: &OperationName| {
             plan.actions.iter().any(|action| {
                 matches!(&action.kind, ActionKind::Resource { resource, task, .. } if resource.id == id && task == wanted)
             })
@@ -181,7 +181,7 @@ impl Node {
         let stopped = self
             .failed_elsewhere()
             .into_iter()
-            .filter(|(id, _)| has(id, &Task::Stop) && !has(id, &Task::Start) && !has(id, &Task::MigrateTo));
+            .filter(|(id, _)| has(id, &OperationName::Stop) && !has(id, &OperationName::Start) && !has(id, &OperationName::MigrateTo));
         let stopped: Vec<_> = stopped.map(|(id, sites)| (id.to_owned(), sites)).collect();
         let mut has_cleared = false;
         for (id, sites) in stopped {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::node::Node;
 
@@ -26,7 +26,7 @@ impl Node {
         let claims = &self.replica.place(self.replica.node_by_name(host)?)?.status.claims;
         let arriving = plan.actions.iter().filter_map(|action| match &action.kind {
             ActionKind::Resource { resource, task, .. }
-                if matches!(task, Task::Start | Task::MigrateFrom) =>
+                if matches!(task, OperationName::Start | OperationName::MigrateFrom) =>
             {
                 (action.node.as_ref()?.uname == host).then_some(resource.id.as_str())
             }

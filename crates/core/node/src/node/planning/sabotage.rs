@@ -1,7 +1,7 @@
 //! Corrupts plans and history, to test that the ownership ledger makes this harmless. Only built with the feature `mutants`.
 
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::fence_devices::random_of;
 use crate::node::Node;
@@ -37,7 +37,7 @@ impl Node {
             };
             let is_cloned = !self.replica.runs_once(&resource.id);
             (*task, *interval_ms) =
-                (if is_cloned && random(2) % 2 == 0 { Task::Promote } else { Task::Start }, 0);
+                (if is_cloned && random(2) % 2 == 0 { OperationName::Promote } else { OperationName::Start }, 0);
             plan.actions.push(added);
         }
         Some(())

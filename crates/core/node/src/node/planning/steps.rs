@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Message;
 use hafen_scheduler::{Action, ActionKind, FenceAction};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use crate::driver::{Command, Driver, Outcome};
 use crate::node::Node;
@@ -82,7 +82,7 @@ impl Node {
             (ActionKind::Resource { .. }, Some(node)) if action.router.is_some() => {
                 self.replica.connection_has_failed(&node.uname)
             }
-            (ActionKind::Resource { resource, task, .. }, _) if *task == Task::Stop && !self.quorate() => {
+            (ActionKind::Resource { resource, task, .. }, _) if *task == OperationName::Stop && !self.quorate() => {
                 self.replica.properties().remotes.contains_key(&resource.id)
                     && self.replica.connection_has_failed(&resource.id)
             }
@@ -118,7 +118,7 @@ impl Node {
                 true
             }
             Command::Execute(order)
-                if order.task == Task::MigrateTo && self.drain_left_ms(order.host) == Some(0) =>
+                if order.task == OperationName::MigrateTo && self.drain_left_ms(order.host) == Some(0) =>
             {
                 driver
                     .completed(&order.transition_key, Outcome::Failed("drain-timeout has passed".to_owned()));

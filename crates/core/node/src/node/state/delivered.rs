@@ -9,7 +9,7 @@ use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Change, Execute, Message, OperationResult, Operator};
 use hafen_protocol::remote::executor_name;
 use hafen_protocol::{HostId, Incarnation, MemberId};
-use hafen_task::Task;
+use hafen_task::OperationName;
 
 use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};
@@ -260,13 +260,13 @@ impl Node {
         }
         let Some(consequence) = consequence else { return };
         let order = &result.order;
-        if matches!(order.task, Task::Start | Task::Stop) && (result.rc, result.op_status) == (0, 0) {
-            let stopped_on = (order.task == Task::Stop).then_some(uname.as_str());
+        if matches!(order.task, OperationName::Start | OperationName::Stop) && (result.rc, result.op_status) == (0, 0) {
+            let stopped_on = (order.task == OperationName::Stop).then_some(uname.as_str());
             for record in self.replica.change(in_order).hosts.values_mut() {
                 history::forget_departure(&mut record.status, &order.resource, stopped_on);
             }
         }
-        if order.task == Task::MigrateTo {
+        if order.task == OperationName::MigrateTo {
             self.replica.change(in_order).migration_ended(order);
             self.local.mark_dirty();
             self.note_late_arrival(in_order, result);
@@ -305,7 +305,7 @@ impl Node {
         in_order: InOrder,
         host: HostId,
         resource: &str,
-        operation: Option<(Task, u64)>,
+        operation: Option<(OperationName, u64)>,
         transition_key: Option<&str>,
         position: u64,
     ) {
