@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hafen_cib::metadata::AgentMetadata;
 use hafen_protocol::message::OperationResult;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use hafen_executor_core::wire;
 use hafen_node::Input;

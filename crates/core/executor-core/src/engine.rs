@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::{OcfExitCode, OpStatus};
 

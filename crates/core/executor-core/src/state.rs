@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::{AgentName, OcfExitCode, OpStatus};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::wire::{AgentResult, FenceAgentResult, FenceOperation, Operation, OperationKey};

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use crate::{AgentName, OcfExitCode, OpStatus};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 /// The version of this protocol. Both sides must speak the same.

@@ -12,7 +12,7 @@ use hafen_cib::acl::User;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostUsage, OperationResult};
 use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::fence_devices::DeviceKnowledge;
 use crate::node::Checkpoint;

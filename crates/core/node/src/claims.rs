@@ -6,7 +6,7 @@
 use hafen_ownership::{Claims, Evidence};
 use hafen_protocol::handover::{Found, Step};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::history::{
     RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_CANCELLED, STATUS_DONE,

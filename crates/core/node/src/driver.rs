@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 pub use command::Command;
 pub(crate) use command::{probe_of, probe_order};

@@ -12,7 +12,7 @@ mod tests;
 
 use hafen_protocol::CopyOnChange;
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ResourceHistory};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};

@@ -17,7 +17,7 @@ use hafen_cib::{Cib, Document, NodeId};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, ResourceHistory};
 use hafen_scheduler::{FAILED_MIGRATION, LEFT_ALONE};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 pub use self::absences::Absences;
 use self::operation::Operation;

@@ -9,7 +9,7 @@
 //! arrived: it destroys it and boots the VM. `monitor` reports the source's copy as running, an incomplete copy as stopped, and a
 //! complete one that arrived and was not resumed as failed.
 
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::message::OperationResult;

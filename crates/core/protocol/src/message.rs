@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Alarm, Failure, ProofLevel};
 use hafen_ownership::Claims;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::handover::BrokenMigration;

@@ -2,7 +2,7 @@
 //! that can bring up a copy needs an [`Act`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
 use hafen_ownership::{Act, Operation};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::handover::Step;
 use crate::message::Execute;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::ledger::Ledger;
 

@@ -99,7 +99,7 @@ pub(crate) fn equip_operation(operation: &mut wire::Operation) {
         && let Ok(program) = std::env::current_exe()
     {
         crate::bundles::equip(&mut operation.parameters, node, &program);
-        if operation.task == hafen_task::OperationName::Start
+        if operation.task == hafen_operation_name::OperationName::Start
             && let Err(error) =
                 hafen_remote_link::container::limit_folder(&hafen_system::Paths::default(), node)
         {

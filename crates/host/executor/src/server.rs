@@ -12,7 +12,7 @@ use hafen_agent_runner::{
     Agents, FenceInvocation, Invocation, NotStarted, OcfExitCode, OpStatus, RunningAgent, metadata_of,
 };
 use hafen_sys::{ProcessIdentity, become_subreaper, boot_id, reap_child};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;

@@ -10,7 +10,7 @@ use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
 use hafen_remote_link::{Answer, Call, Line};
 use hafen_system::{Host, Paths};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::PARAMETER;
 

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::dice::{Bounds, Dice, bounds};
 

@@ -1,7 +1,7 @@
 //! Handles the end of an agent's run. A result is recorded in the journal before it is sent, so that a crash of the daemon or
 //! executor does not lose it. A recurring operation reports only its first result and changes.
 
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 

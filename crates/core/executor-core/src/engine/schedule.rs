@@ -1,7 +1,7 @@
 //! Starts the operations and fencings that are due. A resource runs one operation at a time, so its results arrive in the order
 //! in which they took effect. The limit of concurrent runs does not apply to fencings, so busy agents cannot delay them.
 
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hafen_protocol::message::Execute;
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, FenceAction, NodeRef, ResourceRef};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 /// The prefix of attributes that are not an agent's parameters.
 const META_PREFIX: &str = "CRM_meta_";

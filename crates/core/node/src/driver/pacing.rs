@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::limits::is_departure;
 use super::{Driver, WaitingFor, command};

@@ -5,7 +5,7 @@ use std::fmt;
 
 use hafen_protocol::{HostId, Now, handover};
 use hafen_scheduler::{Action, ActionKind};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{Driver, Outcome, Step, command, limits};
 

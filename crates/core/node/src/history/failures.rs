@@ -1,7 +1,7 @@
 //! Maintains the `fail-count-*` and `last-failure-*` attributes.
 
 use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE, last_failure_id};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::*;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_api::Event;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, OperationResult};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::Node;
 use crate::api::Output;

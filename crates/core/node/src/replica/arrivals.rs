@@ -10,7 +10,7 @@ use hafen_api::ProofLevel;
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 use hafen_protocol::{HostId, handover};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::{HostEvent, HostRecord, HostState, Replica};

@@ -10,7 +10,7 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{Claim, Claims, Evidence, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{OperationRecord, ResourceHistory};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use hafen_vm_config::{Pause, VmAgent, agent_name};
 use serde::{Deserialize, Serialize};
 

@@ -9,7 +9,7 @@ use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, BrokenMigration, Found, Step};
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{HostRecord, Replica};
 use crate::history;

@@ -11,7 +11,7 @@ use hafen_ownership::Evidence;
 use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult};
 use hafen_protocol::remote::{Closed, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{HostRecord, HostState, Replica};
 use crate::history;

@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::message::{HostStatus, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::PROBED_ABSENT;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{operation, write_history};
 use crate::history;

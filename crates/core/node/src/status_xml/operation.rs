@@ -6,7 +6,7 @@ use hafen_cib::xml::Shape;
 use hafen_cib::{Document, FEATURE_SET, NodeId};
 use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, OperationRecord, ResourceHistory};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::ORIGIN;
 use crate::history;

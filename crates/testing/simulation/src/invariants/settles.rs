@@ -10,7 +10,7 @@ use hafen_cib::Cib;
 use hafen_node::Node;
 use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::agents::Agents;
 use crate::configuration::uname;

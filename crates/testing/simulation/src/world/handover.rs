@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, Found, Step};
 use hafen_protocol::message::Execute;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{Happening, World};
 use crate::agents::{Agents, Answer, Conduct, Course, RC_ERROR, RC_OK, STATUS_DONE, migration_target};

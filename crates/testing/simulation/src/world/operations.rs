@@ -8,7 +8,7 @@ use hafen_executor_core::wire::End;
 use hafen_executor_core::{OcfExitCode, OpStatus};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::handover::is_for_guest;
 use super::remote::called;

@@ -5,7 +5,7 @@ use hafen_node::replica::HostState;
 use hafen_protocol::message::Execute;
 use hafen_protocol::{HostId, MemberId, ViewId};
 use hafen_scheduler::ActionKind;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{Happening, World};
 use crate::agents::{Answer, Course};

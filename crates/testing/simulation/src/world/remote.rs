@@ -6,7 +6,7 @@ use hafen_api::{NodeState, StatusReport};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::{Happening, World};
 use crate::agents::{Answer, Course, RC_ERROR, RC_NOT_RUNNING, RC_OK, STATUS_DONE};

@@ -2,7 +2,7 @@
 
 use hafen_api::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
 use hafen_scheduler::{Action, ActionKind, TransitionKey};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::driver::{Driver, WaitingFor};
 use crate::history;

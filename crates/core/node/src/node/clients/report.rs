@@ -9,7 +9,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION};
 use hafen_scheduler::{left_alone, leftovers};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use hafen_vm_config::VmAgent;
 
 use super::advice::AdviceList;

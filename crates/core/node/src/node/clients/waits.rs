@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
 use hafen_scheduler::readable;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::progress::words;
 use crate::dependencies::Dependencies;

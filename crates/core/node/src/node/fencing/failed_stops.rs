@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceReason, Message};
 use hafen_protocol::remote::STATUS_NOT_CONNECTED;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::history;
 use crate::node::Node;

@@ -6,7 +6,7 @@ use hafen_api::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_device
 use hafen_fix::Fix;
 use hafen_protocol::HostId;
 use hafen_scheduler::date::Fields;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::node::Node;
 use crate::node::clients::advice::AdviceList;

@@ -17,7 +17,7 @@ use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::membership::{Membership, Phase};
 use crate::node::Node;

@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceResult, FenceStart, OperationResult};
 use hafen_scheduler::{execution_status, exit_status, rule_holds_at};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::api::{AlertCall, Output};
 use crate::node::Node;

@@ -6,7 +6,7 @@ use hafen_api::LEFT_RUNNING;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, OperationResult};
 use hafen_protocol::{CopyOnChange, HostId};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::admission::Admission;

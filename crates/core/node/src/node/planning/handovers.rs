@@ -13,7 +13,7 @@ use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, Effect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::events;
 use crate::node::Node;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use hafen_protocol::message::ResourceHistory;
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::graph::{Graph, with_inputs};
 use super::in_flight::Operation;

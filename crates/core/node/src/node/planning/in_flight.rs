@@ -10,7 +10,7 @@ use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::ActionKind;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::driver::{Driver, Others};
 use crate::history;

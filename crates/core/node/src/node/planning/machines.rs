@@ -7,7 +7,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, SHUTDOWN_STOP_LIMIT, score};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 use hafen_vm_config::{DEFINITION, SHUTDOWN_LIMIT, virtual_machine};
 
 use super::handovers::planned_target;

@@ -8,7 +8,7 @@ use hafen_cib::Cib;
 use hafen_protocol::handover;
 use hafen_protocol::message::Message;
 use hafen_scheduler::Plan;
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::in_flight::Operation;
 use crate::api::Output;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::driver::probe_of;
 use crate::history;

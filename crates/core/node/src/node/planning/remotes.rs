@@ -13,7 +13,7 @@ use hafen_protocol::remote::{
     BUNDLE_NODE, CONNECT_LIMIT, LEAVES_EMPTY, Link, PORT_DEFAULT, STATUS_NOT_CONNECTED,
 };
 use hafen_scheduler::{Action, ActionKind, FenceAction, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::graph::with_inputs;
 use crate::driver::probe_of;

@@ -8,7 +8,7 @@ use std::ops::Bound;
 
 use hafen_protocol::HostId;
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::membership::Phase;
 use crate::node::Node;

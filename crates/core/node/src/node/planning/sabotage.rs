@@ -1,7 +1,7 @@
 //! Corrupts plans and history, to test that the ownership ledger makes this harmless. Only built with the feature `mutants`.
 
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::fence_devices::random_of;
 use crate::node::Node;

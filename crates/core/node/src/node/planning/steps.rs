@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Message;
 use hafen_scheduler::{Action, ActionKind, FenceAction};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use crate::driver::{Command, Driver, Outcome};
 use crate::node::Node;

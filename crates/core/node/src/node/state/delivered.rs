@@ -9,7 +9,7 @@ use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Change, Execute, Message, OperationResult, Operator};
 use hafen_protocol::remote::executor_name;
 use hafen_protocol::{HostId, Incarnation, MemberId};
-use hafen_task::OperationName;
+use hafen_operation_name::OperationName;
 
 use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};

@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-macro_rules! tasks {
+macro_rules! names {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
         /// What an operation, or another action of a plan, does.
         #[derive(Clone, PartialEq, Eq)]
@@ -43,7 +43,7 @@ macro_rules! tasks {
     };
 }
 
-tasks! {
+names! {
     Start = "start",
     Stop = "stop",
     /// A probe if it runs once.
