@@ -3,56 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
-use crate::common::sources;
+use crate::common::{root, sources};
 
-/// A crate may depend only on crates before it.
-const ORDER: [&str; 30] = [
-    "hafen-test-support",
-    "hafen-cib",
-    "hafen-scheduler",
-    "hafen-pacemaker-formats",
-    "hafen-differential",
-    "hafen-vm-config",
-    "hafen-vm-definition",
-    "hafen-crm-language",
-    "hafen-site-config",
-    "hafen-ownership",
-    "hafen-protocol",
-    "hafen-node",
-    "hafen-executor-core",
-    "hafen-dispatch",
-    "hafen-simulation",
-    "hafen-sys",
-    "hafen-client",
-    "hafen-operations",
-    "hafen-setup",
-    "hafen-agent-runner",
-    "hafen-executor",
-    "hafen-bus",
-    "hafen-daemon",
-    "hafen-lab",
-    "hafen-tui",
-    "hafen-resource-agents",
-    "hafen-validation",
-    "hafen-pacemaker-tools",
-    "hafen-web-console",
-    "hafen-cli",
+/// The folders under `crates/`, each with the layers that its crates may use.
+const LAYERS: [(&str, &[&str]); 5] = [
+    ("core", &["core"]),
+    ("host", &["core", "host"]),
+    ("admin", &["core", "host", "admin", "compat"]),
+    ("compat", &["core", "host", "admin", "compat"]),
+    ("testing", &["core", "host", "admin", "compat", "testing"]),
 ];
-
-const PURE: [&str; 12] = [
-    "hafen-cib",
-    "hafen-scheduler",
-    "hafen-pacemaker-formats",
-    "hafen-vm-config",
-    "hafen-vm-definition",
-    "hafen-crm-language",
-    "hafen-site-config",
-    "hafen-ownership",
-    "hafen-protocol",
-    "hafen-node",
-    "hafen-executor-core",
-    "hafen-dispatch",
-];
+/// A host's services reach the cluster as any client does, so they may use these two crates of `admin`.
+const CLIENT_LIBRARIES: [&str; 2] = ["hafen-client", "hafen-operations"];
+const FRONT_ENDS: [&str; 3] = ["hafen-commands", "hafen-pacemaker-tools", "hafen-web-console"];
+/// Builds both programs. A test of that crate checks that the file `hafen` has nothing of the lab.
+const PROGRAMS: &str = "hafen-cli";
 
 /// Runtimes, sockets, processes and system calls.
 const IMPURE_LIBRARIES: [&str; 8] =
@@ -64,26 +29,15 @@ struct Metadata {
     members: BTreeSet<String>,
 }
 
-fn metadata() -> Metadata {
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+fn cargo(arguments: &[&str]) -> String {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_string());
-    let output = Command::new(cargo)
-        .args([
-            "tree",
-            "--workspace",
-            "--edges",
-            "normal",
-            "--prefix",
-            "depth",
-            "--format",
-            " {p}",
-            "--no-dedupe",
-        ])
-        .current_dir(root)
-        .output()
-        .expect("cargo runs");
+    let output = Command::new(cargo).args(arguments).current_dir(root()).output().expect("cargo runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let text = String::from_utf8(output.stdout).expect("cargo prints UTF-8");
+    String::from_utf8(output.stdout).expect("cargo prints UTF-8")
+}
+
+fn metadata() -> Metadata {
+    let text = cargo(&["tree", "--workspace", "--edges", "normal", "--prefix", "depth", "--format", " {p}"]);
     let mut dependencies: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let mut members = BTreeSet::new();
     let mut path: Vec<String> = Vec::new();
@@ -118,30 +72,79 @@ fn reachable(metadata: &Metadata, from: &str) -> BTreeSet<String> {
     found
 }
 
+/// Returns the folder of each crate, such as `crates/core/node`, with its layer.
+fn folders() -> BTreeMap<String, (String, &'static str)> {
+    let mut found = BTreeMap::new();
+    for (layer, _) in LAYERS {
+        for entry in std::fs::read_dir(root().join("crates").join(layer)).expect("a layer").flatten() {
+            let name = entry.file_name().into_string().expect("UTF-8");
+            found.insert(format!("hafen-{name}"), (format!("crates/{layer}/{name}"), layer));
+        }
+    }
+    found
+}
+
 #[test]
-fn crates_depend_only_on_crates_above_them() {
-    let metadata = metadata();
-    let place = |name: &str| ORDER.iter().position(|known| *known == name);
+fn crates_use_only_the_layers_that_theirs_may() {
+    let (metadata, folders) = (metadata(), folders());
+    let layer = |name: &str| folders.get(name).unwrap_or_else(|| panic!("{name} has no folder in a layer")).1;
     for member in metadata.members.iter().filter(|name| name.starts_with("hafen-")) {
-        let own = place(member).unwrap_or_else(|| panic!("{member} has no place in the order"));
-        for dependency in metadata.dependencies.get(member).into_iter().flatten() {
-            if let Some(other) = place(dependency) {
-                assert!(other < own, "{member} must not depend on {dependency}");
-            }
+        let own = layer(member);
+        let (_, allowed) = LAYERS.iter().find(|(name, _)| *name == own).expect("a layer");
+        let used = metadata.dependencies.get(member).into_iter().flatten();
+        for dependency in used.filter(|name| name.starts_with("hafen-")) {
+            let is_exception = own == "host" && CLIENT_LIBRARIES.contains(&dependency.as_str())
+                || member == PROGRAMS && dependency == "hafen-lab";
+            assert!(allowed.contains(&layer(dependency)) || is_exception, "{member} must not use {dependency}");
         }
     }
 }
 
-/// The order above would allow these. Each would make an edit rebuild crates that have nothing to do with it.
+#[test]
+fn no_front_end_uses_another() {
+    let (metadata, folders) = (metadata(), folders());
+    for (name, _) in folders.iter().filter(|(name, (_, layer))| *name != PROGRAMS && *layer != "testing") {
+        let reached = reachable(&metadata, name);
+        for front_end in FRONT_ENDS {
+            assert!(metadata.members.contains(front_end));
+            assert!(!reached.contains(front_end), "{name} reaches the front end {front_end}");
+        }
+    }
+}
+
+/// Cargo unifies the features of everything that it builds at once, and the simulation turns these on.
+#[test]
+fn a_plain_build_has_no_mutants_and_no_test_doubles() {
+    let features = cargo(&["tree", "--edges", "normal", "--prefix", "none", "--format", "{p} {f}"]);
+    assert!(features.contains("hafen-node "));
+    for line in features.lines().filter(|line| line.starts_with("hafen-")) {
+        let enabled = line.split_once(')').map_or("", |(_, enabled)| enabled);
+        assert!(!enabled.contains("mutants") && !enabled.contains("test-doubles"), "{line}");
+    }
+}
+
+#[test]
+fn the_map_names_every_crate_and_only_files_that_exist() {
+    let map = std::fs::read_to_string(root().join("ARCHITECTURE.md")).expect("the map");
+    for name in folders().keys().filter_map(|name| name.strip_prefix("hafen-")) {
+        assert!(map.contains(&format!("`{name}`")), "ARCHITECTURE.md lacks the crate `{name}`");
+    }
+    let is_path = |text: &&str| LAYERS.iter().any(|(layer, _)| text.starts_with(&format!("{layer}/")));
+    let paths: Vec<&str> = map.split('`').filter(is_path).collect();
+    assert!(paths.len() > 20);
+    for path in paths {
+        assert!(root().join("crates").join(path).exists(), "ARCHITECTURE.md names {path}");
+    }
+}
+
+/// The layers would allow these. Each would make an edit rebuild crates that have nothing to do with it.
 #[test]
 fn an_edit_rebuilds_no_unrelated_crate() {
     let metadata = metadata();
     for (name, unrelated) in [
         ("hafen-operations", "hafen-node"),
         ("hafen-pacemaker-tools", "hafen-node"),
-        ("hafen-pacemaker-tools", "hafen-lab"),
         ("hafen-web-console", "hafen-node"),
-        ("hafen-web-console", "hafen-pacemaker-tools"),
         ("hafen-cli", "hafen-test-support"),
     ] {
         assert!(metadata.members.contains(name) && metadata.members.contains(unrelated));
@@ -152,7 +155,9 @@ fn an_edit_rebuilds_no_unrelated_crate() {
 #[test]
 fn pure_crates_reach_no_runtime_socket_or_process() {
     let metadata = metadata();
-    for name in PURE {
+    let folders = folders();
+    let core = folders.iter().filter(|(_, (_, layer))| *layer == "core").map(|(name, _)| name.as_str());
+    for name in core.chain(["hafen-pacemaker-formats"]) {
         assert!(metadata.members.contains(name), "{name} is not in the workspace");
         let reached = reachable(&metadata, name);
         for library in IMPURE_LIBRARIES {
@@ -163,15 +168,16 @@ fn pure_crates_reach_no_runtime_socket_or_process() {
 }
 
 /// Refuses words in the sources of crates, or of folders in them.
-fn lack(folders: &[&str], words: &[&str], why: &str) {
-    let folder = |name: &&str| match name.split_once('/') {
-        Some((name, folder)) => format!("crates/{name}/src/{folder}/"),
-        None => format!("crates/{name}/src/"),
-    };
-    let folders: Vec<String> = folders.iter().map(folder).collect();
-    let is_meant = |path: &str| folders.iter().any(|folder| path.starts_with(folder.as_str()));
-    let meant: Vec<_> = sources().into_iter().filter(|(path, _)| is_meant(path)).collect();
-    assert!(!meant.is_empty(), "{folders:?} have no sources");
+fn lack(names: &[&str], words: &[&str], why: &str) {
+    let (known, sources) = (folders(), sources());
+    let mut meant = Vec::new();
+    for name in names {
+        let (name, module) = name.split_once('/').map_or((*name, String::new()), |(name, module)| (name, format!("{module}/")));
+        let folder = format!("{}/src/{module}", known[name].0);
+        let before = meant.len();
+        meant.extend(sources.iter().filter(|(path, _)| path.starts_with(&folder)));
+        assert!(meant.len() > before, "{folder} has no sources");
+    }
     for (path, text) in meant {
         for word in words {
             assert!(!text.contains(word), "{path}: `{word}`: {why}");
@@ -195,7 +201,7 @@ fn front_ends_change_a_cluster_by_operations_only() {
     let words: Vec<&str> =
         requests.iter().map(String::as_str).chain(["client.change(", "client().change("]).collect();
     lack(
-        &["hafen-pacemaker-tools", "hafen-cli", "hafen-web-console", "hafen-tui", "hafen-validation"],
+        &["hafen-pacemaker-tools", "hafen-cli", "hafen-commands", "hafen-terminal", "hafen-web-console", "hafen-tui", "hafen-validation"],
         &words,
         "this belongs into hafen-operations",
     );
@@ -212,6 +218,6 @@ fn the_crm_shell_changes_nothing_by_command_lines_of_tools() {
 #[test]
 fn processes_of_a_host_have_one_way_to_log() {
     let processes =
-        ["hafen-agent-runner", "hafen-bus", "hafen-web-console", "hafen-daemon", "hafen-executor"];
+        ["hafen-agent-runner", "hafen-alerts", "hafen-bus", "hafen-web-console", "hafen-daemon", "hafen-executor"];
     lack(&processes, &["println!("], "say it with tracing: the journal then knows how urgent it is");
 }
