@@ -42,7 +42,7 @@ impl Mirror {
 
 /// The `fence-peer` handler that keeps a host from using outdated data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Guard {
+pub enum FencePeerHandler {
     /// DRBD's own scripts, for a promotable clone.
     Scripts,
     /// Hafen, for a volume of a pool.
@@ -68,20 +68,20 @@ pub fn resource(
     minor: u16,
     mirror: &Mirror,
     disk: &dyn Fn(&str) -> String,
-    guard: Guard,
+    guard: FencePeerHandler,
     version: u32,
     secret: Option<&str>,
 ) -> String {
     let fencing = "        fencing resource-and-stonith;\n";
     let (in_net, in_disk) = if version >= 9 { (fencing, "") } else { ("", fencing) };
     let handlers = match guard {
-        Guard::Scripts if version >= 9 => {
+        FencePeerHandler::Scripts if version >= 9 => {
             "fence-peer \"/usr/lib/drbd/crm-fence-peer.9.sh\";\n        unfence-peer \"/usr/lib/drbd/crm-unfence-peer.9.sh\";".to_owned()
         }
-        Guard::Scripts => {
+        FencePeerHandler::Scripts => {
             "fence-peer \"/usr/lib/drbd/crm-fence-peer.sh\";\n        after-resync-target \"/usr/lib/drbd/crm-unfence-peer.sh\";".to_owned()
         }
-        Guard::Hafen => format!("fence-peer \"{HANDLER} fence-peer\";"),
+        FencePeerHandler::Hafen => format!("fence-peer \"{HANDLER} fence-peer\";"),
     };
     let rate = mirror
         .sync_rate

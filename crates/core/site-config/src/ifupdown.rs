@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::facts::{Facts, Files};
 use crate::files::fits;
-use crate::interfaces::{Configured, MIIMON_MS, bond_mode, bottom_up, complete};
+use crate::interfaces::{NetworkConfig, MIIMON_MS, bond_mode, bottom_up, complete};
 use crate::{FileChange, Interface, Interfaces, Kind};
 
 /// The main file, which includes all others.
@@ -107,8 +107,8 @@ fn in_use(files: &Files) -> Vec<&String> {
 }
 
 /// Parses the interfaces that the files configure.
-pub fn read(files: &Files) -> Configured {
-    let mut found = Configured::default();
+pub fn read(files: &Files) -> NetworkConfig {
+    let mut found = NetworkConfig::default();
     let (mut stanzas, mut at_boot) = (BTreeMap::<String, Vec<Line>>::new(), BTreeMap::new());
     for path in in_use(files) {
         for line in lines(&files[path]) {
@@ -162,14 +162,14 @@ pub fn read(files: &Files) -> Configured {
 
 /// The stanza that gets a passed-through line if an interface has several.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Place {
+enum StanzaPosition {
     First,
     Inet6,
     /// For commands, which may need all addresses to be set.
     Last,
 }
 
-impl Place {
+impl StanzaPosition {
     fn of(line: &str) -> Self {
         match line.split_whitespace().next().unwrap_or_default().replace('_', "-").as_str() {
             "up" | "post-up" => Self::Last,
@@ -213,7 +213,7 @@ impl Stanzas {
                 }
             }
         }
-        found.one.extra.values_mut().for_each(|lines| lines.sort_by_key(|line| Place::of(line)));
+        found.one.extra.values_mut().for_each(|lines| lines.sort_by_key(|line| StanzaPosition::of(line)));
         unusual.into_iter().for_each(|line| found.one.pass_on(EXTRA, line));
         found
     }
@@ -350,10 +350,10 @@ fn stanzas(name: &str, one: &Interface, facts: &Facts) -> String {
     }
     methods[0].1.extend(options);
     for line in passed {
-        let at = match Place::of(line) {
-            Place::First => 0,
-            Place::Inet6 => methods.iter().position(|(method, _)| method.starts_with("inet6")).unwrap_or(0),
-            Place::Last => methods.len() - 1,
+        let at = match StanzaPosition::of(line) {
+            StanzaPosition::First => 0,
+            StanzaPosition::Inet6 => methods.iter().position(|(method, _)| method.starts_with("inet6")).unwrap_or(0),
+            StanzaPosition::Last => methods.len() - 1,
         };
         methods[at].1.push(line.clone());
     }

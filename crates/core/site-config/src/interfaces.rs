@@ -168,7 +168,7 @@ fn is_raised(all: &Interfaces, name: &String) -> bool {
 
 /// The interfaces that a network manager's files configure.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Configured {
+pub struct NetworkConfig {
     /// All interfaces, with the cards that are only named as ports.
     pub interfaces: Interfaces,
     /// The names by which ifupdown brings each interface up: its own, then its aliases.

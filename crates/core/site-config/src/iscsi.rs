@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::facts::Facts;
 use crate::finding::listed;
 use crate::plan::{Secrets, needs_package, needs_units};
-use crate::{FileChange, Findings, Iscsi, Portal, Run, Site, Step, Work};
+use crate::{FileChange, Findings, Iscsi, Portal, CommandSpec, Site, WorkStep, Work};
 
 /// Returns a SAN's configured target, or else the targets that the host has discovered or is logged in to at its portals.
 pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
@@ -173,7 +173,7 @@ fn log_in(
         let words = words.split(' ').chain([value]).map(str::to_owned).collect();
         let is_secret = key.ends_with("password");
         let node_record = is_secret.then(|| (target.to_owned(), portal));
-        Step::Run(Run { words, may_fail: false, is_secret, node_record })
+        WorkStep::Run(CommandSpec { words, may_fail: false, is_secret, node_record })
     };
     let credentials = |chap: Option<&(String, String)>| match chap {
         Some((user, password)) => vec![
@@ -189,8 +189,8 @@ fn log_in(
         work.reasons.push(format!("it is not logged in to {target} at {portal}"));
     }
     if node.is_none() {
-        work.steps.push(Step::run(format!("{record} -o new")));
-        work.undo.insert(0, Step::attempt(format!("{record} -o delete")));
+        work.steps.push(WorkStep::run(format!("{record} -o new")));
+        work.undo.insert(0, WorkStep::attempt(format!("{record} -o delete")));
     }
     if node.is_none_or(|node| node.is_automatic != at_boot) {
         work.reasons.extend(is_in.then(|| {
@@ -204,7 +204,7 @@ fn log_in(
         work.undo.extend(node.map(|node| credentials(node.chap.as_ref())).unwrap_or_default());
     }
     if !is_in {
-        work.steps.push(Step::run(format!("{record} --login")));
-        work.undo.insert(0, Step::attempt(format!("{record} --logout")));
+        work.steps.push(WorkStep::run(format!("{record} --login")));
+        work.undo.insert(0, WorkStep::attempt(format!("{record} --logout")));
     }
 }

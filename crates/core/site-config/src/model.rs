@@ -56,12 +56,12 @@ pub struct Lun {
     /// How many paths each host must have.
     pub paths: usize,
     /// Set if the site's own hosts provide the LUN.
-    pub served: Option<Served>,
+    pub served: Option<ServedLun>,
 }
 
 /// A LUN of the two hosts with the role `san`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Served {
+pub struct ServedLun {
     /// The backing device on each host.
     pub disks: BTreeMap<String, String>,
     pub mirror: Mirror,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::facts::{Disk, Facts};
 use crate::finding::listed;
 use crate::plan::{needs_package, needs_units};
-use crate::{FileChange, Findings, Site, Step, Work, iscsi};
+use crate::{FileChange, Findings, Site, WorkStep, Work, iscsi};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/multipath.conf";
@@ -112,7 +112,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Fin
                     ),
                     None => {
                         work.reasons.push(format!("the LUN {name} has no multipath device"));
-                        added.push(Step::run(format!("multipath -a {wwid}")));
+                        added.push(WorkStep::run(format!("multipath -a {wwid}")));
                     }
                     Some(map) if map != name => {
                         work.reasons.push(format!("the LUN {name} is named {map}"));
@@ -154,8 +154,8 @@ pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Fin
     }
     if !work.reasons.is_empty() {
         work.steps.extend(added);
-        work.steps.push(Step::run("multipathd reconfigure"));
-        work.undo.push(Step::attempt("multipathd reconfigure"));
+        work.steps.push(WorkStep::run("multipathd reconfigure"));
+        work.undo.push(WorkStep::attempt("multipathd reconfigure"));
     }
     if first.is_some() {
         needs_units(facts, &["multipathd"], true, &mut work);

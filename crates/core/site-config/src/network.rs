@@ -6,16 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::{Facts, Files, Link, Manager};
 use crate::finding::listed;
-use crate::interfaces::{Configured, MTU_DEFAULT, bottom_up};
+use crate::interfaces::{NetworkConfig, MTU_DEFAULT, bottom_up};
 use crate::{
-    FileChange, Findings, Interface, Interfaces, Kind, Site, Step, Witness, Work, ifupdown, networkd,
+    FileChange, Findings, Interface, Interfaces, Kind, Site, WorkStep, ReachabilityCheck, Work, ifupdown, networkd,
 };
 
-pub(crate) fn configured(facts: &Facts, files: &Files) -> Configured {
+pub(crate) fn configured(facts: &Facts, files: &Files) -> NetworkConfig {
     match facts.manager {
         Manager::Ifupdown => ifupdown::read(files),
         Manager::Networkd => networkd::read(facts, files),
-        Manager::Other => Configured::default(),
+        Manager::Other => NetworkConfig::default(),
     }
 }
 
@@ -70,8 +70,8 @@ struct Change<'a> {
     site: &'a Site,
     facts: &'a Facts,
     wanted: &'a Interfaces,
-    old: Configured,
-    new: Configured,
+    old: NetworkConfig,
+    new: NetworkConfig,
 }
 
 pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
@@ -129,7 +129,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
     change.switch(change.restarts(changed, &mut work.reasons), files, &mut work);
     if !wanted.is_empty() && !facts.enabled.contains(unit) {
         work.reasons.push(format!("{unit}.service does not start at boot"));
-        work.steps.insert(0, Step::run(format!("systemctl enable {unit}")));
+        work.steps.insert(0, WorkStep::run(format!("systemctl enable {unit}")));
     }
     change.judge(&work, findings);
     work
@@ -204,7 +204,7 @@ impl Change<'_> {
         order
     }
 
-    fn down(&self, names: &[String], from: &Configured, to: &Configured) -> Vec<Step> {
+    fn down(&self, names: &[String], from: &NetworkConfig, to: &NetworkConfig) -> Vec<WorkStep> {
         let mut steps = Vec::new();
         for name in names.iter().rev() {
             steps.extend(
@@ -213,23 +213,23 @@ impl Change<'_> {
                     .into_iter()
                     .flatten()
                     .rev()
-                    .map(|name| Step::attempt(format!("ifdown --force {name}"))),
+                    .map(|name| WorkStep::attempt(format!("ifdown --force {name}"))),
             );
             let [before, after] = [from, to].map(|all| all.interfaces.get(name));
             let is_virtual = [before, after].into_iter().flatten().any(|one| one.kind != Kind::Card);
             if !is_virtual {
                 let mtu =
                     before.and_then(|one| one.mtu).map(|_| format!(" mtu {MTU_DEFAULT}")).unwrap_or_default();
-                steps.push(Step::attempt(format!("ip address flush dev {name}")));
-                steps.push(Step::attempt(format!("ip link set dev {name} down nomaster{mtu}")));
+                steps.push(WorkStep::attempt(format!("ip address flush dev {name}")));
+                steps.push(WorkStep::attempt(format!("ip link set dev {name} down nomaster{mtu}")));
             } else if before.is_some() || self.facts.links.contains_key(name) {
-                steps.push(Step::attempt(format!("ip link delete dev {name}")));
+                steps.push(WorkStep::attempt(format!("ip link delete dev {name}")));
             }
         }
         steps
     }
 
-    fn up(&self, names: &[String], to: &Configured, step: fn(String) -> Step) -> Vec<Step> {
+    fn up(&self, names: &[String], to: &NetworkConfig, step: fn(String) -> WorkStep) -> Vec<WorkStep> {
         if self.facts.manager == Manager::Networkd {
             return vec![step("systemctl restart systemd-networkd".to_owned())];
         }
@@ -245,13 +245,13 @@ impl Change<'_> {
 
     /// Returns a step that waits until systemd-networkd has set the old addresses, before the worker adds those that it has
     /// recorded. systemd-networkd 252 loops endlessly if another program adds an address that it is about to set.
-    fn await_old_addresses(&self, names: &[String]) -> Option<Step> {
+    fn await_old_addresses(&self, names: &[String]) -> Option<WorkStep> {
         let has_addresses =
             |name: &&String| self.old.interfaces.get(*name).is_some_and(|one| !one.addresses.is_empty());
         let options: String =
             names.iter().filter(has_addresses).map(|name| format!(" --interface={name}:off")).collect();
         (self.facts.manager == Manager::Networkd && !options.is_empty()).then(|| {
-            Step::attempt(format!("/lib/systemd/systemd-networkd-wait-online --timeout=30{options}"))
+            WorkStep::attempt(format!("/lib/systemd/systemd-networkd-wait-online --timeout=30{options}"))
         })
     }
 
@@ -261,13 +261,13 @@ impl Change<'_> {
         }
         work.steps = self.down(&names, &self.old, &self.new);
         files.into_iter().for_each(|file| work.write(file));
-        work.steps.extend(self.up(&names, &self.new, Step::run));
+        work.steps.extend(self.up(&names, &self.new, WorkStep::run));
         work.undo.splice(0..0, self.down(&names, &self.new, &self.old));
-        work.undo.extend(self.up(&names, &self.old, Step::attempt));
+        work.undo.extend(self.up(&names, &self.old, WorkStep::attempt));
         work.undo.extend(self.await_old_addresses(&names));
-        let gateways = self.wanted.values().flat_map(|one| &one.gateways).copied().map(Witness::Gateway);
+        let gateways = self.wanted.values().flat_map(|one| &one.gateways).copied().map(ReachabilityCheck::Gateway);
         let portals =
-            self.site.iscsi.values().flat_map(|san| &san.portals).map(|portal| Witness::Portal(portal.0));
+            self.site.iscsi.values().flat_map(|san| &san.portals).map(|portal| ReachabilityCheck::Portal(portal.0));
         (work.witnesses, work.restarts) = (gateways.chain(portals).collect(), names);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::{Facts, Files};
 use crate::files::fits;
-use crate::interfaces::{Configured, MIIMON_MS, bond_mode, complete};
+use crate::interfaces::{NetworkConfig, MIIMON_MS, bond_mode, complete};
 use crate::{FileChange, Interface, Interfaces, Kind};
 
 /// The folder of systemd-networkd's files.
@@ -119,8 +119,8 @@ fn matches(all: &Sections, name: &str, facts: &Facts) -> bool {
 }
 
 /// Parses the interfaces that the files configure.
-pub fn read(facts: &Facts, files: &Files) -> Configured {
-    let mut found = Configured::default();
+pub fn read(facts: &Facts, files: &Files) -> NetworkConfig {
+    let mut found = NetworkConfig::default();
     for (name, one, watches) in ending_in(files, ".netdev").filter_map(|(_, all)| device(&all)) {
         if !found.interfaces.contains_key(&name) {
             found.blind.extend((matches!(one.kind, Kind::Bond(_)) && !watches).then(|| name.clone()));

@@ -8,7 +8,7 @@ use hafen_fix::Fix;
 use crate::facts::Facts;
 use crate::finding::listed;
 use crate::pools::{self, NewGroup};
-use crate::{Findings, Site, Stage, Step, Work, iscsi, multipath, network, san};
+use crate::{Findings, Site, Stage, WorkStep, Work, iscsi, multipath, network, san};
 
 /// Passwords by the paths of their files.
 pub type Secrets = BTreeMap<String, String>;
@@ -53,7 +53,7 @@ pub(crate) fn needs_units(facts: &Facts, units: &[&str], now: bool, work: &mut W
             continue;
         }
         work.steps
-            .insert(0, Step::run(format!("systemctl enable{} {unit}", if now { " --now" } else { "" })));
+            .insert(0, WorkStep::run(format!("systemctl enable{} {unit}", if now { " --now" } else { "" })));
     }
 }
 
@@ -69,7 +69,7 @@ pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findin
     let mut iscsi = iscsi::work(site, facts, secrets, !network.restarts.is_empty(), findings);
     if is_coming && iscsi.reasons.is_empty() {
         iscsi.reasons.push("it does not see all LUNs of the SAN".to_owned());
-        iscsi.steps.push(Step::run("iscsiadm -m session --rescan"));
+        iscsi.steps.push(WorkStep::run("iscsiadm -m session --rescan"));
     }
     let multipath =
         multipath::work(site, facts, !iscsi.reasons.is_empty() || findings.has_errors(), findings);

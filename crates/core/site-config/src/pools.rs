@@ -14,7 +14,7 @@ pub use resources::{add_locks, configure, resource, users};
 use crate::facts::{Content, Facts};
 use crate::finding::listed;
 use crate::plan::needs_package;
-use crate::{Findings, PoolKind, Site, Step, Work, lvm, multipath};
+use crate::{Findings, PoolKind, Site, WorkStep, Work, lvm, multipath};
 
 /// The services that the cluster runs instead of systemd.
 const LOCK_UNITS: [&str; 3] = ["lvmlocks", "lvmlockd", "dlm"];
@@ -141,7 +141,7 @@ pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings)
         let units: Vec<&str> = LOCK_UNITS.into_iter().filter(|unit| facts.enabled.contains(*unit)).collect();
         if !units.is_empty() {
             work.reasons.push(format!("systemd starts {}, which the cluster must control", listed(&units)));
-            work.steps.push(Step::run(format!("systemctl disable --no-reload{now} {}", units.join(" "))));
+            work.steps.push(WorkStep::run(format!("systemctl disable --no-reload{now} {}", units.join(" "))));
         }
     }
     let has =
@@ -156,7 +156,7 @@ pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings)
     let units: Vec<&str> = units.copied().filter(|unit| facts.unmasked.contains(*unit)).collect();
     if !units.is_empty() {
         work.reasons.push(format!("systemd can start {}, which the cluster must control", listed(&units)));
-        work.steps.push(Step::run(format!("systemctl mask --no-reload {}", units.join(" "))));
+        work.steps.push(WorkStep::run(format!("systemctl mask --no-reload {}", units.join(" "))));
     }
     work
 }
@@ -254,7 +254,7 @@ pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut F
                     "Choose another name with 'volume_group'",
                 );
             }
-            Some(_) => work.steps.push(Step::run(format!("wipefs --all {device}"))),
+            Some(_) => work.steps.push(WorkStep::run(format!("wipefs --all {device}"))),
             None => {}
         }
         let (command, made) = if group.is_empty() {
@@ -271,7 +271,7 @@ pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut F
                 format!("the volume group {group}"),
             )
         };
-        work.steps.push(Step::run(command));
+        work.steps.push(WorkStep::run(command));
         let lost = holds.map(|what| format!(" This DESTROYS {what}.")).unwrap_or_default();
         let words = format!("Make {made} on the LUN {lun} ({}).{lost}", format_mib(disk.mib));
         all.push(NewGroup { pool: name.clone(), host: host.clone(), words, work });

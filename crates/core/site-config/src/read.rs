@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::{Document, TableLike};
 
-use crate::table::{Lines, Section, instead, is_word, line_of_key};
+use crate::table::{Lines, Section, unknown_name_hint, is_word, line_of_key};
 use crate::{Findings, Site};
 
 const SECTIONS: [&str; 9] = ["hosts", "card", "bond", "vlan", "bridge", "iscsi", "lun", "multipath", "pool"];
@@ -17,14 +17,14 @@ const HOSTS_MAXIMUM: usize = 32;
 const SECTIONS_MAXIMUM: usize = 1024;
 
 /// A section such as `[bond.bond0]`.
-struct Named<'a> {
+struct NamedSection<'a> {
     kind: &'a str,
     name: String,
     line: usize,
     table: &'a dyn TableLike,
 }
 
-impl<'a> Named<'a> {
+impl<'a> NamedSection<'a> {
     fn open(&self, lines: &'a Lines, findings: &'a mut Findings) -> Section<'a> {
         let title = format!("[{}.{}]", self.kind, self.name);
         Section { lines, table: self.table, title, line: self.line, host: None, findings }
@@ -64,7 +64,7 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
         );
         return Err(findings);
     }
-    for Named { kind, name, line, table } in &sections {
+    for NamedSection { kind, name, line, table } in &sections {
         site.lines.insert(format!("{kind}.{name}"), *line);
         site.lines.extend(
             table.iter().map(|(key, _)| (format!("{kind}.{name}.{key}"), line_of_key(&lines, *table, key))),
@@ -82,12 +82,12 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
     if findings.has_errors() { Err(findings) } else { Ok(site) }
 }
 
-fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut Findings) -> Vec<Named<'a>> {
+fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut Findings) -> Vec<NamedSection<'a>> {
     let mut all = Vec::new();
     for (kind, item) in root.iter().filter(|(kind, _)| *kind != "hosts") {
         let line = line_of_key(lines, root, kind);
         if !SECTIONS.contains(&kind) {
-            findings.error(line, "", format!("there is no section '{kind}'"), instead(kind, &SECTIONS));
+            findings.error(line, "", format!("there is no section '{kind}'"), unknown_name_hint(kind, &SECTIONS));
             continue;
         }
         let named = item.as_table_like().filter(|named| named.iter().all(|(_, one)| one.is_table_like()));
@@ -105,12 +105,12 @@ fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut Findin
             let is_id = |id: &str| kind == "vlan" && id.parse::<u32>().is_ok();
             let inner = table.iter().filter(|(id, _)| is_id(id)).filter_map(|(id, item)| {
                 let (name, line) = (format!("{name}.{id}"), line_of_key(lines, table, id));
-                Some(Named { kind, name, line, table: item.as_table_like()? })
+                Some(NamedSection { kind, name, line, table: item.as_table_like()? })
             });
             let before = all.len();
             all.extend(inner.take(SECTIONS_MAXIMUM + 1));
             if all.len() == before {
-                all.push(Named { kind, name: name.to_owned(), line: line_of_key(lines, named, name), table });
+                all.push(NamedSection { kind, name: name.to_owned(), line: line_of_key(lines, named, name), table });
             }
             if all.len() > SECTIONS_MAXIMUM {
                 return all;

@@ -13,10 +13,10 @@ pub(crate) use resources::keep_off;
 
 use hafen_fix::{Fix, Hint};
 
-use crate::drbd::{self, Guard};
+use crate::drbd::{self, FencePeerHandler};
 use crate::facts::{Content, Facts};
 use crate::plan::{Secrets, needs_package};
-use crate::{FileChange, Findings, Iscsi, Served, Site, Step, Work, iscsi};
+use crate::{FileChange, Findings, Iscsi, ServedLun, Site, WorkStep, Work, iscsi};
 
 /// The group of the target and its addresses. The ids of all other objects of the SAN begin with `san-`.
 pub const GROUP: &str = "san";
@@ -49,7 +49,7 @@ impl Site {
     }
 
     /// Returns the LUNs that the site's own hosts provide, each with its name, number and settings.
-    pub fn served(&self) -> impl Iterator<Item = (&String, u16, &Served)> + Clone {
+    pub fn served(&self) -> impl Iterator<Item = (&String, u16, &ServedLun)> + Clone {
         self.luns.iter().filter_map(|(name, lun)| {
             Some((name, u16::try_from(lun.place.as_ref()?.1).ok()?, lun.served.as_ref()?))
         })
@@ -127,7 +127,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
             number,
             &served.mirror,
             &|host| served.disks[host].clone(),
-            Guard::Scripts,
+            FencePeerHandler::Scripts,
             facts.drbd_version,
             secret,
         );
@@ -154,7 +154,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
             work.write(file);
         }
         match facts.backing.get(disk) {
-            _ if is_own => work.steps.extend(is_changed.then(|| Step::run(format!("drbdadm adjust {name}")))),
+            _ if is_own => work.steps.extend(is_changed.then(|| WorkStep::run(format!("drbdadm adjust {name}")))),
             None => findings.error(
                 line,
                 host,
@@ -173,7 +173,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
                 Some(content) => {
                     work.reasons.push(format!("{disk} is no copy of {name} yet"));
                     work.steps.extend(
-                        (*content != Content::Empty).then(|| Step::run(format!("wipefs --all {disk}"))),
+                        (*content != Content::Empty).then(|| WorkStep::run(format!("wipefs --all {disk}"))),
                     );
                     work.steps.extend(
                         [
@@ -181,7 +181,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
                             format!("drbdadm create-md --force {name}"),
                             format!("drbdadm adjust {name}"),
                         ]
-                        .map(Step::run),
+                        .map(WorkStep::run),
                     );
                 }
             },
@@ -208,7 +208,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
                 seed.reasons.push(format!("the first sync of {name} has not begun"));
                 seed.steps.extend(
                     [format!("drbdadm primary --force {name}"), format!("drbdadm secondary {name}")]
-                        .map(Step::run),
+                        .map(WorkStep::run),
                 );
             }
             _ => {}

@@ -25,7 +25,7 @@ pub(crate) fn line_of_key(lines: &Lines, table: &dyn TableLike, key: &str) -> us
 }
 
 /// Returns the hint for an unknown name: the most similar known one, or else the list of all.
-pub(crate) fn instead(word: &str, known: &[&str]) -> String {
+pub(crate) fn unknown_name_hint(word: &str, known: &[&str]) -> String {
     match hafen_crm_language::nearest(word, known.iter().copied()) {
         Some(near) => format!("Write {near}"),
         None => format!("Choose from {}", listed(known)),
@@ -71,7 +71,7 @@ impl<'a> Section<'a> {
                     _ if key.contains('-') && known.contains(&"ifupdown") => {
                         format!("Pass it on with ifupdown = \"{key} ...\"")
                     }
-                    _ => instead(key, known),
+                    _ => unknown_name_hint(key, known),
                 },
             );
         }
@@ -93,7 +93,7 @@ impl<'a> Section<'a> {
         let (Some(by_host), Some((host, all))) = (item.as_table_like(), self.host) else { return Some(item) };
         for (name, _) in by_host.iter().filter(|(name, _)| *name != "default" && !all.contains(name)) {
             let line = line_of_key(self.lines, by_host, name);
-            self.findings.error(line, "", format!("[hosts] has no '{name}'"), instead(name, all));
+            self.findings.error(line, "", format!("[hosts] has no '{name}'"), unknown_name_hint(name, all));
         }
         by_host.get(host).or_else(|| by_host.get("default"))
     }

@@ -48,7 +48,7 @@ impl Stage {
 
 /// A command, which runs without a shell.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Run {
+pub struct CommandSpec {
     /// The program and its arguments.
     pub words: Vec<String>,
     /// Whether a failure is ignored, because it means that the step was already done.
@@ -62,7 +62,7 @@ pub struct Run {
     pub node_record: Option<(String, Portal)>,
 }
 
-impl fmt::Display for Run {
+impl fmt::Display for CommandSpec {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = self.words.len() - usize::from(self.is_secret);
         write!(
@@ -77,17 +77,17 @@ impl fmt::Display for Run {
 /// One step of a host's work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Step {
+pub enum WorkStep {
     /// Write or remove a file.
     File(FileChange),
     /// Run a command.
-    Run(Run),
+    Run(CommandSpec),
 }
 
-impl Step {
+impl WorkStep {
     /// Creates a command from a line, which is split at spaces.
     pub(crate) fn run(line: impl AsRef<str>) -> Self {
-        Self::Run(Run {
+        Self::Run(CommandSpec {
             words: line.as_ref().split(' ').map(str::to_owned).collect(),
             may_fail: false,
             is_secret: false,
@@ -98,7 +98,7 @@ impl Step {
     /// Like `run`, for a command whose failure is ignored.
     pub(crate) fn attempt(line: impl AsRef<str>) -> Self {
         match Self::run(line) {
-            Self::Run(run) => Self::Run(Run { may_fail: true, ..run }),
+            Self::Run(run) => Self::Run(CommandSpec { may_fail: true, ..run }),
             file => file,
         }
     }
@@ -107,7 +107,7 @@ impl Step {
 /// An endpoint that must still be reachable after a network change, if it was before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Witness {
+pub enum ReachabilityCheck {
     /// A gateway, which must answer pings.
     Gateway(IpAddr),
     /// An iSCSI portal.
@@ -119,15 +119,15 @@ pub enum Witness {
 pub struct Work {
     /// The differences between the host and the site file.
     pub reasons: Vec<String>,
-    pub steps: Vec<Step>,
+    pub steps: Vec<WorkStep>,
     /// The steps that restore the host after a failure at any point.
-    pub undo: Vec<Step>,
+    pub undo: Vec<WorkStep>,
     /// Steps that run after `steps` or `undo`. They reattach VMs that the cluster does not manage to their bridges.
-    pub afterwards: Vec<Step>,
+    pub afterwards: Vec<WorkStep>,
     /// The interfaces that go down. If there are any, the host leaves the cluster first.
     pub restarts: Vec<String>,
     /// The endpoints that must stay reachable, in addition to the other hosts.
-    pub witnesses: Vec<Witness>,
+    pub witnesses: Vec<ReachabilityCheck>,
     /// Whether some steps are known only after other hosts have made progress.
     #[serde(default)]
     pub waits: bool,
@@ -135,13 +135,13 @@ pub struct Work {
 
 impl Work {
     pub(crate) fn write(&mut self, change: FileChange) {
-        self.undo.insert(0, Step::File(change.reversed()));
-        self.steps.push(Step::File(change));
+        self.undo.insert(0, WorkStep::File(change.reversed()));
+        self.steps.push(WorkStep::File(change));
     }
 
     /// Returns the file changes among the steps.
     pub fn files(&self) -> impl Iterator<Item = &FileChange> {
-        self.steps.iter().filter_map(|step| if let Step::File(change) = step { Some(change) } else { None })
+        self.steps.iter().filter_map(|step| if let WorkStep::File(change) = step { Some(change) } else { None })
     }
 
     /// Adds steps that restore state which no file records: addresses set by hand or by a script, and the bridge ports of VMs
@@ -156,18 +156,18 @@ impl Work {
                 self.afterwards.extend(
                     bridge
                         .filter(|_| is_guests)
-                        .map(|bridge| Step::attempt(format!("ip link set dev {name} master {bridge}"))),
+                        .map(|bridge| WorkStep::attempt(format!("ip link set dev {name} master {bridge}"))),
                 );
             } else if link.is_up {
-                self.undo.push(Step::attempt(format!("ip link set dev {name} up")));
+                self.undo.push(WorkStep::attempt(format!("ip link set dev {name} up")));
                 self.undo.extend(
                     link.addresses
                         .iter()
-                        .map(|address| Step::attempt(format!("ip address add {address} dev {name}"))),
+                        .map(|address| WorkStep::attempt(format!("ip address add {address} dev {name}"))),
                 );
                 self.undo.extend(
                     link.gateways.iter().map(|gateway| {
-                        Step::attempt(format!("ip route add default via {gateway} dev {name}"))
+                        WorkStep::attempt(format!("ip route add default via {gateway} dev {name}"))
                     }),
                 );
             }

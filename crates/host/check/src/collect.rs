@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use hafen_api::{NodeState, Reply, Request, ResourceState, failed_devices};
 use hafen_cib::Cib;
 use hafen_client::{Client, ClientError, REPLY_TIMEOUT};
-use hafen_libvirt_setup::Survey;
+use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_peer::request::facts::LinkMeasure;
 use hafen_peer::request::{PeerReply, PeerRequest, Target};
 use hafen_peer::{Credentials, PeerAccess, PeerClient};
@@ -15,7 +15,7 @@ use hafen_site_config::{Findings, Site};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::{Code, Host, HostError, clock};
 
-use crate::{Answer, DaemonView, Situation, host_facts};
+use crate::{HostResponse, DaemonView, CheckInput, host_facts};
 
 /// Timeout for a host to report its facts.
 const FACTS_TIMEOUT: Duration = Duration::from_secs(15);
@@ -30,14 +30,14 @@ const ECHOES: u32 = 3;
 
 /// Collects everything that the checks need. `tell` receives progress messages for slow steps. With `drill`, the fence devices
 /// are queried too.
-pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situation {
-    let mut situation = Situation {
+pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> CheckInput {
+    let mut situation = CheckInput {
         own: host.name.clone(),
         facts: host_facts::gather(host),
         peer_port: host.peer_port,
         access: crate::rights::Access::of(host),
         now: clock::wall_seconds(),
-        ..Situation::default()
+        ..CheckInput::default()
     };
     match host.corosync_text() {
         Ok(None) if !hafen_system::host::is_remote_node(&host.paths) => return situation,
@@ -68,9 +68,9 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
         return situation;
     }
     daemon(host, drill, &mut situation, tell);
-    nodes.retain(|node| !matches!(situation.others.get(&node.name), Some(Answer::Silent { .. })));
+    nodes.retain(|node| !matches!(situation.others.get(&node.name), Some(HostResponse::Silent { .. })));
     // This fails without the cluster's certificates, which has been reported already.
-    situation.machines = Survey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
+    situation.machines = LibvirtSurvey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
     situation.site = situation.cib.as_ref().and_then(|cib| site(host, cib));
     situation
 }
@@ -92,12 +92,12 @@ fn fault(error: &HostError) -> (String, String) {
     }
 }
 
-fn silent(error: &HostError) -> Answer {
+fn silent(error: &HostError) -> HostResponse {
     let (what, mend) = fault(error);
-    Answer::Silent { code: error.code(), what, mend }
+    HostResponse::Silent { code: error.code(), what, mend }
 }
 
-fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: &mut Situation) {
+fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: &mut CheckInput) {
     let credentials = match host.credentials() {
         Ok(credentials) => Arc::new(credentials),
         Err(error) => {
@@ -106,7 +106,7 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
                 let what = format!("{} cannot be asked: {what}", node.name);
                 situation
                     .others
-                    .insert(node.name, Answer::Silent { code: error.code(), what, mend: mend.clone() });
+                    .insert(node.name, HostResponse::Silent { code: error.code(), what, mend: mend.clone() });
             }
             return;
         }
@@ -125,7 +125,7 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
     for node in others {
         let what = format!("{} did not answer within {} s", node.name, TOTAL_TIMEOUT.as_secs());
         let mend = "Look whether that host is on and its daemon runs".to_owned();
-        situation.others.insert(node.name, Answer::Silent { code: Code::NoResponse, what, mend });
+        situation.others.insert(node.name, HostResponse::Silent { code: Code::NoResponse, what, mend });
     }
     let deadline = Instant::now() + TOTAL_TIMEOUT;
     while let Ok((name, (answer, measures))) =
@@ -145,7 +145,7 @@ fn ask(
     conf: &CorosyncConf,
     node: &NodeEntry,
     credentials: &Credentials,
-) -> (Answer, Vec<LinkMeasure>) {
+) -> (HostResponse, Vec<LinkMeasure>) {
     let targets = match host.targets(node) {
         Ok(targets) => targets,
         Err(error) => {
@@ -155,7 +155,7 @@ fn ask(
     let mut measures = Vec::new();
     let (mut client, mut first_error) = (None, None);
     for target in &targets {
-        match greet(credentials, target) {
+        match send_hello(credentials, target) {
             Ok((connected, took_us)) => {
                 measures.push(measure(&host.name, target, took_us, None));
                 client.get_or_insert(connected);
@@ -186,7 +186,7 @@ fn ask(
     (answer, measures)
 }
 
-fn greet(credentials: &Credentials, target: &Target) -> Result<(PeerClient, u64), HostError> {
+fn send_hello(credentials: &Credentials, target: &Target) -> Result<(PeerClient, u64), HostError> {
     let began = Instant::now();
     let mut client = PeerClient::connect(credentials, &target.connecting())?;
     client.ask(&PeerRequest::Echo { number: 1 }, FACTS_TIMEOUT)?;
@@ -206,27 +206,27 @@ fn measure(from: &str, target: &Target, took_us: u64, failure: Option<String>) -
     }
 }
 
-fn ask_facts(client: &mut PeerClient) -> Answer {
+fn ask_facts(client: &mut PeerClient) -> HostResponse {
     // Read the clock with a separate request first, since gathering facts is slow.
     let before = clock::wall_ms();
     let hello = client.ask(&PeerRequest::Hello, FACTS_TIMEOUT);
     let after = clock::wall_ms();
-    let told = hello.and_then(|hello| match (hello, client.ask(&PeerRequest::Facts, FACTS_TIMEOUT)?) {
+    let reply = hello.and_then(|hello| match (hello, client.ask(&PeerRequest::Facts, FACTS_TIMEOUT)?) {
         (PeerReply::Hello { wall_ms, .. }, PeerReply::Facts(facts)) => Ok((wall_ms, facts)),
         _ => Err(client.unexpected()),
     });
-    match told {
+    match reply {
         Ok((wall_ms, facts)) => {
             let middle = before.midpoint(after);
             let ahead_ms = i64::try_from(i128::from(wall_ms) - i128::from(middle)).unwrap_or(i64::MAX);
-            Answer::Facts { facts, ahead_ms, took_ms: after.saturating_sub(before) }
+            HostResponse::Facts { facts, ahead_ms, took_ms: after.saturating_sub(before) }
         }
         Err(error) => silent(&error),
     }
 }
 
 /// Fetches the status, configuration and fencing history from the local daemon. With `drill`, also queries the fence devices.
-fn daemon(host: &Host, drill: bool, situation: &mut Situation, tell: &mut dyn FnMut(&str)) {
+fn daemon(host: &Host, drill: bool, situation: &mut CheckInput, tell: &mut dyn FnMut(&str)) {
     let mut view = DaemonView::default();
     let socket = host.paths.daemon_socket();
     let asked = Client::connect(&socket, REPLY_TIMEOUT).and_then(|mut client| {

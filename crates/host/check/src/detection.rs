@@ -10,8 +10,8 @@ pub fn of(host: &Host) -> Result<Detection, HostError> {
     let conf = host.corosync_conf()?;
     let (token_ms, consensus_ms) = configured(&conf);
     let running = |key: &str| {
-        let said = host.services.ask("corosync-cmapctl", &["-g", key]).ok()?;
-        said.text.lines().find_map(|line| line.rsplit_once('=')?.1.trim().parse().ok())
+        let output = host.services.ask("corosync-cmapctl", &["-g", key]).ok()?;
+        output.text.lines().find_map(|line| line.rsplit_once('=')?.1.trim().parse().ok())
     };
     Ok(Detection {
         token_ms: running("runtime.config.totem.token").unwrap_or(token_ms),

@@ -9,12 +9,12 @@ use hafen_cib::views::FencingDevice;
 use hafen_fix::{Fix, Hint};
 use hafen_system::corosync_conf::CorosyncConf;
 
-use crate::{DaemonView, Level, Lines, Situation, Topic};
+use crate::{DaemonView, Level, CheckResults, CheckInput, Topic};
 
 /// Fence agents whose success does not prove that the host is off.
 const NO_PROOF: [&str; 4] = ["ssh", "external/ssh", "null", "external/null"];
 
-pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(cib) = &situation.cib else {
         if situation.conf.is_some() {
             lines.advice(
@@ -73,12 +73,12 @@ pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     // Hosts without a device are reported under `Topic::Protection`. Do not call fencing fine after an error there.
     if lines.0.iter().all(|line| line.topic != Topic::Protection || line.level < Level::Error) {
         let text = format!("devices: {}{tried}, hosts: {}", devices.len(), hosts.len());
-        lines.ok_unless_told(Topic::Fencing, text);
+        lines.ok_unless_reported(Topic::Fencing, text);
     }
 }
 
 /// Advises a second, independent device for hosts that have only one, and warns of devices that prove nothing.
-fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &mut Lines) {
+fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &mut CheckResults) {
     let mut alone: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for host in hosts {
         let own: Vec<&FencingDevice<'_>> = devices.iter().filter(|device| device.may_target(host)).collect();
@@ -117,7 +117,7 @@ fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &m
 }
 
 /// Reports the findings of the configuration checks that concern fence devices.
-fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, lines: &mut Lines) {
+fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, lines: &mut CheckResults) {
     let (race, watchdog) = (checks::check_fence_race(cib), checks::check_watchdog(cib, 0));
     for finding in checks::check(cib) {
         let about = |device: &FencingDevice<'_>| {
@@ -127,8 +127,8 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
         // With a quorum device, the watchdog needs a longer timeout (see `hosts::watchdogs`), and two hosts do not fence each
         // other.
         let applies = !has_quorum_device && (watchdog.as_ref() == Some(&finding) || lacks_delay);
-        let is_told = lines.0.iter().any(|line| line.what == finding.problem);
-        if is_told || !devices.iter().any(about) && !applies {
+        let is_reported = lines.0.iter().any(|line| line.what == finding.problem);
+        if is_reported || !devices.iter().any(about) && !applies {
             continue;
         }
         let fix = delay_advice(cib, devices)
@@ -152,13 +152,13 @@ fn delay_advice(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<Hint> {
     )
 }
 
-fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Lines) {
+fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut CheckResults) {
     for answer in answers.iter().filter(|answer| !answer.succeeded) {
         let target = answer.target.as_ref().map(|target| format!(" of {target}")).unwrap_or_default();
-        let said = if answer.answer.is_empty() { "no answer".to_owned() } else { answer.answer.clone() };
+        let reply = if answer.answer.is_empty() { "no answer".to_owned() } else { answer.answer.clone() };
         lines.error(
             Topic::Fencing,
-            format!("{} at {}: {}{target} failed: {said}", answer.device, answer.by, answer.action),
+            format!("{} at {}: {}{target} failed: {reply}", answer.device, answer.by, answer.action),
             Hint::new(
                 format!("Mend the device {}, then look with {}", answer.device, Fix::Drill),
                 Fix::Edit { id: answer.device.clone() },

@@ -10,7 +10,7 @@ use hafen_peer::request::facts::Facts;
 use hafen_protocol::quorum::known_after_ms;
 use hafen_system::corosync_conf::CorosyncConf;
 
-use crate::{Answer, Lines, Situation, Topic};
+use crate::{HostResponse, CheckResults, CheckInput, Topic};
 
 /// Clock skew that makes events hard to compare, in milliseconds.
 const CLOCK_WARNING_MS: u64 = 1_000;
@@ -18,7 +18,7 @@ const CLOCK_WARNING_MS: u64 = 1_000;
 const CLOCK_ERROR_MS: u64 = 60_000;
 const TIME_SERVICE: &str = "Run a time service on all hosts: chrony or systemd-timesyncd";
 
-pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     answers(situation, lines);
     names(situation, lines);
     clocks(situation, lines);
@@ -30,7 +30,7 @@ pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     watchdogs(situation, lines);
 }
 
-fn certificates(situation: &Situation, lines: &mut Lines) {
+fn certificates(situation: &CheckInput, lines: &mut CheckResults) {
     let behind: Vec<&str> = situation
         .known()
         .into_iter()
@@ -55,21 +55,21 @@ fn certificates(situation: &Situation, lines: &mut Lines) {
     }
 }
 
-fn answers(situation: &Situation, lines: &mut Lines) {
+fn answers(situation: &CheckInput, lines: &mut CheckResults) {
     for (host, answer) in &situation.others {
-        if let Answer::Silent { what, mend, .. } = answer {
+        if let HostResponse::Silent { what, mend, .. } = answer {
             let what = if what.contains(host.as_str()) { what.clone() } else { format!("{host}: {what}") };
             lines.error(Topic::Hosts, format!("{what}; it is not checked"), mend);
         }
     }
     for facts in situation.known() {
         if let Some(reason) = &facts.check.kept_out {
-            lines.error(Topic::Hosts, format!("{} {reason}", facts.name), ring_check::MEND);
+            lines.error(Topic::Hosts, format!("{} {reason}", facts.name), ring_check::HINT);
         }
     }
     if situation.conf.is_some() {
         let count = situation.others.len() + 1;
-        lines.ok_unless_told(Topic::Hosts, counted(count, "host answers", "hosts answer"));
+        lines.ok_unless_reported(Topic::Hosts, counted(count, "host answers", "hosts answer"));
     }
 }
 
@@ -78,7 +78,7 @@ fn counted(count: usize, one: &str, many: &str) -> String {
     if count == 1 { format!("1 {one}") } else { format!("all {count} {many}") }
 }
 
-fn names(situation: &Situation, lines: &mut Lines) {
+fn names(situation: &CheckInput, lines: &mut CheckResults) {
     let listed: BTreeMap<String, BTreeSet<String>> = situation
         .conf
         .iter()
@@ -112,7 +112,7 @@ fn names(situation: &Situation, lines: &mut Lines) {
         }
     }
     let known = situation.known().len();
-    lines.ok_unless_told(Topic::Names, counted(known, "host resolves all names", "hosts resolve all names"));
+    lines.ok_unless_reported(Topic::Names, counted(known, "host resolves all names", "hosts resolve all names"));
 }
 
 /// Returns one of `addresses` that does not belong to the host `name`. Returns `None` if all do, or if that host's facts are
@@ -121,7 +121,7 @@ fn strange(
     name: &str,
     addresses: &[IpAddr],
     listed: &BTreeSet<String>,
-    situation: &Situation,
+    situation: &CheckInput,
 ) -> Option<IpAddr> {
     let facts = situation.known().into_iter().find(|facts| facts.name == name)?;
     addresses.iter().copied().find(|address| {
@@ -130,10 +130,10 @@ fn strange(
     })
 }
 
-fn clocks(situation: &Situation, lines: &mut Lines) {
+fn clocks(situation: &CheckInput, lines: &mut CheckResults) {
     let mut compared = 0;
     for (host, answer) in &situation.others {
-        let Answer::Facts { ahead_ms, took_ms, .. } = answer else { continue };
+        let HostResponse::Facts { ahead_ms, took_ms, .. } = answer else { continue };
         compared += 1;
         let off_ms = ahead_ms.unsigned_abs().saturating_sub(*took_ms);
         let way = if *ahead_ms > 0 { "ahead of" } else { "behind" };
@@ -145,7 +145,7 @@ fn clocks(situation: &Situation, lines: &mut Lines) {
         }
     }
     if compared > 0 {
-        lines.ok_unless_told(Topic::Clocks, format!("the clocks of {} hosts agree", compared + 1));
+        lines.ok_unless_reported(Topic::Clocks, format!("the clocks of {} hosts agree", compared + 1));
     }
 }
 
@@ -157,7 +157,7 @@ fn span(ms: u64) -> String {
     }
 }
 
-fn versions(situation: &Situation, lines: &mut Lines) {
+fn versions(situation: &CheckInput, lines: &mut CheckResults) {
     let known = situation.known();
     let mut differs = |program: &str, version: &dyn Fn(&Facts) -> Option<String>| {
         let mut hosts: BTreeMap<String, Vec<&str>> = BTreeMap::new();
@@ -187,13 +187,13 @@ fn versions(situation: &Situation, lines: &mut Lines) {
     let all = [("hafen", hafen), ("corosync", corosync)];
     let all: Vec<String> =
         all.into_iter().filter_map(|(name, version)| Some(format!("{name} {}", version?))).collect();
-    lines.ok_unless_told(Topic::Versions, all.join(", "));
+    lines.ok_unless_reported(Topic::Versions, all.join(", "));
 }
 
-fn files(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
+fn files(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
     let own = &situation.facts.check.corosync_conf;
     for answer in situation.others.values() {
-        let Answer::Facts { facts, .. } = answer else { continue };
+        let HostResponse::Facts { facts, .. } = answer else { continue };
         if facts.check.corosync_conf.is_none() {
             lines.error(
                 Topic::Configuration,
@@ -226,14 +226,14 @@ fn files(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
         }
     }
     let known = situation.known().len();
-    lines.ok_unless_told(
+    lines.ok_unless_reported(
         Topic::Configuration,
         counted(known, "host has a sound corosync.conf", "hosts have the same corosync.conf"),
     );
 }
 
 /// Reports a watchdog whose timeout is longer than the other hosts wait. Nothing starts on its host.
-fn too_slow(situation: &Situation, at: &str, path: &str, timeout_s: Option<u64>, lines: &mut Lines) {
+fn too_slow(situation: &CheckInput, at: &str, path: &str, timeout_s: Option<u64>, lines: &mut CheckResults) {
     let (Some(cib), Some(timeout_s)) = (&situation.cib, timeout_s) else { return };
     let assumed_ms = u64::try_from(cib.property_timeout_ms("stonith-watchdog-timeout")).unwrap_or(u64::MAX);
     let needed_ms = cib.property_duration_ms("daemon-restart-timeout").saturating_add(timeout_s * 1000);
@@ -253,7 +253,7 @@ fn too_slow(situation: &Situation, at: &str, path: &str, timeout_s: Option<u64>,
     );
 }
 
-fn watchdogs(situation: &Situation, lines: &mut Lines) {
+fn watchdogs(situation: &CheckInput, lines: &mut CheckResults) {
     let timeout_ms =
         situation.cib.as_ref().map_or(0, |cib| cib.property_timeout_ms("stonith-watchdog-timeout"));
     let mut unused: Vec<&str> = Vec::new();
@@ -307,7 +307,7 @@ fn watchdogs(situation: &Situation, lines: &mut Lines) {
         lines.error(Topic::Watchdog, finding.problem, finding.mend);
     }
     if timeout_ms != 0 {
-        lines.ok_unless_told(
+        lines.ok_unless_reported(
             Topic::Watchdog,
             format!("armed before the first start, {} s", timeout_ms / 1000),
         );

@@ -11,7 +11,7 @@ mod fencing;
 pub mod host_facts;
 mod hosts;
 mod links;
-mod machines;
+mod vms;
 mod patterns;
 mod quorum;
 mod rights;
@@ -25,7 +25,7 @@ use hafen_api::{FailedDevice, FenceCheck};
 use hafen_cib::Cib;
 use hafen_cib::views::Resource;
 use hafen_fix::{Fix, Hint};
-use hafen_libvirt_setup::Survey;
+use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_membership::rejoin;
 use hafen_peer::request::facts::{Facts, LinkMeasure};
 use hafen_system::Code;
@@ -108,7 +108,7 @@ impl Topic {
 
 /// One finding.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Line {
+pub struct CheckResult {
     pub topic: Topic,
     pub level: Level,
     /// The problem and its location, as a sentence without a full stop.
@@ -122,7 +122,7 @@ pub struct Line {
 
 /// Another host's reply, or the reason why there is none.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
+pub enum HostResponse {
     Facts {
         facts: Box<Facts>,
         /// Offset of the host's clock from ours, in milliseconds. Positive if it is ahead.
@@ -160,7 +160,7 @@ pub struct DaemonView {
 
 /// The input of [`judge`].
 #[derive(Debug, Clone, Default)]
-pub struct Situation {
+pub struct CheckInput {
     /// This host's name.
     pub own: String,
     /// This host's own facts.
@@ -172,7 +172,7 @@ pub struct Situation {
     /// Errors from reading corosync.conf or parsing the CIB, each as message and hint.
     pub faults: Vec<(String, String)>,
     /// The other hosts, by name.
-    pub others: BTreeMap<String, Answer>,
+    pub others: BTreeMap<String, HostResponse>,
     /// Link measurements, taken from this host and from the others.
     pub measures: Vec<LinkMeasure>,
     /// The TCP port of the daemons.
@@ -186,19 +186,19 @@ pub struct Situation {
     /// The users and former hosts with access to the cluster.
     pub access: rights::Access,
     /// The hosts' facts about libvirt and Xen.
-    pub machines: Survey,
+    pub machines: LibvirtSurvey,
     /// Differences between the hosts and the site file. `None` without a site file.
     pub site: Option<hafen_site_config::Findings>,
     /// Time of collection, in seconds since the Unix epoch.
     pub now: u64,
 }
 
-impl Situation {
+impl CheckInput {
     /// Returns the facts of all hosts that replied, beginning with this host's.
     fn known(&self) -> Vec<&Facts> {
         let others = self.others.values().filter_map(|answer| match answer {
-            Answer::Facts { facts, .. } => Some(&**facts),
-            Answer::Silent { .. } => None,
+            HostResponse::Facts { facts, .. } => Some(&**facts),
+            HostResponse::Silent { .. } => None,
         });
         std::iter::once(&self.facts).chain(others).collect()
     }
@@ -206,19 +206,19 @@ impl Situation {
     /// Whether this host was removed: it has a removal notice, or a host refuses it as unlisted and none accepts it.
     fn was_removed(&self) -> bool {
         let strange =
-            |answer: &Answer| matches!(answer, Answer::Silent { code, .. } if code.is_not_a_member());
+            |answer: &HostResponse| matches!(answer, HostResponse::Silent { code, .. } if code.is_not_a_member());
         self.has_removal_notice || self.others.values().any(strange) && self.known().len() == 1
     }
 }
 
 /// Collects lines.
 #[derive(Default)]
-struct Lines(Vec<Line>);
+struct CheckResults(Vec<CheckResult>);
 
-impl Lines {
+impl CheckResults {
     fn add(&mut self, topic: Topic, level: Level, what: impl Into<String>, mend: impl Into<Hint>) {
         let Hint { text: mend, remedy } = mend.into();
-        self.0.push(Line { topic, level, what: what.into(), mend, remedy });
+        self.0.push(CheckResult { topic, level, what: what.into(), mend, remedy });
     }
 
     fn ok(&mut self, topic: Topic, what: impl Into<String>) {
@@ -238,7 +238,7 @@ impl Lines {
     }
 
     /// Adds an OK line for a topic, unless the topic has a warning or an error.
-    fn ok_unless_told(&mut self, topic: Topic, what: impl Into<String>) {
+    fn ok_unless_reported(&mut self, topic: Topic, what: impl Into<String>) {
         if self.0.iter().all(|line| line.topic != topic || line.level < Level::Warning) {
             self.ok(topic, what);
         }
@@ -247,8 +247,8 @@ impl Lines {
 
 /// Runs all checks. Returns at least one line for each topic that can be checked, sorted by topic and then worst first.
 #[must_use]
-pub fn judge(situation: &Situation) -> Vec<Line> {
-    let mut lines = Lines::default();
+pub fn judge(situation: &CheckInput) -> Vec<CheckResult> {
+    let mut lines = CheckResults::default();
     if situation.was_removed() {
         // All other findings would be consequences of the removal.
         lines.error(Topic::Cluster, rejoin::REMOVED, "");
@@ -260,7 +260,7 @@ pub fn judge(situation: &Situation) -> Vec<Line> {
     links::judge(situation, &mut lines);
     fencing::judge(situation, &mut lines);
     quorum::judge(situation, &mut lines);
-    machines::judge(situation, &mut lines);
+    vms::judge(situation, &mut lines);
     site(situation, &mut lines);
     let mut lines = lines.0;
     lines.sort_by(|left, right| {
@@ -271,11 +271,11 @@ pub fn judge(situation: &Situation) -> Vec<Line> {
 }
 
 /// Returns the worst level among `lines`.
-pub fn worst(lines: &[Line]) -> Level {
+pub fn worst(lines: &[CheckResult]) -> Level {
     lines.iter().map(|line| line.level).max().unwrap_or(Level::Ok)
 }
 
-fn site(situation: &Situation, lines: &mut Lines) {
+fn site(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(findings) = &situation.site else { return };
     for one in &findings.0 {
         // Skip duplicates: the daemons report failed cables and paths too.
@@ -294,7 +294,7 @@ fn site(situation: &Situation, lines: &mut Lines) {
 }
 
 /// Reports protections that are disabled or missing.
-fn protected(situation: &Situation, lines: &mut Lines) {
+fn protected(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(cib) = &situation.cib else { return };
     patterns::judge(cib, lines);
     rights::judge(cib, &situation.access, lines);
@@ -335,7 +335,7 @@ fn unwatched(cib: &Cib) -> Vec<String> {
     cib.primitives().filter(is_wanted).filter(|one| !is_watched(one)).map(|one| one.id().to_owned()).collect()
 }
 
-fn cluster(situation: &Situation, lines: &mut Lines) {
+fn cluster(situation: &CheckInput, lines: &mut CheckResults) {
     for (what, mend) in &situation.faults {
         lines.error(Topic::Cluster, what, mend);
     }

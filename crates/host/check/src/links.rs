@@ -9,12 +9,12 @@ use hafen_system::Host;
 use hafen_system::corosync_conf::{CorosyncConf, Transport};
 use hafen_system::corosync_links::LinkState;
 
-use crate::{Answer, Lines, Situation, Topic};
+use crate::{HostResponse, CheckResults, CheckInput, Topic};
 
 /// Corosync's default port for its first link.
 const COROSYNC_PORT: u16 = 5405;
 
-pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(conf) = &situation.conf else {
         without_cluster(situation, lines);
         return;
@@ -27,7 +27,7 @@ pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
 }
 
 /// Checks how many networks are available for links, on a host that is not in a cluster yet.
-fn without_cluster(situation: &Situation, lines: &mut Lines) {
+fn without_cluster(situation: &CheckInput, lines: &mut CheckResults) {
     let networks: BTreeSet<String> = situation.facts.addresses.iter().map(|one| one.range()).collect();
     match networks.len() {
         0 => lines.error(
@@ -66,25 +66,25 @@ fn lost_of(states: &[LinkState], name: &dyn Fn(u32) -> String) -> Vec<String> {
             lost.entry(state.link).or_default().insert(name(state.to));
         }
     }
-    let told = lost.iter().map(|(link, hosts)| {
+    let messages = lost.iter().map(|(link, hosts)| {
         format!(
             "link {link} to {} is down; the cluster uses the other links. Check its cable and switch. `hafen check` shows \
              more",
             listed(hosts)
         )
     });
-    told.collect()
+    messages.collect()
 }
 
 fn listed(words: &BTreeSet<String>) -> String {
     words.iter().cloned().collect::<Vec<_>>().join(", ")
 }
 
-fn tcp(situation: &Situation, lines: &mut Lines) {
+fn tcp(situation: &CheckInput, lines: &mut CheckResults) {
     let mut tried = 0;
     // An unreachable host is reported once, not for each path to it.
-    let told = situation.measures.iter().filter(|measure| !is_silent(situation, &measure.to));
-    let failed = told.filter(|measure| {
+    let answering = situation.measures.iter().filter(|measure| !is_silent(situation, &measure.to));
+    let failed = answering.filter(|measure| {
         tried += 1;
         measure.echoes == 0 || measure.failure.is_some()
     });
@@ -104,11 +104,11 @@ fn tcp(situation: &Situation, lines: &mut Lines) {
         );
     }
     if tried > 0 {
-        lines.ok_unless_told(Topic::Ports, format!("TCP {}: {tried} ways open", situation.peer_port));
+        lines.ok_unless_reported(Topic::Ports, format!("TCP {}: {tried} ways open", situation.peer_port));
     }
 }
 
-fn udp(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
+fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
     let nodes = conf.nodes();
     let name = |id: u32| {
         let node = nodes.iter().find(|node| node.id == id);
@@ -148,7 +148,7 @@ fn udp(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
     }
     let has_links = conf.transport() == Ok(Transport::Knet) && nodes.len() > 1;
     if open > 0 {
-        lines.ok_unless_told(Topic::Ports, format!("UDP, Corosync: {open} ways open"));
+        lines.ok_unless_reported(Topic::Ports, format!("UDP, Corosync: {open} ways open"));
     } else if has_links && situation.facts.check.links.is_empty() {
         lines.error(
             Topic::Ports,
@@ -158,8 +158,8 @@ fn udp(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
     }
 }
 
-fn is_silent(situation: &Situation, host: &str) -> bool {
-    matches!(situation.others.get(host), Some(Answer::Silent { .. }))
+fn is_silent(situation: &CheckInput, host: &str) -> bool {
+    matches!(situation.others.get(host), Some(HostResponse::Silent { .. }))
 }
 
 fn udp_port(conf: &CorosyncConf, link: u8) -> u16 {
@@ -183,8 +183,8 @@ fn interface_of<'a>(conf: &CorosyncConf, facts: &'a Facts, link: u8) -> Option<&
     Some(&own.interface)
 }
 
-fn mtus(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
-    let mut told = Vec::new();
+fn mtus(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
+    let mut messages = Vec::new();
     for link in conf.links() {
         let mut sizes: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
         for facts in situation.known() {
@@ -202,15 +202,15 @@ fn mtus(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
                 Hint::new("Set the same MTU on that network's interfaces of all hosts, and one that its switches carry", Fix::CheckSite),
             );
         } else if let Some(mtu) = sizes.keys().next() {
-            told.push(format!("link {link}: {mtu}"));
+            messages.push(format!("link {link}: {mtu}"));
         }
     }
-    if !told.is_empty() {
-        lines.ok_unless_told(Topic::Mtu, told.join(", "));
+    if !messages.is_empty() {
+        lines.ok_unless_reported(Topic::Mtu, messages.join(", "));
     }
 }
 
-fn shared(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
+fn shared(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
     if conf.nodes().len() < 2 {
         return;
     }
@@ -238,10 +238,10 @@ fn shared(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
     for facts in situation.known() {
         shared_at(conf, facts, &links, lines);
     }
-    lines.ok_unless_told(Topic::SinglePoint, format!("{} links over different interfaces", links.len()));
+    lines.ok_unless_reported(Topic::SinglePoint, format!("{} links over different interfaces", links.len()));
 }
 
-fn shared_at(conf: &CorosyncConf, facts: &Facts, links: &[u8], lines: &mut Lines) {
+fn shared_at(conf: &CorosyncConf, facts: &Facts, links: &[u8], lines: &mut CheckResults) {
     let at = &facts.name;
     let used: Vec<(u8, &str)> =
         links.iter().filter_map(|link| Some((*link, interface_of(conf, facts, *link)?))).collect();
@@ -280,7 +280,7 @@ fn shared_at(conf: &CorosyncConf, facts: &Facts, links: &[u8], lines: &mut Lines
     }
 }
 
-fn storage(situation: &Situation, lines: &mut Lines) {
+fn storage(situation: &CheckInput, lines: &mut CheckResults) {
     for facts in situation.known() {
         for (target, paths) in facts.check.storage.iter().filter(|(_, paths)| **paths == 1) {
             lines.warning(
@@ -304,8 +304,8 @@ mod tests {
         let state = |link, to, connected| LinkState { link, to, connected };
         let name = |id| format!("host{id}");
         let states = [state(0, 2, true), state(0, 3, true), state(1, 2, false), state(1, 3, false)];
-        let told = lost_of(&states, &name);
-        assert!(told.len() == 1 && told[0].starts_with("link 1 to host2, host3 is down"), "{told:?}");
+        let messages = lost_of(&states, &name);
+        assert!(messages.len() == 1 && messages[0].starts_with("link 1 to host2, host3 is down"), "{messages:?}");
         assert_eq!(lost_of(&[state(0, 2, false), state(1, 2, false)], &name), [""; 0], "the host is off");
     }
 }

@@ -4,9 +4,9 @@ use hafen_cib::pattern::Pattern;
 use hafen_cib::{Cib, Element};
 use hafen_fix::Fix;
 
-use crate::{Lines, Topic, names};
+use crate::{CheckResults, Topic, names};
 
-pub(crate) fn judge(cib: &Cib, lines: &mut Lines) {
+pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
     for constraint in cib.constraints().into_iter().flat_map(Element::children) {
         let Some((id, text)) = constraint.id().zip(constraint.attribute("rsc-pattern")) else { continue };
         let edit = Fix::Edit { id: id.to_owned() };
@@ -52,7 +52,7 @@ fn uses_submatches(constraint: Element<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Situation, judge};
+    use super::super::{CheckInput, judge};
     use super::*;
 
     #[test]
@@ -67,7 +67,7 @@ mod tests {
             r#"<cib><configuration><resources><primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/></resources>
             <constraints>{bans}</constraints></configuration></cib>"#
         );
-        let lines = judge(&Situation { cib: Cib::parse(&xml).ok(), ..Situation::default() });
+        let lines = judge(&CheckInput { cib: Cib::parse(&xml).ok(), ..CheckInput::default() });
         let found: Vec<_> =
             lines.iter().filter_map(|line| line.what.strip_prefix("the constraint ")).collect();
         assert!(

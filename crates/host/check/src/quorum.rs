@@ -3,9 +3,9 @@
 use hafen_system::corosync_conf::CorosyncConf;
 
 use crate::host_facts::NO_DEVICE_VOTE;
-use crate::{Lines, Situation, Topic};
+use crate::{CheckResults, CheckInput, Topic};
 
-pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(conf) = &situation.conf else { return };
     let hosts = conf.voting_hosts();
     let device = conf.has_quorum_device();
@@ -37,7 +37,7 @@ pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     }
 }
 
-fn two_hosts(conf: &CorosyncConf, two_node: bool, lines: &mut Lines) {
+fn two_hosts(conf: &CorosyncConf, two_node: bool, lines: &mut CheckResults) {
     if !two_node {
         lines.error(
             Topic::Quorum,
@@ -62,7 +62,7 @@ fn two_hosts(conf: &CorosyncConf, two_node: bool, lines: &mut Lines) {
     );
 }
 
-fn several(conf: &CorosyncConf, hosts: usize, device: bool, lines: &mut Lines) {
+fn several(conf: &CorosyncConf, hosts: usize, device: bool, lines: &mut CheckResults) {
     let votes = hosts + usize::from(device);
     let majority = votes / 2 + 1;
     let spare = votes - majority;

@@ -7,7 +7,7 @@ use hafen_cib::{Cib, Element};
 use hafen_sys::tickets::SERVER_USER;
 use hafen_system::{Host, accounts};
 
-use crate::{Lines, Topic, names};
+use crate::{CheckResults, Topic, names};
 
 /// This host's information about access to the cluster.
 #[derive(Debug, Clone, Default)]
@@ -62,7 +62,7 @@ fn bans_with_probes(cib: &Cib) -> Vec<String> {
         .collect()
 }
 
-pub(crate) fn judge(cib: &Cib, access: &Access, lines: &mut Lines) {
+pub(crate) fn judge(cib: &Cib, access: &Access, lines: &mut CheckResults) {
     let mut advise = |what: &str, list: &[String], fix: &str| {
         if !list.is_empty() {
             lines.advice(Topic::Protection, format!("{what}: {}", names(list)), fix);
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn members_of_haclient_are_named_while_acls_are_off() {
         let found = |clients: &[String], enabled: &str| {
-            let (mut cib, mut lines) = (Cib::new(), Lines::default());
+            let (mut cib, mut lines) = (Cib::new(), CheckResults::default());
             cib.set_property("enable-acl", enabled);
             judge(&cib, &Access { clients: clients.to_vec(), ..Access::default() }, &mut lines);
             lines.0.into_iter().map(|line| line.what).collect::<String>()

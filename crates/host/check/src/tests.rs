@@ -40,8 +40,8 @@ fn check(device: &str, succeeded: bool) -> FenceCheck {
 }
 
 /// A cluster without problems: three hosts, two links, one fence device.
-fn healthy() -> Situation {
-    let answer = |name: &str, id| Answer::Facts { facts: Box::new(facts(name, id)), ahead_ms: 3, took_ms: 2 };
+fn healthy() -> CheckInput {
+    let answer = |name: &str, id| HostResponse::Facts { facts: Box::new(facts(name, id)), ahead_ms: 3, took_ms: 2 };
     let measure = |from: &str, to: &str, link| LinkMeasure {
         from: from.to_owned(),
         to: to.to_owned(),
@@ -52,7 +52,7 @@ fn healthy() -> Situation {
         longest_us: 100,
         failure: None,
     };
-    Situation {
+    CheckInput {
         own: "host1".to_owned(),
         facts: facts("host1", 1),
         conf: Some(CONF.parse().expect("sound")),
@@ -65,18 +65,18 @@ fn healthy() -> Situation {
             ..DaemonView::default()
         }),
         cib: Some(Cib::parse(CIB).expect("sound")),
-        ..Situation::default()
+        ..CheckInput::default()
     }
 }
 
-fn second(situation: &mut Situation) -> &mut Facts {
+fn second(situation: &mut CheckInput) -> &mut Facts {
     match situation.others.get_mut("host2") {
-        Some(Answer::Facts { facts, .. }) => facts,
+        Some(HostResponse::Facts { facts, .. }) => facts,
         _ => panic!("host2 answers"),
     }
 }
 
-fn daemon(situation: &mut Situation) -> &mut DaemonView {
+fn daemon(situation: &mut CheckInput) -> &mut DaemonView {
     situation.daemon.as_mut().expect("one")
 }
 
@@ -99,8 +99,8 @@ fn a_healthy_cluster_has_a_line_for_every_topic_and_no_worse_than_advice() {
 }
 
 #[test]
-fn whatever_is_wrong_is_said_with_what_mends_it() {
-    type Break = fn(&mut Situation);
+fn every_problem_is_reported_with_a_hint() {
+    type Break = fn(&mut CheckInput);
     let cases: [(Break, Topic, Level, &str); 34] = [
         (
             |s| second(s).check.names.get_mut("host3").expect("known").clear(),
@@ -122,7 +122,7 @@ fn whatever_is_wrong_is_said_with_what_mends_it() {
         ),
         (
             |s| {
-                if let Some(Answer::Facts { ahead_ms, .. }) = s.others.get_mut("host2") {
+                if let Some(HostResponse::Facts { ahead_ms, .. }) = s.others.get_mut("host2") {
                     *ahead_ms = -5_000;
                 }
             },
@@ -132,7 +132,7 @@ fn whatever_is_wrong_is_said_with_what_mends_it() {
         ),
         (
             |s| {
-                if let Some(Answer::Facts { ahead_ms, .. }) = s.others.get_mut("host2") {
+                if let Some(HostResponse::Facts { ahead_ms, .. }) = s.others.get_mut("host2") {
                     *ahead_ms = 3_600_000;
                 }
             },
@@ -361,7 +361,7 @@ fn a_watchdog_alone_does_not_fence_one_of_two_hosts() {
     let watchdog = r#"<crm_config><cluster_property_set id="o"><nvpair id="o-w" name="stonith-watchdog-timeout" value="60s"/></cluster_property_set></crm_config>"#;
     let three = CIB.replace("<crm_config/>", watchdog).replace("host1 host2 host3", "nobody");
     let errors = |cib: &str| {
-        let mut lines = judge(&Situation { cib: Some(Cib::parse(cib).expect("sound")), ..healthy() });
+        let mut lines = judge(&CheckInput { cib: Some(Cib::parse(cib).expect("sound")), ..healthy() });
         lines.retain(|line| line.topic == Topic::Protection && line.level == Level::Error);
         lines
     };
@@ -372,13 +372,13 @@ fn a_watchdog_alone_does_not_fence_one_of_two_hosts() {
 }
 
 #[test]
-fn a_device_that_was_not_tried_is_not_told_as_tried() {
+fn an_untested_device_is_not_reported_as_tested() {
     let mut situation = healthy();
     let idle = FenceCheck { action: FenceCheck::NOT_TRIED.to_owned(), ..check("st", true) };
     situation.daemon.as_mut().expect("a daemon").drill = Some(Ok(vec![idle]));
     let lines = judge(&situation);
-    let told = |level, text: &str| lines.iter().any(|line| line.level == level && line.what.contains(text));
-    assert!(told(Level::Advice, "st was not tried here") && told(Level::Ok, "(0 tried here)"), "{lines:#?}");
+    let reported = |level, text: &str| lines.iter().any(|line| line.level == level && line.what.contains(text));
+    assert!(reported(Level::Advice, "st was not tried here") && reported(Level::Ok, "(0 tried here)"), "{lines:#?}");
 }
 
 #[test]
@@ -417,7 +417,7 @@ fn the_arithmetic_of_votes() {
     ];
     for (hosts, quorum, level, wanted) in cases {
         let situation =
-            Situation { conf: Some(conf(hosts, quorum).parse().expect("sound")), ..Situation::default() };
+            CheckInput { conf: Some(conf(hosts, quorum).parse().expect("sound")), ..CheckInput::default() };
         let lines = judge(&situation);
         let found = lines.iter().find(|line| line.topic == Topic::Quorum && line.what.contains(wanted));
         let found = found.unwrap_or_else(|| panic!("{wanted} in {lines:#?}"));
@@ -433,7 +433,7 @@ fn a_host_that_joins_does_not_count_yet() {
     let nodes = node(1, "") + &node(2, "") + &node(3, "quorum_votes: 0\n");
     let conf =
         format!("nodelist {{\n{nodes}}}\nquorum {{\n provider: corosync_votequorum\n two_node: 1\n}}\n");
-    let lines = judge(&Situation { conf: Some(conf.parse().expect("sound")), ..Situation::default() });
+    let lines = judge(&CheckInput { conf: Some(conf.parse().expect("sound")), ..CheckInput::default() });
     let text = format!("{lines:#?}");
     assert!(text.contains("two hosts, two_node") && text.contains("h3 has no vote"), "{text}");
     assert!(text.contains("Run `hafen join` on h3 again"), "{text}");
@@ -443,13 +443,13 @@ fn a_host_that_joins_does_not_count_yet() {
 fn before_there_is_a_cluster_it_says_how_to_begin_one() {
     let mut facts = facts("host1", 1);
     facts.check.links.clear();
-    let lines = judge(&Situation { own: "host1".into(), facts, ..Situation::default() });
+    let lines = judge(&CheckInput { own: "host1".into(), facts, ..CheckInput::default() });
     assert!(lines.iter().any(|line| line.mend.contains("hafen init")), "{lines:#?}");
     assert!(worst(&lines) < Level::Error, "{lines:#?}");
 }
 
 #[test]
-fn a_host_that_is_off_is_told_once() {
+fn a_host_that_is_off_is_reported_once() {
     let mut situation = healthy();
     let silent = facts::silent_host3();
     situation.others.insert("host3".into(), silent);
@@ -460,24 +460,24 @@ fn a_host_that_is_off_is_told_once() {
     cut(second(&mut situation));
     situation.measures[0].to = "host3".into();
     situation.measures[0].failure = Some("refused".into());
-    let errors: Vec<Line> = judge(&situation).into_iter().filter(|line| line.level == Level::Error).collect();
+    let errors: Vec<CheckResult> = judge(&situation).into_iter().filter(|line| line.level == Level::Error).collect();
     assert_eq!(errors.len(), 1, "{errors:#?}");
 }
 
 #[test]
-fn a_resource_that_nobody_monitors_is_told() {
+fn an_unmonitored_resource_is_reported() {
     let dummy = |id: &str, inner: &str| {
         format!(r#"<primitive id="{id}" class="ocf" provider="pacemaker" type="Dummy">{inner}</primitive>"#)
     };
     let monitor = r#"<operations><op id="m" name="monitor" interval="10s"/></operations>"#;
-    let told = |resources: &str| {
+    let reported = |resources: &str| {
         let cib =
             Cib::parse(&CIB.replace("</resources>", &format!("{resources}</resources>"))).expect("sound");
-        let lines = judge(&Situation { cib: Some(cib), ..Situation::default() });
+        let lines = judge(&CheckInput { cib: Some(cib), ..CheckInput::default() });
         lines.into_iter().find(|line| line.what.contains("no monitor")).map(|line| line.what + &line.mend)
     };
-    assert_eq!(told(&dummy("d1", monitor)), None);
-    let both = told(&(dummy("d1", "") + &dummy("d2", ""))).expect("a warning");
+    assert_eq!(reported(&dummy("d1", monitor)), None);
+    let both = reported(&(dummy("d1", "") + &dummy("d2", ""))).expect("a warning");
     assert!(both.starts_with("d1 and d2 have no monitor") && both.contains(" monitor d1 10s"), "{both}");
 }
 
@@ -485,6 +485,6 @@ fn a_resource_that_nobody_monitors_is_told() {
 fn a_host_that_stays_out_of_the_cluster_is_named() {
     let mut situation = healthy();
     situation.facts.check.kept_out = Some("stays out of the cluster: it cannot reach host2".to_owned());
-    let said = judge(&situation).into_iter().find(|line| line.what.starts_with("host1 stays out"));
-    assert!(said.is_some_and(|line| line.level == Level::Error && line.mend.contains("by itself")));
+    let finding = judge(&situation).into_iter().find(|line| line.what.starts_with("host1 stays out"));
+    assert!(finding.is_some_and(|line| line.level == Level::Error && line.mend.contains("by itself")));
 }

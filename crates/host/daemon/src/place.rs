@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use hafen_api::{Advice, LinkReport, NodeState, Reply, ResourceState, StatusReport};
 use hafen_check::{host_facts, warnings};
 use hafen_membership::offer::{self, Outdated};
-use hafen_membership::rejoin::{self, Place};
+use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::renewal::corosync::SwitchWatch;
 use hafen_membership::ring_check;
 use hafen_membership::switch_over_state::{self, MAINTENANCE};
@@ -38,7 +38,7 @@ const KEY_INTERVAL: Duration = Duration::from_secs(2);
 /// The latest findings of the background checks.
 #[derive(Debug, Clone)]
 pub(crate) struct Watch {
-    place: Arc<Mutex<Place>>,
+    place: Arc<Mutex<MembershipStatus>>,
     links: Arc<Mutex<Links>>,
     looker: Option<Thread>,
     started: Instant,
@@ -72,7 +72,7 @@ impl Links {
 impl Watch {
     /// Starts the checks, in threads that end with the process. Only a host with Corosync and certificates can query the others.
     pub(crate) fn start(config: &DaemonConfig) -> Self {
-        let place = Arc::new(Mutex::new(Place::Among));
+        let place = Arc::new(Mutex::new(MembershipStatus::Member));
         let mut watch = Self { place, links: Arc::default(), looker: None, started: Instant::now() };
         if matches!(config.bus, BusConfig::Corosync { plain_streams: false }) {
             let found = watch.clone();
@@ -137,11 +137,11 @@ impl Watch {
     }
 
     fn look(&self) {
-        let (mut pause, mut told) = (FIRST_INTERVAL, said(&Ok(Place::Among)));
+        let (mut pause, mut told) = (FIRST_INTERVAL, said(&Ok(MembershipStatus::Member)));
         loop {
-            let found = Host::this(Paths::default()).and_then(|host| match rejoin::look(&host)? {
-                Place::Among | Place::Missing | Place::Alone if ring_check::give_way(&host)? => {
-                    Ok(Place::KeptOut)
+            let found = Host::this(Paths::default()).and_then(|host| match rejoin::check_membership(&host)? {
+                MembershipStatus::Member | MembershipStatus::Missing | MembershipStatus::Alone if ring_check::leave_unstable_ring(&host)? => {
+                    Ok(MembershipStatus::KeptOut)
                 }
                 place => Ok(place),
             });
@@ -150,13 +150,13 @@ impl Watch {
                 tracing::warn!("{text}");
                 told = text;
             }
-            let place = found.unwrap_or(Place::Alone);
+            let place = found.unwrap_or(MembershipStatus::Alone);
             let mut known = self.place.lock().unwrap_or_else(PoisonError::into_inner);
             *known = after(*known, place);
             drop(known);
             pause = match place {
-                Place::CaughtUp => FIRST_INTERVAL,
-                Place::KeptOut | Place::Alone | Place::Outdated => ALONE_INTERVAL,
+                MembershipStatus::CaughtUp => FIRST_INTERVAL,
+                MembershipStatus::KeptOut | MembershipStatus::Alone | MembershipStatus::Outdated => ALONE_INTERVAL,
                 _ => (pause * 2).min(INTERVAL_MAXIMUM),
             };
             let slept = Instant::now();
@@ -169,7 +169,7 @@ impl Watch {
 
     /// Whether the other hosts report that this host was removed.
     pub(crate) fn is_removed(&self) -> bool {
-        *self.place.lock().unwrap_or_else(PoisonError::into_inner) == Place::Removed
+        *self.place.lock().unwrap_or_else(PoisonError::into_inner) == MembershipStatus::Removed
     }
 
     /// Adds the findings to a status reply. Other replies pass unchanged.
@@ -198,7 +198,7 @@ impl Watch {
                 }
                 Reply::Status(Box::new(match (ring_check::reason(&Paths::default()), outdated) {
                     (Some(reason), _) => staying_out(*report, &reason),
-                    (None, Some(Outdated::Removed)) => with_place(*report, Place::Removed),
+                    (None, Some(Outdated::Removed)) => with_place(*report, MembershipStatus::Removed),
                     (None, Some(outdated)) => with_outdated_list(*report, &outdated),
                     (None, None) => with_place(*report, place),
                 }))
@@ -248,24 +248,24 @@ fn look_at_links(links: &Mutex<Links>) {
 
 /// Merges a new finding into the known state. `Removed` persists while no host confirms the membership, because the host that
 /// reported the removal may be off by now.
-fn after(known: Place, found: Place) -> Place {
+fn after(known: MembershipStatus, found: MembershipStatus) -> MembershipStatus {
     match (known, found) {
-        (Place::Removed, Place::Alone | Place::Missing) => Place::Removed,
+        (MembershipStatus::Removed, MembershipStatus::Alone | MembershipStatus::Missing) => MembershipStatus::Removed,
         _ => found,
     }
 }
 
-fn said(found: &Result<Place, HostError>) -> String {
+fn said(found: &Result<MembershipStatus, HostError>) -> String {
     match found {
-        Ok(Place::Among) => "this host is in the ring of its cluster".to_owned(),
-        Ok(Place::Alone) => "Corosync sees no other host".to_owned(),
-        Ok(Place::Missing) => "Corosync does not see all hosts".to_owned(),
-        Ok(Place::Removed) => rejoin::REMOVED.to_owned(),
-        Ok(Place::KeptOut) => {
+        Ok(MembershipStatus::Member) => "this host is in the ring of its cluster".to_owned(),
+        Ok(MembershipStatus::Alone) => "Corosync sees no other host".to_owned(),
+        Ok(MembershipStatus::Missing) => "Corosync does not see all hosts".to_owned(),
+        Ok(MembershipStatus::Removed) => rejoin::REMOVED.to_owned(),
+        Ok(MembershipStatus::KeptOut) => {
             format!("this host {}", ring_check::reason(&Paths::default()).unwrap_or_default())
         }
-        Ok(Place::Outdated) => format!("{}. {}", Outdated::File.cause(), Outdated::File.hint()),
-        Ok(Place::CaughtUp) => {
+        Ok(MembershipStatus::Outdated) => format!("{}. {}", Outdated::File.cause(), Outdated::File.hint()),
+        Ok(MembershipStatus::CaughtUp) => {
             "corosync.conf was changed while this host was off: it has the new one now".to_owned()
         }
         Err(error) => {
@@ -277,8 +277,8 @@ fn said(found: &Result<Place, HostError>) -> String {
 /// Warning on a removed host that still runs resources, although the others went on without it.
 const APART: &str = "Hosts that this one does not see went on without it: resources may run TWICE";
 
-fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
-    if place != Place::Removed {
+fn with_place(mut report: StatusReport, place: MembershipStatus) -> StatusReport {
+    if place != MembershipStatus::Removed {
         return report;
     }
     if report.resources.iter().any(|resource| !resource.hosts.is_empty()) {
@@ -347,11 +347,11 @@ mod tests {
     /// Otherwise removed hosts with the old majority would start resources as soon as the remaining host is lost.
     #[test]
     fn that_a_host_was_removed_is_known_until_another_host_counts_it() {
-        for found in [Place::Alone, Place::Missing] {
-            assert_eq!(after(Place::Removed, found), Place::Removed);
-            assert_eq!(after(Place::Among, found), found);
+        for found in [MembershipStatus::Alone, MembershipStatus::Missing] {
+            assert_eq!(after(MembershipStatus::Removed, found), MembershipStatus::Removed);
+            assert_eq!(after(MembershipStatus::Member, found), found);
         }
-        assert_eq!(after(Place::Removed, Place::Among), Place::Among);
+        assert_eq!(after(MembershipStatus::Removed, MembershipStatus::Member), MembershipStatus::Member);
     }
 
     #[test]
@@ -385,13 +385,13 @@ mod tests {
             warnings: vec!["no fencing".into()],
             ..StatusReport::default()
         };
-        assert_eq!(with_place(report.clone(), Place::Alone), report);
-        let told = with_place(report.clone(), Place::Removed);
+        assert_eq!(with_place(report.clone(), MembershipStatus::Alone), report);
+        let told = with_place(report.clone(), MembershipStatus::Removed);
         assert_eq!(told.warnings, [rejoin::REMOVED]);
         assert_eq!(told.advice, [Advice::Leave]);
         assert!(!told.waiting_for.unwrap_or_default().contains("quorum"));
         let running = ResourceReport { hosts: vec!["host2".into()], ..ResourceReport::default() };
-        let told = with_place(StatusReport { resources: vec![running], ..report }, Place::Removed);
+        let told = with_place(StatusReport { resources: vec![running], ..report }, MembershipStatus::Removed);
         assert!(told.warnings.len() == 2 && told.warnings[0].contains("TWICE"), "{:?}", told.warnings);
     }
 }

@@ -13,7 +13,7 @@ use hafen_api::{AttributeMode, Request};
 use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_remote_link::{Answer, Call, Caller, RemotePort};
+use hafen_remote_link::{CallReply, Call, Caller, RemotePort};
 use hafen_system::{HostError, Paths};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -36,7 +36,7 @@ struct Remote {
     /// Saves the session for the daemon's next run in the same boot.
     session_file: PathBuf,
     /// The calls that wait for an operation's result, by transition key.
-    waiting: BTreeMap<String, oneshot::Sender<Answer>>,
+    waiting: BTreeMap<String, oneshot::Sender<CallReply>>,
     /// For each resource, the number of the last call that ran an operation on it.
     last_calls: BTreeMap<String, u64>,
     /// The resources whose last start failed with "not installed".
@@ -141,14 +141,14 @@ impl Remote {
     }
 
     /// Switches to a session. The file is written first, so that a restarted daemon cannot accept an earlier session again.
-    fn obey(&mut self, session: String) -> Answer {
+    fn obey(&mut self, session: String) -> CallReply {
         match hafen_sys::write_private(&self.session_file, session.as_bytes()) {
             Ok(()) => {
                 self.session = session;
-                Answer::Done
+                CallReply::Done
             }
             Err(error) => {
-                Answer::Refused { why: format!("cannot write {}: {error}", self.session_file.display()) }
+                CallReply::Refused { why: format!("cannot write {}: {error}", self.session_file.display()) }
             }
         }
     }
@@ -156,25 +156,25 @@ impl Remote {
     async fn called(&mut self, call: Call, caller: Caller) {
         let (sender, answered) = oneshot::channel();
         let answer = match call {
-            Call::Ping => return caller.answer(&Answer::Done).await,
-            Call::Enter { node } => return drop(tokio::spawn(caller.lead_into(node))),
+            Call::Ping => return caller.answer(&CallReply::Done).await,
+            Call::Enter { node } => return drop(tokio::spawn(caller.relay_to(node))),
             Call::Trust { authorities } => {
-                let refusal = |error: HostError| Answer::Refused { why: error.to_string() };
+                let refusal = |error: HostError| CallReply::Refused { why: error.to_string() };
                 return caller
-                    .answer(&self.port.trust(&authorities).map_or_else(refusal, |()| Answer::Done))
+                    .answer(&self.port.trust(&authorities).map_or_else(refusal, |()| CallReply::Done))
                     .await;
             }
             Call::Check { session } | Call::Close { session, .. } | Call::Run { session, .. }
                 if session != self.session || session.is_empty() =>
             {
-                return caller.answer(&Answer::Disowned).await;
+                return caller.answer(&CallReply::Disowned).await;
             }
             // Relay no requests yet: the host has no record of this node until it gets the reply.
             Call::Connect { session } => return caller.answer(&self.obey(session)).await,
             Call::Close { empty, .. } => {
                 return caller.answer(&self.obey(if empty { "" } else { BETWEEN_HOSTS }.to_owned())).await;
             }
-            Call::Check { .. } => Some((sender, Answer::Done)),
+            Call::Check { .. } => Some((sender, CallReply::Done)),
             Call::Run { order, .. } => self.begin(&order, caller.number, sender).await,
         };
         if let Some((sender, answer)) = answer {
@@ -195,8 +195,8 @@ impl Remote {
         &mut self,
         order: &Execute,
         number: u64,
-        sender: oneshot::Sender<Answer>,
-    ) -> Option<(oneshot::Sender<Answer>, Answer)> {
+        sender: oneshot::Sender<CallReply>,
+    ) -> Option<(oneshot::Sender<CallReply>, CallReply)> {
         let last = self.last_calls.entry(order.resource.clone()).or_default();
         let why = match to_operation(order) {
             // A start that its host has abandoned may arrive after the stop that followed it.
@@ -210,7 +210,7 @@ impl Remote {
                 return None;
             }
         };
-        Some((sender, Answer::Refused { why }))
+        Some((sender, CallReply::Refused { why }))
     }
 
     /// Returns an operation's exit status and `op-status`. If both a start and the following stop fail with "not installed", the
@@ -248,11 +248,11 @@ impl Remote {
                 let (rc, op_status) = self.outcome(&result);
                 (
                     result.order.transition_key,
-                    Answer::Ended { rc, op_status, reason: result.exit_reason, output: result.output },
+                    CallReply::Ended { rc, op_status, reason: result.exit_reason, output: result.output },
                 )
             }
             LinkEvent::Refused { transition_key, reason, .. } => {
-                (transition_key, Answer::Refused { why: reason })
+                (transition_key, CallReply::Refused { why: reason })
             }
             _ => return,
         };

@@ -13,7 +13,7 @@ use hafen_client::Client;
 use hafen_node::Node;
 use hafen_operations::{Cluster, Failure, Transient};
 use hafen_site_config::{CHANGING, PROPERTY, Site, Space};
-use hafen_storage::inventory::glance;
+use hafen_storage::inventory::quick_facts;
 use hafen_storage::space;
 
 use crate::config::DaemonConfig;
@@ -119,7 +119,7 @@ impl SiteWatch {
         };
         let (host, socket, site) = (self.host.clone(), self.socket.clone(), Arc::clone(&self.site.1));
         let work = move || -> Result<(), Failure> {
-            let facts = glance(&host).map_err(|error| Failure::Silent(error.to_string()))?;
+            let facts = quick_facts(&host).map_err(|error| Failure::Silent(error.to_string()))?;
             let full = spaces.iter().filter_map(|(name, space)| space.warning(name, site.pools.get(name)?));
             let troubles = hafen_site_config::troubles(&site, &facts)
                 .into_iter()

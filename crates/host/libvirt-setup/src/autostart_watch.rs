@@ -23,7 +23,7 @@ struct AutostartWatch(Option<(Files, Instant)>);
 
 impl AutostartWatch {
     /// Turns autostart off where necessary. Returns notes for the log.
-    fn look(&mut self, host: &Host) -> Result<Vec<String>, HostError> {
+    fn check(&mut self, host: &Host) -> Result<Vec<String>, HostError> {
         let paths = &host.paths;
         let has_libvirt = libvirtd::is_installed(paths);
         // Leave the settings of xendomains alone until the host has been set up.
@@ -68,7 +68,7 @@ pub fn keep_autostart_off(paths: &Paths, tell: impl Fn(&str)) -> ! {
         if !xendomains::is_installed(paths) && !libvirtd::is_installed(paths) {
             continue;
         }
-        match Host::this(paths.clone()).and_then(|host| watch.look(&host)) {
+        match Host::this(paths.clone()).and_then(|host| watch.check(&host)) {
             Ok(notes) => notes.iter().for_each(|note| tell(note)),
             Err(error) => {
                 tell(&format!("autostart of the cluster's VMs cannot be turned off: {error}"));

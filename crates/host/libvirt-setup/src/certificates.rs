@@ -124,7 +124,7 @@ pub(super) fn has_others(paths: &Paths) -> bool {
 }
 
 /// The desired state of a file.
-pub(super) struct Wanted {
+pub(super) struct FileSpec {
     path: &'static str,
     /// The content. `None` if the file should not exist.
     pem: Option<String>,
@@ -132,7 +132,7 @@ pub(super) struct Wanted {
     reader: Option<u32>,
 }
 
-impl Wanted {
+impl FileSpec {
     /// Whether a change of this file needs a restart of libvirtd. QEMU reads the Diffie-Hellman parameters for each migration.
     pub(super) fn needs_restart(&self) -> bool {
         self.path != DH_PATH
@@ -157,7 +157,7 @@ impl Wanted {
 }
 
 /// Returns the files that are missing or out of date. QEMU's keys belong to `qemu_user`, or to our own user if that is `None`.
-pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted>, HostError> {
+pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<FileSpec>, HostError> {
     let node = host.corosync_conf()?.node(&host.name).ok_or_else(|| {
         HostError::state(format!("{} is not in its own nodelist", host.name), "Correct corosync.conf")
     })?;
@@ -175,18 +175,18 @@ pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted
             .filter(|key| certificate(&node, key, &issuer).ok() == ours(&host.paths, layout.certificates[0]));
         let key = old.map_or_else(KeyPair::generate, Ok).map_err(broken("make a key for migration"))?;
         let certificate = certificate(&node, &key, &issuer)?;
-        let public = |path, pem| Wanted { path, pem, reader: None };
+        let public = |path, pem| FileSpec { path, pem, reader: None };
         files.push(public(layout.authority, Some(authority)));
         files.push(public(layout.revoked, revocations(&roster, &issuer)?));
         files.extend(layout.certificates.map(|path| public(path, Some(certificate.clone()))));
-        files.extend(layout.keys.map(|path| Wanted {
+        files.extend(layout.keys.map(|path| FileSpec {
             path,
             pem: Some(key.serialize_pem()),
             reader: Some(user),
         }));
     }
     // Existing Diffie-Hellman parameters are kept, even foreign ones.
-    files.extend((!host.paths.at(DH_PATH).exists()).then(|| Wanted {
+    files.extend((!host.paths.at(DH_PATH).exists()).then(|| FileSpec {
         path: DH_PATH,
         pem: Some(DH_GROUP.to_owned()),
         reader: None,

@@ -3,26 +3,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, thread};
 
-use hafen_peer::request::vm::{Guest, LibvirtFacts, VmFacts};
+use hafen_peer::request::vm::{ManagedVm, LibvirtFacts, VmFacts};
 use hafen_system::{Host, HostError, Paths};
 
 use crate::certificates::{self, LIBVIRT};
-use crate::guests::GuestFiles;
+use crate::guests::VmFiles;
 use crate::settings::{GUESTS, Settings};
 use crate::{handshake, in_time, libvirtd, xen_autostart, xendomains};
 
-pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Result<VmFacts, HostError> {
+pub(super) fn gather(host: &Host, guests: &[ManagedVm], targets: &[String]) -> Result<VmFacts, HostError> {
     let libvirt = libvirtd::is_installed(&host.paths).then(|| libvirt(host, targets)).transpose()?;
     let (host, guests) = (host.clone(), guests.to_vec());
     in_time("reading the guests' definitions", move || {
-        let ids = |is: fn(&Guest, &Paths) -> bool| -> Vec<String> {
+        let ids = |is: fn(&ManagedVm, &Paths) -> bool| -> Vec<String> {
             guests.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
         };
-        let pv = Some(ids(Guest::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
+        let pv = Some(ids(ManagedVm::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
         let mut autostart = BTreeSet::from_iter(ids(|guest, paths| guest.autostart(paths).is_some()));
         autostart.extend(xen_autostart::of(&host.paths, &guests)?.into_iter().map(|(vm, _)| vm.id.clone()));
         let mounts = hafen_system::inspect::mounts();
-        let is_locked = |guest: &&Guest| {
+        let is_locked = |guest: &&ManagedVm| {
             guest
                 .disks(&host.paths)
                 .iter()
@@ -33,9 +33,9 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
             lasting_locks: guests.iter().filter(is_locked).map(|guest| guest.id.clone()).collect(),
             agents: agents(&host.paths),
             autostart: Vec::from_iter(autostart),
-            undefined: ids(Guest::lacks_definition),
-            defined_twice: ids(Guest::is_defined_twice),
-            libvirt_xen: ids(Guest::is_libvirt_xen),
+            undefined: ids(ManagedVm::lacks_definition),
+            defined_twice: ids(ManagedVm::is_defined_twice),
+            libvirt_xen: ids(ManagedVm::is_libvirt_xen),
             immovable_pv: pv.unwrap_or_default(),
             xendomains_interferes: xendomains::is_armed(&host)?,
             saved_images: xendomains::saved_images(&host.paths, &guests)?
@@ -56,8 +56,8 @@ fn agents(paths: &Paths) -> Vec<String> {
 
 /// Xen needs shadow paging to track the memory that a PV guest writes.
 fn lacks_shadow_paging(host: &Host) -> bool {
-    let Ok(said) = host.services.tool("xl", &["info"]) else { return false };
-    let line = said.text.lines().find(|line| line.starts_with("virt_caps"));
+    let Ok(output) = host.services.tool("xl", &["info"]) else { return false };
+    let line = output.text.lines().find(|line| line.starts_with("virt_caps"));
     line.is_some_and(|line| line.split_whitespace().all(|word| word != "shadow"))
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hafen_cib::{Cib, Document};
 use hafen_client::{Client, REPLY_TIMEOUT};
-use hafen_peer::request::vm::Guest;
+use hafen_peer::request::vm::ManagedVm;
 use hafen_system::{Host, HostError, Paths, disk, services};
 use hafen_vm_config::{VirtualMachine, VmAgent, XlConfig, virtual_machines};
 
@@ -22,7 +22,7 @@ pub(super) const AUTOSTART: [(&str, &str); 2] =
 pub(super) const DEFINITIONS: [(&str, &str); 2] =
     [("qemu:///system", "/etc/libvirt/qemu"), ("xen:///system", "/etc/libvirt/libxl")];
 
-pub(super) fn of(cib: &Cib) -> Vec<Guest> {
+pub(super) fn of(cib: &Cib) -> Vec<ManagedVm> {
     let guest = |machine: VirtualMachine| {
         let resource = cib.resource(&machine.id)?;
         let stored = resource.meta(hafen_vm_config::DEFINITION).map(str::to_owned);
@@ -30,7 +30,7 @@ pub(super) fn of(cib: &Cib) -> Vec<Guest> {
             .instance_attribute(machine.agent.file_parameter()?)
             .or(stored.as_ref().map(|_| ""))?
             .to_owned();
-        Some(Guest {
+        Some(ManagedVm {
             id: machine.id,
             file,
             stored,
@@ -42,7 +42,7 @@ pub(super) fn of(cib: &Cib) -> Vec<Guest> {
 }
 
 /// Reads a VM's definition and links on this host.
-pub(crate) trait GuestFiles {
+pub(crate) trait VmFiles {
     fn text(&self, paths: &Paths) -> Option<String>;
     /// Returns the paths of the disks that the VM uses exclusively.
     fn disks(&self, paths: &Paths) -> Vec<String>;
@@ -64,7 +64,7 @@ pub(crate) trait GuestFiles {
     fn is_pv(&self, paths: &Paths) -> bool;
 }
 
-impl GuestFiles for Guest {
+impl VmFiles for ManagedVm {
     fn text(&self, paths: &Paths) -> Option<String> {
         if let Some(packed) = &self.stored {
             return hafen_vm_definition::Guest::unpack(packed).ok().map(|guest| guest.text);
@@ -141,14 +141,14 @@ impl GuestFiles for Guest {
 }
 
 /// Returns the VMs in the local daemon's configuration. The list is empty without a daemon, as on a joining host.
-pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
+pub(super) fn of_cluster(host: &Host) -> Vec<ManagedVm> {
     let xml =
         Client::connect(&host.paths.daemon_socket(), REPLY_TIMEOUT).and_then(|mut client| client.cib(false));
     xml.ok().and_then(|xml| Cib::parse(&xml).ok()).map(|cib| of(&cib)).unwrap_or_default()
 }
 
 /// Turns libvirt's autostart off for these VMs. Returns a note for each that had it.
-pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, HostError> {
+pub(super) fn end_autostart(paths: &Paths, guests: &[ManagedVm]) -> Result<Vec<String>, HostError> {
     let found: Vec<_> = guests.iter().filter_map(|guest| guest.autostart(paths)).collect();
     // Remove all links first: virsh can start libvirtd, which would then read them. The virsh calls only update what a running
     // libvirtd shows.
@@ -173,7 +173,7 @@ fn would_lose_tpm_state(paths: &Paths, name: &str) -> Result<bool, HostError> {
 
 /// Removes libvirt's own definitions of imported VMs, and keeps a backup. libvirt writes the definition again at each block job
 /// of a VM that was imported while running. Returns a note for each.
-pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, HostError> {
+pub(super) fn end_definitions(paths: &Paths, guests: &[ManagedVm]) -> Result<Vec<String>, HostError> {
     let uuid =
         |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
     let mut notes = Vec::new();
@@ -221,7 +221,7 @@ mod tests {
         let xml = "<domain type='kvm'><name>a</name><uuid>0c9f5c1e-7a52-4b6e-8d51-3f0a1b2c3d4e</uuid><memory>65536</memory>\
                    <devices><tpm><backend type='emulator'/></tpm></devices></domain>";
         let stored = Some(hafen_vm_definition::Guest::parse(xml).unwrap().packed());
-        let vms = [Guest { id: "a".into(), file: String::new(), stored, is_xl: false, name: None }];
+        let vms = [ManagedVm { id: "a".into(), file: String::new(), stored, is_xl: false, name: None }];
         let (file, status) = (paths.at("/etc/libvirt/qemu/a.xml"), paths.at("/run/libvirt/qemu/a.xml"));
         let keeping = hafen_vm_definition::keeping_tpm_state(xml).unwrap();
         for (running, stays) in [(None, false), (Some(keeping.as_str()), false), (Some(xml), true)] {
@@ -241,7 +241,7 @@ mod tests {
         let paths = Paths::new(root.path());
         for (file, can) in [("/srv/a.xml", false), ("/etc/libvirt/qemu/a.xml", true)] {
             disk::write_whole(&paths.at(file), b"<domain><name>a</name></domain>", 0o600).unwrap();
-            let vm = Guest { id: "a".into(), file: file.into(), stored: None, is_xl: false, name: None };
+            let vm = ManagedVm { id: "a".into(), file: file.into(), stored: None, is_xl: false, name: None };
             assert_eq!(vm.is_defined_twice(&paths), can);
         }
     }
@@ -258,7 +258,7 @@ mod tests {
             let file = format!("/{name}.xml");
             fs::write(paths.at(&file), format!("<domain><name>{name}</name></domain>")).unwrap();
             symlink(paths.at(&file), links.join(format!("{name}.xml"))).unwrap();
-            Guest { id: name.into(), file, stored: None, is_xl: false, name: None }
+            ManagedVm { id: name.into(), file, stored: None, is_xl: false, name: None }
         });
         assert_eq!(end_autostart(&paths, &guests).unwrap().len(), 2);
         assert_eq!(fs::read_to_string(seen).unwrap(), "");

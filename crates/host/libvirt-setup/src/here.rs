@@ -4,7 +4,7 @@ use std::fs::File;
 use std::thread;
 use std::time::Duration;
 
-use hafen_peer::request::vm::{Leases, Options, Outcome};
+use hafen_peer::request::vm::{Leases, LibvirtOptions, LibvirtOutcome};
 use hafen_system::{Host, HostError, Paths};
 
 use crate::settings::Settings;
@@ -24,7 +24,7 @@ pub(super) fn lock(paths: &Paths) -> Result<File, HostError> {
     Ok(file)
 }
 
-pub(super) fn set_up(host: &Host, options: &Options) -> Result<Outcome, HostError> {
+pub(super) fn set_up(host: &Host, options: &LibvirtOptions) -> Result<LibvirtOutcome, HostError> {
     let has_xendomains = xendomains::is_installed(&host.paths);
     let mut notes = Vec::new();
     // Handle xendomains first, so that it does not depend on the success of libvirt's setup.
@@ -33,12 +33,12 @@ pub(super) fn set_up(host: &Host, options: &Options) -> Result<Outcome, HostErro
         notes = xendomains::disarm(host)?;
     }
     let outcome = set_up_libvirt(host, options)?;
-    Ok(Outcome { has_xendomains, notes: [notes, outcome.notes].concat(), ..outcome })
+    Ok(LibvirtOutcome { has_xendomains, notes: [notes, outcome.notes].concat(), ..outcome })
 }
 
-fn set_up_libvirt(host: &Host, options: &Options) -> Result<Outcome, HostError> {
+fn set_up_libvirt(host: &Host, options: &LibvirtOptions) -> Result<LibvirtOutcome, HostError> {
     if !libvirtd::is_installed(&host.paths) {
-        return Ok(Outcome::default());
+        return Ok(LibvirtOutcome::default());
     }
     if let Leases::In(folder) = &options.leases {
         leases::check_path(folder)?;
@@ -56,7 +56,7 @@ fn set_up_libvirt(host: &Host, options: &Options) -> Result<Outcome, HostError> 
     outcome
 }
 
-fn apply(host: &Host, options: &Options) -> Result<Outcome, HostError> {
+fn apply(host: &Host, options: &LibvirtOptions) -> Result<LibvirtOutcome, HostError> {
     let paths = &host.paths;
     let mut settings = Settings::load(paths)?;
     let leases_before = settings.leases();
@@ -93,12 +93,12 @@ fn apply(host: &Host, options: &Options) -> Result<Outcome, HostError> {
         ));
     }
     let restarted = restart_if_due(host, &mut notes)?;
-    Ok(Outcome { has_libvirt: true, restarted, leases, notes, ..Outcome::default() })
+    Ok(LibvirtOutcome { has_libvirt: true, restarted, leases, notes, ..LibvirtOutcome::default() })
 }
 
 fn update_certificates(host: &Host, settings: &Settings) -> Result<(), HostError> {
     let outdated = certificates::outdated(host, settings.qemu_user(&host.paths))?;
-    if outdated.iter().any(certificates::Wanted::needs_restart) {
+    if outdated.iter().any(certificates::FileSpec::needs_restart) {
         libvirtd::plan_restart(&host.paths)?;
     }
     outdated.iter().try_for_each(|file| file.write(&host.paths))
@@ -120,9 +120,9 @@ fn is_followed(paths: &Paths) -> bool {
 }
 
 /// Updates our certificates, and performs a deferred restart of libvirtd. Does nothing on a host that is not set up.
-pub(super) fn refresh(host: &Host) -> Result<Outcome, HostError> {
+pub(super) fn refresh(host: &Host) -> Result<LibvirtOutcome, HostError> {
     if !is_followed(&host.paths) {
-        return Ok(Outcome::default());
+        return Ok(LibvirtOutcome::default());
     }
     let _lock = lock(&host.paths)?;
     let (settings, mut notes) = (Settings::load(&host.paths)?, Vec::new());
@@ -135,7 +135,7 @@ pub(super) fn refresh(host: &Host) -> Result<Outcome, HostError> {
         }
     }
     let restarted = restart_if_due(host, &mut notes)?;
-    Ok(Outcome { has_libvirt: true, restarted, leases: settings.leases(), notes, ..Outcome::default() })
+    Ok(LibvirtOutcome { has_libvirt: true, restarted, leases: settings.leases(), notes, ..LibvirtOutcome::default() })
 }
 
 /// Keeps libvirt's certificates in step with the cluster's key and hosts. Runs for ever in a thread of the daemon. A host that

@@ -3,7 +3,7 @@
 use std::fs::{File, OpenOptions};
 use std::path::PathBuf;
 
-use hafen_peer::request::vm::{LibvirtFacts, LockTest, Question};
+use hafen_peer::request::vm::{LibvirtFacts, LockTest, LibvirtRequest};
 use hafen_system::corosync_conf::NodeEntry;
 use hafen_system::{Host, HostError, disk};
 use rustix::fs::{FlockOperation, fcntl_lock};
@@ -80,7 +80,7 @@ pub(super) fn prove(host: &Host, nodes: &[NodeEntry], folder: &str) -> Result<()
         Ok(file)
     })?;
     // One host at a time: two that test concurrently could see each other's lock instead of ours.
-    let question = Question::Lock(test.clone());
+    let question = LibvirtRequest::Lock(test.clone());
     let seen = nodes.iter().filter(|node| node.name != host.name).try_for_each(|node| {
         ask(host, std::slice::from_ref(node), &question)?.into_values().try_for_each(|reply| reply.map(drop))
     });

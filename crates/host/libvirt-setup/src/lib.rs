@@ -23,7 +23,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Cib;
-use hafen_peer::request::vm::{Guest, Leases, LibvirtFacts, Options, Outcome, Question, VmFacts};
+use hafen_peer::request::vm::{ManagedVm, Leases, LibvirtFacts, LibvirtOptions, LibvirtOutcome, LibvirtRequest, VmFacts};
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{PeerAccess, ask_all};
 use hafen_system::corosync_conf::NodeEntry;
@@ -43,21 +43,21 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(60);
 pub type ByHost<T> = BTreeMap<String, Result<T, HostError>>;
 
 /// Handles a request on this host.
-pub fn answer(host: &Host, question: &Question) -> Result<PeerReply, HostError> {
+pub fn answer(host: &Host, question: &LibvirtRequest) -> Result<PeerReply, HostError> {
     match question {
-        Question::SetUp(options) => here::set_up(host, options).map(PeerReply::VmSetUp),
-        Question::Refresh => here::refresh(host).map(PeerReply::VmSetUp),
-        Question::Facts { guests, targets } => {
+        LibvirtRequest::SetUp(options) => here::set_up(host, options).map(PeerReply::VmSetUp),
+        LibvirtRequest::Refresh => here::refresh(host).map(PeerReply::VmSetUp),
+        LibvirtRequest::Facts { guests, targets } => {
             facts::gather(host, guests, targets).map(|facts| PeerReply::VmFacts(Box::new(facts)))
         }
-        Question::Lock(test) => leases::check_lock(test, host).map(|()| PeerReply::Done),
+        LibvirtRequest::Lock(test) => leases::check_lock(test, host).map(|()| PeerReply::Done),
     }
 }
 
 /// Sends a request to these hosts in parallel. This host may be among them.
-fn ask(host: &Host, nodes: &[NodeEntry], question: &Question) -> Result<ByHost<PeerReply>, HostError> {
+fn ask(host: &Host, nodes: &[NodeEntry], question: &LibvirtRequest) -> Result<ByHost<PeerReply>, HostError> {
     let others: Vec<NodeEntry> = nodes.iter().filter(|node| node.name != host.name).cloned().collect();
-    let restarts = matches!(question, Question::SetUp(_) | Question::Refresh);
+    let restarts = matches!(question, LibvirtRequest::SetUp(_) | LibvirtRequest::Refresh);
     let timeout = if restarts { SETUP_TIMEOUT } else { ASK_TIMEOUT };
     let (credentials, request) = (host.credentials()?, PeerRequest::Vm { question: question.clone() });
     let (mut theirs, mut own) = (ByHost::new(), None);
@@ -82,23 +82,23 @@ fn picked<T>(replies: ByHost<PeerReply>, pick: impl Fn(PeerReply) -> Option<T>) 
     replies.into_iter().map(|(name, reply)| (name, reply.and_then(one))).collect()
 }
 
-fn outcomes(replies: ByHost<PeerReply>) -> ByHost<Outcome> {
+fn outcomes(replies: ByHost<PeerReply>) -> ByHost<LibvirtOutcome> {
     picked(replies, |reply| if let PeerReply::VmSetUp(outcome) = reply { Some(outcome) } else { None })
 }
 
 fn facts_of(
     host: &Host,
     nodes: &[NodeEntry],
-    guests: Vec<Guest>,
+    guests: Vec<ManagedVm>,
     targets: Vec<String>,
 ) -> Result<ByHost<VmFacts>, HostError> {
-    let replies = ask(host, nodes, &Question::Facts { guests, targets })?;
+    let replies = ask(host, nodes, &LibvirtRequest::Facts { guests, targets })?;
     Ok(picked(replies, |reply| if let PeerReply::VmFacts(facts) = reply { Some(*facts) } else { None }))
 }
 
 /// The hosts' facts about libvirt and Xen.
 #[derive(Debug, Clone, Default)]
-pub struct Survey {
+pub struct LibvirtSurvey {
     /// The hosts that replied.
     pub hosts: BTreeMap<String, VmFacts>,
     /// The other hosts, each with its error.
@@ -107,7 +107,7 @@ pub struct Survey {
     pub lease_fault: Option<String>,
 }
 
-impl Survey {
+impl LibvirtSurvey {
     fn of(answers: ByHost<VmFacts>) -> Self {
         let mut survey = Self::default();
         for (name, answer) in answers {
@@ -185,9 +185,9 @@ impl Survey {
 ///
 /// # Errors
 /// If leases are to change and a host does not reply, or if they would not work. Nothing is changed then.
-pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, HostError> {
+pub fn set_up_all(host: &Host, options: &LibvirtOptions) -> Result<ByHost<LibvirtOutcome>, HostError> {
     let nodes = host.corosync_conf()?.nodes();
-    let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
+    let survey = LibvirtSurvey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
     let mut options = options.clone();
     if options.leases == Leases::Keep {
         options.leases = survey.lease_folder()?.map_or(Leases::Keep, Leases::In);
@@ -203,7 +203,7 @@ pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, Hos
         }
         leases::prove(host, &survey.with_libvirt(&nodes), folder)?;
     }
-    Ok(outcomes(ask(host, &nodes, &Question::SetUp(options))?))
+    Ok(outcomes(ask(host, &nodes, &LibvirtRequest::SetUp(options))?))
 }
 
 /// Sets libvirt and Xen up on a host that creates or joins a cluster. Failures are returned as warnings, since they must not fail
@@ -211,14 +211,14 @@ pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, Hos
 pub fn set_up_new_host(host: &Host) -> Vec<String> {
     if !libvirtd::is_installed(&host.paths) {
         let failed = |error| vec![format!("xendomains is not set up: {error}. Then run 'hafen vm setup'")];
-        return here::set_up(host, &Options::default()).map_or_else(failed, |outcome| outcome.notes);
+        return here::set_up(host, &LibvirtOptions::default()).map_or_else(failed, |outcome| outcome.notes);
     }
     let mut notes = Vec::new();
     let leases = inherited_leases(host).unwrap_or_else(|error| {
         notes.push(format!("this host has no leases yet: {error}. Then run 'hafen vm setup'"));
         Leases::Keep
     });
-    match here::set_up(host, &Options { leases, replace_tls: false }) {
+    match here::set_up(host, &LibvirtOptions { leases, replace_tls: false }) {
         Ok(outcome) => notes.extend(outcome.notes),
         Err(error) => notes
             .push(format!("libvirt is not set up for live migration: {error}. Then run 'hafen vm setup'")),
@@ -228,7 +228,7 @@ pub fn set_up_new_host(host: &Host) -> Vec<String> {
 
 fn inherited_leases(host: &Host) -> Result<Leases, HostError> {
     let nodes = host.corosync_conf()?.nodes();
-    let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
+    let survey = LibvirtSurvey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
     let (Some(folder), Some(own)) = (survey.lease_folder()?, survey.libvirt(&host.name)) else {
         return Ok(Leases::Keep);
     };
@@ -244,7 +244,7 @@ pub fn refresh_all(host: &Host) -> Vec<String> {
     if !certificates::are_installed(&host.paths) {
         return Vec::new();
     }
-    let replies = host.corosync_conf().and_then(|conf| ask(host, &conf.nodes(), &Question::Refresh));
+    let replies = host.corosync_conf().and_then(|conf| ask(host, &conf.nodes(), &LibvirtRequest::Refresh));
     let mut notes = Vec::new();
     for (name, outcome) in outcomes(replies.unwrap_or_default()) {
         match outcome {

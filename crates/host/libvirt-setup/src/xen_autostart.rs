@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hafen_peer::request::vm::Guest;
+use hafen_peer::request::vm::ManagedVm;
 use hafen_system::{HostError, Paths, disk};
 use hafen_vm_config::XlConfig;
 
 use crate::conf_file::ConfFile;
-use crate::guests::GuestFiles;
+use crate::guests::VmFiles;
 use crate::xendomains::CONF;
 
 const AUTO: &str = "XENDOMAINS_AUTO";
@@ -75,7 +75,7 @@ fn files(paths: &Paths, folder: &str) -> Vec<(String, PathBuf)> {
 }
 
 /// The files and links by which the service starts one of these VMs at boot.
-pub(super) fn of<'a>(paths: &Paths, vms: &'a [Guest]) -> Result<Vec<(&'a Guest, PathBuf)>, HostError> {
+pub(super) fn of<'a>(paths: &Paths, vms: &'a [ManagedVm]) -> Result<Vec<(&'a ManagedVm, PathBuf)>, HostError> {
     let conf = ConfFile::load(paths, CONF)?;
     let Some(folder) = setting(&conf) else { return Ok(Vec::new()) };
     let (mut files, skipped) = (files(paths, folder), skipped(&conf));
@@ -124,7 +124,7 @@ pub fn remove(paths: &Paths, name: &str) -> Result<(), HostError> {
 }
 
 /// Turns autostart off for these VMs. A file that a resource needs stays, and is skipped. Returns notes for the user.
-pub(super) fn end(paths: &Paths, vms: &[Guest]) -> Result<Vec<String>, HostError> {
+pub(super) fn end(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<String>, HostError> {
     let mut notes = Vec::new();
     for (vm, path) in of(paths, vms)? {
         let how = if vms.iter().any(|vm| vm.uses_file(paths, &path)) {
@@ -161,7 +161,7 @@ mod tests {
         (root, paths)
     }
 
-    fn vms_of(files: &[&str]) -> Vec<Guest> {
+    fn vms_of(files: &[&str]) -> Vec<ManagedVm> {
         let primitive = |(id, file): (usize, &&str)| {
             format!(
                 r#"<primitive id="vm{id}" class="ocf" provider="hafen" type="xen"><instance_attributes id="i{id}">

@@ -6,11 +6,11 @@
 use std::fs;
 use std::path::PathBuf;
 
-use hafen_peer::request::vm::Guest;
+use hafen_peer::request::vm::ManagedVm;
 use hafen_system::{Host, HostError, Paths, disk};
 
 use crate::conf_file::ConfFile;
-use crate::guests::{self, GuestFiles};
+use crate::guests::{self, VmFiles};
 use crate::{in_time, libvirtd, xen_autostart};
 
 pub(super) const CONF: &str = "/etc/default/xendomains";
@@ -54,12 +54,12 @@ fn save_folder(paths: &Paths) -> Result<PathBuf, HostError> {
 }
 
 /// Returns the resource ID and image path of each cluster VM that has a saved image on this host.
-pub(super) fn saved_images(paths: &Paths, vms: &[Guest]) -> Result<Vec<(String, PathBuf)>, HostError> {
+pub(super) fn saved_images(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<(String, PathBuf)>, HostError> {
     let folder = save_folder(paths)?;
     if !folder.is_dir() {
         return Ok(Vec::new());
     }
-    let image = |vm: &Guest| Some((vm.id.clone(), folder.join(vm.xen_name(paths)?)));
+    let image = |vm: &ManagedVm| Some((vm.id.clone(), folder.join(vm.xen_name(paths)?)));
     Ok(vms.iter().filter_map(image).filter(|(_, image)| image.is_file()).collect())
 }
 

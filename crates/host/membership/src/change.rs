@@ -24,7 +24,7 @@ use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
 use hafen_system::{Code, Host, HostError, Kind, disk, roster};
 
-use crate::running::{self, Depth};
+use crate::running::{self, WaitScope};
 use crate::synced_files;
 
 /// Age after which a prepared file is assumed to belong to an interrupted change.
@@ -36,7 +36,7 @@ pub(crate) const PATH: &str = "/etc/corosync/corosync.conf";
 
 /// State of corosync.conf on one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Held {
+struct ConfState {
     text: String,
     digest: String,
     prepared: Option<String>,
@@ -44,9 +44,9 @@ struct Held {
     corosync: Option<String>,
 }
 
-fn held(host: &Host) -> Result<Held, HostError> {
+fn held(host: &Host) -> Result<ConfState, HostError> {
     let text = host.corosync_text()?.unwrap_or_default();
-    Ok(Held {
+    Ok(ConfState {
         digest: disk::sha256_hex(text.as_bytes()),
         text,
         prepared: prepared_digest(host)?,
@@ -84,7 +84,7 @@ pub fn change(
     if conf == before {
         // An earlier run may have been killed before it reloaded Corosync.
         host.services.reload_corosync()?;
-        running::until(host, &credentials, &others, &conf, Depth::Corosync)?;
+        running::until(host, &credentials, &others, &conf, WaitScope::Corosync)?;
         return Ok(own_text.unwrap_or(host.corosync_text()?.unwrap_or_default()));
     }
     conf.raise_config_version();
@@ -97,7 +97,7 @@ pub fn change(
     let text = conf.to_string();
     replace(host, &credentials, &others, &text)?;
     host.services.reload_corosync()?;
-    running::until(host, &credentials, &others, &conf, Depth::Corosync)?;
+    running::until(host, &credentials, &others, &conf, WaitScope::Corosync)?;
     Ok(text)
 }
 
@@ -169,8 +169,8 @@ fn complete_earlier(
 
 /// Returns the newest configuration, and the hosts that have prepared but not committed it. Returns `None` if all hosts have the
 /// same file.
-fn newest(all: &BTreeMap<String, Held>) -> Result<Option<(Held, Vec<String>)>, HostError> {
-    let mut newest: Option<(u64, &Held)> = None;
+fn newest(all: &BTreeMap<String, ConfState>) -> Result<Option<(ConfState, Vec<String>)>, HostError> {
+    let mut newest: Option<(u64, &ConfState)> = None;
     let mut broken = None;
     for (name, held) in all {
         match held.text.parse::<CorosyncConf>() {
@@ -217,13 +217,13 @@ fn held_by_all(
     host: &Host,
     credentials: &Credentials,
     others: &[NodeEntry],
-) -> BTreeMap<String, Result<Held, HostError>> {
+) -> BTreeMap<String, Result<ConfState, HostError>> {
     let mut all = BTreeMap::from([(host.name.clone(), held(host))]);
     let mut silent_on_version = Vec::new();
     for (name, answer) in ask_all(host, credentials, others, &PeerRequest::Configuration, STEP_TIMEOUT) {
         let held = answer.and_then(|reply| match reply {
             PeerReply::Configuration { text, prepared, corosync } => {
-                Ok(Held { digest: disk::sha256_hex(text.as_bytes()), text, prepared, corosync })
+                Ok(ConfState { digest: disk::sha256_hex(text.as_bytes()), text, prepared, corosync })
             }
             _ => Err(HostError::state(format!("{name} answered something else than was asked"), "")),
         });
@@ -243,7 +243,7 @@ fn held_by_all(
 }
 
 /// Fails unless all hosts run the same version of Corosync, which supports a reload only then.
-fn one_corosync<'a>(all: impl Iterator<Item = (&'a str, &'a Held)>) -> Result<(), HostError> {
+fn one_corosync<'a>(all: impl Iterator<Item = (&'a str, &'a ConfState)>) -> Result<(), HostError> {
     let mut versions: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, held) in all {
         if let Some(version) = held.corosync.as_ref().filter(|version| !version.is_empty()) {
@@ -287,7 +287,7 @@ pub(crate) fn must_be_possible(host: &Host, without: &BTreeSet<String>) -> Resul
 fn held_by_those_that_answer(
     host: &Host,
     without: &BTreeSet<String>,
-) -> Result<BTreeMap<String, Held>, HostError> {
+) -> Result<BTreeMap<String, ConfState>, HostError> {
     let mut others = host.others(&host.corosync_conf()?);
     others.retain(|node| !without.contains(&node.name));
     let all = held_by_all(host, &host.credentials()?, &others).into_iter();

@@ -19,7 +19,7 @@ const LIST: &str = "/etc/hafen/files.conf";
 
 /// State of the synchronised files on all hosts.
 #[derive(Debug, Default)]
-pub struct Survey {
+pub struct FileSurvey {
     /// By path, then by host.
     pub files: BTreeMap<String, BTreeMap<String, FileState>>,
     /// Hosts that replied, including this one.
@@ -30,7 +30,7 @@ pub struct Survey {
 
 /// Result of comparing a file across the hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Standing {
+pub enum SyncStatus {
     /// Identical on all hosts that replied.
     Same,
     /// Some hosts have the same new version. The others have the last agreed version or no file, so pushing loses nothing.
@@ -45,9 +45,9 @@ pub enum Standing {
     },
 }
 
-impl Survey {
+impl FileSurvey {
     /// Compares a file across the hosts.
-    pub fn standing(&self, path: &str) -> Standing {
+    pub fn standing(&self, path: &str) -> SyncStatus {
         let empty = BTreeMap::new();
         let states = self.files.get(path).unwrap_or(&empty);
         let mut versions: BTreeMap<Option<String>, BTreeSet<String>> = BTreeMap::new();
@@ -56,7 +56,7 @@ impl Survey {
             versions.entry(digest).or_default().insert(host.clone());
         }
         if versions.len() <= 1 {
-            return Standing::Same;
+            return SyncStatus::Same;
         }
         let untouched = |digest: &Option<String>, hosts: &BTreeSet<String>| {
             hosts
@@ -65,14 +65,14 @@ impl Survey {
         };
         let mut touched = versions.iter().filter(|(digest, hosts)| !untouched(digest, hosts));
         match (touched.next(), touched.next()) {
-            (Some((_, hosts)), None) => Standing::Newer { on: hosts.clone() },
-            _ => Standing::Conflict { versions },
+            (Some((_, hosts)), None) => SyncStatus::Newer { on: hosts.clone() },
+            _ => SyncStatus::Conflict { versions },
         }
     }
 
     /// Returns the files that differ between hosts.
     pub fn differing(&self) -> Vec<&str> {
-        self.files.keys().map(String::as_str).filter(|path| self.standing(path) != Standing::Same).collect()
+        self.files.keys().map(String::as_str).filter(|path| self.standing(path) != SyncStatus::Same).collect()
     }
 }
 
@@ -80,9 +80,9 @@ impl Survey {
 ///
 /// # Errors
 /// If this host is in no cluster.
-pub fn survey(host: &Host) -> Result<Survey, HostError> {
+pub fn survey(host: &Host) -> Result<FileSurvey, HostError> {
     let (credentials, others) = cluster(host)?;
-    let mut survey = Survey::default();
+    let mut survey = FileSurvey::default();
     let mut note = |name: &str, states: Vec<FileState>| {
         survey.hosts.insert(name.to_owned());
         for state in states {
@@ -194,28 +194,28 @@ fn as_text(bytes: Option<&[u8]>) -> Option<String> {
 
 /// Result of pushing one file to one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pushed {
+pub struct PushResult {
     /// The file, or `*` if the host is off or did not reply.
     pub path: String,
     pub host: String,
-    pub outcome: Outcome,
+    pub outcome: PushOutcome,
 }
 
 /// Outcome of pushing a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
+pub enum PushOutcome {
     /// The file was replaced, and the old copy backed up.
     Written,
     /// Skipped, because the other host's copy was changed too.
     Conflict,
-    /// Skipped, because the file is missing on this host and [`Push::remove`] is not set.
+    /// Skipped, because the file is missing on this host and [`PushOptions::remove`] is not set.
     MissingHere,
     Failed(String),
 }
 
 /// Options of [`push`].
 #[derive(Debug, Clone, Default)]
-pub struct Push {
+pub struct PushOptions {
     /// The files to push. Empty means all synchronised files.
     pub paths: Vec<String>,
     /// Also replace copies that were changed on the other hosts.
@@ -228,9 +228,9 @@ pub struct Push {
 ///
 /// # Errors
 /// If a named file is not synchronised, or this host is in no cluster.
-pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, HostError> {
+pub fn push(host: &Host, how: &PushOptions) -> Result<Vec<PushResult>, HostError> {
     let paths = how.paths.iter().map(|path| synced_files::normal(path)).collect();
-    let how = &Push { paths, ..how.clone() };
+    let how = &PushOptions { paths, ..how.clone() };
     let _lock = host.lock()?;
     if how.overwrite && how.paths.is_empty() {
         return Err(HostError::input("--overwrite needs the files that are meant", "Name them"));
@@ -248,7 +248,7 @@ pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, HostError> {
     let mut moved = BTreeSet::new();
     // A killed push may have copied the file to all hosts without reloading Corosync.
     let is_late = is_meant(how, change::PATH) && corosync::is_late(host, &survey)?;
-    if is_late || is_meant(how, change::PATH) && survey.standing(change::PATH) != Standing::Same {
+    if is_late || is_meant(how, change::PATH) && survey.standing(change::PATH) != SyncStatus::Same {
         must_be_sound(host)?;
         change::must_be_one_corosync(host, &running::off(host))?;
         moved = corosync::check_addresses(host)?;
@@ -268,19 +268,19 @@ pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, HostError> {
         let mut same = survey.silent.keys().all(|name| path == change::PATH && off.contains(name));
         for node in others.iter().filter(|node| survey.hosts.contains(&node.name)) {
             let outcome = push_one(host, &credentials, node, path, &own, states.get(&node.name), how);
-            same &= matches!(outcome, None | Some(Outcome::Written));
+            same &= matches!(outcome, None | Some(PushOutcome::Written));
             let name = node.name.clone();
-            reload |= path == change::PATH && outcome == Some(Outcome::Written);
-            pushed.extend(outcome.map(|outcome| Pushed { path: path.clone(), host: name, outcome }));
+            reload |= path == change::PATH && outcome == Some(PushOutcome::Written);
+            pushed.extend(outcome.map(|outcome| PushResult { path: path.clone(), host: name, outcome }));
         }
         if let (true, Some(own)) = (same, own) {
             agreed_now.insert(path.clone(), own);
         }
     }
-    pushed.extend(survey.silent.iter().map(|(name, why)| Pushed {
+    pushed.extend(survey.silent.iter().map(|(name, why)| PushResult {
         path: "*".to_owned(),
         host: name.clone(),
-        outcome: Outcome::Failed(why.clone()),
+        outcome: PushOutcome::Failed(why.clone()),
     }));
     agree(host, &credentials, &others, agreed_now)?;
     if reload {
@@ -290,8 +290,8 @@ pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, HostError> {
 }
 
 /// Returns the files to push. The list of patterns comes first, because a host refuses files that its own list does not match.
-fn meant<'a>(how: &Push, survey: &'a Survey) -> Vec<&'a String> {
-    let list_is_newer = matches!(survey.standing(LIST), Standing::Newer { .. });
+fn meant<'a>(how: &PushOptions, survey: &'a FileSurvey) -> Vec<&'a String> {
+    let list_is_newer = matches!(survey.standing(LIST), SyncStatus::Newer { .. });
     let goes = |path: &&String| is_meant(how, path) || (*path == LIST && list_is_newer);
     let mut paths: Vec<&String> = survey.files.keys().filter(goes).collect();
     paths.sort_by_key(|path| *path != LIST);
@@ -303,17 +303,17 @@ fn meant<'a>(how: &Push, survey: &'a Survey) -> Vec<&'a String> {
 ///
 /// # Errors
 /// If the pattern is invalid.
-pub fn add(host: &Host, pattern: &str) -> Result<(bool, Vec<Pushed>), HostError> {
+pub fn add(host: &Host, pattern: &str) -> Result<(bool, Vec<PushResult>), HostError> {
     let new = synced_files::add_pattern(host, pattern)?;
     if host.corosync_text()?.is_none() || host.credentials().is_err() {
         return Ok((new, Vec::new()));
     }
-    let how = Push { paths: vec![LIST.to_owned()], ..Push::default() };
+    let how = PushOptions { paths: vec![LIST.to_owned()], ..PushOptions::default() };
     Ok((new, push(host, &how)?))
 }
 
 /// Whether the options select this file.
-fn is_meant(how: &Push, path: &str) -> bool {
+fn is_meant(how: &PushOptions, path: &str) -> bool {
     how.paths.is_empty() || how.paths.iter().any(|meant| meant == path)
 }
 
@@ -341,18 +341,18 @@ fn push_one(
     path: &str,
     own: &Option<String>,
     theirs: Option<&FileState>,
-    how: &Push,
-) -> Option<Outcome> {
+    how: &PushOptions,
+) -> Option<PushOutcome> {
     let digest = theirs.and_then(|state| state.digest.clone());
     if digest == *own {
         return None;
     }
     let agreed = theirs.and_then(|state| state.agreed.clone());
     if own.is_none() && !how.remove {
-        return Some(Outcome::MissingHere);
+        return Some(PushOutcome::MissingHere);
     }
     if digest != agreed && !how.overwrite {
-        return Some(Outcome::Conflict);
+        return Some(PushOutcome::Conflict);
     }
     let put = || {
         let content = synced_files::fetch(host, path)?;
@@ -360,8 +360,8 @@ fn push_one(
         host.connect(credentials, node)?.ask(&request, TIMEOUT)
     };
     Some(match put() {
-        Ok(_) => Outcome::Written,
-        Err(error) => Outcome::Failed(error.to_string()),
+        Ok(_) => PushOutcome::Written,
+        Err(error) => PushOutcome::Failed(error.to_string()),
     })
 }
 
@@ -404,8 +404,8 @@ pub fn pull(host: &Host, path: &str, other: &str) -> Result<(), HostError> {
 mod tests {
     use super::*;
 
-    fn survey_of(states: &[(&str, Option<&str>, Option<&str>)]) -> Survey {
-        let mut survey = Survey::default();
+    fn survey_of(states: &[(&str, Option<&str>, Option<&str>)]) -> FileSurvey {
+        let mut survey = FileSurvey::default();
         for (host, digest, agreed) in states {
             survey.hosts.insert((*host).to_owned());
             let state = FileState {
@@ -421,21 +421,21 @@ mod tests {
     #[test]
     fn one_change_is_newer_and_two_are_a_conflict() {
         let same = survey_of(&[("a", Some("1"), None), ("b", Some("1"), Some("1"))]);
-        assert_eq!(same.standing("/f"), Standing::Same);
+        assert_eq!(same.standing("/f"), SyncStatus::Same);
         let newer = survey_of(&[
             ("a", Some("2"), Some("1")),
             ("b", Some("1"), Some("1")),
             ("c", Some("2"), Some("1")),
         ]);
-        assert_eq!(newer.standing("/f"), Standing::Newer { on: ["a".to_owned(), "c".to_owned()].into() });
+        assert_eq!(newer.standing("/f"), SyncStatus::Newer { on: ["a".to_owned(), "c".to_owned()].into() });
         let fresh = survey_of(&[("a", Some("2"), None), ("b", None, None)]);
-        assert_eq!(fresh.standing("/f"), Standing::Newer { on: ["a".to_owned()].into() });
+        assert_eq!(fresh.standing("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
         let both = survey_of(&[("a", Some("2"), Some("1")), ("b", Some("3"), Some("1"))]);
-        assert!(matches!(both.standing("/f"), Standing::Conflict { .. }));
+        assert!(matches!(both.standing("/f"), SyncStatus::Conflict { .. }));
         let unknown = survey_of(&[("a", Some("2"), None), ("b", Some("3"), None)]);
-        assert!(matches!(unknown.standing("/f"), Standing::Conflict { .. }));
+        assert!(matches!(unknown.standing("/f"), SyncStatus::Conflict { .. }));
         let deleted = survey_of(&[("a", None, Some("1")), ("b", Some("1"), Some("1"))]);
-        assert_eq!(deleted.standing("/f"), Standing::Newer { on: ["a".to_owned()].into() });
+        assert_eq!(deleted.standing("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
         assert_eq!(both.differing(), ["/f"]);
     }
 }

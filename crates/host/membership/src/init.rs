@@ -16,7 +16,7 @@ use hafen_system::{Host, HostError, clock, disk};
 
 use crate::fencing::{DELAY_SECONDS_DEFAULT, Device, escape};
 use crate::pending::{Operation, Pending, put_store_aside};
-use crate::running::{self, Depth};
+use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
 use crate::timing::{self, DETECTION_MS_DEFAULT};
 use crate::{Membership, change, renewal, start};
@@ -34,7 +34,7 @@ const MCAST_PORT: u16 = 5405;
 
 /// Options of `hafen init`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Options {
+pub struct InitOptions {
     /// The cluster's name. The default is `hafen`.
     pub name: Option<String>,
     /// The network of the first link. The default is this host's only network.
@@ -55,7 +55,7 @@ pub struct Options {
 
 /// Result of `hafen init`.
 #[derive(Debug)]
-pub struct Report {
+pub struct InitReport {
     /// The cluster's name.
     pub cluster: String,
     /// Whether the cluster already existed.
@@ -71,7 +71,7 @@ pub struct Report {
 /// # Errors
 /// If the options are invalid, this host is in another cluster, or Corosync does not start; the files are then as before. If the
 /// daemon does not start, the files stay, and the next call continues.
-pub fn init(host: &Host, options: &Options) -> Result<Report, HostError> {
+pub fn init(host: &Host, options: &InitOptions) -> Result<InitReport, HostError> {
     let _lock = host.lock()?;
     let pending = interrupted(host, Operation::Init)?;
     let mut notes = Vec::new();
@@ -108,7 +108,7 @@ pub fn init(host: &Host, options: &Options) -> Result<Report, HostError> {
     complete(host, pending, was_there, &mut notes)?;
     let conf = host.corosync_conf()?;
     let token = new_token(host, &conf, LIFETIME_SECONDS_DEFAULT)?;
-    Ok(Report {
+    Ok(InitReport {
         cluster: conf.cluster_name().unwrap_or_default().to_owned(),
         was_there: false,
         notes,
@@ -117,7 +117,7 @@ pub fn init(host: &Host, options: &Options) -> Result<Report, HostError> {
 }
 
 /// Handles a host that is already in a cluster: starts the services, and issues a new token.
-fn again(host: &Host, options: &Options, conf: &CorosyncConf) -> Result<Report, HostError> {
+fn again(host: &Host, options: &InitOptions, conf: &CorosyncConf) -> Result<InitReport, HostError> {
     let cluster = conf.cluster_name().unwrap_or_default().to_owned();
     if options.name.as_ref().is_some_and(|name| *name != cluster) {
         return Err(HostError::state(
@@ -134,18 +134,18 @@ fn again(host: &Host, options: &Options, conf: &CorosyncConf) -> Result<Report, 
     }
     start::daemon(host)?;
     let token = new_token(host, conf, LIFETIME_SECONDS_DEFAULT)?;
-    Ok(Report { cluster, was_there: true, notes, join_line: join_line(host, conf, &token) })
+    Ok(InitReport { cluster, was_there: true, notes, join_line: join_line(host, conf, &token) })
 }
 
 /// The configuration derived from the options.
-struct Wanted {
+struct ClusterSpec {
     cluster: String,
     encrypted: bool,
     conf: CorosyncConf,
     cib: String,
 }
 
-fn wanted(host: &Host, options: &Options, notes: &mut Vec<String>) -> Result<Wanted, HostError> {
+fn wanted(host: &Host, options: &InitOptions, notes: &mut Vec<String>) -> Result<ClusterSpec, HostError> {
     check_name(&host.name)?;
     let cluster = options.name.clone().unwrap_or_else(|| "hafen".to_owned());
     check_cluster_name(&cluster)?;
@@ -153,11 +153,11 @@ fn wanted(host: &Host, options: &Options, notes: &mut Vec<String>) -> Result<Wan
     let encrypted = encrypted(options, links.len())?;
     let conf = configuration(host, options, &cluster, &links, encrypted, notes)?;
     let cib = initial_cib(host, options, &cluster, &conf, notes)?;
-    Ok(Wanted { cluster, encrypted, conf, cib })
+    Ok(ClusterSpec { cluster, encrypted, conf, cib })
 }
 
-fn begin(host: &Host, options: &Options, notes: &mut Vec<String>) -> Result<Pending, HostError> {
-    let Wanted { cluster, encrypted, conf, cib } = wanted(host, options, notes)?;
+fn begin(host: &Host, options: &InitOptions, notes: &mut Vec<String>) -> Result<Pending, HostError> {
+    let ClusterSpec { cluster, encrypted, conf, cib } = wanted(host, options, notes)?;
     let authority = Authority::generate(&cluster)?;
     let key = HostKey::generate()?;
     let certificate = authority.sign(&key.request(&host.name)?, &host.name, FIRST_ID)?;
@@ -213,7 +213,7 @@ fn complete(host: &Host, pending: Pending, resumed: bool, notes: &mut Vec<String
         return Err(error);
     }
     start::daemon(host)?;
-    running::until(host, &host.credentials()?, &[], &host.corosync_conf()?, Depth::Daemons)?;
+    running::until(host, &host.credentials()?, &[], &host.corosync_conf()?, WaitScope::Daemons)?;
     pending.finish()
 }
 
@@ -243,7 +243,7 @@ fn check_cluster_name(name: &str) -> Result<(), HostError> {
     ))
 }
 
-fn links(host: &Host, options: &Options) -> Result<Vec<InterfaceAddress>, HostError> {
+fn links(host: &Host, options: &InitOptions) -> Result<Vec<InterfaceAddress>, HostError> {
     let mut own = host.addresses.clone();
     if let Some(group) = options.mcast {
         own.retain(|one| one.address.is_ipv6() == group.is_ipv6());
@@ -288,7 +288,7 @@ fn links(host: &Host, options: &Options) -> Result<Vec<InterfaceAddress>, HostEr
 }
 
 /// Decides whether Corosync encrypts, and rejects options that conflict with multicast.
-fn encrypted(options: &Options, links: usize) -> Result<bool, HostError> {
+fn encrypted(options: &InitOptions, links: usize) -> Result<bool, HostError> {
     let Some(group) = options.mcast else { return Ok(options.encryption.unwrap_or(true)) };
     if !group.is_multicast() {
         return Err(HostError::input(
@@ -313,7 +313,7 @@ fn encrypted(options: &Options, links: usize) -> Result<bool, HostError> {
 
 fn configuration(
     host: &Host,
-    options: &Options,
+    options: &InitOptions,
     cluster: &str,
     links: &[InterfaceAddress],
     encrypted: bool,
@@ -371,7 +371,7 @@ fn configuration(
 /// Returns the XML of a new cluster's CIB.
 fn initial_cib(
     host: &Host,
-    options: &Options,
+    options: &InitOptions,
     cluster: &str,
     conf: &CorosyncConf,
     notes: &mut Vec<String>,

@@ -23,8 +23,8 @@ use hafen_system::{Code, Host, HostError, Kind, PEER_PORT_DEFAULT, disk};
 
 use crate::init::daemon_json;
 use crate::pending::{Operation, Pending, put_store_aside};
-use crate::rejoin::{self, Place};
-use crate::running::{self, Depth};
+use crate::rejoin::{self, MembershipStatus};
+use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
 use crate::{Membership, change, offer, renewal, start, synced_files};
 
@@ -42,7 +42,7 @@ const REQUEST: &str = "/etc/hafen/pki/host-request.pem";
 
 /// Options of `hafen join`.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct JoinOptions {
     /// The host to contact: a name or an address, with an optional port.
     pub host: String,
     /// The token as it was printed.
@@ -53,7 +53,7 @@ pub struct Options {
 
 /// Result of `hafen join`.
 #[derive(Debug)]
-pub struct Report {
+pub struct JoinReport {
     /// The cluster's name.
     pub cluster: String,
     /// Whether this host was already a member.
@@ -69,7 +69,7 @@ pub struct Report {
 /// # Errors
 /// If the token or the host is wrong, this host is in another cluster, or the cluster refuses, nothing is changed. If a service
 /// does not start, this host is already a member, and the error names the next step.
-pub fn join(host: &Host, options: &Options) -> Result<Report, HostError> {
+pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError> {
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
     check_name(&host.name)?;
@@ -104,7 +104,7 @@ pub fn join(host: &Host, options: &Options) -> Result<Report, HostError> {
     };
     // An earlier run may have got far enough for the cluster to admit this host.
     let maybe_member = pending.read(CERTIFICATE)?.is_some();
-    let asking = Asking { host, options, token: &token, name: &name, addresses: &addresses };
+    let asking = JoinContext { host, options, token: &token, name: &name, addresses: &addresses };
     if let Err(error) = asking.ask(client, &mut pending, &mut notes) {
         // After a definite refusal, nothing has changed in the cluster. After any other error, the next run retries with the same
         // key.
@@ -119,11 +119,11 @@ pub fn join(host: &Host, options: &Options) -> Result<Report, HostError> {
 /// Handles a host that is already a member: fetches renewed certificates if needed, and starts the services.
 fn again(
     host: &Host,
-    options: &Options,
+    options: &JoinOptions,
     token: &Token,
     conf: &CorosyncConf,
     fingerprint: Option<[u8; 32]>,
-) -> Result<Report, HostError> {
+) -> Result<JoinReport, HostError> {
     let cluster = conf.cluster_name().unwrap_or_default().to_owned();
     let mut notes = vec![format!("this host is in the cluster '{cluster}' already")];
     if fingerprint != Some(token.fingerprint) {
@@ -140,18 +140,18 @@ fn again(
             ));
         }
         notes.push("the cluster had renewed its certificates; this host has new ones, too".to_owned());
-    } else if is_removed(host, options, token)? || rejoin::look_locked(host)? == Place::Removed {
+    } else if is_removed(host, options, token)? || rejoin::check_membership_locked(host)? == MembershipStatus::Removed {
         return Err(HostError::state(rejoin::REMOVED, ""));
     }
     let conf = &host.corosync_conf()?;
     start_services(host, conf)?;
     settle(host)?;
     notes.extend(hafen_libvirt_setup::set_up_new_host(host));
-    Ok(Report { cluster, was_there: true, hosts: names(conf), notes })
+    Ok(JoinReport { cluster, was_there: true, hosts: names(conf), notes })
 }
 
 /// Whether the contacted host reports that this one was removed.
-fn is_removed(host: &Host, options: &Options, token: &Token) -> Result<bool, HostError> {
+fn is_removed(host: &Host, options: &JoinOptions, token: &Token) -> Result<bool, HostError> {
     let (name, port) = split_port(&options.host)?;
     let credentials = host.credentials()?;
     for address in resolve(&name, port)? {
@@ -176,7 +176,7 @@ fn settle(host: &Host) -> Result<(), HostError> {
     }
     let off = running::off(host);
     let others: Vec<_> = host.others(&conf).into_iter().filter(|node| !off.contains(&node.name)).collect();
-    running::until(host, &host.credentials()?, &others, &conf, Depth::Daemons)
+    running::until(host, &host.credentials()?, &others, &conf, WaitScope::Daemons)
 }
 
 /// Enables this host's vote in corosync.conf, and returns the new text. Other hosts may be joining too, so it retries while their
@@ -200,7 +200,7 @@ fn take_vote(host: &Host) -> Result<String, HostError> {
 
 /// Requests new certificates after the cluster has renewed them without this host. Returns false if the token's cluster does not
 /// know this host.
-fn come_back(host: &Host, options: &Options, token: &Token, conf: &CorosyncConf) -> Result<bool, HostError> {
+fn come_back(host: &Host, options: &JoinOptions, token: &Token, conf: &CorosyncConf) -> Result<bool, HostError> {
     let (name, port) = split_port(&options.host)?;
     let mut client = connect(token, &name, &resolve(&name, port)?)?;
     let certificate = disk::read_text_optional(&host.pki_dir()?.join(pki::HOST_FILE))?.unwrap_or_default();
@@ -224,7 +224,7 @@ fn come_back(host: &Host, options: &Options, token: &Token, conf: &CorosyncConf)
     }
 }
 
-pub fn joiner(host: &Host, options: &Options, token: &Token, certificate_request: String) -> Joiner {
+pub fn joiner(host: &Host, options: &JoinOptions, token: &Token, certificate_request: String) -> Joiner {
     Joiner {
         secret: token.secret_hex(),
         name: host.name.clone(),
@@ -250,15 +250,15 @@ fn begin(host: &Host) -> Result<Pending, HostError> {
 }
 
 /// Context of a join request.
-struct Asking<'a> {
+struct JoinContext<'a> {
     host: &'a Host,
-    options: &'a Options,
+    options: &'a JoinOptions,
     token: &'a Token,
     name: &'a str,
     addresses: &'a [SocketAddr],
 }
 
-impl Asking<'_> {
+impl JoinContext<'_> {
     /// Requests membership. On success, `pending` holds all files, including corosync.conf.
     fn ask(
         &self,
@@ -391,7 +391,7 @@ fn collect(
 
 /// Installs the pending files and starts the services. All other hosts already list this one, so nothing is rolled back if a
 /// service does not start. The next run tries again.
-fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Report, HostError> {
+fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<JoinReport, HostError> {
     if !host.services.runs(Service::Hafen)?
         && let Some(folder) = put_store_aside(&host.paths, "state-of-an-earlier-cluster")?
     {
@@ -401,7 +401,7 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
     disk::remove(&host.paths.at(REQUEST))?;
     disk::remove(&host.paths.initial_cib())?;
     // The others may have changed their host list since they admitted this one.
-    if rejoin::look_locked(host)? == Place::Removed {
+    if rejoin::check_membership_locked(host)? == MembershipStatus::Removed {
         return Err(HostError::state(rejoin::REMOVED, ""));
     }
     offer::mark_peers_unaware(host)?;
@@ -426,7 +426,7 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
     synced_files::agree_here(host, &digests)?;
     pending.finish()?;
     let cluster = conf.cluster_name().unwrap_or_default().to_owned();
-    Ok(Report { cluster, was_there: false, hosts: names(&conf), notes })
+    Ok(JoinReport { cluster, was_there: false, hosts: names(&conf), notes })
 }
 
 fn start_services(host: &Host, conf: &CorosyncConf) -> Result<(), HostError> {

@@ -23,7 +23,7 @@ use hafen_system::services::Service;
 use hafen_system::{Code, Host, HostError, Kind, clock, disk, roster};
 
 use crate::pending::{Pending, put_store_aside, replaced};
-use crate::running::Depth;
+use crate::running::WaitScope;
 use crate::state::not_pacemakers;
 use crate::switch_over_state::{SAVED_CIB, UNFINISHED};
 use crate::{change, interrupted, rejoin, running};
@@ -120,7 +120,7 @@ fn take_out(host: &Host, names: &[&str]) -> Result<(), HostError> {
     })?;
     let conf = parse_conf(&text, change::PATH)?;
     let off = running::off(host);
-    running::until(host, &host.credentials()?, &staying(host, &conf, &off), &conf, Depth::Daemons)
+    running::until(host, &host.credentials()?, &staying(host, &conf, &off), &conf, WaitScope::Daemons)
 }
 
 /// Deletes a host's node entry from the CIB, after its removal from corosync.conf.
@@ -175,7 +175,7 @@ pub fn remove_leaver(host: &Host, from: u32, name: &str) -> Result<(), HostError
 
 /// Result of `hafen leave`.
 #[derive(Debug)]
-pub struct Left {
+pub struct LeaveReport {
     /// Name of the cluster that was left, if any.
     pub cluster: Option<String>,
     /// Directory with the backup of this host's cluster files.
@@ -192,7 +192,7 @@ pub struct Left {
 ///
 /// # Errors
 /// If a host that must take part does not reply, or a service does not stop.
-pub fn leave(host: &Host, last: bool) -> Result<Left, HostError> {
+pub fn leave(host: &Host, last: bool) -> Result<LeaveReport, HostError> {
     go(host, last, false)
 }
 
@@ -200,11 +200,11 @@ pub fn leave(host: &Host, last: bool) -> Result<Left, HostError> {
 ///
 /// # Errors
 /// If a service does not stop, or a file cannot be moved.
-pub fn leave_removed(host: &Host) -> Result<Left, HostError> {
+pub fn leave_removed(host: &Host) -> Result<LeaveReport, HostError> {
     go(host, false, true)
 }
 
-fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, HostError> {
+fn go(host: &Host, last: bool, is_removed: bool) -> Result<LeaveReport, HostError> {
     let _lock = host.lock()?;
     not_pacemakers(host)?;
     if let Some(pending) = Pending::load(&host.paths)?
@@ -212,22 +212,22 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, HostError> {
     {
         // A join or init that was interrupted before it installed corosync.conf.
         pending.forget()?;
-        return Ok(Left { cluster: None, kept: None, others: Vec::new(), is_unknown: false });
+        return Ok(LeaveReport { cluster: None, kept: None, others: Vec::new(), is_unknown: false });
     }
     let Some(_) = host.corosync_text()? else {
-        return Ok(Left { cluster: None, kept: put_aside(host)?, others: Vec::new(), is_unknown: false });
+        return Ok(LeaveReport { cluster: None, kept: put_aside(host)?, others: Vec::new(), is_unknown: false });
     };
     let conf = host.corosync_conf()?;
     let cluster = conf.cluster_name().map(str::to_owned);
     let others: Vec<String> = host.others(&conf).into_iter().map(|node| node.name).collect();
     if was_putting_aside(host)? {
-        return Ok(Left { cluster, kept: put_aside(host)?, others, is_unknown: false });
+        return Ok(LeaveReport { cluster, kept: put_aside(host)?, others, is_unknown: false });
     }
     let known = match is_removed || others.is_empty() {
-        true => Known::Removed,
+        true => StatusOnPeers::Removed,
         false => known(host, &conf)?,
     };
-    let is_member = known == Known::Member;
+    let is_member = known == StatusOnPeers::Member;
     let off = if is_member { running::off_for_others(host, &conf) } else { BTreeSet::new() };
     if others.is_empty() && !last {
         return Err(HostError::state(
@@ -260,8 +260,8 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, HostError> {
         host.services.stop(Service::QuorumDevice)?;
     }
     host.services.stop(Service::Corosync)?;
-    let is_unknown = known == Known::Unknown || is_member && !ask_to_be_removed(host, &conf, &off)?;
-    Ok(Left { cluster, kept: put_aside(host)?, others, is_unknown })
+    let is_unknown = known == StatusOnPeers::Unknown || is_member && !ask_to_be_removed(host, &conf, &off)?;
+    Ok(LeaveReport { cluster, kept: put_aside(host)?, others, is_unknown })
 }
 
 /// Whether the local daemon reports any resource as running, on any host. False if it does not reply.
@@ -295,7 +295,7 @@ fn nothing_goes_on(host: &Host) -> Result<(), HostError> {
 
 /// This host's status on the other hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Known {
+enum StatusOnPeers {
     /// A member, as far as can be determined.
     Member,
     /// The others have agreed to remove it.
@@ -305,9 +305,9 @@ enum Known {
 }
 
 /// Asks the other hosts for this host's status.
-fn known(host: &Host, conf: &CorosyncConf) -> Result<Known, HostError> {
+fn known(host: &Host, conf: &CorosyncConf) -> Result<StatusOnPeers, HostError> {
     if rejoin::is_out(host, conf) {
-        return Ok(Known::Removed);
+        return Ok(StatusOnPeers::Removed);
     }
     let answers =
         hafen_peer::ask_all(host, &host.credentials()?, &host.others(conf), &PeerRequest::Hello, ASK_TIMEOUT);
@@ -316,10 +316,10 @@ fn known(host: &Host, conf: &CorosyncConf) -> Result<Known, HostError> {
         .filter(|(_, answer)| answer.as_ref().is_err_and(|error| error.code() == Code::OtherAuthority));
     let strange = strange.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" ");
     if strange.is_empty() {
-        return Ok(Known::Member);
+        return Ok(StatusOnPeers::Member);
     }
     if answers.values().all(Result::is_err) {
-        return Ok(Known::Unknown);
+        return Ok(StatusOnPeers::Unknown);
     }
     // Ambiguous: the hosts that accept this one may have been removed with it, or those that refuse it may have been off during a
     // renewal.

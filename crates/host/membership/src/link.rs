@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A link that was added.
 #[derive(Debug)]
-pub struct Added {
+pub struct AddedLink {
     /// The link number.
     pub link: u8,
     /// Each host's address on the link.
@@ -32,7 +32,7 @@ fn there(
     conf: &CorosyncConf,
     own: &str,
     chosen: &BTreeMap<String, String>,
-) -> Result<Option<Added>, HostError> {
+) -> Result<Option<AddedLink>, HostError> {
     let nodes = conf.nodes();
     let mut all =
         nodes.iter().flat_map(|node| node.addresses.iter().map(move |(link, at)| (node, *link, at)));
@@ -48,7 +48,7 @@ fn there(
             "See 'hafen check'",
         ));
     }
-    Ok(Some(Added { link, addresses }))
+    Ok(Some(AddedLink { link, addresses }))
 }
 
 /// Fails while the DLM runs. With a second link it needs SCTP, so the next host to start it could not talk to those that still
@@ -77,7 +77,7 @@ fn refuse_running_dlm(host: &Host) -> Result<(), HostError> {
 ///
 /// # Errors
 /// If a host has no address in that network or does not reply, or the transport supports only one link.
-pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result<Added, HostError> {
+pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result<AddedLink, HostError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
     if conf.transport() != Ok(Transport::Knet) {
@@ -132,5 +132,5 @@ pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result
         }
         Ok(())
     })?;
-    Ok(Added { link, addresses })
+    Ok(AddedLink { link, addresses })
 }

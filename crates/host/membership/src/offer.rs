@@ -22,7 +22,7 @@ use hafen_system::{Code, Host, HostError, Kind, Paths, clock, disk, roster};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::rejoin::Place;
+use crate::rejoin::MembershipStatus;
 use crate::renewal::former;
 use crate::{change, synced_files};
 
@@ -44,13 +44,13 @@ const UNAWARE_PATH: &str = "/var/lib/hafen/unaware-hosts.json";
 
 /// A stored offer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Received {
+pub struct ReceivedOffer {
     /// The sender's node ID.
     pub(crate) from: u32,
     pub(crate) offer: Offer,
 }
 
-impl Received {
+impl ReceivedOffer {
     fn conf(&self) -> CorosyncConf {
         self.offer.text.parse().unwrap_or_default()
     }
@@ -74,8 +74,8 @@ fn own_conf(paths: &Paths) -> Option<CorosyncConf> {
 }
 
 /// Returns the stored offer while it is newer than this host's corosync.conf, and its sender has not been removed.
-pub fn pending(paths: &Paths) -> Option<Received> {
-    let received: Received = load(paths, RECEIVED_PATH)?;
+pub fn pending(paths: &Paths) -> Option<ReceivedOffer> {
+    let received: ReceivedOffer = load(paths, RECEIVED_PATH)?;
     let is_newer = received.conf().config_version() > own_conf(paths)?.config_version();
     (is_newer && !roster::now(paths)?.is_former(received.from)).then_some(received)
 }
@@ -102,7 +102,7 @@ pub fn receive(host: &Host, from: u32, offer: Offer) -> Result<(), HostError> {
     let version = offered.config_version();
     if version > own.config_version() {
         if pending(&host.paths).is_none_or(|known| version > known.conf().config_version()) {
-            save(&host.paths, RECEIVED_PATH, &Received { from, offer })?;
+            save(&host.paths, RECEIVED_PATH, &ReceivedOffer { from, offer })?;
         }
     } else if (version < own.config_version() || offered == own) && agreed_text(host).is_some() {
         // This host's list is at least as new, so the hosts that it lacks were removed. That may include the sender.
@@ -261,12 +261,12 @@ impl Outdated {
 }
 
 /// Checks the host list of a daemon's status against corosync.conf and the offers of other hosts.
-pub fn outdated(paths: &Paths, place: Place, status: &StatusReport) -> Option<Outdated> {
-    if place == Place::Removed {
+pub fn outdated(paths: &Paths, place: MembershipStatus, status: &StatusReport) -> Option<Outdated> {
+    if place == MembershipStatus::Removed {
         return Some(Outdated::Removed);
     }
     // With quorum, an offer or a new host may be part of a change that is in progress.
-    if place == Place::Outdated || !status.quorate && pending(paths).is_some() {
+    if place == MembershipStatus::Outdated || !status.quorate && pending(paths).is_some() {
         return Some(Outdated::File);
     }
     if status.quorate || status.hosts.is_empty() {

@@ -24,9 +24,9 @@ pub const REMOVED: &str = "This host was removed from the cluster: run `hafen le
 
 /// This host's membership status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum MembershipStatus {
     /// The local Corosync sees all other hosts, or a host outside the ring still accepts this one as a member.
-    Among,
+    Member,
     /// The local Corosync sees some other hosts. The rest do not reply, or their replies are inconclusive.
     Missing,
     /// This host is alone in its ring, and is not known to be removed.
@@ -43,19 +43,19 @@ pub enum Place {
 
 /// Summary of the other hosts' replies.
 #[derive(Debug, Default)]
-struct Answers {
+struct PeerReplies {
     /// The text of each corosync.conf, by host.
     texts: BTreeMap<String, String>,
     /// Number of hosts that refused this one as not a member.
-    strange: usize,
-    /// Number of hosts in `strange` whose corosync.conf without this host is agreed.
+    refused: usize,
+    /// Number of hosts in `refused` whose corosync.conf without this host is agreed.
     agreed: usize,
     /// Number of hosts that are up, but have certificates of another CA: it was renewed without this host.
     renewed: usize,
 }
 
-fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Answers {
-    let mut answers = Answers::default();
+fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> PeerReplies {
+    let mut answers = PeerReplies::default();
     let unaware = offer::unaware_peers(&host.paths);
     for (name, answer) in ask_all(host, credentials, others, &PeerRequest::Configuration, TIMEOUT) {
         match answer {
@@ -63,7 +63,7 @@ fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Answers 
             // That host missed this host's join or a renewal of the certificates, so its refusal proves nothing.
             Err(_) if unaware.contains(&name) => {}
             Err(error) if error.code().is_not_a_member() => {
-                answers.strange += 1;
+                answers.refused += 1;
                 answers.agreed += usize::from(error.code() == Code::Removed);
             }
             Err(error) if error.code() == Code::OtherAuthority => answers.renewed += 1,
@@ -73,7 +73,7 @@ fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Answers 
     answers
 }
 
-impl Answers {
+impl PeerReplies {
     /// Returns the name of the host with the newest corosync.conf, and its text. Only a file that is newer than ours and lists
     /// this host counts.
     fn newer(&self, host: &Host, own: &CorosyncConf) -> Option<(&str, &str)> {
@@ -94,14 +94,14 @@ impl Answers {
     }
 
     /// Whether a host refused this one as not a member, and none accepted it.
-    fn say_removed(&self) -> bool {
-        self.strange > 0 && self.texts.is_empty()
+    fn indicate_removal(&self) -> bool {
+        self.refused > 0 && self.texts.is_empty()
     }
 }
 
 /// Whether the other hosts report that this one was removed.
 pub(crate) fn is_removed(host: &Host, credentials: &Credentials, conf: &CorosyncConf) -> bool {
-    ask(host, credentials, &host.others(conf)).say_removed()
+    ask(host, credentials, &host.others(conf)).indicate_removal()
 }
 
 /// Whether the cluster has agreed to remove this host, so that its running members do not count it. Hosts that were removed
@@ -112,7 +112,7 @@ pub(crate) fn is_out(host: &Host, conf: &CorosyncConf) -> bool {
     }
     let Ok(credentials) = host.credentials() else { return false };
     let answers = ask(host, &credentials, &host.others(conf));
-    answers.agreed > 0 && answers.agreed == answers.strange && answers.newer(host, conf).is_none()
+    answers.agreed > 0 && answers.agreed == answers.refused && answers.newer(host, conf).is_none()
 }
 
 /// Determines this host's membership status, and installs a newer corosync.conf if needed. Called while Corosync does not see all
@@ -120,21 +120,21 @@ pub(crate) fn is_out(host: &Host, conf: &CorosyncConf) -> bool {
 ///
 /// # Errors
 /// If this host is in no cluster, or the newer configuration cannot be installed.
-pub fn look(host: &Host) -> Result<Place, HostError> {
-    look_with(host, || host.lock().map(Some))
+pub fn check_membership(host: &Host) -> Result<MembershipStatus, HostError> {
+    check_membership_with(host, || host.lock().map(Some))
 }
 
 /// Variant of [`look`] for a command that already holds this host's lock.
-pub(crate) fn look_locked(host: &Host) -> Result<Place, HostError> {
-    look_with(host, || Ok(None))
+pub(crate) fn check_membership_locked(host: &Host) -> Result<MembershipStatus, HostError> {
+    check_membership_with(host, || Ok(None))
 }
 
-fn look_with(
+fn check_membership_with(
     host: &Host,
     lock: impl FnOnce() -> Result<Option<SetupLock>, HostError>,
-) -> Result<Place, HostError> {
+) -> Result<MembershipStatus, HostError> {
     if ring_check::start_if_free(host)? {
-        return Ok(Place::KeptOut);
+        return Ok(MembershipStatus::KeptOut);
     }
     let (conf, own_text) = (host.corosync_conf()?, host.corosync_text()?);
     let others = host.others(&conf);
@@ -143,7 +143,7 @@ fn look_with(
         // A member of the same ring may be one step ahead in a change that is still in progress.
         if !ring.contains(&received.from) {
             if !received.lists(conf.node(&host.name).as_ref()) {
-                return Ok(Place::Removed);
+                return Ok(MembershipStatus::Removed);
             }
             return catch_up(host, &received.offer.text, &ring, lock);
         }
@@ -151,7 +151,7 @@ fn look_with(
     let ring = host.services.ring_members().unwrap_or_default();
     let absent: Vec<NodeEntry> = others.iter().filter(|node| !ring.contains(&node.id)).cloned().collect();
     if absent.is_empty() {
-        return Ok(Place::Among);
+        return Ok(MembershipStatus::Member);
     }
     let credentials = host.credentials()?;
     if absent.len() < others.len() {
@@ -161,9 +161,9 @@ fn look_with(
             return catch_up(host, text, &ring, lock);
         }
         return Ok(match answers.texts.is_empty() {
-            false => Place::Among,
-            true if answers.agreed + answers.renewed > 0 => Place::Removed,
-            true => Place::Missing,
+            false => MembershipStatus::Member,
+            true if answers.agreed + answers.renewed > 0 => MembershipStatus::Removed,
+            true => MembershipStatus::Missing,
         });
     }
     let answers = ask(host, &credentials, &others);
@@ -172,12 +172,12 @@ fn look_with(
     if answers.texts.values().any(is_current) && host.services.running_config_version().is_some_and(is_old) {
         // An earlier check installed the file, but was interrupted before Corosync loaded it.
         renew_corosync(host)?;
-        return Ok(Place::CaughtUp);
+        return Ok(MembershipStatus::CaughtUp);
     }
     match answers.newer_agreed(host, &credentials, &conf) {
         Some(text) => catch_up(host, text, &ring, lock),
-        None if answers.say_removed() => Ok(Place::Removed),
-        None => Ok(Place::Alone),
+        None if answers.indicate_removal() => Ok(MembershipStatus::Removed),
+        None => Ok(MembershipStatus::Alone),
     }
 }
 
@@ -187,17 +187,17 @@ fn catch_up(
     text: &str,
     ring: &[u32],
     lock: impl FnOnce() -> Result<Option<SetupLock>, HostError>,
-) -> Result<Place, HostError> {
+) -> Result<MembershipStatus, HostError> {
     // In a ring that runs resources, the other members would fence a host that restarts its Corosync.
     if was_edited(host)? || ring.len() > 1 && leave::runs_something(host) {
-        return Ok(Place::Outdated);
+        return Ok(MembershipStatus::Outdated);
     }
     let _lock = lock()?;
     // A command may have changed the file while it held the lock.
     if host.corosync_conf()?.config_version() < parse_conf(text, change::PATH)?.config_version() {
         take_over(host, text)?;
     }
-    Ok(Place::CaughtUp)
+    Ok(MembershipStatus::CaughtUp)
 }
 
 /// Whether `text` is the agreed corosync.conf on `node`. A file that was edited by hand is not fetched: the user distributes it.

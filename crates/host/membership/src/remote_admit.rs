@@ -8,7 +8,7 @@ use hafen_peer::token::{Token, TokenStore};
 use hafen_peer::{PeerAccess, on_all};
 use hafen_protocol::HostId;
 use hafen_remote_link::Call;
-use hafen_remote_link::nodes::{TIMEOUT, configuration, link, of_daemon, tell};
+use hafen_remote_link::nodes::{TIMEOUT, configuration, link, of_daemon, call_with_retry};
 use hafen_scheduler::joined::{self, Connection, JOINED};
 use hafen_system::{Host, HostError, disk, host};
 
@@ -45,7 +45,7 @@ pub fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<JoinReply, 
     let certificate =
         disk::sha256_hex(&pki::certificate(joiner.certificate_request.as_bytes(), "the request")?);
     // Ping first: a joined node that does not answer would be fenced.
-    tell(host, name, &link(&connection, certificate.clone()), &Call::Ping)?;
+    call_with_retry(host, name, &link(&connection, certificate.clone()), &Call::Ping)?;
     let mut edits = Vec::new();
     let attribute = |attribute: &str, value: &str| Edit::NodeAttribute {
         node: name.clone(),

@@ -14,14 +14,14 @@ use hafen_system::services::Service;
 use hafen_system::{Host, HostError, disk};
 use rcgen::KeyPair;
 
-use crate::join::{Options, connect, joiner, split_port};
+use crate::join::{JoinOptions, connect, joiner, split_port};
 
 /// Timeout for the admitting host's reply.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The result of a join.
 #[derive(Debug)]
-pub struct Joined {
+pub struct RemoteJoinReport {
     /// The cluster's name.
     pub cluster: String,
     /// Whether the node is new in the configuration, and so in standby.
@@ -35,7 +35,7 @@ pub struct Joined {
 /// # Errors
 ///
 /// The token is invalid, this system is a cluster host, the port is in use, or the cluster refuses.
-pub fn join(host: &Host, options: &Options) -> Result<Joined, HostError> {
+pub fn join(host: &Host, options: &JoinOptions) -> Result<RemoteJoinReport, HostError> {
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
     host::check_name(&host.name)?;
@@ -66,7 +66,7 @@ pub fn join(host: &Host, options: &Options) -> Result<Joined, HostError> {
     disk::write_whole(&remote_folder(&host.paths).join(AUTHORITIES_FILE), ca.as_bytes(), 0o644)?;
     host.services.start(Service::Remote)?;
     match client.ask_to_join(&JoinRequest::ConfirmRemote(joiner), TIMEOUT)? {
-        JoinReply::RemoteAdmitted { cluster, is_new, is_guest } => Ok(Joined { cluster, is_new, is_guest }),
+        JoinReply::RemoteAdmitted { cluster, is_new, is_guest } => Ok(RemoteJoinReport { cluster, is_new, is_guest }),
         _ => Err(client.unexpected()),
     }
 }

@@ -28,7 +28,7 @@ const STEADY: Duration = Duration::from_secs(3);
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The hint that follows the message about a host that stays out.
-pub const MEND: &str = "Repair the network between them: it then joins by itself";
+pub const HINT: &str = "Repair the network between them: it then joins by itself";
 /// Timeout for Corosync to exit.
 const END_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -64,12 +64,12 @@ pub fn outsiders(host: &Host) -> Vec<String> {
         absent.retain(|node| !ring.is_empty() && !ring.contains(&node.id));
         Ok::<_, HostError>(ask_all(host, &host.credentials()?, &absent, &PeerRequest::Facts, TIMEOUT))
     };
-    let told = ask().unwrap_or_default().into_iter().filter_map(|(name, answer)| {
+    let messages = ask().unwrap_or_default().into_iter().filter_map(|(name, answer)| {
         let Ok(PeerReply::Facts(facts)) = answer else { return None };
         let reason = facts.check.kept_out?;
-        Some(format!("{name} {reason}. {MEND}"))
+        Some(format!("{name} {reason}. {HINT}"))
     });
-    told.collect()
+    messages.collect()
 }
 
 /// Starts Corosync if it was held back and the check passes. Returns whether this host still stays out.
@@ -93,7 +93,7 @@ pub(crate) fn start_if_free(host: &Host) -> Result<bool, HostError> {
 /// # Errors
 ///
 /// The ring's state cannot be read, or the command to stop Corosync fails.
-pub fn give_way(host: &Host) -> Result<bool, HostError> {
+pub fn leave_unstable_ring(host: &Host) -> Result<bool, HostError> {
     if host.services.quorate()? == Some(true) || obstacle(host)?.is_none() {
         return Ok(false);
     }
@@ -247,8 +247,8 @@ mod tests {
 
     #[test]
     fn a_host_stays_out_of_a_ring_of_which_it_does_not_reach_all() {
-        let said = judge(2, &[sees(3, &[1], true)], &nodes(&[1])).expect("it stays out");
-        assert!(said.contains("cannot reach host1, and host3 can"), "{said}");
+        let reason = judge(2, &[sees(3, &[1], true)], &nodes(&[1])).expect("it stays out");
+        assert!(reason.contains("cannot reach host1, and host3 can"), "{reason}");
         assert!(judge(1, &[sees(3, &[2], true)], &nodes(&[2])).is_some(), "whatever its number is");
         // Host 1 is off, or no reachable host can report on it.
         assert_eq!(judge(2, &[sees(3, &[], true)], &nodes(&[1])), None);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hafen_api::{NodeState, StatusReport};
 use hafen_client::{Client, SHORT_REPLY_TIMEOUT, Waiting};
-use hafen_peer::request::facts::Running;
+use hafen_peer::request::facts::RunningConfig;
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
@@ -65,9 +65,9 @@ pub fn counts(host: &Host, id: u32) -> bool {
     status(host).is_some_and(by_daemon) || host.services.running_nodes().iter().any(|node| node.id == id)
 }
 
-pub fn gather(host: &Host) -> Running {
+pub fn gather(host: &Host) -> RunningConfig {
     let status = status(host);
-    Running {
+    RunningConfig {
         config_version: host.services.running_config_version(),
         listed: host.services.running_nodes().into_iter().map(|node| node.id).collect(),
         on_disk: status.as_ref().is_none_or(|status| status.on_disk != Some(false)),
@@ -79,7 +79,7 @@ pub fn gather(host: &Host) -> Running {
 
 /// The components that must have applied a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Depth {
+pub(crate) enum WaitScope {
     /// Corosync only.
     Corosync,
     /// Corosync and the daemons' host lists.
@@ -88,12 +88,12 @@ pub(crate) enum Depth {
 
 /// The component of a host that has not applied a configuration yet, with a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Late {
+enum LaggingService {
     Corosync(String),
     Daemon(String),
 }
 
-fn late_part(running: &Running, name: &str, conf: &CorosyncConf, depth: Depth) -> Option<Late> {
+fn late_part(running: &RunningConfig, name: &str, conf: &CorosyncConf, depth: WaitScope) -> Option<LaggingService> {
     let (version, nodes) = (conf.config_version(), conf.nodes());
     let wanted: BTreeSet<u32> = nodes.iter().map(|node| node.id).collect();
     match running.config_version {
@@ -101,14 +101,14 @@ fn late_part(running: &Running, name: &str, conf: &CorosyncConf, depth: Depth) -
             let text = format!(
                 "Corosync on {name} still runs with version {running} of corosync.conf, which is at {version}"
             );
-            return Some(Late::Corosync(text));
+            return Some(LaggingService::Corosync(text));
         }
         _ if !running.listed.is_empty() && running.listed != wanted => {
-            return Some(Late::Corosync(format!("Corosync on {name} still runs with another list of hosts")));
+            return Some(LaggingService::Corosync(format!("Corosync on {name} still runs with another list of hosts")));
         }
         _ => {}
     }
-    let counted = running.counted.as_ref().filter(|_| depth == Depth::Daemons)?;
+    let counted = running.counted.as_ref().filter(|_| depth == WaitScope::Daemons)?;
     let names: BTreeSet<String> = nodes.into_iter().map(|node| node.name).collect();
     let listed = |names: Vec<&String>| names.into_iter().cloned().collect::<Vec<_>>().join(", ");
     let (gone, new) = (counted.difference(&names).collect(), names.difference(counted).collect());
@@ -118,7 +118,7 @@ fn late_part(running: &Running, name: &str, conf: &CorosyncConf, depth: Depth) -
         ("", new) => format!("the daemon on {name} does not count {new} as a host yet"),
         (gone, _) => format!("the daemon on {name} still counts {gone} as a host"),
     };
-    Some(Late::Daemon(text))
+    Some(LaggingService::Daemon(text))
 }
 
 /// Returns the components that have not applied `conf`, on this host and on `others`.
@@ -127,16 +127,16 @@ fn all_late(
     credentials: &Credentials,
     others: &[NodeEntry],
     conf: &CorosyncConf,
-    depth: Depth,
-) -> Vec<Late> {
-    let mut late: Vec<Late> = late_part(&gather(host), &host.name, conf, depth).into_iter().collect();
+    depth: WaitScope,
+) -> Vec<LaggingService> {
+    let mut late: Vec<LaggingService> = late_part(&gather(host), &host.name, conf, depth).into_iter().collect();
     for (name, answer) in ask_all(host, credentials, others, &PeerRequest::Running, ASK_TIMEOUT) {
         late.extend(match answer {
             Ok(PeerReply::Running(running)) => late_part(&running, &name, conf, depth),
             Ok(_) => None,
             // An earlier version of hafen does not support this request.
             Err(error) if error.code() == Code::UnknownRequest => None,
-            Err(error) => Some(Late::Daemon(error.to_string())),
+            Err(error) => Some(LaggingService::Daemon(error.to_string())),
         });
     }
     late
@@ -149,8 +149,8 @@ pub(crate) fn corosync_is_late(
     others: &[NodeEntry],
     conf: &CorosyncConf,
 ) -> bool {
-    let late = all_late(host, credentials, others, conf, Depth::Corosync);
-    late.iter().any(|one| matches!(one, Late::Corosync(_)))
+    let late = all_late(host, credentials, others, conf, WaitScope::Corosync);
+    late.iter().any(|one| matches!(one, LaggingService::Corosync(_)))
 }
 
 /// Waits until the local daemon is a member of a quorate cluster. Until then it cannot determine which hosts are off.
@@ -191,7 +191,7 @@ pub(crate) fn until(
     credentials: &Credentials,
     others: &[NodeEntry],
     conf: &CorosyncConf,
-    depth: Depth,
+    depth: WaitScope,
 ) -> Result<(), HostError> {
     let end = Instant::now() + TIMEOUT;
     let mut reload = Instant::now() + RELOAD_INTERVAL;
@@ -207,7 +207,7 @@ pub(crate) fn until(
         if now >= end {
             return Err(refused.unwrap_or_else(|| too_late(host, &late)));
         }
-        if now >= reload && late.iter().any(|one| matches!(one, Late::Corosync(_))) {
+        if now >= reload && late.iter().any(|one| matches!(one, LaggingService::Corosync(_))) {
             refused = host.services.reload_corosync().err();
             reload = Instant::now() + RELOAD_INTERVAL;
         }
@@ -215,14 +215,14 @@ pub(crate) fn until(
     }
 }
 
-fn in_words(late: &[Late]) -> String {
+fn in_words(late: &[LaggingService]) -> String {
     let texts = late.iter().map(|one| match one {
-        Late::Corosync(text) | Late::Daemon(text) => text.as_str(),
+        LaggingService::Corosync(text) | LaggingService::Daemon(text) => text.as_str(),
     });
     texts.collect::<Vec<_>>().join("; ")
 }
 
-fn too_late(host: &Host, late: &[Late]) -> HostError {
+fn too_late(host: &Host, late: &[LaggingService]) -> HostError {
     let what = in_words(late);
     let status = status(host);
     let why = match &status {
@@ -254,24 +254,24 @@ mod tests {
     #[test]
     fn what_runs_counts_and_not_what_files_say() {
         let names = |names: &[&str]| Some(names.iter().map(|name| (*name).to_owned()).collect());
-        let done = Running {
+        let done = RunningConfig {
             config_version: Some(4),
             listed: [1, 3].into(),
             counted: names(&["a", "c"]),
             on_disk: true,
-            ..Running::default()
+            ..RunningConfig::default()
         };
-        let late = |running: &Running| late_part(running, "a", &conf(), Depth::Daemons);
+        let late = |running: &RunningConfig| late_part(running, "a", &conf(), WaitScope::Daemons);
         assert_eq!(late(&done), None);
-        assert_eq!(late(&Running::default()), None, "where nothing runs, nothing is late");
-        let old = Running { config_version: Some(3), ..done.clone() };
-        assert!(matches!(late(&old), Some(Late::Corosync(text)) if text.contains("version 3")));
-        let list = Running { listed: [1, 2, 3].into(), ..done.clone() };
-        assert!(matches!(late(&list), Some(Late::Corosync(_))));
-        let counts = Running { counted: names(&["a", "b", "c"]), ..done.clone() };
-        assert!(matches!(late(&counts), Some(Late::Daemon(text)) if text.contains("still counts b")));
-        assert_eq!(late_part(&counts, "a", &conf(), Depth::Corosync), None);
-        let unwritten = Running { on_disk: false, ..done };
-        assert!(matches!(late(&unwritten), Some(Late::Daemon(text)) if text.contains("disk")));
+        assert_eq!(late(&RunningConfig::default()), None, "where nothing runs, nothing is late");
+        let old = RunningConfig { config_version: Some(3), ..done.clone() };
+        assert!(matches!(late(&old), Some(LaggingService::Corosync(text)) if text.contains("version 3")));
+        let list = RunningConfig { listed: [1, 2, 3].into(), ..done.clone() };
+        assert!(matches!(late(&list), Some(LaggingService::Corosync(_))));
+        let counts = RunningConfig { counted: names(&["a", "b", "c"]), ..done.clone() };
+        assert!(matches!(late(&counts), Some(LaggingService::Daemon(text)) if text.contains("still counts b")));
+        assert_eq!(late_part(&counts, "a", &conf(), WaitScope::Corosync), None);
+        let unwritten = RunningConfig { on_disk: false, ..done };
+        assert!(matches!(late(&unwritten), Some(LaggingService::Daemon(text)) if text.contains("disk")));
     }
 }

@@ -48,8 +48,8 @@ const SECRETS: [&str; 2] = ["/etc/corosync/authkey", "/etc/hafen/pki/ca-key.pem"
 
 /// Whether the content of a file must not be shown.
 pub fn is_secret(host: &Host, path: &str) -> bool {
-    let place = Place::of(&host.paths.at(path));
-    SECRETS.iter().any(|secret| place.may_be(&Place::of(&host.paths.at(secret))))
+    let place = ResolvedPath::of(&host.paths.at(path));
+    SECRETS.iter().any(|secret| place.may_be(&ResolvedPath::of(&host.paths.at(secret))))
 }
 
 /// Validates a pattern and returns its stored form: an absolute path without `//` and `/./`, whose last component may contain
@@ -91,13 +91,13 @@ fn wrong(pattern: &str, why: &str) -> HostError {
 }
 
 /// A resolved path, used to recognise a file behind symbolic and hard links.
-struct Place {
+struct ResolvedPath {
     path: PathBuf,
     /// Device and inode, if the file exists.
     file: Option<(u64, u64)>,
 }
 
-impl Place {
+impl ResolvedPath {
     fn of(path: &Path) -> Self {
         let through_folder = || Some(fs::canonicalize(path.parent()?).ok()?.join(path.file_name()?));
         let real = fs::canonicalize(path).ok().or_else(through_folder).unwrap_or_else(|| path.to_owned());
@@ -117,14 +117,14 @@ impl Place {
 /// Rejects a path or pattern that resolves to a host-specific file or directory, so that a symbolic or hard link cannot bypass
 /// the exclusions.
 fn must_not_lead_to_own(host: &Host, path: &str) -> Result<(), HostError> {
-    let place = Place::of(&host.paths.at(path));
-    if NOWHERE.iter().any(|folder| place.path.starts_with(Place::of(&host.paths.at(folder)).path)) {
+    let place = ResolvedPath::of(&host.paths.at(path));
+    if NOWHERE.iter().any(|folder| place.path.starts_with(ResolvedPath::of(&host.paths.at(folder)).path)) {
         return Err(wrong(path, OF_ONE_HOST));
     }
     let pki = host.pki_dir()?;
     let keys = [pki::HOST_FILE, pki::HOST_KEY_FILE, pki::RENEWAL_FILE].map(|name| pki.join(name));
     let mut own = OWN.iter().map(|own| host.paths.at(own)).chain(keys);
-    if own.any(|own| place.may_be(&Place::of(&own))) {
+    if own.any(|own| place.may_be(&ResolvedPath::of(&own))) {
         return Err(wrong(path, BY_NATURE));
     }
     Ok(())

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_links_need_more_time_and_one_is_told_how_much() {
+    fn slow_links_need_more_time_and_the_amount_is_reported() {
         let slow = [measure(100_000, 200_000)];
         let error = propose(2_500, 3, &slow).unwrap_err().to_string();
         let shortest = shortest_detection_ms(3, &slow);

@@ -12,7 +12,7 @@ use crate::{change, measure, running};
 
 /// The measurements, and the timings derived from them.
 #[derive(Debug)]
-pub struct Proposal {
+pub struct TimingProposal {
     /// The measurement of every link, from every host.
     pub measures: Vec<LinkMeasure>,
     /// The detection time of the current configuration, in milliseconds.
@@ -29,7 +29,7 @@ pub struct Proposal {
 /// # Errors
 ///
 /// This host is not in a cluster.
-pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<Proposal, HostError> {
+pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<TimingProposal, HostError> {
     let conf = host.corosync_conf()?;
     let mut here = conf.clone();
     for name in running::off(host) {
@@ -47,7 +47,7 @@ pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<Pr
         timing::apply(timing, &mut with);
         with == conf
     });
-    Ok(Proposal { measures, detection_ms_now: now, timing, in_place })
+    Ok(TimingProposal { measures, detection_ms_now: now, timing, in_place })
 }
 
 /// Applies timings on all hosts, without a restart.

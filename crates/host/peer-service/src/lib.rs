@@ -15,7 +15,7 @@ use hafen_peer::request::{
     CAPABILITIES, FileContent, JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome,
 };
 use hafen_peer::token::{Admission, TokenStore};
-use hafen_peer::{Handler, Outside, PeerAccess, not_a_member, unknown_request};
+use hafen_peer::{Handler, NonMemberStatus, PeerAccess, not_a_member, unknown_request};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::check_name;
 use hafen_system::network::{self, InterfaceAddress, resolve};
@@ -40,7 +40,7 @@ enum Source {
     /// The real host, read again for each request, since its addresses and configuration may change.
     This(Paths),
     /// A fixed description of a host.
-    Told(Box<Host>),
+    Fixed(Box<Host>),
 }
 
 impl Service {
@@ -51,7 +51,7 @@ impl Service {
 
     /// Creates the service for a fixed description of a host.
     pub fn of(host: Host) -> Self {
-        Self::with(Source::Told(Box::new(host)))
+        Self::with(Source::Fixed(Box::new(host)))
     }
 
     /// Sets the function that delivers alerts for other hosts.
@@ -70,14 +70,14 @@ impl Service {
     fn paths(&self) -> &Paths {
         match &self.source {
             Source::This(paths) => paths,
-            Source::Told(host) => &host.paths,
+            Source::Fixed(host) => &host.paths,
         }
     }
 
     fn host(&self) -> Result<Host, HostError> {
         match &self.source {
             Source::This(paths) => Host::this(paths.clone()),
-            Source::Told(host) => Ok((**host).clone()),
+            Source::Fixed(host) => Ok((**host).clone()),
         }
     }
 
@@ -240,14 +240,14 @@ impl Handler for Service {
         roster::now(self.paths()).is_some_and(|roster| roster.hosts.contains(&id))
     }
 
-    fn outside(&self, id: u32) -> Outside {
+    fn outside(&self, id: u32) -> NonMemberStatus {
         if roster::now(self.paths()).is_some_and(|roster| id > roster.highest_id) {
-            return Outside::Unknown;
+            return NonMemberStatus::Unknown;
         }
         match self.host() {
-            Ok(host) if running::counts(&host, id) => Outside::BeingTakenOut,
-            Ok(host) if rejoin::is_agreed_here(&host) => Outside::Agreed,
-            _ => Outside::Unlisted,
+            Ok(host) if running::counts(&host, id) => NonMemberStatus::BeingTakenOut,
+            Ok(host) if rejoin::is_agreed_here(&host) => NonMemberStatus::Agreed,
+            _ => NonMemberStatus::Unlisted,
         }
     }
 

@@ -26,7 +26,7 @@ pub mod wire;
 pub use client::{Connecting, PeerClient, timed_out};
 pub use hosts::{PeerAccess, ask_all, on_all};
 pub use listener::{
-    AcceptedStream, Handler, Outside, PeerPort, StreamConnector, not_a_member, unknown_request,
+    AcceptedStream, Handler, NonMemberStatus, PeerPort, StreamConnector, not_a_member, unknown_request,
 };
 pub use tls::{CONSOLE_ALPN, Credentials, JOIN_ALPN, PEER_ALPN, REMOTE_ALPN, STREAM_ALPN};
 pub use wire::FRAME_BYTES_MAXIMUM;

@@ -21,20 +21,20 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use crate::pki;
 use crate::released_texts::{BEING_REMOVED, NOT_LISTED, NOT_UNDERSTOOD, REMOVED};
 use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
-use crate::slots::{Place, Places, Room};
+use crate::slots::{ConnectionSlot, ConnectionSlots, SlotLimits};
 use crate::tls::{CONSOLE_ALPN, Credentials, Identity, JOIN_ALPN, PEER_ALPN, STREAM_ALPN};
 use crate::wire::{self, FRAME_BYTES_MAXIMUM, STRANGER_BYTES_MAXIMUM};
 
 /// Limits of unauthenticated connections from the addresses of cluster hosts.
-const HOSTS_ROOM: Room = Room { total: 128, each: 16 };
+const HOST_LIMITS: SlotLimits = SlotLimits { total: 128, each: 16 };
 /// Limits of unauthenticated connections from all other addresses, including joining hosts.
-const STRANGERS_ROOM: Room = Room { total: 32, each: 8 };
+const UNKNOWN_CLIENT_LIMITS: SlotLimits = SlotLimits { total: 32, each: 8 };
 /// Limit of concurrent connections from one host. Further ones wait.
 const CONNECTIONS_OF_A_HOST: usize = 16;
 /// Capacity of each queue of accepted streams, for the bus and for VM consoles.
 const STREAMS_MAXIMUM: usize = 64;
 /// Timeout for the handshake and the first request together.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(20);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for each of the TCP connect and the TLS handshake of an outgoing stream.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Idle timeout between requests.
@@ -56,8 +56,8 @@ pub trait Handler: Send + Sync + 'static {
     /// Whether the host with this node ID is currently a member.
     fn is_member(&self, id: u32) -> bool;
     /// Returns the status of a host that is not a member.
-    fn outside(&self, _id: u32) -> Outside {
-        Outside::Unlisted
+    fn outside(&self, _id: u32) -> NonMemberStatus {
+        NonMemberStatus::Unlisted
     }
     /// Returns the addresses of the cluster's hosts. Connections from them have their own slots, which other clients cannot take.
     fn addresses(&self) -> Vec<IpAddr> {
@@ -100,7 +100,7 @@ impl PeerPort {
         addresses: &[SocketAddr],
         handler: Arc<dyn Handler>,
     ) -> Result<Self, HostError> {
-        Self::open_with(credentials, addresses, handler, GREETING_TIMEOUT).await
+        Self::open_with(credentials, addresses, handler, HELLO_TIMEOUT).await
     }
 
     /// Like [`Self::open`], with a custom timeout for the handshake and the first request.
@@ -108,7 +108,7 @@ impl PeerPort {
         credentials: &Credentials,
         addresses: &[SocketAddr],
         handler: Arc<dyn Handler>,
-        greeting_timeout: Duration,
+        hello_timeout: Duration,
     ) -> Result<Self, HostError> {
         let (sender, streams) = mpsc::channel(STREAMS_MAXIMUM);
         let (console_sender, consoles) = mpsc::channel(STREAMS_MAXIMUM);
@@ -117,9 +117,9 @@ impl PeerPort {
             handler,
             streams: sender,
             consoles: console_sender,
-            greeting_timeout,
-            hosts: Places::new(HOSTS_ROOM),
-            strangers: Places::new(STRANGERS_ROOM),
+            hello_timeout,
+            hosts: ConnectionSlots::new(HOST_LIMITS),
+            unknown_clients: ConnectionSlots::new(UNKNOWN_CLIENT_LIMITS),
             connections: Mutex::default(),
             addresses: Mutex::default(),
         });
@@ -139,9 +139,9 @@ struct Shared {
     handler: Arc<dyn Handler>,
     streams: mpsc::Sender<AcceptedStream>,
     consoles: mpsc::Sender<AcceptedStream>,
-    greeting_timeout: Duration,
-    hosts: Arc<Places>,
-    strangers: Arc<Places>,
+    hello_timeout: Duration,
+    hosts: Arc<ConnectionSlots>,
+    unknown_clients: Arc<ConnectionSlots>,
     /// The connection limit of each host, by node ID.
     connections: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
     addresses: Mutex<HostAddresses>,
@@ -188,54 +188,54 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
             continue;
         };
         let address = from.ip().to_canonical();
-        let places = if shared.is_from_host(address) { &shared.hosts } else { &shared.strangers };
+        let slots = if shared.is_from_host(address) { &shared.hosts } else { &shared.unknown_clients };
         // Without a free slot, the socket is closed at once.
-        let Some((place, leave)) = places.enter(address) else { continue };
+        let Some((slot, leave)) = slots.enter(address) else { continue };
         let shared = Arc::clone(&shared);
         tokio::spawn(async move {
             // Errors are ignored here. Handling them is up to the client.
             tokio::select! {
                 () = leave.notified() => {}
-                _ = serve(socket, place, shared) => {}
+                _ = serve(socket, slot, shared) => {}
             }
         });
     }
 }
 
-async fn serve(socket: TcpStream, place: Place, shared: Arc<Shared>) -> io::Result<()> {
-    let greeted = Instant::now() + shared.greeting_timeout;
+async fn serve(socket: TcpStream, slot: ConnectionSlot, shared: Arc<Shared>) -> io::Result<()> {
+    let hello_deadline = Instant::now() + shared.hello_timeout;
     socket.set_nodelay(true)?;
     let acceptor = TlsAcceptor::from(shared.identity.server());
-    let mut stream = timeout_at(greeted, acceptor.accept(socket)).await??;
+    let mut stream = timeout_at(hello_deadline, acceptor.accept(socket)).await??;
     let connection = stream.get_ref().1;
     let alpn = connection.alpn_protocol().unwrap_or_default().to_vec();
     let certificate =
         connection.peer_certificates().and_then(|chain| Some(chain.first()?.clone().into_owned()));
     if alpn == JOIN_ALPN {
-        return join(&mut stream, greeted, &place, &shared).await;
+        return join(&mut stream, hello_deadline, &slot, &shared).await;
     }
     let Some(certificate) = certificate else { return Ok(()) };
     let Some(from) = pki::host_of(&certificate) else { return Ok(()) };
     let asked = Arc::clone(&shared.handler);
     let refusal = move || (!asked.is_member(from)).then(|| not_a_member(from, asked.outside(from)));
     let refusal = tokio::task::spawn_blocking(refusal).await;
-    if let Some(refusal) = refusal.unwrap_or_else(|_| Some(not_a_member(from, Outside::Unlisted))) {
+    if let Some(refusal) = refusal.unwrap_or_else(|_| Some(not_a_member(from, NonMemberStatus::Unlisted))) {
         let reply = match alpn == PEER_ALPN {
-            true => answer_offer(&mut stream, greeted, from, &shared).await?.unwrap_or(refusal),
+            true => answer_offer(&mut stream, hello_deadline, from, &shared).await?.unwrap_or(refusal),
             false => refusal,
         };
-        return timeout_at(greeted, wire::send(&mut stream, &wire::encode(&reply)?)).await?;
+        return timeout_at(hello_deadline, wire::send(&mut stream, &wire::encode(&reply)?)).await?;
     }
-    let permit = timeout_at(greeted, shared.connections_of(from).acquire_owned()).await?;
+    let permit = timeout_at(hello_deadline, shared.connections_of(from).acquire_owned()).await?;
     let Ok(_permit) = permit else { return Ok(()) };
-    drop(place);
+    drop(slot);
     if alpn == STREAM_ALPN || alpn == CONSOLE_ALPN {
         let taker = if alpn == STREAM_ALPN { &shared.streams } else { &shared.consoles };
         let _ = taker.send((from, TlsStream::Server(stream))).await;
         return Ok(());
     }
     if alpn == PEER_ALPN {
-        return peer(&mut stream, greeted, &Caller { from, certificate }, &shared).await;
+        return peer(&mut stream, hello_deadline, &Caller { from, certificate }, &shared).await;
     }
     Ok(())
 }
@@ -257,7 +257,7 @@ async fn answer_offer<S: AsyncRead + Unpin>(
 
 /// The status of a host that is not in this host's node list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outside {
+pub enum NonMemberStatus {
     /// Not listed, but this host's list may have been edited by hand.
     Unlisted,
     /// Not listed, but this host's Corosync or daemon still counts it, or might after a power cut.
@@ -269,13 +269,13 @@ pub enum Outside {
 }
 
 /// Builds the refusal for a non-member.
-pub fn not_a_member(id: u32, outside: Outside) -> PeerReply {
+pub fn not_a_member(id: u32, outside: NonMemberStatus) -> PeerReply {
     let (code, how_far) = match outside {
-        Outside::Unlisted => (Code::NotListed, ""),
-        Outside::BeingTakenOut => (Code::BeingRemoved, BEING_REMOVED),
-        Outside::Agreed => (Code::Removed, REMOVED),
+        NonMemberStatus::Unlisted => (Code::NotListed, ""),
+        NonMemberStatus::BeingTakenOut => (Code::BeingRemoved, BEING_REMOVED),
+        NonMemberStatus::Agreed => (Code::Removed, REMOVED),
         // The text must not contain `NOT_LISTED`, which a release without codes interprets as a removal.
-        Outside::Unknown => {
+        NonMemberStatus::Unknown => {
             let what = format!("its corosync.conf is older than the join of host {id}");
             let hint = "It gets the current file within seconds. If this persists, run 'hafen status' there";
             return PeerReply::Refused(HostError::state(what, hint).into());
@@ -301,11 +301,11 @@ struct Caller {
 /// Serves a member until it closes the connection, or its certificate stops being trusted.
 async fn peer<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
-    greeted: Instant,
+    hello_deadline: Instant,
     caller: &Caller,
     shared: &Shared,
 ) -> io::Result<()> {
-    let (mut until, mut seen) = (greeted, None);
+    let (mut until, mut seen) = (hello_deadline, None);
     while let Some(bytes) = timeout_at(until, wire::receive(stream, FRAME_BYTES_MAXIMUM)).await?? {
         if !shared.identity.trusts(&caller.certificate, &mut seen) {
             return Ok(());
@@ -321,13 +321,13 @@ async fn peer<S: AsyncRead + AsyncWrite + Unpin>(
 /// Serves a joining host until it is refused or closes the connection.
 async fn join<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
-    greeted: Instant,
-    place: &Place,
+    hello_deadline: Instant,
+    slot: &ConnectionSlot,
     shared: &Shared,
 ) -> io::Result<()> {
-    let mut until = greeted;
+    let mut until = hello_deadline;
     while let Some(bytes) = timeout_at(until, wire::receive(stream, STRANGER_BYTES_MAXIMUM)).await?? {
-        place.keep();
+        slot.keep();
         let handler = Arc::clone(&shared.handler);
         let answer = answer(bytes, join_refusal, move |request| handler.join(request)).await;
         timeout(FRAME_TIMEOUT, wire::send(stream, &wire::encode(&answer)?)).await??;

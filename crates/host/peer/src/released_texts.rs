@@ -34,7 +34,7 @@ pub(crate) fn code_of(what: &str) -> Code {
 mod tests {
     use super::*;
     use crate::request::PeerReply;
-    use crate::{Outside, not_a_member};
+    use crate::{NonMemberStatus, not_a_member};
 
     #[test]
     fn the_texts_are_exactly_those_of_the_release() {
@@ -54,10 +54,10 @@ mod tests {
 
     #[test]
     fn the_release_reads_a_non_members_refusal_as_its_code_says() {
-        for outside in [Outside::Unlisted, Outside::BeingTakenOut, Outside::Agreed, Outside::Unknown] {
+        for outside in [NonMemberStatus::Unlisted, NonMemberStatus::BeingTakenOut, NonMemberStatus::Agreed, NonMemberStatus::Unknown] {
             let PeerReply::Refused(refusal) = not_a_member(2, outside) else { panic!("{outside:?}") };
             assert_eq!(Some(code_of(&refusal.what)), refusal.code);
-            assert_eq!(refusal.what.contains(NOT_LISTED), outside != Outside::Unknown);
+            assert_eq!(refusal.what.contains(NOT_LISTED), outside != NonMemberStatus::Unknown);
         }
     }
 }

@@ -16,8 +16,8 @@ use hafen_system::{Code, HostError, Kind};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::Connecting;
-use crate::request::facts::{Facts, LinkMeasure, Running};
-use crate::request::vm::{Outcome, Question, VmFacts};
+use crate::request::facts::{Facts, LinkMeasure, RunningConfig};
+use crate::request::vm::{LibvirtOutcome, LibvirtRequest, VmFacts};
 
 /// Limit of echoes in one measurement.
 pub const ECHOES_MAXIMUM: u32 = 1000;
@@ -99,7 +99,7 @@ pub enum PeerRequest {
     /// Asks for Pacemaker's CIB, as saved at the start of the switch-over.
     PacemakerCib,
     /// A request about libvirt or Xen. Earlier versions of hafen do not support this.
-    Vm { question: Question },
+    Vm { question: LibvirtRequest },
     /// Delivers an alert. Earlier versions of hafen do not support this.
     Alert {
         /// The name of its target.
@@ -109,7 +109,7 @@ pub enum PeerRequest {
     /// Checks that the host manages remote nodes. For releases without capabilities in `Hello`. The earliest do not support it.
     ServesRemoteNodes,
     /// A request about networks or storage. Earlier versions of hafen do not support this.
-    Site { question: site::Question },
+    Site { question: site::SiteRequest },
 }
 
 /// A step of renewing the cluster's CA and all certificates.
@@ -288,8 +288,8 @@ pub enum PeerReply {
     },
     /// Reply to `Facts`.
     Facts(Box<Facts>),
-    /// Reply to `Running`.
-    Running(Running),
+    /// Reply to `RunningConfig`.
+    Running(RunningConfig),
     /// Reply to `Files`.
     Files {
         /// All synchronised files that the host knows of.
@@ -313,12 +313,12 @@ pub enum PeerReply {
     /// Reply to `Renewal`.
     Renewal(RenewalState),
     /// Reply to a `Vm` request that set up or refreshed libvirt.
-    VmSetUp(Outcome),
+    VmSetUp(LibvirtOutcome),
     /// Reply to a `Vm` request for facts.
     VmFacts(Box<VmFacts>),
     /// Reply to `Site`.
     Site {
-        answer: site::Answer,
+        answer: site::SiteReply,
     },
     /// Reply to `PacemakerCib`.
     PacemakerCib {

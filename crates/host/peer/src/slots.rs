@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 /// Limits of concurrent connections.
 #[derive(Debug, Clone, Copy)]
-pub struct Room {
+pub struct SlotLimits {
     /// The limit for all addresses together.
     pub total: usize,
     /// The limit per address.
@@ -20,13 +20,13 @@ pub struct Room {
 
 /// A pool of connection slots.
 #[derive(Debug)]
-pub struct Places {
-    room: Room,
-    taken: Mutex<Taken>,
+pub struct ConnectionSlots {
+    limits: SlotLimits,
+    taken: Mutex<SlotTable>,
 }
 
 #[derive(Debug, Default)]
-struct Taken {
+struct SlotTable {
     last: u64,
     entries: Vec<Entry>,
 }
@@ -41,30 +41,30 @@ struct Entry {
 
 /// One connection's slot, released on drop.
 #[derive(Debug)]
-pub struct Place {
-    places: Arc<Places>,
+pub struct ConnectionSlot {
+    slots: Arc<ConnectionSlots>,
     number: u64,
 }
 
-impl Places {
-    pub fn new(room: Room) -> Arc<Self> {
-        Arc::new(Self { room, taken: Mutex::default() })
+impl ConnectionSlots {
+    pub fn new(limits: SlotLimits) -> Arc<Self> {
+        Arc::new(Self { limits, taken: Mutex::default() })
     }
 
-    fn taken(&self) -> MutexGuard<'_, Taken> {
+    fn taken(&self) -> MutexGuard<'_, SlotTable> {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns a slot for a connection from this address, and its eviction signal. `None` if a limit is reached and no connection
     /// can be evicted.
-    pub fn enter(self: &Arc<Self>, address: IpAddr) -> Option<(Place, Arc<Notify>)> {
+    pub fn enter(self: &Arc<Self>, address: IpAddr) -> Option<(ConnectionSlot, Arc<Notify>)> {
         let mut taken = self.taken();
         let mut held: BTreeMap<IpAddr, usize> = BTreeMap::new();
         for entry in &taken.entries {
             *held.entry(entry.address).or_default() += 1;
         }
-        let full = taken.entries.len() >= self.room.total;
-        if held.get(&address).is_some_and(|own| *own >= self.room.each) {
+        let full = taken.entries.len() >= self.limits.total;
+        if held.get(&address).is_some_and(|own| *own >= self.limits.each) {
             taken.make_room(|entry| entry.address == address)?;
         } else if full {
             let waiting = taken.entries.iter().filter(|entry| entry.leave.is_some());
@@ -74,11 +74,11 @@ impl Places {
         taken.last += 1;
         let (number, leave) = (taken.last, Arc::new(Notify::new()));
         taken.entries.push(Entry { number, address, leave: Some(Arc::clone(&leave)) });
-        Some((Place { places: Arc::clone(self), number }, leave))
+        Some((ConnectionSlot { slots: Arc::clone(self), number }, leave))
     }
 }
 
-impl Taken {
+impl SlotTable {
     /// Evicts the oldest waiting connection that matches `of`.
     fn make_room(&mut self, of: impl Fn(&Entry) -> bool) -> Option<()> {
         let index = self.entries.iter().position(|entry| entry.leave.is_some() && of(entry))?;
@@ -87,19 +87,19 @@ impl Taken {
     }
 }
 
-impl Place {
+impl ConnectionSlot {
     /// Protects this slot from eviction, once its connection has sent a request.
     pub(crate) fn keep(&self) {
-        let mut taken = self.places.taken();
+        let mut taken = self.slots.taken();
         if let Some(entry) = taken.entries.iter_mut().find(|entry| entry.number == self.number) {
             entry.leave = None;
         }
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.places.taken().entries.retain(|entry| entry.number != self.number);
+        self.slots.taken().entries.retain(|entry| entry.number != self.number);
     }
 }
 
@@ -112,30 +112,30 @@ mod tests {
     }
 
     /// Whether the connection was evicted.
-    async fn is_told(leave: &Notify) -> bool {
+    async fn is_notified(leave: &Notify) -> bool {
         tokio::time::timeout(std::time::Duration::ZERO, leave.notified()).await.is_ok()
     }
 
     #[tokio::test]
     async fn who_comes_takes_the_place_of_who_waits_longest() {
-        let places = Places::new(Room { total: 4, each: 2 });
-        let busy = [places.enter(address(1)).unwrap(), places.enter(address(1)).unwrap()];
-        let third = places.enter(address(1)).unwrap();
-        assert!(is_told(&busy[0].1).await && !is_told(&busy[1].1).await, "of its own address");
-        let others = [places.enter(address(2)).unwrap(), places.enter(address(3)).unwrap()];
-        let newest = places.enter(address(4)).unwrap();
-        assert!(is_told(&busy[1].1).await, "of the address that holds most");
-        assert!(!is_told(&others[0].1).await && !is_told(&third.1).await && !is_told(&newest.1).await);
-        assert_eq!(places.taken().entries.len(), 4);
+        let slots = ConnectionSlots::new(SlotLimits { total: 4, each: 2 });
+        let busy = [slots.enter(address(1)).unwrap(), slots.enter(address(1)).unwrap()];
+        let third = slots.enter(address(1)).unwrap();
+        assert!(is_notified(&busy[0].1).await && !is_notified(&busy[1].1).await, "of its own address");
+        let others = [slots.enter(address(2)).unwrap(), slots.enter(address(3)).unwrap()];
+        let newest = slots.enter(address(4)).unwrap();
+        assert!(is_notified(&busy[1].1).await, "of the address that holds most");
+        assert!(!is_notified(&others[0].1).await && !is_notified(&third.1).await && !is_notified(&newest.1).await);
+        assert_eq!(slots.taken().entries.len(), 4);
     }
 
     #[tokio::test]
     async fn who_is_answered_keeps_its_place_and_gives_it_back() {
-        let places = Places::new(Room { total: 2, each: 2 });
-        let kept = [places.enter(address(1)).unwrap(), places.enter(address(2)).unwrap()];
-        kept.iter().for_each(|(place, _)| place.keep());
-        assert!(places.enter(address(3)).is_none());
+        let slots = ConnectionSlots::new(SlotLimits { total: 2, each: 2 });
+        let kept = [slots.enter(address(1)).unwrap(), slots.enter(address(2)).unwrap()];
+        kept.iter().for_each(|(slot, _)| slot.keep());
+        assert!(slots.enter(address(3)).is_none());
         drop(kept);
-        assert!(places.enter(address(3)).is_some());
+        assert!(slots.enter(address(3)).is_some());
     }
 }

@@ -6,7 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod container;
-mod line;
+mod connection;
 pub mod nodes;
 mod port;
 
@@ -14,7 +14,7 @@ use hafen_api::Request;
 use hafen_protocol::message::Execute;
 use serde::{Deserialize, Serialize};
 
-pub use line::Line;
+pub use connection::RemoteConnection;
 pub use port::{Caller, RemotePort};
 
 pub const KEY_FILE: &str = "key.pem";
@@ -57,7 +57,7 @@ pub enum Call {
 /// A remote node's message during a call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "answer")]
-pub enum Answer {
+pub enum CallReply {
     /// A request to the cluster from an agent or a user on the node. The host replies, and the call continues.
     Question {
         request: Request,

@@ -10,7 +10,7 @@ use hafen_protocol::remote::{Link, PORT_DEFAULT};
 use hafen_scheduler::joined::{self, Connection, JOINED};
 use hafen_system::{Host, HostError};
 
-use crate::{Call, Line};
+use crate::{Call, RemoteConnection};
 
 /// Timeout for a reply from the daemon, a host or a remote node.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,12 +35,12 @@ pub fn link(connection: &Connection, certificate: String) -> Link {
 }
 
 /// Calls a remote node, and retries until the timeout, since its service may still be starting.
-pub fn tell(host: &Host, name: &str, link: &Link, call: &Call) -> Result<(), HostError> {
+pub fn call_with_retry(host: &Host, name: &str, link: &Link, call: &Call) -> Result<(), HostError> {
     let end = Instant::now() + TIMEOUT;
     loop {
-        match Line::open(host, name, link, TIMEOUT).and_then(|line| line.tell(call, TIMEOUT)) {
+        match RemoteConnection::open(host, name, link, TIMEOUT).and_then(|line| line.call_without_session(call, TIMEOUT)) {
             Err(_) if Instant::now() < end => thread::sleep(PAUSE),
-            told => return told,
+            result => return result,
         }
     }
 }
@@ -77,7 +77,7 @@ pub fn all_trust(host: &Host, without: &BTreeSet<String>, authorities: &str) -> 
         joined::certificates(&cib).into_iter().filter(|(name, _)| !without.contains(name))
     {
         let Some(connection) = connections.get(&name) else { continue };
-        tell(host, &name, &link(connection, certificate), &call).map_err(|error| {
+        call_with_retry(host, &name, &link(connection, certificate), &call).map_err(|error| {
             HostError::unreachable(
                 format!("the node {name} must hear of the new authority: {error}"),
                 format!("Run 'hafen pki renew' again when it answers. With '--without {name}' it must join again afterwards"),

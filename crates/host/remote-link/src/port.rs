@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_api::{Reply, Request};
-use hafen_peer::slots::{Places, Room};
+use hafen_peer::slots::{ConnectionSlots, SlotLimits};
 use hafen_peer::tls::{provider, unusable};
 use hafen_peer::wire::{self, FRAME_BYTES_MAXIMUM};
 use hafen_peer::{REMOTE_ALPN, pki};
@@ -27,12 +27,12 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use crate::{Answer, CERTIFICATE_FILE, Call, KEY_FILE, container};
+use crate::{CallReply, CERTIFICATE_FILE, Call, KEY_FILE, container};
 
 /// Limits of unauthenticated connections.
-const ROOM: Room = Room { total: 256, each: 64 };
+const LIMITS: SlotLimits = SlotLimits { total: 256, each: 64 };
 /// Timeout for the handshake and the call together, and for each later frame.
-const PATIENCE: Duration = Duration::from_secs(20);
+const IO_TIMEOUT: Duration = Duration::from_secs(20);
 /// Pause after a failed `accept`, such as when the system is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -73,7 +73,7 @@ impl RemotePort {
             Err(_) => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await,
         };
         let listener = listener.map_err(HostError::system("listen at", format!("port {port}")))?;
-        let (sender, calls) = mpsc::channel(ROOM.total);
+        let (sender, calls) = mpsc::channel(LIMITS.total);
         tokio::spawn(accept(listener, folder.clone(), sender));
         Ok(Self { calls, folder })
     }
@@ -91,7 +91,7 @@ impl RemotePort {
                 fs::set_permissions(&socket, Permissions::from_mode(0o600)).map(|()| listener)
             })
             .map_err(HostError::system("listen at", &socket))?;
-        let (sender, calls) = mpsc::channel(ROOM.total);
+        let (sender, calls) = mpsc::channel(LIMITS.total);
         tokio::spawn(accept_locally(listener, sender));
         Ok(Self { calls, folder: hafen_system::host::remote_folder(paths) })
     }
@@ -133,21 +133,21 @@ fn server(folder: &Path) -> Result<Arc<ServerConfig>, HostError> {
 }
 
 async fn accept(listener: TcpListener, folder: PathBuf, calls: mpsc::Sender<(Call, Caller)>) {
-    let places = Places::new(ROOM);
+    let slots = ConnectionSlots::new(LIMITS);
     for number in 1.. {
         let Ok((socket, from)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let Some((place, leave)) = places.enter(from.ip().to_canonical()) else { continue };
+        let Some((slot, leave)) = slots.enter(from.ip().to_canonical()) else { continue };
         let (folder, calls) = (folder.clone(), calls.clone());
         tokio::spawn(async move {
-            let greeted = tokio::select! {
+            let accepted = tokio::select! {
                 () = leave.notified() => return,
-                greeted = timeout(PATIENCE, greet(socket, number, &folder)) => greeted,
+                accepted = timeout(IO_TIMEOUT, accept_call(socket, number, &folder)) => accepted,
             };
-            drop(place);
-            if let Ok(Ok(call)) = greeted {
+            drop(slot);
+            if let Ok(Ok(call)) = accepted {
                 let _ = calls.send(call).await;
             }
         });
@@ -169,7 +169,7 @@ async fn accept_locally(listener: UnixListener, calls: mpsc::Sender<(Call, Calle
     }
 }
 
-async fn greet(socket: TcpStream, number: u64, folder: &Path) -> io::Result<(Call, Caller)> {
+async fn accept_call(socket: TcpStream, number: u64, folder: &Path) -> io::Result<(Call, Caller)> {
     socket.set_nodelay(true)?;
     let stream = TlsAcceptor::from(server(folder).map_err(io::Error::other)?).accept(socket).await?;
     let chain = stream.get_ref().1.peer_certificates();
@@ -180,36 +180,36 @@ async fn greet(socket: TcpStream, number: u64, folder: &Path) -> io::Result<(Cal
 
 impl Caller {
     async fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
-        let bytes = timeout(PATIENCE, wire::receive(&mut self.stream, FRAME_BYTES_MAXIMUM)).await??;
+        let bytes = timeout(IO_TIMEOUT, wire::receive(&mut self.stream, FRAME_BYTES_MAXIMUM)).await??;
         Ok(serde_json::from_slice(&bytes.ok_or(io::ErrorKind::UnexpectedEof)?)?)
     }
 
-    async fn send(&mut self, answer: &Answer) -> io::Result<()> {
-        timeout(PATIENCE, wire::send(&mut self.stream, &wire::encode(answer)?)).await?
+    async fn send(&mut self, answer: &CallReply) -> io::Result<()> {
+        timeout(IO_TIMEOUT, wire::send(&mut self.stream, &wire::encode(answer)?)).await?
     }
 
     /// Sends a request to the cluster through the calling host.
     pub async fn ask(&mut self, request: Request) -> io::Result<Reply> {
-        self.send(&Answer::Question { request }).await?;
+        self.send(&CallReply::Question { request }).await?;
         self.receive().await
     }
 
     /// Relays between the host and the bundle node in a local container, until the connection closes.
-    pub async fn lead_into(mut self, node: String) {
+    pub async fn relay_to(mut self, node: String) {
         let socket = container::connect(&Paths::default(), &node);
         match socket
             .and_then(|socket| socket.set_nonblocking(true).and_then(|()| UnixStream::from_std(socket)))
         {
-            Ok(mut socket) if self.send(&Answer::Done).await.is_ok() => {
+            Ok(mut socket) if self.send(&CallReply::Done).await.is_ok() => {
                 let _ = tokio::io::copy_bidirectional(&mut self.stream, &mut socket).await;
             }
             Ok(_) => {}
-            Err(error) => self.answer(&Answer::Refused { why: container::silence(&node, &error) }).await,
+            Err(error) => self.answer(&CallReply::Refused { why: container::silence(&node, &error) }).await,
         }
     }
 
     /// Sends the final answer. Errors are ignored, since a host that misses it calls again.
-    pub async fn answer(mut self, answer: &Answer) {
+    pub async fn answer(mut self, answer: &CallReply) {
         let _ = self.send(answer).await;
     }
 }

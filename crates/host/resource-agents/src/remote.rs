@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
-use hafen_remote_link::{Answer, Call, Line};
+use hafen_remote_link::{CallReply, Call, RemoteConnection};
 use hafen_system::{Host, Paths};
 use hafen_operation_name::OperationName;
 
@@ -62,7 +62,7 @@ fn connection(link: &Link, order: &Execute) -> Result<(), AgentError> {
         _ => return Ok(()),
     };
     match call(node, link, &asked, connect_limit(order), Duration::ZERO).map_err(AgentError::generic)? {
-        Answer::Done => Ok(()),
+        CallReply::Done => Ok(()),
         _ => Err(AgentError::new(OcfCode::NotRunning, disowned(node))),
     }
 }
@@ -93,7 +93,7 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
         order: Box::new(Execute { place: None, interval_ms: 0, ..order }),
     };
     let (rc, op_status, reason) = match call(node, link, &asked, limit, margin) {
-        Ok(Answer::Ended { rc, op_status, reason, output }) => {
+        Ok(CallReply::Ended { rc, op_status, reason, output }) => {
             eprintln!("{output}");
             (rc, op_status, reason)
         }
@@ -114,15 +114,15 @@ fn call(
     asked: &Call,
     patience: Duration,
     margin: Duration,
-) -> Result<Answer, String> {
+) -> Result<CallReply, String> {
     let end = Instant::now() + patience;
     let left = || end.saturating_duration_since(Instant::now()).max(RETRY_PAUSE);
     let host = Host::this(Paths::default()).map_err(|error| error.to_string())?;
     loop {
-        let line = Line::open(&host, node, link, left().min(CONNECT_TIMEOUT));
+        let line = RemoteConnection::open(&host, node, link, left().min(CONNECT_TIMEOUT));
         let reply = |request| questions::reply(node, request);
         let why = match line.and_then(|line| line.call(asked, left() + margin, reply)) {
-            Ok(Answer::Refused { why }) => format!("{node} refuses: {why}"),
+            Ok(CallReply::Refused { why }) => format!("{node} refuses: {why}"),
             Ok(answer) => return Ok(answer),
             Err(error) => error.to_string(),
         };

@@ -11,13 +11,13 @@ use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_membership::running;
 use hafen_operations::{Failure, HostMode, Transient};
-use hafen_peer::request::site::{Answer, Order, Phase, Question};
+use hafen_peer::request::site::{SiteReply, WorkRequest, Phase, SiteRequest};
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
 use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError};
 
 use crate::worker::CHANGE_TIMEOUT;
-use crate::{Survey, ask, ask_all, steps, worker};
+use crate::{SiteSurvey, ask, ask_all, steps, worker};
 
 const ABSENCE_MAXIMUM: Duration = Duration::from_secs(30);
 /// Timeout for a host to answer again after a network change or a reset.
@@ -37,11 +37,11 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
     let (waiting, began) = (Waiting::new(name), Instant::now());
     let mut heard = began;
     loop {
-        let doing = match ask(host, name, Question::Resume) {
-            Ok(Answer::Progress(Phase::Ended(failure))) => return Ok(failure),
+        let doing = match ask(host, name, SiteRequest::Resume) {
+            Ok(SiteReply::Progress(Phase::Ended(failure))) => return Ok(failure),
             Ok(answer) => {
                 heard = Instant::now();
-                if answer == Answer::Progress(Phase::Leaving) { "leave the cluster" } else { "come back" }
+                if answer == SiteReply::Progress(Phase::Leaving) { "leave the cluster" } else { "come back" }
             }
             Err(_) => "come back",
         };
@@ -58,10 +58,10 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
 
 /// Waits for the hosts that an earlier apply left in the middle of a network change.
 pub fn await_changes(host: &Host, tell: &mut dyn FnMut(&str)) -> Result<(), HostError> {
-    for (name, answer) in ask_all(host, &Question::Progress(None))? {
+    for (name, answer) in ask_all(host, &SiteRequest::Progress(None))? {
         if answer.map_or_else(
             |_| worker::is_leaver(host, &name),
-            |answer| !matches!(answer, Answer::Progress(Phase::Ended(_))),
+            |answer| !matches!(answer, SiteReply::Progress(Phase::Ended(_))),
         ) {
             tell(&format!("{name} is changing its network. Waiting for it."));
             if let Some(failure) = await_change(host, &name)? {
@@ -89,7 +89,7 @@ pub struct Apply<'a> {
 impl Apply<'_> {
     /// Collects the facts of all hosts, and compares them with the site file.
     pub fn plan(&self) -> Result<Plan, HostError> {
-        let mut hosts = Survey::take(self.host, Some(self.site))?.complete()?;
+        let mut hosts = SiteSurvey::take(self.host, Some(self.site))?.complete()?;
         hosts.iter_mut().for_each(|facts| facts.level = facts.level.min(hafen_site_config::facts::LEVEL));
         Ok(hafen_site_config::plan(
             self.site,
@@ -194,7 +194,7 @@ impl Apply<'_> {
     }
 
     fn order(&self, name: &str, stage: Stage, work: &Work, plan: &Plan) -> Result<(), HostError> {
-        let order = Order {
+        let order = WorkRequest {
             site: self.site.text.clone(),
             stage,
             secrets: plan.secrets.clone(),
@@ -204,7 +204,7 @@ impl Apply<'_> {
         let here = |error: HostError| {
             if name == self.host.name { HostError::state(format!("{name}: {error}"), "") } else { error }
         };
-        ask(self.host, name, Question::Work(order)).map_err(here)?;
+        ask(self.host, name, SiteRequest::Work(order)).map_err(here)?;
         match if work.restarts.is_empty() { None } else { await_change(self.host, name)? } {
             Some(failure) => Err(HostError::state(
                 format!("{name} has its old network again: {failure}"),

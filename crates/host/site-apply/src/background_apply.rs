@@ -77,7 +77,7 @@ pub fn plan(order: &SiteOrder) -> Result<SitePlan, HostError> {
 }
 
 /// Returns a preview of a fix.
-pub fn plan_mend(mend: &Mend) -> Result<Printed, HostError> {
+pub fn plan_fix(mend: &Mend) -> Result<Printed, HostError> {
     let (text, look) = mend.plan();
     let details = if look.is_empty() { String::new() } else { printed(hafen().args(look), "")?.text };
     Ok(Printed { text: format!("{text}\n{details}"), succeeded: Some(true) })

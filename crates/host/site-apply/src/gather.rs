@@ -9,7 +9,7 @@ use std::{fs, thread};
 use hafen_peer::PeerAccess;
 use hafen_site_config::facts::{self, Facts, Files, Manager, PACKAGES, UNITS};
 use hafen_site_config::{MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, lvm, networkd};
-use hafen_storage::inventory::{glance, lockspaces};
+use hafen_storage::inventory::{quick_facts, lockspaces};
 use hafen_storage::{disks, drbd};
 use hafen_system::inspect::{entries, mounts, output, printed, text};
 use hafen_system::services::{self, in_time};
@@ -21,7 +21,7 @@ const FILES_MAXIMUM: usize = 2000;
 
 /// Collects the facts that a site needs. Without one, collects those that any site may need.
 pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, HostError> {
-    let mut facts = glance(&host.name)?;
+    let mut facts = quick_facts(&host.name)?;
     let conf = host.corosync_conf()?;
     facts.level = facts::LEVEL;
     facts.cluster_name = conf.cluster_name().unwrap_or_default().to_owned();
@@ -44,7 +44,7 @@ pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, HostError> 
         .find_map(|line| Some(line.strip_prefix("InitiatorName=")?.to_owned()));
     let records = crate::iscsi_records::files(&host.paths);
     facts.nodes = records.filter_map(|path| facts::node(&text(path))).collect();
-    disks::look_closer(&mut facts, site.is_none_or(Site::has_locks));
+    disks::add_details(&mut facts, site.is_none_or(Site::has_locks));
     if let Some(site) = site {
         for_site(site, &mut facts)?;
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_peer::request::site::{Answer, Order, Phase, Question};
+use hafen_peer::request::site::{SiteReply, WorkRequest, Phase, SiteRequest};
 use hafen_site_config::{Facts, Findings, Site, Stage};
 use hafen_storage::requests::{self, Answers, FACTS_TIMEOUT};
 use hafen_storage::{disks, space};
@@ -34,30 +34,30 @@ fn understood(text: &str) -> Result<Site, HostError> {
 }
 
 /// Handles a request on this host.
-pub fn answer(host: &Host, question: Question) -> Result<Answer, HostError> {
+pub fn answer(host: &Host, question: SiteRequest) -> Result<SiteReply, HostError> {
     match question {
-        Question::Facts(_) if !matches!(worker::progress(host)?, Phase::Ended(_)) => Err(HostError::state(
+        SiteRequest::Facts(_) if !matches!(worker::progress(host)?, Phase::Ended(_)) => Err(HostError::state(
             "it is in the middle of a change of its network",
             "`hafen site apply` takes that to its end",
         )),
-        Question::Facts(text) => {
+        SiteRequest::Facts(text) => {
             let (host, site) = (host.clone(), text.as_deref().map(understood).transpose()?);
             let limit = FACTS_TIMEOUT - Duration::from_secs(10);
             in_time("looking at the host", limit, move || gather::all(&host, site.as_ref()))
                 .map(Box::new)
-                .map(Answer::Facts)
+                .map(SiteReply::Facts)
         }
-        Question::Work(order) => carry_out(host, &order).map(|()| Answer::Done),
-        Question::Progress(leaver) => {
+        SiteRequest::Work(order) => carry_out(host, &order).map(|()| SiteReply::Done),
+        SiteRequest::Progress(leaver) => {
             leaver.iter().try_for_each(|name| worker::note_leaver(host, name))?;
-            worker::progress(host).map(Answer::Progress)
+            worker::progress(host).map(SiteReply::Progress)
         }
-        Question::Resume => worker::resume(host).map(Answer::Progress),
+        SiteRequest::Resume => worker::resume(host).map(SiteReply::Progress),
         other => requests::answer(host, other),
     }
 }
 
-fn carry_out(host: &Host, order: &Order) -> Result<(), HostError> {
+fn carry_out(host: &Host, order: &WorkRequest) -> Result<(), HostError> {
     let _lock = host.lock()?;
     let site = understood(&order.site)?;
     let mut facts = gather::all(host, Some(&site))?;
@@ -78,31 +78,31 @@ fn carry_out(host: &Host, order: &Order) -> Result<(), HostError> {
     }
 }
 
-fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, HostError> {
+fn ask(host: &Host, name: &str, question: SiteRequest) -> Result<SiteReply, HostError> {
     requests::send(host, name, question, answer)
 }
 
-fn ask_all(host: &Host, question: &Question) -> Result<Answers, HostError> {
+fn ask_all(host: &Host, question: &SiteRequest) -> Result<Answers, HostError> {
     requests::send_to_all(host, question, answer)
 }
 
 /// The facts of all hosts.
 #[derive(Debug, Default)]
-pub struct Survey {
+pub struct SiteSurvey {
     /// The facts of the hosts that answered, this one first.
     pub hosts: Vec<Facts>,
     /// The errors of the other hosts, by name.
     pub silent: BTreeMap<String, HostError>,
 }
 
-impl Survey {
+impl SiteSurvey {
     /// Asks all hosts for the facts that a site needs, or with `None` for all facts.
     pub fn take(host: &Host, site: Option<&Site>) -> Result<Self, HostError> {
         let _waiting = hafen_client::Waiting::new("the hosts to tell their networks and storage");
         let mut survey = Self::default();
-        for (name, answer) in ask_all(host, &Question::Facts(site.map(|site| site.text.clone())))? {
+        for (name, answer) in ask_all(host, &SiteRequest::Facts(site.map(|site| site.text.clone())))? {
             match answer {
-                Ok(Answer::Facts(facts)) => survey.hosts.push(*facts),
+                Ok(SiteReply::Facts(facts)) => survey.hosts.push(*facts),
                 Ok(_) => {}
                 Err(error) if name == host.name => return Err(error),
                 Err(error) => drop(survey.silent.insert(name, error)),
@@ -119,10 +119,10 @@ impl Survey {
 
 /// Reports how the hosts differ from a site, and which parts would not survive a failure.
 pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, HostError> {
-    Ok(judged(host, site, cib, &Survey::take(host, Some(site))?))
+    Ok(judged(host, site, cib, &SiteSurvey::take(host, Some(site))?))
 }
 
-fn unanswered(survey: &Survey) -> Findings {
+fn unanswered(survey: &SiteSurvey) -> Findings {
     let mut findings = Findings::default();
     survey
         .silent
@@ -132,7 +132,7 @@ fn unanswered(survey: &Survey) -> Findings {
 }
 
 /// Does the same as [`check`] with a survey that was already taken.
-pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
+pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &SiteSurvey) -> Findings {
     let mut findings = hafen_site_config::check(site, &survey.hosts, cib);
     findings.0.extend(unanswered(survey).0);
     for (name, pool) in site.pools.iter().filter(|_| !site.san_hosts.contains(&host.name)) {
@@ -166,7 +166,7 @@ pub struct Overview {
 pub fn overview(host: &Host) -> Result<Overview, HostError> {
     let cib = cluster(host)?.cib(false).map_err(|failure| HostError::state(failure.to_string(), ""))?;
     let site = Site::stored(&cib).map_err(|why| HostError::state(why, ""))?;
-    let survey = Survey::take(host, site.as_ref())?;
+    let survey = SiteSurvey::take(host, site.as_ref())?;
     let findings = site.map_or_else(|| unanswered(&survey), |site| judged(host, &site, &cib, &survey));
     let public = |Facts { host, manager, links, sessions, disks, replicas, .. }| Facts {
         replicas,

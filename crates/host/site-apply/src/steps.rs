@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use hafen_site_config::{FileChange, Run, Step, Work};
+use hafen_site_config::{FileChange, CommandSpec, WorkStep, Work};
 use hafen_system::{Host, HostError, clock, disk, services};
 
 use crate::iscsi_records;
@@ -35,7 +35,7 @@ fn write(host: &Host, change: &FileChange) -> Result<(), HostError> {
     }
 }
 
-fn run(host: &Host, run: &Run) -> Result<(), HostError> {
+fn run(host: &Host, run: &CommandSpec) -> Result<(), HostError> {
     let words: Vec<&str> = run.words.iter().map(String::as_str).collect();
     let outcome = match run.node_record.as_ref().zip(words.last()) {
         Some(((target, portal), password)) => {
@@ -46,20 +46,20 @@ fn run(host: &Host, run: &Run) -> Result<(), HostError> {
     outcome.or_else(|error| if run.may_fail { Ok(()) } else { Err(error) })
 }
 
-fn one(host: &Host, step: &Step) -> Result<(), HostError> {
+fn one(host: &Host, step: &WorkStep) -> Result<(), HostError> {
     match step {
-        Step::File(change) => write(host, change),
-        Step::Run(command) => run(host, command),
+        WorkStep::File(change) => write(host, change),
+        WorkStep::Run(command) => run(host, command),
     }
 }
 
 /// Runs steps, and stops at the first failure.
-pub(super) fn all(host: &Host, steps: &[Step]) -> Result<(), HostError> {
+pub(super) fn all(host: &Host, steps: &[WorkStep]) -> Result<(), HostError> {
     steps.iter().try_for_each(|step| one(host, step))
 }
 
 /// Runs all steps even after a failure, and returns the first error.
-pub(super) fn undo<'a>(host: &Host, steps: impl IntoIterator<Item = &'a Step>) -> Result<(), HostError> {
+pub(super) fn undo<'a>(host: &Host, steps: impl IntoIterator<Item = &'a WorkStep>) -> Result<(), HostError> {
     steps.into_iter().map(|step| one(host, step)).fold(Ok(()), Result::and)
 }
 

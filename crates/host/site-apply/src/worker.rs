@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use hafen_membership::{running, start};
 use hafen_peer::request::Target;
-use hafen_peer::request::site::{Answer, Phase, Question};
+use hafen_peer::request::site::{SiteReply, Phase, SiteRequest};
 use hafen_peer::{PeerAccess, PeerClient};
-use hafen_site_config::{Site, Step, Witness, Work};
-use hafen_storage::inventory::{glance, lockspaces};
+use hafen_site_config::{Site, WorkStep, ReachabilityCheck, Work};
+use hafen_storage::inventory::{quick_facts, lockspaces};
 use hafen_sys::CommandHooks;
 use hafen_system::corosync_links::{LinkState, links};
 use hafen_system::inspect::{output, text};
@@ -131,9 +131,9 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), HostErro
     // Write the record before asking, so that of two hosts that begin at once, at least one sees the other.
     Record { phase: Phase::Leaving, boot: boot(), site: site.text.clone(), work, has_quorum_device }
         .enter(host, Phase::Leaving)?;
-    let mut others = ask_all(host, &Question::Progress(Some(host.name.clone())))?.into_iter().skip(1);
+    let mut others = ask_all(host, &SiteRequest::Progress(Some(host.name.clone())))?.into_iter().skip(1);
     let begun = others.try_for_each(|(name, answer)| {
-        if matches!(answer?, Answer::Progress(Phase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
+        if matches!(answer?, SiteReply::Progress(Phase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
     });
     begun.and_then(|()| launch(host)).inspect_err(|_| drop(disk::remove(&record_path(host))))
 }
@@ -145,7 +145,7 @@ pub fn restore_at_boot(host: &Host) -> Result<(), HostError> {
         Phase::Ended(_) => return Ok(()),
         Phase::Returning(failure) => failure,
         Phase::Leaving | Phase::Changing => {
-            steps::undo(host, record.work.undo.iter().filter(|step| matches!(step, Step::File(_))))?;
+            steps::undo(host, record.work.undo.iter().filter(|step| matches!(step, WorkStep::File(_))))?;
             Some("it was reset before its new network was confirmed".to_owned())
         }
     };
@@ -204,10 +204,10 @@ fn reattach(host: &Host, record: &Record) {
     let _ = steps::undo(host, &record.work.afterwards);
 }
 
-fn answers(witness: Witness) -> bool {
+fn answers(witness: ReachabilityCheck) -> bool {
     match witness {
-        Witness::Gateway(address) => output(&format!("ping -c 1 -W 2 {address}")).is_some(),
-        Witness::Portal(address) => TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok(),
+        ReachabilityCheck::Gateway(address) => output(&format!("ping -c 1 -W 2 {address}")).is_some(),
+        ReachabilityCheck::Portal(address) => TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok(),
     }
 }
 
@@ -236,15 +236,15 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
     for node in host.others(&host.corosync_conf()?) {
         peers.extend(host.targets(&node)?.into_iter().filter(reaches));
     }
-    let witnesses: Vec<Witness> = record.work.witnesses.iter().copied().filter(|one| answers(*one)).collect();
+    let witnesses: Vec<ReachabilityCheck> = record.work.witnesses.iter().copied().filter(|one| answers(*one)).collect();
     let ways: Vec<LinkState> = links(host).into_iter().filter(|way| way.connected).collect();
     leave(host, record)?;
-    record.work.remember(&glance(&host.name)?.links);
+    record.work.remember(&quick_facts(&host.name)?.links);
     record.enter(host, Phase::Changing)?;
     steps::all(host, &record.work.steps)?;
     let (end, wanted) = (Instant::now() + TRIAL, site.hosts.get(&host.name).cloned().unwrap_or_default());
     until(end, || {
-        let unmet = glance(&host.name).map_or_else(
+        let unmet = quick_facts(&host.name).map_or_else(
             |error| Some(error.to_string()),
             |facts| {
                 hafen_site_config::unmet(&wanted, &facts.links)
@@ -260,8 +260,8 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
         };
         let witness = || {
             witnesses.iter().find(|one| !answers(**one)).map(|one| match one {
-                Witness::Gateway(address) => format!("the gateway {address} does not answer"),
-                Witness::Portal(address) => format!("the portal {address} does not answer"),
+                ReachabilityCheck::Gateway(address) => format!("the gateway {address} does not answer"),
+                ReachabilityCheck::Portal(address) => format!("the portal {address} does not answer"),
             })
         };
         unmet.or_else(peer).or_else(witness)

@@ -87,7 +87,7 @@ pub(super) fn all() -> BTreeMap<String, Disk> {
 }
 
 /// Adds the disk facts that need external tools. With `reads`, also reads the disks' content.
-pub fn look_closer(facts: &mut Facts, reads: bool) {
+pub fn add_details(facts: &mut Facts, reads: bool) {
     let has_maps = facts.disks.values().any(|disk| disk.map.is_some());
     let ask = |program: &str, words: &[&str]| {
         has_maps.then(|| printed(program, words)).flatten().unwrap_or_default()

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::NodeState;
-use hafen_peer::request::site::{Act, Answer, Question};
+use hafen_peer::request::site::{DrbdAction, SiteReply, SiteRequest};
 use hafen_site_config::drbd::{self, Replica};
 use hafen_system::inspect::{entries, name_of, output, printed, text};
 use hafen_system::local_daemon::cluster;
@@ -45,7 +45,7 @@ fn split_mark(name: &str) -> PathBuf {
     Path::new(SPLIT_DIR).join(name)
 }
 
-/// Returns the marker that exists during [`Act::Force`]. It lets the `fence-peer` handler accept a disk that is not `UpToDate`.
+/// Returns the marker that exists during [`DrbdAction::Force`]. It lets the `fence-peer` handler accept a disk that is not `UpToDate`.
 fn forced_mark(name: &str) -> PathBuf {
     Path::new("/run/hafen/forced").join(name)
 }
@@ -55,8 +55,8 @@ fn states() -> BTreeMap<String, Replica> {
     if !entries("/sys/block").iter().any(|path| name_of(path).starts_with("drbd")) {
         return BTreeMap::new();
     }
-    let told = printed("drbdsetup", &["events2", "--now", "--statistics", "all"]);
-    let mut all = drbd::replicas(&told.unwrap_or_default());
+    let events = printed("drbdsetup", &["events2", "--now", "--statistics", "all"]);
+    let mut all = drbd::replicas(&events.unwrap_or_default());
     for (name, one) in all.iter_mut().filter(|(name, _)| split_mark(name).exists()) {
         one.is_split = !one.is_connected() || disk::remove(&split_mark(name)).is_err();
     }
@@ -122,14 +122,14 @@ fn peer(host: &Host, name: &str) -> Result<String, HostError> {
     })
 }
 
-fn order(host: &Host, to: &str, name: &str, act: Act) -> Result<Answer, HostError> {
-    ask(host, to, Question::Replica(name.to_owned(), act))
+fn order(host: &Host, to: &str, name: &str, act: DrbdAction) -> Result<SiteReply, HostError> {
+    ask(host, to, SiteRequest::Replica(name.to_owned(), act))
 }
 
 /// DRBD's `split-brain` handler. Records it on both hosts, since only one of them may detect it.
 pub fn note_split(host: &Host, name: &str) -> Result<(), HostError> {
-    answer(host, name, &Act::Split)?;
-    order(host, &peer(host, name)?, name, Act::Split).map(drop)
+    answer(host, name, &DrbdAction::Split)?;
+    order(host, &peer(host, name)?, name, DrbdAction::Split).map(drop)
 }
 
 fn reconnect(name: &str, connect: &[&str]) -> Result<(), HostError> {
@@ -139,29 +139,29 @@ fn reconnect(name: &str, connect: &[&str]) -> Result<(), HostError> {
     run(connect).map(drop)
 }
 
-pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), HostError> {
+pub(super) fn answer(host: &Host, name: &str, act: &DrbdAction) -> Result<(), HostError> {
     if !crate::volumes::is_name(name) {
         return Err(HostError::input(format!("'{name}' is not the name of a DRBD resource"), ""));
     }
     match act {
-        Act::Split => disk::write_whole(&split_mark(name), b"", 0o600),
-        Act::Discard if state(name)?.role == "Primary" => Err(HostError::state(
+        DrbdAction::Split => disk::write_whole(&split_mark(name), b"", 0o600),
+        DrbdAction::Discard if state(name)?.role == "Primary" => Err(HostError::state(
             format!("{} uses its copy of {name}", host.name),
             "Stop the VM or the SAN there first",
         )),
-        Act::Discard => reconnect(name, &["connect", "--discard-my-data", name]),
-        Act::Withdraw => reconnect(name, &["connect", name]),
-        Act::Offer if state(name)?.connection == "StandAlone" => run(&["connect", name]).map(drop),
-        Act::Offer => Ok(()),
-        Act::Force if state(name)?.role == "Primary" => Ok(()),
-        Act::Force => {
+        DrbdAction::Discard => reconnect(name, &["connect", "--discard-my-data", name]),
+        DrbdAction::Withdraw => reconnect(name, &["connect", name]),
+        DrbdAction::Offer if state(name)?.connection == "StandAlone" => run(&["connect", name]).map(drop),
+        DrbdAction::Offer => Ok(()),
+        DrbdAction::Force if state(name)?.role == "Primary" => Ok(()),
+        DrbdAction::Force => {
             disk::remove(&split_mark(name))?;
             disk::write_whole(&forced_mark(name), b"", 0o600)?;
             let forced = run(&["primary", "--force", name]).and_then(|_| run(&["secondary", name]));
             disk::remove(&forced_mark(name)).and(forced.map(drop))
         }
-        Act::Authenticate(secret) => disk::write_whole(&pool::secret_file(name), secret.as_bytes(), 0o600),
-        Act::Create(..) | Act::Extend(_) | Act::Remove => pool::answer(host, name, act),
+        DrbdAction::Authenticate(secret) => disk::write_whole(&pool::secret_file(name), secret.as_bytes(), 0o600),
+        DrbdAction::Create(..) | DrbdAction::Extend(_) | DrbdAction::Remove => pool::answer(host, name, act),
     }
 }
 
@@ -170,13 +170,13 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), HostError
 fn discard(
     keep: &str,
     loser: &str,
-    mut send: impl FnMut(&str, Act) -> Result<(), HostError>,
+    mut send: impl FnMut(&str, DrbdAction) -> Result<(), HostError>,
     await_connection: impl FnOnce() -> Result<bool, HostError>,
 ) -> Result<bool, HostError> {
-    send(loser, Act::Discard)?;
-    let connected = send(keep, Act::Offer).and_then(|()| await_connection());
+    send(loser, DrbdAction::Discard)?;
+    let connected = send(keep, DrbdAction::Offer).and_then(|()| await_connection());
     if !matches!(connected, Ok(true)) {
-        send(loser, Act::Withdraw)?;
+        send(loser, DrbdAction::Withdraw)?;
     }
     connected
 }
@@ -206,7 +206,7 @@ pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, HostError>
     let status = status.map_err(|failure| HostError::state(failure.to_string(), ""))?;
     if status.hosts.iter().any(|one| one.name == *loser && one.state == NodeState::Offline) {
         outdated::decide(host, name, keep, loser)?;
-        order(host, keep, name, Act::Force)?;
+        order(host, keep, name, DrbdAction::Force)?;
         return Ok(format!(
             "The copy on {keep} is in use again. If {loser} comes back with other data, that is told as a split brain."
         ));
@@ -234,7 +234,7 @@ mod tests {
         {
             let mut is_withdrawn = false;
             let send = |to: &str, act| {
-                is_withdrawn |= to == "host2" && matches!(act, Act::Withdraw);
+                is_withdrawn |= to == "host2" && matches!(act, DrbdAction::Withdraw);
                 if to == "host2" || is_reached { Ok(()) } else { Err(failed()) }
             };
             let outcome = discard("host1", "host2", send, || connected.ok_or_else(failed)).ok();

@@ -14,7 +14,7 @@ pub fn lockspaces() -> BTreeSet<String> {
 }
 
 /// Collects links, iSCSI sessions, disk paths and DRBD replicas. It reads no disk, so it returns even while the storage hangs.
-pub fn glance(host: &str) -> Result<Facts, HostError> {
+pub fn quick_facts(host: &str) -> Result<Facts, HostError> {
     let addresses = services::output(Path::new("ip"), &["-j", "-d", "address", "show"], TOOL_TIMEOUT)?;
     let routes =
         ["-4", "-6"].map(|family| output(&format!("ip -j {family} route show default")).unwrap_or_default());

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_peer::PeerAccess;
-use hafen_peer::request::site::{Act, Answer, Question};
+use hafen_peer::request::site::{DrbdAction, SiteReply, SiteRequest};
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_system::{Code, Host, HostError};
 
@@ -17,32 +17,32 @@ pub const FACTS_TIMEOUT: Duration = Duration::from_secs(110);
 const WORK_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Handles a request that is addressed to this host itself.
-pub type LocalHandler = fn(&Host, Question) -> Result<Answer, HostError>;
+pub type LocalHandler = fn(&Host, SiteRequest) -> Result<SiteReply, HostError>;
 
 /// Handles a request about volumes or replicas on this host.
-pub fn answer(host: &Host, question: Question) -> Result<Answer, HostError> {
+pub fn answer(host: &Host, question: SiteRequest) -> Result<SiteReply, HostError> {
     match question {
-        Question::Share(resource, all) => {
-            volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| Answer::Done)
+        SiteRequest::Share(resource, all) => {
+            volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| SiteReply::Done)
         }
-        Question::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| Answer::Done),
-        Question::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| Answer::Done),
-        Question::Release(resource) => volumes::release(&resource, &[]).map(|()| Answer::Done),
-        Question::Facts(_) | Question::Work(_) | Question::Progress(_) | Question::Resume => {
+        SiteRequest::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| SiteReply::Done),
+        SiteRequest::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| SiteReply::Done),
+        SiteRequest::Release(resource) => volumes::release(&resource, &[]).map(|()| SiteReply::Done),
+        SiteRequest::Facts(_) | SiteRequest::Work(_) | SiteRequest::Progress(_) | SiteRequest::Resume => {
             Err(hafen_peer::unknown_request())
         }
     }
 }
 
 /// Sends a request to a host, which may be this one.
-pub fn send(host: &Host, name: &str, question: Question, local: LocalHandler) -> Result<Answer, HostError> {
+pub fn send(host: &Host, name: &str, question: SiteRequest, local: LocalHandler) -> Result<SiteReply, HostError> {
     if name == host.name {
         return local(host, question);
     }
     let timeout = match question {
-        Question::Work(_) => WORK_TIMEOUT,
-        Question::Replica(_, Act::Create(..) | Act::Extend(_)) => drbd::pool::WRITE_TIMEOUT,
-        Question::Progress(_) | Question::Resume => Duration::from_secs(10),
+        SiteRequest::Work(_) => WORK_TIMEOUT,
+        SiteRequest::Replica(_, DrbdAction::Create(..) | DrbdAction::Extend(_)) => drbd::pool::WRITE_TIMEOUT,
+        SiteRequest::Progress(_) | SiteRequest::Resume => Duration::from_secs(10),
         _ => FACTS_TIMEOUT,
     };
     let node = host
@@ -58,10 +58,10 @@ pub fn send(host: &Host, name: &str, question: Question, local: LocalHandler) ->
     }
 }
 
-pub type Answers = Vec<(String, Result<Answer, HostError>)>;
+pub type Answers = Vec<(String, Result<SiteReply, HostError>)>;
 
 /// Sends a request to all hosts in parallel. This host's reply comes first.
-pub fn send_to_all(host: &Host, question: &Question, local: LocalHandler) -> Result<Answers, HostError> {
+pub fn send_to_all(host: &Host, question: &SiteRequest, local: LocalHandler) -> Result<Answers, HostError> {
     let others = host.others(&host.corosync_conf()?).into_iter().map(|node| node.name);
     let names: Vec<String> = [host.name.clone()].into_iter().chain(others).collect();
     let answers: Vec<_> = thread::scope(|scope| {
@@ -75,10 +75,10 @@ pub fn send_to_all(host: &Host, question: &Question, local: LocalHandler) -> Res
     Ok(names.into_iter().zip(answers).collect())
 }
 
-pub(crate) fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, HostError> {
+pub(crate) fn ask(host: &Host, name: &str, question: SiteRequest) -> Result<SiteReply, HostError> {
     send(host, name, question, answer)
 }
 
-pub(crate) fn ask_all(host: &Host, question: &Question) -> Result<Answers, HostError> {
+pub(crate) fn ask_all(host: &Host, question: &SiteRequest) -> Result<Answers, HostError> {
     send_to_all(host, question, answer)
 }

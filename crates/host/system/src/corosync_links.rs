@@ -16,7 +16,7 @@ pub struct LinkState {
 
 /// Returns the links of the local Corosync, or an empty list if it does not respond.
 pub fn links(host: &Host) -> Vec<LinkState> {
-    host.services.ask("corosync-cfgtool", &["-s"]).map(|said| parse(&said.text)).unwrap_or_default()
+    host.services.ask("corosync-cfgtool", &["-s"]).map(|output| parse(&output.text)).unwrap_or_default()
 }
 
 /// Parses the output of `corosync-cfgtool -s`.

@@ -14,7 +14,7 @@ use crate::services::Services;
 use crate::{HostError, Paths, disk};
 
 /// Timeout for acquiring the setup lock while another command holds it.
-const LOCK_PATIENCE: Duration = Duration::from_secs(3);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between two attempts to acquire the lock.
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
@@ -90,7 +90,7 @@ impl Host {
         hafen_sys::closed_folder(&folder).map_err(HostError::system("create", &folder))?;
         let path = folder.join("setup.lock");
         let file = hafen_sys::lock_file(&path).map_err(HostError::system("open the lock", &path))?;
-        let end = Instant::now() + LOCK_PATIENCE;
+        let end = Instant::now() + LOCK_TIMEOUT;
         let _waiting = Waiting::new("another command that changes the set-up of this host");
         loop {
             match file.try_lock() {

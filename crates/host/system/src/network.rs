@@ -123,7 +123,7 @@ fn matches(network: &Network, own: &InterfaceAddress) -> bool {
 }
 
 /// Whether `text`, parsed as a [`Network`], matches this address.
-pub fn means(text: &str, own: &InterfaceAddress) -> bool {
+pub fn matches_address(text: &str, own: &InterfaceAddress) -> bool {
     text.parse().is_ok_and(|network| matches(&network, own))
 }
 
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn none_and_several_are_told_apart() {
+    fn none_and_several_are_distinguished() {
         let own = own();
         let none = choose("192.168.0.0/16", &own).unwrap_err().to_string();
         assert!(none.contains("no address in the network") && none.contains("10.1.0.5 on eth1"), "{none}");

@@ -78,7 +78,7 @@ pub struct Services {
 
 /// A program's exit status and output.
 #[derive(Debug, Clone)]
-pub struct Said {
+pub struct ToolOutput {
     pub status: ExitStatus,
     /// Standard output, followed by standard error.
     pub text: String,
@@ -143,12 +143,12 @@ impl Services {
     pub fn power_off(&self) -> Result<(), HostError> {
         let refusal = match self.manager {
             Manager::Systemd => {
-                let said = run(
+                let output = run(
                     "systemctl",
                     &["--no-block", "start", "--job-mode=replace-irreversibly", "poweroff.target"],
                     SERVICE_TIMEOUT,
                 )?;
-                Some(said.text).filter(|_| !said.status.success())
+                Some(output.text).filter(|_| !output.status.success())
             }
             _ => Some("systemd does not run".to_owned()),
         };
@@ -180,12 +180,12 @@ impl Services {
     ///
     /// There is no service manager, or it does not answer.
     pub fn runs(&self, service: Service) -> Result<bool, HostError> {
-        let said = match &self.manager {
+        let output = match &self.manager {
             Manager::Systemd => run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?,
             Manager::Program(program) => run(program, &["status", service.name()], SERVICE_TIMEOUT)?,
             Manager::Nobody => return Err(nobody("look after", service)),
         };
-        Ok(said.status.success())
+        Ok(output.status.success())
     }
 
     fn order(&self, words: &[&str], service: Service) -> Result<(), HostError> {
@@ -207,8 +207,8 @@ impl Services {
             Manager::Program(program) => program,
             Manager::Nobody => return Err(nobody(words[0], service)),
         };
-        let said = run(program, &arguments, timeout)?;
-        if said.status.success() {
+        let output = run(program, &arguments, timeout)?;
+        if output.status.success() {
             return Ok(());
         }
         let look = match self.manager {
@@ -216,7 +216,7 @@ impl Services {
             _ => format!("Look at the log of {}", service.name()),
         };
         Err(HostError::state(
-            format!("{} {}: {}", program.display(), arguments.join(" "), summary(&said)),
+            format!("{} {}: {}", program.display(), arguments.join(" "), summary(&output)),
             look,
         ))
     }
@@ -226,7 +226,7 @@ impl Services {
     /// # Errors
     ///
     /// The tool is not installed, or times out. A non-zero exit status is not an error.
-    pub fn tool(&self, name: &str, arguments: &[&str]) -> Result<Said, HostError> {
+    pub fn tool(&self, name: &str, arguments: &[&str]) -> Result<ToolOutput, HostError> {
         run(self.tool_path(name), arguments, TOOL_TIMEOUT)
     }
 
@@ -235,7 +235,7 @@ impl Services {
     /// # Errors
     ///
     /// The tool is not installed, or hangs both times.
-    pub fn ask(&self, name: &str, arguments: &[&str]) -> Result<Said, HostError> {
+    pub fn ask(&self, name: &str, arguments: &[&str]) -> Result<ToolOutput, HostError> {
         run(self.tool_path(name), arguments, FIRST_TRY_TIMEOUT).or_else(|_| self.tool(name, arguments))
     }
 
@@ -267,12 +267,12 @@ impl Services {
     /// Validates a configuration file with Corosync, without applying it.
     pub fn test_corosync_conf(&self, file: &Path) -> Result<(), HostError> {
         let file = file.to_string_lossy();
-        let said = self.tool("corosync", &["-t", "-c", &file])?;
-        if said.status.success() {
+        let output = self.tool("corosync", &["-t", "-c", &file])?;
+        if output.status.success() {
             return Ok(());
         }
         Err(HostError::state(
-            format!("Corosync refuses the configuration: {}", summary(&said)),
+            format!("Corosync refuses the configuration: {}", summary(&output)),
             "Nothing was changed",
         ))
     }
@@ -286,7 +286,7 @@ impl Services {
             let target = fs::read_link(program).unwrap_or_default();
             target.file_name().is_some_and(|name| name.to_string_lossy().starts_with("corosync"))
         });
-        let version = |said: Said| version_in(&said.text);
+        let version = |output: ToolOutput| version_in(&output.text);
         let of_running = running.and_then(|program| run(program, &["-v"], TOOL_TIMEOUT).ok());
         of_running.and_then(version).or_else(|| version(self.tool("corosync", &["-v"]).ok()?))
     }
@@ -297,8 +297,8 @@ impl Services {
     ///
     /// The tool is not installed, or hangs.
     pub fn ring_members(&self) -> Result<Vec<u32>, HostError> {
-        let said = self.ask("corosync-cmapctl", &["-b", "runtime.members."])?;
-        let joined = said.text.lines().filter_map(|line| {
+        let output = self.ask("corosync-cmapctl", &["-b", "runtime.members."])?;
+        let joined = output.text.lines().filter_map(|line| {
             let (key, value) = line.split_once(" (str) = ")?;
             let id = key.strip_prefix("runtime.members.")?.strip_suffix(".status")?;
             (value.trim() == "joined").then(|| id.parse().ok())?
@@ -310,9 +310,9 @@ impl Services {
 
     /// Returns the node list that this host's Corosync runs with. Empty if Corosync does not answer.
     pub fn running_nodes(&self) -> Vec<NodeEntry> {
-        let Ok(said) = self.ask("corosync-cmapctl", &["-b", "nodelist.node."]) else { return Vec::new() };
+        let Ok(output) = self.ask("corosync-cmapctl", &["-b", "nodelist.node."]) else { return Vec::new() };
         let mut nodes: BTreeMap<&str, NodeEntry> = BTreeMap::new();
-        for line in said.text.lines() {
+        for line in output.text.lines() {
             let Some((key, value)) = line.split_once(" = ") else { continue };
             let key = key.split(' ').next().unwrap_or_default().strip_prefix("nodelist.node.");
             let Some((position, field)) = key.and_then(|key| key.split_once('.')) else { continue };
@@ -331,8 +331,8 @@ impl Services {
 
     /// Returns the `config_version` that this host's Corosync runs with, or `None` if it does not answer.
     pub fn running_config_version(&self) -> Option<u64> {
-        let said = self.ask("corosync-cmapctl", &["-g", "totem.config_version"]).ok()?;
-        said.text.lines().find_map(|line| line.rsplit_once('=')?.1.trim().parse().ok())
+        let output = self.ask("corosync-cmapctl", &["-g", "totem.config_version"]).ok()?;
+        output.text.lines().find_map(|line| line.rsplit_once('=')?.1.trim().parse().ok())
     }
 
     /// Whether this host's Corosync has quorum. `None` if it does not answer.
@@ -341,8 +341,8 @@ impl Services {
     ///
     /// The tool is not installed, or hangs.
     pub fn quorate(&self) -> Result<Option<bool>, HostError> {
-        let said = self.ask("corosync-quorumtool", &["-s"])?;
-        let line = said.text.lines().find_map(|line| line.strip_prefix("Quorate:"));
+        let output = self.ask("corosync-quorumtool", &["-s"])?;
+        let line = output.text.lines().find_map(|line| line.strip_prefix("Quorate:"));
         Ok(line.map(|word| word.trim() == "Yes"))
     }
 
@@ -376,27 +376,27 @@ fn nobody(verb: &str, service: Service) -> HostError {
 }
 
 /// Returns the last three lines of a program's output as one line, or its exit status if there are none.
-fn summary(said: &Said) -> String {
-    let lines: Vec<&str> = said.text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+fn summary(output: &ToolOutput) -> String {
+    let lines: Vec<&str> = output.text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let tail = lines[lines.len().saturating_sub(3)..].join("; ");
-    if tail.is_empty() { said.status.to_string() } else { tail }
+    if tail.is_empty() { output.status.to_string() } else { tail }
 }
 
 /// Runs a program and returns its standard output. A non-zero exit status is an error.
 pub fn output(program: &Path, arguments: &[&str], timeout: Duration) -> Result<String, HostError> {
-    let mut said = run(program, arguments, timeout)?;
-    if !said.status.success() {
+    let mut output = run(program, arguments, timeout)?;
+    if !output.status.success() {
         return Err(HostError::state(
-            format!("{} {}: {}", program.display(), arguments.join(" "), summary(&said)),
+            format!("{} {}: {}", program.display(), arguments.join(" "), summary(&output)),
             "",
         ));
     }
-    said.text.truncate(said.output_bytes);
-    Ok(said.text)
+    output.text.truncate(output.output_bytes);
+    Ok(output.text)
 }
 
 /// Runs a program to completion, and kills it on a timeout.
-fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Result<Said, HostError> {
+fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Result<ToolOutput, HostError> {
     let path = PathBuf::from(program.as_ref());
     let mut command = Command::new(&path);
     // With these variables, Pacemaker's tools would work on a file instead of the live cluster.
@@ -411,7 +411,7 @@ fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Res
             "Look whether it hangs, then try again",
         ));
     };
-    Ok(Said { status, output_bytes: stdout.text.len(), text: stdout.text + &stderr.text })
+    Ok(ToolOutput { status, output_bytes: stdout.text.len(), text: stdout.text + &stderr.text })
 }
 
 /// Runs work that may hang on shared storage, with a timeout. After a timeout, its thread is left to end by itself.

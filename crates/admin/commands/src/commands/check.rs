@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_check::{Level, Line, Topic, collect, judge, worst};
+use hafen_check::{Level, CheckResult, Topic, collect, judge, worst};
 
 use super::setup::this_host;
 use super::table::Column::Left;
@@ -21,7 +21,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
     let mut lines = judge(&situation);
     let misread = situation.cib.iter().flat_map(hafen_validation::misread_values);
     let fix = "Correct it with `hafen crm configure edit`";
-    lines.extend(misread.map(|what| Line {
+    lines.extend(misread.map(|what| CheckResult {
         topic: Topic::Protection,
         level: Level::Warning,
         what,
@@ -50,8 +50,8 @@ fn summary(worst: Level) -> &'static str {
     }
 }
 
-fn render(lines: &[Line]) -> String {
-    let line = |line: &Line| {
+fn render(lines: &[CheckResult]) -> String {
+    let line = |line: &CheckResult| {
         let level = match line.level {
             Level::Ok => "ok",
             Level::Advice => "advice",
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn each_line_tells_its_mend_within_80_columns() {
-        let line = |level, mend: &str| Line {
+        let line = |level, mend: &str| CheckResult {
             topic: Topic::SinglePoint,
             level,
             what: "there is one link: its switch or a cable takes the cluster with it".into(),

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use hafen_membership::files::{self, Outcome, Push, Pushed, Standing, Survey};
+use hafen_membership::files::{self, PushOutcome, PushOptions, PushResult, SyncStatus, FileSurvey};
 use hafen_membership::synced_files;
 use hafen_system::Host;
 
@@ -17,7 +17,7 @@ pub(super) fn run(command: Option<FilesCommand>) -> anyhow::Result<ExitCode> {
         None => list(&host),
         Some(FilesCommand::Diff { path }) => diff(&host, path),
         Some(FilesCommand::Push { paths, overwrite, remove }) => {
-            push(&host, &Push { paths, overwrite, remove })
+            push(&host, &PushOptions { paths, overwrite, remove })
         }
         Some(FilesCommand::Pull { path, from }) => {
             files::pull(&host, &path, &from)?;
@@ -27,8 +27,8 @@ pub(super) fn run(command: Option<FilesCommand>) -> anyhow::Result<ExitCode> {
         Some(FilesCommand::Add { pattern }) => {
             let (new, told) = files::add(&host, &pattern)?;
             outln!("{pattern} is {}.", if new { "agreed from now on" } else { "agreed already" });
-            let failed: Vec<Pushed> =
-                told.into_iter().filter(|one| one.outcome != Outcome::Written).collect();
+            let failed: Vec<PushResult> =
+                told.into_iter().filter(|one| one.outcome != PushOutcome::Written).collect();
             if !failed.is_empty() {
                 return tell(&failed);
             }
@@ -52,9 +52,9 @@ fn list(host: &Host) -> anyhow::Result<ExitCode> {
     let mut out = std::io::stdout().lock();
     for path in survey.files.keys() {
         match survey.standing(path) {
-            Standing::Same => writeln!(out, "same      {path}")?,
-            Standing::Newer { on } => writeln!(out, "newer     {path}: on {}", joined(on.iter()))?,
-            Standing::Conflict { versions } => {
+            SyncStatus::Same => writeln!(out, "same      {path}")?,
+            SyncStatus::Newer { on } => writeln!(out, "newer     {path}: on {}", joined(on.iter()))?,
+            SyncStatus::Conflict { versions } => {
                 writeln!(out, "conflict  {path}: {} versions", versions.len())?;
                 for (digest, hosts) in versions {
                     let short = digest.as_deref().map_or("missing", |digest| &digest[..12.min(digest.len())]);
@@ -72,7 +72,7 @@ fn list(host: &Host) -> anyhow::Result<ExitCode> {
 }
 
 /// Reports the hosts that did not reply. The exit status is 1 if there are any, or if `wrong` is set.
-fn end(survey: &Survey, wrong: bool) -> ExitCode {
+fn end(survey: &FileSurvey, wrong: bool) -> ExitCode {
     for (name, why) in &survey.silent {
         eprintln!("{name} was not asked: {why}");
     }
@@ -99,7 +99,7 @@ fn diff(host: &Host, path: Option<String>) -> anyhow::Result<ExitCode> {
     Ok(end(&survey, wrong))
 }
 
-fn push(host: &Host, how: &Push) -> anyhow::Result<ExitCode> {
+fn push(host: &Host, how: &PushOptions) -> anyhow::Result<ExitCode> {
     let pushed = files::push(host, how)?;
     if pushed.is_empty() {
         outln!("All hosts have the same files.");
@@ -108,25 +108,25 @@ fn push(host: &Host, how: &Push) -> anyhow::Result<ExitCode> {
 }
 
 /// Prints the result of a push for each file and host. The exit status is 1 unless all were written.
-fn tell(pushed: &[Pushed]) -> anyhow::Result<ExitCode> {
+fn tell(pushed: &[PushResult]) -> anyhow::Result<ExitCode> {
     let mut wrong = false;
     let mut out = std::io::stdout().lock();
     for one in pushed {
-        wrong |= one.outcome != Outcome::Written;
+        wrong |= one.outcome != PushOutcome::Written;
         let (path, name) = (&one.path, &one.host);
         match &one.outcome {
-            Outcome::Written => writeln!(out, "{name}: {path} written")?,
-            Outcome::Conflict => writeln!(
+            PushOutcome::Written => writeln!(out, "{name}: {path} written")?,
+            PushOutcome::Conflict => writeln!(
                 out,
                 "{name}: {path} was changed there too and left alone. Compare with 'hafen files diff {path}', then take that \
                  one with 'hafen files pull {path} --from {name}' or this one with 'hafen files push --overwrite {path}'"
             )?,
-            Outcome::MissingHere => writeln!(
+            PushOutcome::MissingHere => writeln!(
                 out,
                 "{name}: {path} is not on this host; take it with 'hafen files pull {path} --from {name}', or remove it \
                  there with 'hafen files push --remove {path}'"
             )?,
-            Outcome::Failed(why) => writeln!(out, "{name}: {path} failed: {why}")?,
+            PushOutcome::Failed(why) => writeln!(out, "{name}: {path} failed: {why}")?,
         }
     }
     Ok(ExitCode::from(u8::from(wrong)))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hafen_client::Client;
 use hafen_membership::fencing::{self, Device};
-use hafen_membership::remote_join::{self, Joined};
+use hafen_membership::remote_join::{self, RemoteJoinReport};
 use hafen_membership::{init, join, leave, link, remote_admit, ring_check, tune};
 use hafen_operations::{Cluster, Consent, HostMode};
 use hafen_peer::token;
@@ -124,7 +124,7 @@ pub(super) fn join(arguments: JoinArguments) -> anyhow::Result<ExitCode> {
 }
 
 fn join_remote(host: &Host, options: &join::Options) -> anyhow::Result<ExitCode> {
-    let (name, Joined { cluster, is_new, is_guest }) = (&host.name, remote_join::join(host, options)?);
+    let (name, RemoteJoinReport { cluster, is_new, is_guest }) = (&host.name, remote_join::join(host, options)?);
     outln!("{name} is a {} node of the cluster '{cluster}'.", if is_guest { "guest" } else { "remote" });
     if is_new {
         outln!(

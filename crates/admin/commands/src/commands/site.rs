@@ -10,8 +10,8 @@ use hafen_cib::Cib;
 use hafen_cib::text::printable;
 use hafen_fix::Fix;
 use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, Printed, SiteOrder, SitePlan};
-use hafen_site_apply::{Apply, Survey, background_apply, worker};
-use hafen_site_config::{Findings, Plan, Site, Step, Work};
+use hafen_site_apply::{Apply, SiteSurvey, background_apply, worker};
+use hafen_site_config::{Findings, Plan, Site, WorkStep, Work};
 use hafen_storage::drbd;
 use hafen_system::{Host, disk, local_daemon};
 use hafen_terminal::guard;
@@ -115,7 +115,7 @@ fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
         .into());
     }
     let cib = local_daemon::cluster(host)?.cib(false)?;
-    let found = hafen_site_config::describe(&Survey::take(host, None)?.complete()?, &cib);
+    let found = hafen_site_config::describe(&SiteSurvey::take(host, None)?.complete()?, &cib);
     if cib.property(hafen_site_config::PROPERTY).is_some() {
         eprintln!("note: the cluster has a site file already. `hafen site show` prints it.");
     }
@@ -146,7 +146,7 @@ fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
 fn check(host: &Host, file: Option<&Path>, json: bool) -> anyhow::Result<ExitCode> {
     let cib = local_daemon::cluster(host)?.cib(false)?;
     let site = file.map_or_else(|| stored(&cib), read)?;
-    let survey = Survey::take(host, Some(&site))?;
+    let survey = SiteSurvey::take(host, Some(&site))?;
     let findings = hafen_site_apply::judged(host, &site, &cib, &survey);
     if json {
         outln!("{}", serde_json::to_string_pretty(&findings.0)?);
@@ -296,9 +296,9 @@ fn indented(text: &str, by: usize) -> String {
 }
 
 fn steps(work: &Work) -> String {
-    let step = |step: &Step| match step {
-        Step::Run(run) => format!("  $ {run}\n"),
-        Step::File(file) => {
+    let step = |step: &WorkStep| match step {
+        WorkStep::Run(run) => format!("  $ {run}\n"),
+        WorkStep::File(file) => {
             let lost = if file.overwrites { "  (HAS LINES WRITTEN BY HAND: needs --overwrite)" } else { "" };
             format!(
                 "  {} {}{lost}\n{}",

@@ -47,7 +47,7 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
             let token = given(None, token_file.as_deref())?;
             hafen_switch_over::join(
                 &host,
-                &join::Options { host: target, token, addresses: BTreeMap::new() },
+                &join::JoinOptions { host: target, token, addresses: BTreeMap::new() },
             )?;
             outln!("{} runs Hafen. After the last host, run: hafen switch-over finish", host.name);
         }

@@ -7,7 +7,7 @@ use axum::extract::State;
 use hafen_analysis::budget::Budget;
 use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_api::{FenceOutcome, ProofLevel};
-use hafen_check::{Level, Line};
+use hafen_check::{Level, CheckResult};
 use hafen_fix::{Fix, Hint};
 use hafen_operations::{Cluster, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
 use serde::{Deserialize, Serialize};
@@ -109,7 +109,7 @@ pub(crate) async fn findings(
     State(console): State<Arc<Console>>,
     user: User,
 ) -> Result<Json<Vec<Finding>>, Refused> {
-    let lines: Vec<Line> = console.work(&user, |cluster| Ok(here(cluster, Inquiry::Check)?)).await?;
+    let lines: Vec<CheckResult> = console.work(&user, |cluster| Ok(here(cluster, Inquiry::Check)?)).await?;
     Ok(Json(
         lines
             .into_iter()

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::Named;
+use super::NamedSection;
 use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
-use crate::table::{Lines, Section, instead, is_word};
+use crate::table::{Lines, Section, unknown_name_hint, is_word};
 use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
 
 const COMMON: [&str; 8] =
@@ -16,7 +16,7 @@ const NAME_LETTERS_MAXIMUM: usize = 15;
 pub(super) fn read(
     site: &mut Site,
     lines: &Lines,
-    sections: &[Named<'_>],
+    sections: &[NamedSection<'_>],
     numbers: &BTreeMap<String, u64>,
     findings: &mut Findings,
 ) {
@@ -27,7 +27,7 @@ pub(super) fn read(
             let mut section = Section { host: Some((host, &names)), ..named.open(lines, findings) };
             let only = section.words("hosts");
             for name in only.iter().filter(|name| !names.contains(&name.as_str())) {
-                section.wrong("hosts", format!("[hosts] has no '{name}'"), instead(name, &names));
+                section.wrong("hosts", format!("[hosts] has no '{name}'"), unknown_name_hint(name, &names));
             }
             if section.table.contains_key("hosts") && !only.contains(host) {
                 continue;
@@ -101,14 +101,14 @@ pub(super) fn numbered(pattern: &str, number: u64) -> Option<String> {
     Some(format!("{before}{}{after}", number.checked_add_signed(offset)?))
 }
 
-fn interface(section: &mut Section<'_>, named: &Named<'_>, number: u64) -> Interface {
+fn interface(section: &mut Section<'_>, named: &NamedSection<'_>, number: u64) -> Interface {
     let mut one = Interface::default();
     let own: &[&str] = match named.kind {
         "bond" => {
             section.needs("ports", r#"["eth0", "eth1"]"#);
             let mode = section.text("mode").unwrap_or_else(|| "active-backup".to_owned());
             if bond_mode(&mode).is_none() {
-                section.wrong("mode", format!("a bond has no mode '{mode}'"), instead(&mode, &BOND_MODES));
+                section.wrong("mode", format!("a bond has no mode '{mode}'"), unknown_name_hint(&mode, &BOND_MODES));
             }
             one.kind = Kind::Bond(bond_mode(&mode).unwrap_or_default().to_owned());
             &["ports", "mode"]

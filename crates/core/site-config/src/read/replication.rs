@@ -7,7 +7,7 @@ use super::network::numbered;
 use super::storage::path;
 use crate::drbd::{FIRST_VOLUME_MINOR, Mirror};
 use crate::table::{Section, is_word};
-use crate::{Findings, Served, Site};
+use crate::{Findings, ServedLun, Site};
 
 /// The keys of a mirror.
 pub(super) const KEYS: [&str; 2] = ["replication", "sync_rate"];
@@ -72,7 +72,7 @@ pub(super) fn served(
     number: Option<u64>,
     site: &Site,
     numbers: &BTreeMap<String, u64>,
-) -> Option<Served> {
+) -> Option<ServedLun> {
     let key = ["disk"].into_iter().chain(KEYS).find(|key| section.table.contains_key(key))?;
     if site.san_hosts.is_empty() {
         section.wrong(
@@ -107,7 +107,7 @@ pub(super) fn served(
         }
         Some(disk)
     });
-    Some(Served { disks, mirror: mirror(section, numbers, &pair) })
+    Some(ServedLun { disks, mirror: mirror(section, numbers, &pair) })
 }
 
 /// Validates the site's own SAN as a whole, and gives its target a default name if it has none.

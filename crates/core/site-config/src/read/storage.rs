@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::{Named, replication};
-use crate::table::{Lines, Section, instead, is_word};
+use super::{NamedSection, replication};
+use crate::table::{Lines, Section, unknown_name_hint, is_word};
 use crate::{Findings, Iscsi, Lun, Pool, PoolKind, Site};
 
 /// The options of a `device` section of multipath.conf, except for `no_path_retry`, which Hafen sets.
@@ -40,7 +40,7 @@ const SYSTEM_FOLDERS: [&str; 11] =
 pub(super) fn read(
     site: &mut Site,
     lines: &Lines,
-    sections: &[Named<'_>],
+    sections: &[NamedSection<'_>],
     numbers: &BTreeMap<String, u64>,
     findings: &mut Findings,
 ) {
@@ -239,7 +239,7 @@ fn pool(section: &mut Section<'_>, name: &str, site: &Site, numbers: &BTreeMap<S
                 let fix = if other == "nfs" {
                     "Write type = \"directory\" and nfs = \"SERVER:/EXPORT\"".to_owned()
                 } else {
-                    instead(other, &TYPES)
+                    unknown_name_hint(other, &TYPES)
                 };
                 section.wrong("type", format!("a pool has no type '{other}'"), fix);
             }

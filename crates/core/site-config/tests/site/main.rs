@@ -8,7 +8,7 @@ mod storage;
 
 use hafen_cib::Cib;
 use hafen_site_config::facts::{Link, Manager, PACKAGES, UNITS};
-use hafen_site_config::{Facts, Kind, Plan, Site, Step, Work, ifupdown, networkd};
+use hafen_site_config::{Facts, Kind, Plan, Site, WorkStep, Work, ifupdown, networkd};
 
 const HOSTS: &str = "[hosts]\nhost1 = 11\nhost2 = 12\n";
 
@@ -100,9 +100,9 @@ fn warnings(plan: &Plan) -> String {
     plan.findings.0.iter().filter(|one| !one.is_error).map(ToString::to_string).collect()
 }
 
-fn write(facts: &mut Facts, steps: &[Step]) {
+fn write(facts: &mut Facts, steps: &[WorkStep]) {
     for step in steps {
-        if let Step::File(file) = step {
+        if let WorkStep::File(file) = step {
             facts.files.remove(&file.path);
             facts.files.extend(file.after.clone().map(|text| (file.path.clone(), text)));
         }
@@ -121,10 +121,10 @@ fn apply(plan: &Plan, hosts: &mut [Facts]) {
     }
 }
 
-fn commands(steps: &[Step]) -> Vec<String> {
+fn commands(steps: &[WorkStep]) -> Vec<String> {
     steps
         .iter()
-        .filter_map(|step| if let Step::Run(run) = step { Some(run.to_string()) } else { None })
+        .filter_map(|step| if let WorkStep::Run(run) = step { Some(run.to_string()) } else { None })
         .collect()
 }
 

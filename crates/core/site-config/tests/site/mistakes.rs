@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn each_mistake_is_named_with_its_line() {
-    for (sections, told) in [
+    for (sections, expected) in [
         ("[card.eth0]\naddress = \"10.0.0.{n+244}/24\"", "line 5, host2: '10.0.0.256' is not an IP address"),
         (
             "[card.eth0]\naddress = \"10.0.0.{n+244}/24\"",
@@ -54,7 +54,7 @@ fn each_mistake_is_named_with_its_line() {
         ("[pool.a]\ntype = \"directory\"\npath = \"/etc/\"", "/etc is a folder of the system"),
         ("[lun.a]\nwwid = \"36\"\n[lun.b]\nwwid = \"36\"", "a and b both have the WWID 36"),
     ] {
-        has(Site::read(format!("{HOSTS}{sections}").as_bytes()).expect_err(sections), told);
+        has(Site::read(format!("{HOSTS}{sections}").as_bytes()).expect_err(sections), expected);
     }
     has(Site::read(&b""[..]).expect_err("empty"), "needs a section [hosts]");
     has(Site::read(&b"[hosts]\n\"a; }\\n\" = 11\n"[..]).expect_err("a name"), "is not a host's name");
@@ -93,11 +93,11 @@ fn what_the_hosts_cannot_do_is_refused() {
     let mut hosts = plain_hosts();
     hosts[1].links.remove("eth1");
     hosts[0].packages.remove("ifenslave");
-    let told = plan(&site("[bond.bond0]\nports = [\"eth0\", \"eth1\"]"), &hosts).findings;
-    has(&told, "line 5, host2: there is no card eth1, only eth0, eth2, eth3");
-    has(&told, "line 5, host1: ifenslave is not installed");
+    let messages = plan(&site("[bond.bond0]\nports = [\"eth0\", \"eth1\"]"), &hosts).findings;
+    has(&messages, "line 5, host2: there is no card eth1, only eth0, eth2, eth3");
+    has(&messages, "line 5, host1: ifenslave is not installed");
     has(
-        &told,
+        &messages,
         "line 4, host1: eth0 carries the only link of the cluster, and no interface would have its address 10.0.0.11. Give that address to bond0",
     );
     has(plan(&Site::read(&b"hosts.host1 = 1"[..]).expect("read"), &hosts).findings, "[hosts] lacks host2");

@@ -188,7 +188,7 @@ fn a_bond_that_would_fail_later_is_found_now() {
 }
 
 #[test]
-fn edits_by_hand_are_shown_and_lost_cables_are_told() {
+fn manual_edits_and_lost_cables_are_reported() {
     let site = site(BOOK);
     for mut hosts in [plain_hosts(), networkd_hosts()] {
         apply(&plan(&site, &hosts), &mut hosts);
@@ -211,10 +211,10 @@ fn links_of_the_cluster_that_one_failure_would_take_are_found() {
     hosts[0].cluster.push([10, 0, 1, 11].into());
     hosts[1].cluster.push([10, 0, 40, 112].into());
     hosts[1].joined_links.push(("br0".into(), "storage".into()));
-    let told: Vec<String> =
+    let messages: Vec<String> =
         check(&site, &hosts, &cib()).0.iter().map(hafen_site_config::Finding::text).collect();
-    assert_eq!(told[0], "host1: the cluster's links on br0 and dmz both use eth0, eth1");
-    has(&told[1], "host2: the cluster's links on br0 and storage are on one switch");
+    assert_eq!(messages[0], "host1: the cluster's links on br0 and dmz both use eth0, eth1");
+    has(&messages[1], "host2: the cluster's links on br0 and storage are on one switch");
 }
 
 /// Applies a site, and returns the concatenated files of host1. Asserts that a second plan is empty.

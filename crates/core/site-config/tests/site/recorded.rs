@@ -42,9 +42,9 @@ fn bonded() -> [Facts; 2] {
 fn the_pulled_cable_of_a_bond_is_named() {
     let site = Site::read(include_str!("recorded/site.toml").as_bytes()).expect("a site");
     for facts in bonded() {
-        let told: Vec<String> =
+        let messages: Vec<String> =
             hafen_site_config::troubles(&site, &facts).into_iter().map(|(what, _)| what).collect();
-        assert_eq!(told, [format!("on {}, eth0, a port of bond0, has no link", facts.host)]);
+        assert_eq!(messages, [format!("on {}, eth0, a port of bond0, has no link", facts.host)]);
     }
 }
 

@@ -195,7 +195,7 @@ fn nothing_is_stopped_while_an_nfs_server_is_away() {
 
 #[test]
 fn mistakes_of_a_san_are_named() {
-    for (old, new, told) in [
+    for (old, new, expected) in [
         ("12, role = \"san\"", "12", "a SAN has two hosts, not 1"),
         ("11, role = \"san\"", "11, role = \"nas\"", "no role 'nas'"),
         (", role = \"san\"", "", "'disk' is for a LUN of two hosts with the role san"),
@@ -208,15 +208,15 @@ fn mistakes_of_a_san_are_named() {
         ("/dev/sdc", "/srv/file", "/srv/file is not a device"),
         ("[lun.vms]", "[lun.other]\nnumber = 2\n[lun.vms]", "provide all LUNs of [iscsi.san]"),
     ] {
-        has(read(&SAN.replace(old, new)).expect_err(told), told);
+        has(read(&SAN.replace(old, new)).expect_err(expected), expected);
     }
-    for (old, new, told) in [
+    for (old, new, expected) in [
         ("10.0.0.5", "10.9.0.5", "no interface is in the network of the portal 10.9.0.5"),
         ("10.0.0.5", "10.0.0.12", "host2: the portal 10.0.0.12 is the host's own address"),
         ("/dev/sdc", "/dev/drbd0", "host2: /dev/drbd0 is a device of DRBD"),
     ] {
         let site = read(&SAN.replace(old, new)).expect("sound");
-        has(plan(&site, &with_disks(&Content::Empty)).findings, told);
+        has(plan(&site, &with_disks(&Content::Empty)).findings, expected);
     }
 }
 
@@ -255,22 +255,22 @@ fn the_services_of_drbd_and_ocfs2_are_masked() {
 }
 
 #[test]
-fn the_state_of_a_copy_is_told_with_its_fix() {
+fn the_state_of_a_copy_is_reported_with_its_fix() {
     let site = read(SAN).expect("sound");
     let mut facts = plain_hosts().remove(1);
     facts.replicas = drbd::replicas(include_str!("sync-target.txt"));
-    let mut told = |change: fn(&mut Replica)| {
+    let mut messages = |change: fn(&mut Replica)| {
         facts.replicas.values_mut().for_each(change);
         troubles(&site, &facts).into_iter().map(|(what, fix)| format!("{what}: {fix}")).collect::<String>()
     };
-    has(told(|one| one.rate_kib = 1024), "vms is being synchronized, and has one good copy until then: ");
-    has(told(|_| ()), "of 127 MiB done at 1.0 MiB/s, about");
-    assert_eq!(told(|one| (one.disk, one.replication) = ("UpToDate".into(), "Established".into())), "");
-    has(told(|one| one.connection = "Connecting".into()), "vms does not reach host1, and is not replicated");
-    has(told(|one| one.disk = "Consistent".into()), "`hafen storage resolve vms --keep host2`");
-    has(told(|one| one.disk = "Diskless".into()), "the disk under vms has failed");
-    has(told(|one| one.connection = "StandAlone".into()), "the disk under vms is not attached");
-    has(told(|one| one.is_split = true), "split brain");
+    has(messages(|one| one.rate_kib = 1024), "vms is being synchronized, and has one good copy until then: ");
+    has(messages(|_| ()), "of 127 MiB done at 1.0 MiB/s, about");
+    assert_eq!(messages(|one| (one.disk, one.replication) = ("UpToDate".into(), "Established".into())), "");
+    has(messages(|one| one.connection = "Connecting".into()), "vms does not reach host1, and is not replicated");
+    has(messages(|one| one.disk = "Consistent".into()), "`hafen storage resolve vms --keep host2`");
+    has(messages(|one| one.disk = "Diskless".into()), "the disk under vms has failed");
+    has(messages(|one| one.connection = "StandAlone".into()), "the disk under vms is not attached");
+    has(messages(|one| one.is_split = true), "split brain");
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn drbd_9_has_its_fencing_in_the_section_net() {
             1,
             &drbd::Mirror::default(),
             &|_| String::new(),
-            drbd::Guard::Hafen,
+            drbd::FencePeerHandler::Hafen,
             version,
             None,
         )

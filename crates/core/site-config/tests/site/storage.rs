@@ -76,10 +76,10 @@ fn hosts_log_in_and_the_password_is_never_shown() {
 
 #[test]
 fn what_is_wrong_with_a_san_is_named() {
-    let wrong = |change: fn(&mut Vec<Facts>), told: &str| {
+    let wrong = |change: fn(&mut Vec<Facts>), expected: &str| {
         let mut hosts = logged_in(&Content::Empty);
         change(&mut hosts);
-        has(plan(&site(SAN), &hosts).findings, told);
+        has(plan(&site(SAN), &hosts).findings, expected);
     };
     wrong(
         |hosts| (hosts[1].nodes, hosts[1].portals[1].1) = (Vec::new(), Err("timed out".into())),

@@ -36,6 +36,6 @@ pub(super) fn facts(name: &str, id: u8) -> Facts {
     }
 }
 
-pub(super) fn silent_host3() -> Answer {
-    Answer::Silent { code: Code::NoResponse, what: "host3 does not answer".into(), mend: "Start it".into() }
+pub(super) fn silent_host3() -> HostResponse {
+    HostResponse::Silent { code: Code::NoResponse, what: "host3 does not answer".into(), mend: "Start it".into() }
 }

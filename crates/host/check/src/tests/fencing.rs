@@ -6,7 +6,7 @@ use super::*;
 fn two_hosts_without_a_fencing_delay_get_a_warning() {
     let two = CIB.replace(r#"<node id="3" uname="host3"/>"#, "").replace(" host3", "");
     let warns = |xml: &str| {
-        let lines = judge(&Situation { cib: Some(Cib::parse(xml).expect("sound")), ..healthy() });
+        let lines = judge(&CheckInput { cib: Some(Cib::parse(xml).expect("sound")), ..healthy() });
         let found =
             lines.into_iter().find(|line| line.level == Level::Warning && line.what.contains("both may die"));
         found.map(|line| line.mend)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use hafen_api::{ErrorCode, Failure, Numbered, Reply, Request};
-use hafen_remote_link::{Answer, Caller};
+use hafen_remote_link::{CallReply, Caller};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -55,7 +55,7 @@ impl Questions {
         self,
         mut caller: Caller,
         wish: Option<Request>,
-        mut answered: oneshot::Receiver<Answer>,
+        mut answered: oneshot::Receiver<CallReply>,
     ) -> io::Result<()> {
         if let Some(wish) = wish {
             caller.ask(wish).await?;

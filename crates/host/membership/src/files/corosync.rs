@@ -8,9 +8,9 @@ use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::network::{InterfaceAddress, resolve};
 use hafen_system::{Host, HostError, disk};
 
-use super::{Survey, TIMEOUT, cluster};
+use super::{FileSurvey, TIMEOUT, cluster};
 use crate::change;
-use crate::running::{self, Depth};
+use crate::running::{self, WaitScope};
 
 /// Checks that every host has the addresses that corosync.conf assigns to it. Returns the hosts whose address differs from the
 /// one in the running Corosync, which applies a new address only at its start.
@@ -72,7 +72,7 @@ fn has(own: &[InterfaceAddress], address: &str) -> Result<bool, HostError> {
 }
 
 /// Whether any host's Corosync runs with a configuration other than this host's file.
-pub(super) fn is_late(host: &Host, survey: &Survey) -> Result<bool, HostError> {
+pub(super) fn is_late(host: &Host, survey: &FileSurvey) -> Result<bool, HostError> {
     // An invalid file is rejected later, if it is to be pushed.
     let Ok(conf) = host.corosync_conf() else { return Ok(false) };
     let (credentials, mut others) = cluster(host)?;
@@ -108,7 +108,7 @@ pub(super) fn take(
     host: &Host,
     credentials: &Credentials,
     others: &[NodeEntry],
-    survey: &Survey,
+    survey: &FileSurvey,
     moved: &BTreeSet<String>,
 ) -> Result<(), HostError> {
     if !moved.is_empty() {
@@ -132,7 +132,7 @@ pub(super) fn take(
     let conf: CorosyncConf = host.corosync_conf()?;
     let asked: Vec<NodeEntry> =
         others.iter().filter(|node| survey.hosts.contains(&node.name)).cloned().collect();
-    running::until(host, credentials, &asked, &conf, Depth::Corosync)
+    running::until(host, credentials, &asked, &conf, WaitScope::Corosync)
 }
 
 #[cfg(test)]
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_version_is_written_anew() {
+    fn only_the_version_is_rewritten() {
         let text = "# mine\ntotem {\n\tversion: 2\n\tconfig_version:   7\n  token: 1\n}\n";
         let wanted = "# mine\ntotem {\n\tversion: 2\n\tconfig_version: 8\n  token: 1\n}\n";
         assert_eq!(with_version(text, 8).as_deref(), Some(wanted));

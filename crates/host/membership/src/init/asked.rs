@@ -5,7 +5,7 @@ use hafen_system::network::{self, InterfaceAddress};
 use hafen_system::services::Service;
 use hafen_system::{Host, HostError};
 
-use super::{Options, Wanted, wanted};
+use super::{InitOptions, ClusterSpec, wanted};
 use crate::pending::Pending;
 use crate::{change, running, timing};
 
@@ -13,8 +13,8 @@ const INITIAL_CIB: &str = "/etc/hafen/initial-cib.xml";
 
 /// Whether the options describe a different cluster than the interrupted run did. False if no options are given, or if that
 /// cluster is already in use.
-pub(super) fn is_other(host: &Host, options: &Options, pending: &Pending) -> Result<bool, HostError> {
-    if *options == Options::default() {
+pub(super) fn is_other(host: &Host, options: &InitOptions, pending: &Pending) -> Result<bool, HostError> {
+    if *options == InitOptions::default() {
         return Ok(false);
     }
     let text = |path| {
@@ -27,7 +27,7 @@ pub(super) fn is_other(host: &Host, options: &Options, pending: &Pending) -> Res
     if in_use {
         return Ok(false);
     }
-    let Wanted { conf: wanted_conf, cib: wanted_cib, .. } = wanted(host, options, &mut Vec::new())?;
+    let ClusterSpec { conf: wanted_conf, cib: wanted_cib, .. } = wanted(host, options, &mut Vec::new())?;
     Ok(wanted_conf.to_string() != conf || without_date(&wanted_cib) != without_date(&cib))
 }
 
@@ -46,12 +46,12 @@ pub(super) fn drop_earlier(host: &Host, pending: Pending) -> Result<(), HostErro
 }
 
 /// Returns a note for each option that the existing cluster does not reflect, with the command that applies it.
-pub(super) fn not_used(host: &Host, options: &Options, conf: &CorosyncConf) -> Vec<String> {
+pub(super) fn not_used(host: &Host, options: &InitOptions, conf: &CorosyncConf) -> Vec<String> {
     let own = conf.node(&host.name).map(|node| node.addresses).unwrap_or_default();
     // Consider only the links' addresses: a resource may have added others to this host.
     let of_links: Vec<&InterfaceAddress> =
         host.addresses.iter().filter(|one| own.values().any(|own| *own == one.address.to_string())).collect();
-    let is_link = |text: &String| of_links.iter().any(|link| network::means(text, link));
+    let is_link = |text: &String| of_links.iter().any(|link| network::matches_address(text, link));
     let mut notes = Vec::new();
     let mut note = |option: String, instead: &str| notes.push(format!("not used: {option}. {instead}"));
     if let Some(bind) = options.bind.as_ref().filter(|bind| !is_link(bind)) {
@@ -66,15 +66,15 @@ pub(super) fn not_used(host: &Host, options: &Options, conf: &CorosyncConf) -> V
             &format!("To change it: hafen quorum tune --detection {ms} --apply"),
         );
     }
-    let begin_anew = "That is chosen when a cluster begins: 'hafen leave --last', then 'hafen init' again";
+    let recreate_hint = "That is chosen when a cluster begins: 'hafen leave --last', then 'hafen init' again";
     if let Some(group) = options.mcast
         && !conf.to_string().contains(&group.to_string())
     {
-        note(format!("--mcast {group}"), begin_anew);
+        note(format!("--mcast {group}"), recreate_hint);
     }
     let encrypts = conf.value("totem", "crypto_cipher").is_some_and(|cipher| cipher != "none");
     if let Some(wanted) = options.encryption.filter(|wanted| *wanted != encrypts) {
-        note(format!("--encryption {}", if wanted { "yes" } else { "no" }), begin_anew);
+        note(format!("--encryption {}", if wanted { "yes" } else { "no" }), recreate_hint);
     }
     for device in &options.fence {
         note(format!("--fence {}", device.id), "To add a fence device: hafen fence add");

@@ -23,7 +23,7 @@ mod tests {
     use hafen_cib::Cib;
     use hafen_scheduler::{ActionKind, schedule};
 
-    use super::super::{Options, initial_cib};
+    use super::super::{InitOptions, initial_cib};
     use hafen_system::corosync_conf::CorosyncConf;
     use hafen_system::services::Services;
     use hafen_system::{Host, Paths};
@@ -42,7 +42,7 @@ mod tests {
         let services = Services::find(&paths).expect("services");
         let host = Host { paths, name: "host1".into(), addresses: Vec::new(), services, peer_port: 1 };
         let mut notes = Vec::new();
-        let cib = initial_cib(&host, &Options::default(), "c", &CorosyncConf::default(), &mut notes);
+        let cib = initial_cib(&host, &InitOptions::default(), "c", &CorosyncConf::default(), &mut notes);
         assert!(notes.iter().any(|note| note.contains("resource-stickiness=1")), "{notes:?}");
         cib.expect("a CIB")
     }

@@ -30,7 +30,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The result of a renewal.
 #[derive(Debug)]
-pub struct Report {
+pub struct RenewalReport {
     /// The hosts with new certificates, including this one.
     pub hosts: Vec<String>,
     /// Whether an earlier run had been interrupted.
@@ -43,7 +43,7 @@ pub struct Report {
 ///
 /// If a host does not answer or runs an older version at the start, nothing is changed. If a host is lost later, all hosts can
 /// still authenticate each other, and the next run completes the renewal.
-pub fn renew(host: &Host, without: &BTreeSet<String>) -> Result<Report, HostError> {
+pub fn renew(host: &Host, without: &BTreeSet<String>) -> Result<RenewalReport, HostError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
     let is_unknown = |name: &String| conf.node(name).is_none() && !nodes::names(host).contains(name);
@@ -64,7 +64,7 @@ pub fn renew(host: &Host, without: &BTreeSet<String>) -> Result<Report, HostErro
     let mut hosts: Vec<String> = others.into_iter().map(|node| node.name).collect();
     hosts.push(host.name.clone());
     hosts.sort();
-    Ok(Report { hosts, was_interrupted: earlier.is_some() })
+    Ok(RenewalReport { hosts, was_interrupted: earlier.is_some() })
 }
 
 /// Collects each host's progress.

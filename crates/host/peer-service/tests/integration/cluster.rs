@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use hafen_membership::files::{self, Outcome, Push, Standing};
+use hafen_membership::files::{self, PushOutcome, PushOptions, SyncStatus};
 use hafen_membership::{change, init, leave, measure, timing, tune};
 use hafen_peer::pki::{self, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerRequest};
@@ -11,7 +11,7 @@ use hafen_peer::{Credentials, PeerAccess};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{HostError, Kind, disk};
 
-use crate::stage::{CONF, PATIENCE, Stage, address, ask, conf, joiner, welcomed};
+use crate::stage::{CONF, TIMEOUT, Stage, address, ask, conf, joiner, welcomed};
 
 fn token_ms(conf: &mut CorosyncConf) -> Result<(), HostError> {
     conf.top("totem").set("token", "1234");
@@ -100,9 +100,9 @@ fn configurations_edited_by_hand_are_named_and_never_overwritten() {
     let error = change::change(stage.host(1), &nobody(), token_ms).unwrap_err().to_string();
     assert!(error.contains("corosync.conf, line 2") && error.contains("files pull"), "{error}");
     // A host with the correct file can push it here, although this host's file cannot be parsed.
-    let how = Push { paths: vec![CONF.to_owned()], overwrite: true, remove: false };
+    let how = PushOptions { paths: vec![CONF.to_owned()], overwrite: true, remove: false };
     let pushed = files::push(stage.host(2), &how).unwrap();
-    assert_eq!(pushed[0].outcome, Outcome::Written, "{pushed:?}");
+    assert_eq!(pushed[0].outcome, PushOutcome::Written, "{pushed:?}");
     assert_eq!(stage.confs().len(), 1);
     assert_eq!(stage.reloads(2), 1, "and Corosync hears of it");
 }
@@ -111,7 +111,7 @@ fn configurations_edited_by_hand_are_named_and_never_overwritten() {
 fn a_broken_configuration_is_not_brought_to_others() {
     let stage = Stage::new(2);
     stage.write(1, CONF, &conf(2).to_string().replace("nodeid: 2", "nodeid: 1"));
-    let how = Push { paths: vec![CONF.to_owned()], overwrite: true, remove: false };
+    let how = PushOptions { paths: vec![CONF.to_owned()], overwrite: true, remove: false };
     let error = files::push(stage.host(1), &how).unwrap_err().to_string();
     assert!(
         error.contains("stays on this host alone") && error.contains("nodeid 1 is there twice"),
@@ -125,25 +125,25 @@ fn agreed_files_travel_and_conflicts_are_shown() {
     let web = "/etc/xen/vm/web";
     stage.write(1, web, "memory = 512\n");
     assert_eq!(files::survey(stage.host(2)).unwrap().differing(), [web]);
-    let pushed = files::push(stage.host(1), &Push::default()).unwrap();
+    let pushed = files::push(stage.host(1), &PushOptions::default()).unwrap();
     assert_eq!(pushed.len(), 2, "{pushed:?}");
     assert_eq!(stage.text(3, web).as_deref(), Some("memory = 512\n"));
     // A file that changed on one host is pushed from that host to all others.
     stage.write(2, web, "memory = 1024\n");
     let survey = files::survey(stage.host(1)).unwrap();
-    assert_eq!(survey.standing(web), Standing::Newer { on: ["host2".to_owned()].into() });
-    let stale = files::push(stage.host(1), &Push::default()).unwrap();
-    assert!(stale.iter().any(|one| one.host == "host2" && one.outcome == Outcome::Conflict), "{stale:?}");
-    files::push(stage.host(2), &Push::default()).unwrap();
+    assert_eq!(survey.standing(web), SyncStatus::Newer { on: ["host2".to_owned()].into() });
+    let stale = files::push(stage.host(1), &PushOptions::default()).unwrap();
+    assert!(stale.iter().any(|one| one.host == "host2" && one.outcome == PushOutcome::Conflict), "{stale:?}");
+    files::push(stage.host(2), &PushOptions::default()).unwrap();
     assert_eq!(stage.text(1, web).as_deref(), Some("memory = 1024\n"));
     // A file that changed on two hosts is shown as a conflict, and overwritten only on request.
     stage.write(1, web, "memory = 1\n");
     stage.write(2, web, "memory = 2\n");
     let diff = files::diff(stage.host(1), web, "host2").unwrap();
     assert!(diff.contains("-memory = 1") && diff.contains("+memory = 2"), "{diff}");
-    files::push(stage.host(1), &Push::default()).unwrap();
+    files::push(stage.host(1), &PushOptions::default()).unwrap();
     assert_eq!(stage.text(2, web).as_deref(), Some("memory = 2\n"), "left alone");
-    let how = Push { paths: vec![web.to_owned()], overwrite: true, remove: false };
+    let how = PushOptions { paths: vec![web.to_owned()], overwrite: true, remove: false };
     files::push(stage.host(1), &how).unwrap();
     assert_eq!(stage.text(2, web).as_deref(), Some("memory = 1\n"));
     let kept = fs::read_dir(stage.host(2).paths.replaced_dir()).unwrap().count();
@@ -151,18 +151,18 @@ fn agreed_files_travel_and_conflicts_are_shown() {
 }
 
 #[test]
-fn removed_files_and_silent_hosts_are_told() {
+fn removed_files_and_silent_hosts_are_reported() {
     let mut stage = Stage::new(3);
     let web = "/etc/xen/vm/web";
     stage.write(1, web, "x");
-    files::push(stage.host(1), &Push::default()).unwrap();
+    files::push(stage.host(1), &PushOptions::default()).unwrap();
     fs::remove_file(stage.host(1).paths.at(web)).unwrap();
-    let pushed = files::push(stage.host(1), &Push::default()).unwrap();
-    assert!(pushed.iter().all(|one| one.outcome == Outcome::MissingHere), "{pushed:?}");
+    let pushed = files::push(stage.host(1), &PushOptions::default()).unwrap();
+    assert!(pushed.iter().all(|one| one.outcome == PushOutcome::MissingHere), "{pushed:?}");
     stage.close(3);
-    let pushed = files::push(stage.host(1), &Push { remove: true, ..Push::default() }).unwrap();
+    let pushed = files::push(stage.host(1), &PushOptions { remove: true, ..PushOptions::default() }).unwrap();
     assert!(
-        pushed.iter().any(|one| one.host == "host3" && matches!(one.outcome, Outcome::Failed(_))),
+        pushed.iter().any(|one| one.host == "host3" && matches!(one.outcome, PushOutcome::Failed(_))),
         "{pushed:?}"
     );
     assert_eq!(stage.text(2, web), None);
@@ -182,9 +182,9 @@ fn secrets_are_never_shown_and_foreign_files_never_touched() {
     let node = conf(2).node("host2").unwrap();
     for path in ["/etc/shadow", "/etc/xen/vm/../../shadow", "/etc/hafen/pki/host-key.pem"] {
         let mut client = stage.host(1).connect(&credentials, &node).unwrap();
-        assert!(client.ask(&PeerRequest::FetchFile { path: path.to_owned() }, PATIENCE).is_err(), "{path}");
+        assert!(client.ask(&PeerRequest::FetchFile { path: path.to_owned() }, TIMEOUT).is_err(), "{path}");
         let put = PeerRequest::PutFile { path: path.to_owned(), content: None, expected: None };
-        assert!(client.ask(&put, PATIENCE).is_err(), "{path}");
+        assert!(client.ask(&put, TIMEOUT).is_err(), "{path}");
     }
 }
 
@@ -279,7 +279,7 @@ fn a_host_that_is_out_is_not_heard_any_more() {
     assert_eq!(now.value("quorum", "two_node"), Some("1"), "two hosts again");
     let credentials: Credentials = stage.host(3).credentials().unwrap();
     let mut client = stage.host(3).connect(&credentials, &now.node("host1").unwrap()).unwrap();
-    let error = client.ask(&PeerRequest::Files, PATIENCE).unwrap_err().to_string();
+    let error = client.ask(&PeerRequest::Files, TIMEOUT).unwrap_err().to_string();
     assert!(error.contains("host 3 is not in this cluster's nodelist"), "{error}");
 }
 

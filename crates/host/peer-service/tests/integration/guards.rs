@@ -11,7 +11,7 @@ use hafen_peer::{PeerAccess, PeerClient};
 use hafen_system::{HostError, disk};
 
 use crate::stage;
-use crate::stage::{CONF, PATIENCE, Stage, ask, conf, joiner, welcomed};
+use crate::stage::{CONF, TIMEOUT, Stage, ask, conf, joiner, welcomed};
 
 const HOST_KEY: &str = "/etc/hafen/pki/host-key.pem";
 
@@ -20,7 +20,7 @@ fn hello(stage: &Stage, from: u32, to: u32) -> Result<PeerReply, HostError> {
     let credentials = stage.host(from).credentials().unwrap();
     let node = conf(from.max(to)).node(&format!("host{to}")).unwrap();
     let mut client: PeerClient = stage.host(from).connect(&credentials, &node)?;
-    client.ask(&PeerRequest::Hello, PATIENCE)
+    client.ask(&PeerRequest::Hello, TIMEOUT)
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn nothing_is_changed_while_hosts_run_several_versions_of_corosync() {
     // Pushing a file that was edited by hand is refused too.
     let text = stage.text(1, CONF).unwrap().replace("version: 2", "version: 2\n\ttoken: 1234");
     stage.write(1, CONF, &text);
-    let error = files::push(stage.host(1), &files::Push::default()).unwrap_err().to_string();
+    let error = files::push(stage.host(1), &files::PushOptions::default()).unwrap_err().to_string();
     assert!(error.contains("3.1.9 on host3"), "{error}");
     assert!(!stage.text(2, CONF).unwrap().contains("1234"));
     assert_eq!(stage.reloads(1), 0);
@@ -198,9 +198,9 @@ fn a_connection_does_not_outlive_the_membership_of_its_host() {
     let stage = Stage::new(3);
     let credentials = stage.host(3).credentials().unwrap();
     let mut client = stage.host(3).connect(&credentials, &conf(3).node("host1").unwrap()).unwrap();
-    client.ask(&PeerRequest::Hello, PATIENCE).unwrap();
+    client.ask(&PeerRequest::Hello, TIMEOUT).unwrap();
     leave::remove(stage.host(2), &["host3"]).unwrap();
-    let error = client.ask(&PeerRequest::Hello, PATIENCE).unwrap_err().to_string();
+    let error = client.ask(&PeerRequest::Hello, TIMEOUT).unwrap_err().to_string();
     assert!(error.contains("host 3 is not in this cluster's nodelist"), "{error}");
 }
 
@@ -213,6 +213,6 @@ fn a_new_host_gets_no_number_that_a_removed_one_had() {
     let wanted = Box::new(joiner("host9", &token, &HostKey::generate().unwrap()));
     let at = format!("{}:{}", stage::address(2), stage.host(2).peer_port).parse().unwrap();
     let mut client = PeerClient::connect_to_join(&token, "host2", at).unwrap();
-    let welcome = welcomed(client.ask_to_join(&JoinRequest::Join(wanted), PATIENCE).unwrap());
+    let welcome = welcomed(client.ask_to_join(&JoinRequest::Join(wanted), TIMEOUT).unwrap());
     assert_eq!(welcome.id, 4);
 }

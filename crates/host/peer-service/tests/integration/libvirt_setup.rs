@@ -6,12 +6,12 @@ use std::os::unix::fs::symlink;
 use std::sync::Arc;
 
 use crate::stage::Stage;
-use hafen_check::{Situation, Topic, judge};
+use hafen_check::{CheckInput, Topic, judge};
 use hafen_cib::Cib;
-use hafen_libvirt_setup::Survey;
+use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_membership::renewal;
 use hafen_peer::Handler;
-use hafen_peer::request::vm::{Leases, LibvirtFacts, Options, VmFacts};
+use hafen_peer::request::vm::{Leases, LibvirtFacts, LibvirtOptions, VmFacts};
 use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
 use hafen_system::Kind;
 
@@ -34,7 +34,7 @@ fn with_libvirt(count: u32) -> Stage {
 }
 
 /// Sets libvirt up on all hosts, and returns their notes.
-fn set_up(stage: &Stage, options: &Options) -> String {
+fn set_up(stage: &Stage, options: &LibvirtOptions) -> String {
     let outcomes = hafen_libvirt_setup::set_up_all(stage.host(1), options).unwrap();
     outcomes.into_values().flat_map(|outcome| outcome.unwrap().notes).collect()
 }
@@ -43,15 +43,15 @@ fn restarts(stage: &Stage, id: u32) -> usize {
     stage.text(id, "/services").unwrap_or_default().matches("restart libvirtd").count()
 }
 
-fn findings(machines: Survey, cib: Option<Cib>) -> String {
-    let lines = judge(&Situation { machines, cib, ..Situation::default() });
+fn findings(machines: LibvirtSurvey, cib: Option<Cib>) -> String {
+    let lines = judge(&CheckInput { machines, cib, ..CheckInput::default() });
     let ours = lines.iter().filter(|line| line.topic == Topic::Machines);
     ours.map(|line| format!("{:?} {} {}", line.level, line.what, line.mend)).collect::<Vec<_>>().join("\n")
 }
 
 fn surveyed(stage: &Stage, cib: Option<Cib>) -> String {
     let nodes = stage.host(1).corosync_conf().unwrap().nodes();
-    findings(Survey::take(stage.host(1), &nodes, cib.as_ref()).unwrap(), cib)
+    findings(LibvirtSurvey::take(stage.host(1), &nodes, cib.as_ref()).unwrap(), cib)
 }
 
 fn cib(provider: &str, kind: &str, more: &str) -> Option<Cib> {
@@ -66,10 +66,10 @@ fn cib(provider: &str, kind: &str, more: &str) -> Option<Cib> {
 }
 
 #[test]
-fn without_libvirt_nothing_is_done_or_said() {
+fn without_libvirt_nothing_is_done_or_reported() {
     let stage = Stage::new(2);
     assert!(hafen_libvirt_setup::set_up_new_host(stage.host(1)).is_empty());
-    assert_eq!(set_up(&stage, &Options::default()) + &surveyed(&stage, None), "");
+    assert_eq!(set_up(&stage, &LibvirtOptions::default()) + &surveyed(&stage, None), "");
     hafen_libvirt_setup::close(stage.host(1)).unwrap();
     assert!(!stage.host(1).paths.at("/etc/pki").exists() && stage.text(1, CONF).is_none());
 }
@@ -77,8 +77,8 @@ fn without_libvirt_nothing_is_done_or_said() {
 #[test]
 fn the_set_up_is_done_once_and_can_be_taken_back() {
     let stage = with_libvirt(2);
-    set_up(&stage, &Options::default());
-    set_up(&stage, &Options::default());
+    set_up(&stage, &LibvirtOptions::default());
+    set_up(&stage, &LibvirtOptions::default());
     assert_eq!((restarts(&stage, 1), restarts(&stage, 2)), (1, 1));
     assert_eq!(stage.text(1, AUTHORITY).unwrap(), stage.text(2, AUTHORITY).unwrap());
     assert_ne!(stage.text(1, AUTHORITY), stage.text(1, "/etc/pki/qemu/hafen/ca-cert.pem"));
@@ -96,7 +96,7 @@ fn the_set_up_is_done_once_and_can_be_taken_back() {
 #[test]
 fn a_renewal_changes_the_authority_and_waits_for_a_migration() {
     let stage = with_libvirt(2);
-    set_up(&stage, &Options::default());
+    set_up(&stage, &LibvirtOptions::default());
     let old = stage.text(1, AUTHORITY);
     stage.write(2, "/run/libvirt/qemu/vm.xml", "<job type='none' async='migration out'/>");
     renewal::renew(stage.host(1), &BTreeSet::new()).unwrap();
@@ -115,9 +115,9 @@ fn the_users_tls_is_replaced_only_on_request_and_comes_back() {
     let stage = with_libvirt(2);
     stage.write(1, AUTHORITY, "mine");
     stage.write(2, CONF, "tls_no_verify_certificate = 1\n");
-    assert_eq!(set_up(&stage, &Options::default()).matches("--replace-tls").count(), 2);
+    assert_eq!(set_up(&stage, &LibvirtOptions::default()).matches("--replace-tls").count(), 2);
     assert_eq!((stage.text(1, AUTHORITY).as_deref(), stage.text(2, AUTHORITY)), (Some("mine"), None));
-    set_up(&stage, &Options { replace_tls: true, ..Options::default() });
+    set_up(&stage, &LibvirtOptions { replace_tls: true, ..LibvirtOptions::default() });
     assert_eq!(stage.text(1, AUTHORITY), stage.text(2, AUTHORITY));
     assert!(stage.text(2, CONF).unwrap().starts_with('#'));
     hafen_libvirt_setup::close(stage.host(1)).unwrap();
@@ -136,7 +136,7 @@ fn a_libvirtd_that_does_not_restart_gets_its_settings_back() {
 fn leases_need_a_shared_folder_with_working_locks() {
     let stage = with_libvirt(2);
     let refusal = |folder: &str| {
-        let options = Options { leases: Leases::In(folder.to_owned()), ..Options::default() };
+        let options = LibvirtOptions { leases: Leases::In(folder.to_owned()), ..LibvirtOptions::default() };
         hafen_libvirt_setup::set_up_all(stage.host(1), &options).unwrap_err().to_string()
     };
     assert!(refusal("leases").contains("absolute") && refusal("/a\"b").contains("quotes"));
@@ -184,7 +184,7 @@ fn a_host_of_an_earlier_release_is_named_and_holds_nobody_up() {
     assert!(
         hafen_libvirt_setup::set_up_all(
             stage.host(1),
-            &Options { leases: Leases::Off, ..Options::default() }
+            &LibvirtOptions { leases: Leases::Off, ..LibvirtOptions::default() }
         )
         .is_err()
     );
@@ -219,9 +219,9 @@ fn the_check_tells_of_certificates_that_expire() {
         let libvirt =
             Some(LibvirtFacts { expiry: Some((days * 86_400, "a.pem".into())), ..LibvirtFacts::default() });
         findings(
-            Survey {
+            LibvirtSurvey {
                 hosts: [("h".into(), VmFacts { libvirt, ..VmFacts::default() })].into(),
-                ..Survey::default()
+                ..LibvirtSurvey::default()
             },
             None,
         )
@@ -267,7 +267,7 @@ fn xendomains_no_longer_saves_or_restores_guests() {
         "{before}"
     );
 
-    assert!(set_up(&stage, &Options::default()).contains("xendomains no longer saves"));
+    assert!(set_up(&stage, &LibvirtOptions::default()).contains("xendomains no longer saves"));
     let text = stage.text(1, XENDOMAINS).unwrap();
     let values = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('='));
     assert!(values.into_iter().all(|(_, value)| value.is_empty() || value.starts_with("\"\"")), "{text}");
@@ -282,7 +282,7 @@ fn a_host_that_leaves_still_skips_the_files_of_the_clusters_vms() {
     const SKIPS: &str = "# Set by Hafen:\nGLOBIGNORE='/etc/xen/auto/.*:/etc/xen/auto/web'\n";
     let stage = Stage::new(1);
     stage.write(1, "/etc/default/xendomains", &format!("XENDOMAINS_RESTORE=true\n{SKIPS}"));
-    set_up(&stage, &Options::default());
+    set_up(&stage, &LibvirtOptions::default());
     hafen_libvirt_setup::close(stage.host(1)).unwrap();
     assert_eq!(
         stage.text(1, "/etc/default/xendomains").unwrap(),

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_membership::files::{self, Outcome, Push};
-use hafen_membership::rejoin::{self, Place};
+use hafen_membership::files::{self, PushOutcome, PushOptions};
+use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::{change, init, leave, link, renewal, synced_files};
 use hafen_peer::pki::HostKey;
 use hafen_peer::request::{JoinReply, JoinRequest};
@@ -156,16 +156,16 @@ fn a_host_that_was_off_takes_over_what_was_changed_and_a_removed_one_learns_it()
     let mut back = stage.host(4).clone();
     back.services =
         hafen_system::services::Services::find(&back.paths).unwrap().with_tools(back.paths.at("/tools"));
-    assert_eq!(rejoin::look(&back).unwrap(), Place::CaughtUp);
+    assert_eq!(rejoin::check_membership(&back).unwrap(), MembershipStatus::CaughtUp);
     assert_eq!(stage.text(4, CONF), stage.text(1, CONF));
-    assert_eq!(rejoin::look(&back).unwrap(), Place::Alone);
+    assert_eq!(rejoin::check_membership(&back).unwrap(), MembershipStatus::Alone);
     // A file that was edited by hand on one host is not adopted.
     let edited = stage.text(1, CONF).unwrap().replace("config_version: 3", "config_version: 9");
     stage.write(1, CONF, &edited);
-    assert_eq!(rejoin::look(&back).unwrap(), Place::Alone);
+    assert_eq!(rejoin::check_membership(&back).unwrap(), MembershipStatus::Alone);
     stage.write(1, CONF, &stage.text(2, CONF).unwrap());
     leave::remove(stage.host(1), &["host4"]).unwrap();
-    assert_eq!(rejoin::look(&back).unwrap(), Place::Removed);
+    assert_eq!(rejoin::check_membership(&back).unwrap(), MembershipStatus::Removed);
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_corosync_that_is_just_starting_gets_the_new_file() {
         format!("#!/bin/sh\ncase $1 in status) exit 3 ;; restart) cp {root}{CONF} {root}/running ;; esac\n");
     disk::write_whole(&host.paths.at("/service"), starting.as_bytes(), 0o755).unwrap();
     std::fs::write(host.paths.at("/running"), conf(3).to_string()).unwrap();
-    assert_eq!(rejoin::look(&host).unwrap(), Place::CaughtUp);
+    assert_eq!(rejoin::check_membership(&host).unwrap(), MembershipStatus::CaughtUp);
     assert_eq!(stage.running(3), stage.running(1));
 }
 
@@ -202,20 +202,20 @@ fn removed_hosts_that_come_back_together_learn_it() {
     let whole = stage.text(1, CONF).unwrap();
     let sees = "test \"$2\" != runtime.members. || for id in 2 3; do echo \"runtime.members.$id.status (str) = joined\"; done";
     stage.tool(3, "corosync-cmapctl", sees);
-    assert_eq!(rejoin::look(stage.host(3)).unwrap(), Place::Among);
+    assert_eq!(rejoin::check_membership(stage.host(3)).unwrap(), MembershipStatus::Member);
     // A file that was edited by hand on one host is not an agreed removal.
     let alone = whole.replace("name: host3", "name: other").replace("nodeid: 3", "nodeid: 9");
     stage.write(1, CONF, &alone);
-    assert_eq!(rejoin::look(stage.host(3)).unwrap(), Place::Missing);
+    assert_eq!(rejoin::check_membership(stage.host(3)).unwrap(), MembershipStatus::Missing);
     stage.write(1, CONF, &whole);
     stage.daemon(1, true, &["host2", "host3"]);
     leave::remove(stage.host(1), &["host2", "host3"]).unwrap();
-    assert_eq!(rejoin::look(stage.host(3)).unwrap(), Place::Removed);
+    assert_eq!(rejoin::check_membership(stage.host(3)).unwrap(), MembershipStatus::Removed);
     // The CA has been renewed since, so neither host trusts the other's certificate.
     stage.renew_alone(1);
-    assert_eq!(rejoin::look(stage.host(3)).unwrap(), Place::Removed);
+    assert_eq!(rejoin::check_membership(stage.host(3)).unwrap(), MembershipStatus::Removed);
     stage.close(1);
-    assert_eq!(rejoin::look(stage.host(3)).unwrap(), Place::Missing);
+    assert_eq!(rejoin::check_membership(stage.host(3)).unwrap(), MembershipStatus::Missing);
 }
 
 /// Returns three hosts, of which host1 has removed the other two while they were off.
@@ -280,7 +280,7 @@ fn a_broken_corosync_conf_is_replaced_by_that_of_another_host() {
             std::fs::remove_file(stage.host(1).paths.at("/running")).unwrap();
         }
         assert_eq!(files::survey(stage.host(1)).unwrap().differing(), [CONF]);
-        let error = files::push(stage.host(1), &Push::default()).unwrap_err().to_string();
+        let error = files::push(stage.host(1), &PushOptions::default()).unwrap_err().to_string();
         assert!(error.contains("is not closed") && error.contains("hafen files pull"), "{error}");
         files::pull(stage.host(1), CONF, "host2").unwrap();
         assert_eq!(stage.text(1, CONF).as_ref(), Some(&good));
@@ -350,14 +350,14 @@ fn a_wrong_address_does_not_leave_the_host() {
     change::change(stage.host(1), &BTreeSet::new(), token_ms).unwrap();
     let good = stage.text(1, CONF).unwrap();
     stage.write(1, CONF, &good.replace(&address(3), &address(33)));
-    let error = files::push(stage.host(1), &Push::default()).unwrap_err().to_string();
+    let error = files::push(stage.host(1), &PushOptions::default()).unwrap_err().to_string();
     for part in ["host3 has the address 127.0.0.33", "Its addresses: 127.0.0.3", "Nothing was sent"] {
         assert!(error.contains(part), "{part} is not in: {error}");
     }
     assert_eq!(stage.text(2, CONF), Some(good.clone()));
     stage.write(1, CONF, &good.replace("token: 1234", "token: 2345"));
-    let pushed = files::push(stage.host(1), &Push::default()).unwrap();
-    assert!(pushed.iter().all(|one| one.outcome == Outcome::Written), "{pushed:?}");
+    let pushed = files::push(stage.host(1), &PushOptions::default()).unwrap();
+    assert!(pushed.iter().all(|one| one.outcome == PushOutcome::Written), "{pushed:?}");
     let now = stage.running(3);
     assert_eq!((now.value("totem", "token"), now.config_version()), (Some("2345"), 3), "and it counts");
 }
@@ -372,15 +372,15 @@ fn a_push_that_was_killed_before_corosync_heard_of_it_is_completed() {
     for id in [1, 2, 3] {
         stage.write(id, CONF, &newer.to_string());
     }
-    files::push(stage.host(1), &Push::default()).unwrap();
+    files::push(stage.host(1), &PushOptions::default()).unwrap();
     assert_eq!(stage.running(3).value("totem", "token"), Some("2345"));
     let reloads = stage.reloads(1);
-    files::push(stage.host(1), &Push::default()).unwrap();
+    files::push(stage.host(1), &PushOptions::default()).unwrap();
     assert_eq!(stage.reloads(1), reloads, "nothing is left to do");
 }
 
 #[test]
-fn an_address_that_was_wrong_from_the_start_can_be_mended() {
+fn an_address_that_was_wrong_from_the_start_can_be_fixed() {
     let stage = Stage::new(3);
     let good = conf(3).to_string();
     let bad = good.replace(&address(3), &address(33));
@@ -391,7 +391,7 @@ fn an_address_that_was_wrong_from_the_start_can_be_mended() {
         synced_files::agree_here(stage.host(id), &[(CONF.to_owned(), digest)].into()).unwrap();
     }
     stage.write(1, CONF, &good);
-    let error = files::push(stage.host(1), &Push::default()).unwrap_err().to_string();
+    let error = files::push(stage.host(1), &PushOptions::default()).unwrap_err().to_string();
     assert!(error.contains("old address of host3") && error.contains("one host after the other"), "{error}");
     assert_eq!(stage.confs().len(), 1, "the right file is on all hosts");
 }
@@ -402,16 +402,16 @@ fn a_file_that_is_agreed_on_is_known_everywhere_at_once() {
     let file = "/etc/exports";
     stage.write(1, file, "/srv\n");
     stage.close(3);
-    let (new, told) = files::add(stage.host(1), file).unwrap();
-    assert!(new && told.iter().any(|one| one.host == "host2" && one.outcome == Outcome::Written), "{told:?}");
+    let (new, results) = files::add(stage.host(1), file).unwrap();
+    assert!(new && results.iter().any(|one| one.host == "host2" && one.outcome == PushOutcome::Written), "{results:?}");
     assert!(files::diff(stage.host(1), file, "host2").unwrap().contains("-/srv"));
     // A host that missed the new pattern gets it before it gets the file.
     stage.open(3);
     let diff = files::diff(stage.host(1), file, "host3").unwrap();
     assert!(diff.contains("hafen files push"), "{diff}");
-    let how = Push { paths: vec![file.to_owned()], ..Push::default() };
+    let how = PushOptions { paths: vec![file.to_owned()], ..PushOptions::default() };
     let pushed = files::push(stage.host(1), &how).unwrap();
-    assert!(pushed.iter().all(|one| one.outcome == Outcome::Written), "{pushed:?}");
+    assert!(pushed.iter().all(|one| one.outcome == PushOutcome::Written), "{pushed:?}");
     assert_eq!((stage.text(2, file), stage.text(3, file)), (Some("/srv\n".into()), Some("/srv\n".into())));
 }
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use hafen_api::{HostReport, StatusReport};
 use hafen_membership::offer::{self, Outdated, Sender};
-use hafen_membership::rejoin::{self, Place};
+use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::{renewal, synced_files};
 use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
-use hafen_peer::{Handler, Outside};
+use hafen_peer::{Handler, NonMemberStatus};
 use hafen_peer_service::Service;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::disk;
@@ -50,8 +50,8 @@ fn send(stage: &Stage, host: u32) {
     Sender::default().send(stage.host(host)).unwrap();
 }
 
-fn check(stage: &Stage, host: u32) -> Place {
-    rejoin::look(&stage.serviced(host)).unwrap()
+fn check(stage: &Stage, host: u32) -> MembershipStatus {
+    rejoin::check_membership(&stage.serviced(host)).unwrap()
 }
 
 fn ring(stage: &Stage, host: u32, ids: &str) {
@@ -62,28 +62,28 @@ fn ring(stage: &Stage, host: u32, ids: &str) {
 /// Checks the host list of a daemon without quorum that counts these hosts.
 fn outdated(stage: &Stage, host: u32, counted: &[u32]) -> Option<Outdated> {
     let hosts = counted.iter().map(|&id| HostReport { id, ..HostReport::default() }).collect();
-    offer::outdated(&stage.host(host).paths, Place::Alone, &StatusReport { hosts, ..StatusReport::default() })
+    offer::outdated(&stage.host(host).paths, MembershipStatus::Alone, &StatusReport { hosts, ..StatusReport::default() })
 }
 
 #[test]
 fn a_host_that_missed_the_join_does_not_report_a_removal() {
     let stage = missed_join(3);
-    assert_eq!(check(&stage, 3), Place::Alone);
+    assert_eq!(check(&stage, 3), MembershipStatus::Alone);
     install(&stage, 3, 6, &[1, 3, 4]);
     ring(&stage, 3, "3 4");
-    assert_eq!(check(&stage, 3), Place::Missing);
+    assert_eq!(check(&stage, 3), MembershipStatus::Missing);
 }
 
 #[test]
 fn a_host_gets_the_newest_file_although_no_host_of_its_list_is_left() {
     let mut stage = missed_join(4);
     start(&mut stage, 4, 9, &[1, 3, 4, 5]);
-    assert_eq!((check(&stage, 1), outdated(&stage, 1, &[1, 2])), (Place::Alone, None));
+    assert_eq!((check(&stage, 1), outdated(&stage, 1, &[1, 2])), (MembershipStatus::Alone, None));
     // host3 is behind, too. Its offer comes last.
     send(&stage, 4);
     send(&stage, 3);
     assert_eq!(outdated(&stage, 1, &[1, 2]), Some(Outdated::File));
-    assert_eq!(check(&stage, 1), Place::CaughtUp);
+    assert_eq!(check(&stage, 1), MembershipStatus::CaughtUp);
     assert_eq!(stage.text(1, CONF), stage.text(4, CONF));
     assert!(stage.text(1, "/services").unwrap().contains("restart corosync"));
     let joins = Outdated::Joins(["host3", "host4", "host5"].map(String::from).into());
@@ -98,7 +98,7 @@ fn an_offer_is_repeated_until_the_host_is_on() {
     sender.send(stage.host(3)).unwrap();
     stage.open(1);
     sender.send(stage.host(3)).unwrap();
-    assert_eq!(check(&stage, 1), Place::CaughtUp);
+    assert_eq!(check(&stage, 1), MembershipStatus::CaughtUp);
 }
 
 #[test]
@@ -110,9 +110,9 @@ fn outdated_hosts_in_a_ring_of_their_own_catch_up() {
     send(&stage, 4);
     // With the sender in the ring, a change is in progress, and Corosync must not be restarted.
     ring(&stage, 1, "1 2 3 4");
-    assert_eq!(check(&stage, 1), Place::Among);
+    assert_eq!(check(&stage, 1), MembershipStatus::Member);
     ring(&stage, 1, "1 2");
-    assert_eq!(check(&stage, 1), Place::CaughtUp);
+    assert_eq!(check(&stage, 1), MembershipStatus::CaughtUp);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_removed_host_learns_it_from_hosts_that_joined_after_its_removal() {
     send(&stage, 4);
     stage.close(4);
     let before = stage.text(1, CONF);
-    assert_eq!((check(&stage, 1), stage.text(1, CONF)), (Place::Removed, before));
+    assert_eq!((check(&stage, 1), stage.text(1, CONF)), (MembershipStatus::Removed, before));
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_removed_host_learns_it_from_a_host_that_missed_its_whole_membership() {
     let stage = missed_join(3);
     install(&stage, 1, 5, &[1, 2]);
     send(&stage, 3);
-    assert_eq!(check(&stage, 3), Place::Removed);
+    assert_eq!(check(&stage, 3), MembershipStatus::Removed);
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn offers_of_removed_hosts_and_of_other_authorities_are_ignored() {
     install(&stage, 1, 5, &[1, 2]);
     install(&stage, 3, 20, &[1, 3]);
     send(&stage, 3);
-    assert_eq!((offer::pending(&stage.host(1).paths), check(&stage, 3)), (None, Place::Removed));
+    assert_eq!((offer::pending(&stage.host(1).paths), check(&stage, 3)), (None, MembershipStatus::Removed));
 }
 
 #[test]
@@ -158,11 +158,11 @@ fn a_file_edited_by_hand_is_neither_offered_nor_replaced() {
     let agreed = stage.text(3, CONF).unwrap();
     stage.write(3, CONF, &format!("{agreed}# mine\n"));
     send(&stage, 3);
-    assert_eq!(check(&stage, 1), Place::Alone);
+    assert_eq!(check(&stage, 1), MembershipStatus::Alone);
     stage.write(3, CONF, &agreed);
     stage.write(1, CONF, &format!("{}# mine\n", stage.text(1, CONF).unwrap()));
     send(&stage, 3);
-    assert_eq!(check(&stage, 1), Place::Outdated);
+    assert_eq!(check(&stage, 1), MembershipStatus::Outdated);
     assert!(stage.text(1, CONF).unwrap().contains("# mine"));
 }
 
@@ -174,8 +174,8 @@ impl Handler for RefusesAll {
         false
     }
 
-    fn outside(&self, _: u32) -> Outside {
-        Outside::Agreed
+    fn outside(&self, _: u32) -> NonMemberStatus {
+        NonMemberStatus::Agreed
     }
 
     fn peer(&self, from: u32, _: PeerRequest) -> PeerReply {
@@ -199,11 +199,11 @@ fn a_refusal_counts_only_from_a_host_that_has_accepted_this_one_before() {
     ring(&stage, 3, "2 3");
     stage.open(1);
     send(&stage, 3);
-    assert_eq!(check(&stage, 3), Place::Missing, "host1 has missed the renewal");
+    assert_eq!(check(&stage, 3), MembershipStatus::Missing, "host1 has missed the renewal");
     stage.close(2);
     stage.open_with(2, Arc::new(RefusesAll));
     ring(&stage, 3, "3");
-    assert_eq!(check(&stage, 3), Place::Removed);
+    assert_eq!(check(&stage, 3), MembershipStatus::Removed);
 }
 
 #[test]
@@ -221,8 +221,8 @@ fn a_removed_host_learns_of_it_after_a_renewal_also_from_a_later_member() {
     send(&stage, 3);
     stage.close(3);
     stage.open(1);
-    assert_eq!(check(&stage, 1), Place::Alone);
+    assert_eq!(check(&stage, 1), MembershipStatus::Alone);
     send(&stage, 4);
-    assert_eq!(check(&stage, 1), Place::Removed);
+    assert_eq!(check(&stage, 1), MembershipStatus::Removed);
     assert!(!retired(&stage, 1).exists(), "it gets no later key");
 }

@@ -12,7 +12,7 @@ use hafen_peer::{Connecting, Credentials, Handler, PeerClient, PeerPort, StreamC
 use hafen_system::{Kind, disk};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn host_files(folder: &Path, authority: &Authority, id: u32) -> Credentials {
     let key = HostKey::generate().unwrap();
@@ -105,7 +105,7 @@ fn hosts_know_each_other_by_their_certificates() {
     let stage = Stage::new();
     let mut client = PeerClient::connect(&stage.credentials(2), &stage.to(1)).unwrap();
     for number in 0..3 {
-        let reply = client.ask(&PeerRequest::Echo { number }, PATIENCE).unwrap();
+        let reply = client.ask(&PeerRequest::Echo { number }, TIMEOUT).unwrap();
         assert_eq!(reply, PeerReply::Echo { number: number + 2 }, "the port knows who asks");
     }
 }
@@ -114,7 +114,7 @@ fn hosts_know_each_other_by_their_certificates() {
 fn nobody_else_gets_in() {
     let stage = Stage::new();
     let mut removed = PeerClient::connect(&stage.credentials(3), &stage.to(1)).unwrap();
-    let error = removed.ask(&PeerRequest::Hello, PATIENCE).unwrap_err().to_string();
+    let error = removed.ask(&PeerRequest::Hello, TIMEOUT).unwrap_err().to_string();
     assert!(error.contains("host 3 is not in this cluster's nodelist"), "{error}");
 
     let other = Authority::generate("c1").unwrap();
@@ -129,12 +129,12 @@ fn nobody_else_gets_in() {
 }
 
 #[test]
-fn a_token_pins_the_cluster_before_anything_is_said() {
+fn a_token_pins_the_cluster_before_anything_is_sent() {
     let stage = Stage::new();
     let fingerprint = stage.authority.fingerprint().unwrap();
     let token = Token { issuer: 1, expires: 0, secret: [1; 16], fingerprint };
     let mut client = PeerClient::connect_to_join(&token, "host1", stage.address).unwrap();
-    let error = client.ask_to_join(&joiner(), PATIENCE).unwrap_err().to_string();
+    let error = client.ask_to_join(&joiner(), TIMEOUT).unwrap_err().to_string();
     assert!(error.contains("heard"), "{error}");
 
     let elsewhere = Token { fingerprint: [9; 32], ..token.clone() };
@@ -185,12 +185,12 @@ fn garbage_and_silence_harm_nobody() {
         }
     }
     for socket in &mut open {
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut rest = Vec::new();
         let _ = socket.read_to_end(&mut rest);
     }
     let mut client = PeerClient::connect(&stage.credentials(2), &stage.to(1)).unwrap();
-    assert!(client.ask(&PeerRequest::Echo { number: 1 }, PATIENCE).is_ok());
+    assert!(client.ask(&PeerRequest::Echo { number: 1 }, TIMEOUT).is_ok());
 }
 
 /// Opens a connection from this loopback address, and sends nothing.
@@ -204,11 +204,11 @@ fn idle(stage: &Stage, from: [u8; 4]) -> Option<tokio::net::TcpStream> {
 
 fn is_served(stage: &Stage, id: u32) -> bool {
     let client = PeerClient::connect(&stage.credentials(id), &stage.to(1));
-    client.and_then(|mut client| client.ask(&PeerRequest::Echo { number: 1 }, PATIENCE)).is_ok()
+    client.and_then(|mut client| client.ask(&PeerRequest::Echo { number: 1 }, TIMEOUT)).is_ok()
 }
 
 #[test]
-fn members_get_in_while_strangers_fill_their_places() {
+fn members_get_in_while_unknown_clients_fill_their_slots() {
     let stage = Stage::new();
     let from_many: Vec<_> = (1..=100).map(|last| idle(&stage, [127, 0, 1, last])).collect();
     assert!(is_served(&stage, 2), "many addresses");
@@ -223,7 +223,7 @@ fn members_get_in_while_strangers_fill_their_places() {
         (0..40).map(|_| PeerClient::connect_to_join(&token, "host1", stage.address).ok()).collect();
     assert!(is_served(&stage, 2), "joiners");
     let mut joiner_after = PeerClient::connect_to_join(&token, "host1", stage.address).unwrap();
-    let answer = joiner_after.ask_to_join(&joiner(), PATIENCE).unwrap_err().to_string();
+    let answer = joiner_after.ask_to_join(&joiner(), TIMEOUT).unwrap_err().to_string();
     assert!(answer.contains("heard"), "who has something to say is heard, too: {answer}");
     drop(joiners);
 }
@@ -262,12 +262,12 @@ fn who_does_not_say_what_it_wants_is_cut_off_however_slowly_it_speaks() {
     let is_cut_off = || {
         let mut silent = PeerClient::connect_to_join(&token, "host1", stage.address).unwrap();
         std::thread::sleep(limit * 2);
-        silent.ask_to_join(&joiner(), PATIENCE).unwrap_err().to_string().contains("does not answer")
+        silent.ask_to_join(&joiner(), TIMEOUT).unwrap_err().to_string().contains("does not answer")
     };
     assert!((0..20).any(|_| is_cut_off()));
     // A connection that sends no data at all.
     let mut raw = std::net::TcpStream::connect(stage.address).unwrap();
-    raw.set_read_timeout(Some(PATIENCE)).unwrap();
+    raw.set_read_timeout(Some(TIMEOUT)).unwrap();
     let end = raw.read(&mut [0; 1]);
     let closed = match &end {
         Ok(bytes) => *bytes == 0,
@@ -278,7 +278,7 @@ fn who_does_not_say_what_it_wants_is_cut_off_however_slowly_it_speaks() {
 }
 
 #[test]
-fn a_port_where_nobody_listens_is_told() {
+fn a_closed_port_is_reported() {
     let stage = Stage::new();
     let mut to = stage.to(1);
     to.address = "127.0.0.1:1".parse().unwrap();

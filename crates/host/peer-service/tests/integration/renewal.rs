@@ -12,7 +12,7 @@ use hafen_peer_service::Service;
 use hafen_system::{HostError, Kind, disk};
 
 use crate::stage;
-use crate::stage::{PATIENCE, Stage, address, ask, conf, joiner, welcomed};
+use crate::stage::{TIMEOUT, Stage, address, ask, conf, joiner, welcomed};
 
 /// Whether each of these hosts gets a reply from each other one.
 fn know_each_other(stage: &Stage, hosts: &[u32]) -> bool {
@@ -23,7 +23,7 @@ fn know_each_other(stage: &Stage, hosts: &[u32]) -> bool {
         let asked = stage
             .host(from)
             .connect(&credentials, &node)
-            .and_then(|mut client| client.ask(&PeerRequest::Hello, PATIENCE));
+            .and_then(|mut client| client.ask(&PeerRequest::Hello, TIMEOUT));
         asked.inspect_err(|error| eprintln!("host{from} to host{to}: {error}")).is_ok()
     })
 }
@@ -45,7 +45,7 @@ fn forged(stage: &Stage, authority: &Authority) -> Credentials {
 
 fn gets_in(stage: &Stage, credentials: &Credentials) -> Result<PeerClient, HostError> {
     let mut client = stage.host(2).connect(credentials, &conf(3).node("host1").unwrap())?;
-    client.ask(&PeerRequest::Hello, PATIENCE)?;
+    client.ask(&PeerRequest::Hello, TIMEOUT)?;
     Ok(client)
 }
 
@@ -63,7 +63,7 @@ fn afterwards_the_old_key_admits_nobody() {
     assert!(!report.was_interrupted);
     assert!(know_each_other(&stage, &[1, 2, 3]));
     assert!(gets_in(&stage, &forged(&stage, &stage.authority)).is_err(), "the old key");
-    assert!(open.ask(&PeerRequest::Hello, PATIENCE).is_err(), "a connection from before");
+    assert!(open.ask(&PeerRequest::Hello, TIMEOUT).is_err(), "a connection from before");
     // The cluster keeps working: the files are in sync, changes succeed, and hosts can join.
     let survey = files::survey(stage.host(1)).unwrap();
     assert_eq!(survey.differing(), Vec::<&str>::new());
@@ -95,7 +95,7 @@ fn one_step(stage: &Stage, id: u32, step: &RenewalStep) {
     let credentials = stage.host(other).credentials().unwrap();
     let node = conf(3).node(&format!("host{id}")).unwrap();
     let mut client = stage.host(other).connect(&credentials, &node).unwrap();
-    assert_eq!(client.ask(&PeerRequest::Renew { step: step.clone() }, PATIENCE).unwrap(), PeerReply::Done);
+    assert_eq!(client.ask(&PeerRequest::Renew { step: step.clone() }, TIMEOUT).unwrap(), PeerReply::Done);
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn a_host_that_is_off_comes_back_with_a_token() {
     let error = files::survey(stage.host(3)).unwrap().silent.remove("host1").unwrap();
     assert!(error.contains("hafen pki renew") && error.contains("hafen token"), "{error}");
     let (token, _) = init::token(stage.host(1), 60).unwrap();
-    let options = join::Options {
+    let options = join::JoinOptions {
         host: format!("{}:{}", address(1), stage.host(1).peer_port),
         token: token.to_string(),
         addresses: Default::default(),

@@ -92,7 +92,7 @@ impl CheckFacts {
 /// The running configuration of a host. Fields that are added later have defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Running {
+pub struct RunningConfig {
     /// The `config_version` that its Corosync runs with. `None` if Corosync is not running.
     pub config_version: Option<u64>,
     /// The node IDs in its Corosync's node list.

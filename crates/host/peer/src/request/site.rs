@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 /// A request between hosts about networks or storage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Question {
+pub enum SiteRequest {
     /// Asks for the facts that this site file needs, or with `None` for all facts.
     Facts(Option<String>),
     /// Runs the host's work of a stage. Work that restarts the network is only started.
-    Work(Order),
+    Work(WorkRequest),
     /// Asks for the phase of the last network change. A name announces that the named host is about to begin one.
     Progress(Option<String>),
     /// Like `Progress`, and resumes the change if it was interrupted.
@@ -22,12 +22,12 @@ pub enum Question {
     /// Like `Release`, and also deactivates these disks, even if they were activated by hand.
     Unlock(String, Vec<String>),
     /// Performs an action on the host's copy of a DRBD resource.
-    Replica(String, Act),
+    Replica(String, DrbdAction),
 }
 
 /// A request for one host's work in a stage.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
+pub struct WorkRequest {
     pub site: String,
     pub stage: Stage,
     pub secrets: Secrets,
@@ -38,16 +38,16 @@ pub struct Order {
     pub level: u32,
 }
 
-impl std::fmt::Debug for Order {
+impl std::fmt::Debug for WorkRequest {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("Order").field("stage", &self.stage).finish_non_exhaustive()
     }
 }
 
-/// The reply to a [`Question`].
+/// The reply to a [`SiteRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Answer {
+pub enum SiteReply {
     /// Reply to `Facts`.
     Facts(Box<Facts>),
     /// Reply to `Progress` and `Resume`.
@@ -73,7 +73,7 @@ pub enum Phase {
 /// An action that a host is asked to perform on its copy of a DRBD resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Act {
+pub enum DrbdAction {
     /// Records a split brain.
     Split,
     /// Reconnects with `--discard-my-data`, so that the peer's data replaces the local changes.

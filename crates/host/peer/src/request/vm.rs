@@ -20,7 +20,7 @@ pub enum Leases {
 /// The options of `hafen vm setup`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Options {
+pub struct LibvirtOptions {
     pub leases: Leases,
     /// Whether to move aside certificates and TLS settings that are not Hafen's.
     pub replace_tls: bool,
@@ -29,15 +29,15 @@ pub struct Options {
 /// A request to another host about libvirt and Xen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Question {
+pub enum LibvirtRequest {
     /// Set libvirt up.
-    SetUp(Options),
+    SetUp(LibvirtOptions),
     /// Update the certificates.
     Refresh,
     /// Report the host's [`VmFacts`].
     Facts {
         /// The VMs to inspect.
-        guests: Vec<Guest>,
+        guests: Vec<ManagedVm>,
         /// The hosts to which the migration channel is tested.
         targets: Vec<String>,
     },
@@ -48,7 +48,7 @@ pub enum Question {
 /// Result of the setup on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Outcome {
+pub struct LibvirtOutcome {
     /// Whether libvirt is installed.
     pub has_libvirt: bool,
     /// Whether Xen's `xendomains` service is installed.
@@ -127,7 +127,7 @@ pub struct LockTest {
 
 /// A libvirt or xl VM that the cluster manages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Guest {
+pub struct ManagedVm {
     pub id: String,
     pub file: String,
     /// The packed definition from the CIB. It takes precedence over `file`.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_storage::inventory::glance;
+use hafen_storage::inventory::quick_facts;
 
 use super::Tools;
 
@@ -24,7 +24,7 @@ fn log_in(tools: &Tools, iqn: &str) {
 /// Waits until each LUN has its multipath device.
 pub(super) fn start(tools: &Tools, iqn: &str) -> Result<(), AgentError> {
     tools.until(&format!("no LUN of {iqn} has a multipath device. See `hafen site check`"), || {
-        let disks = glance("").map(|facts| facts.disks).unwrap_or_default();
+        let disks = quick_facts("").map(|facts| facts.disks).unwrap_or_default();
         let mut own = disks.values().filter(|disk| disk.target.as_deref() == Some(iqn)).peekable();
         let is_there = own.peek().is_some() && own.all(|disk| disk.map.is_some());
         if !is_there {

@@ -18,7 +18,7 @@ use super::pool::{self, Volume};
 use super::{forced_mark, peer, state};
 
 /// Timeout for marking the peer. After it, I/O stays suspended until the hosts reconnect.
-const PATIENCE: Duration = Duration::from_secs(24 * 3600);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 const PAUSE: Duration = Duration::from_secs(1);
 
 fn attribute(name: &str) -> String {
@@ -78,7 +78,7 @@ fn claim(cib: &mut Cib, name: &str, own: &str, peer: &str) -> bool {
 
 /// DRBD's `fence-peer` handler. Returns whether this host may continue writing without its peer.
 pub fn fence_peer(host: &Host, name: &str) -> Result<bool, HostError> {
-    let (peer, end) = (peer(host, name)?, Instant::now() + PATIENCE);
+    let (peer, end) = (peer(host, name)?, Instant::now() + WAIT_TIMEOUT);
     // In a cluster partition, wait until this host has quorum and the peer has been fenced.
     let is_decided = || {
         let status = cluster(host).ok().and_then(|mut cluster| cluster.running().ok()?.status().ok());

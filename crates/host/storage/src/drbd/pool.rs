@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
 
-use hafen_peer::request::site::Act;
-use hafen_site_config::drbd::{self, FIRST_VOLUME_MINOR, Guard, Mirror};
+use hafen_peer::request::site::DrbdAction;
+use hafen_site_config::drbd::{self, FIRST_VOLUME_MINOR, FencePeerHandler, Mirror};
 use hafen_system::inspect::{entries, name_of, text};
 use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError, Paths, disk, services};
@@ -67,7 +67,7 @@ impl Pool {
             minor,
             &self.mirror,
             &disk,
-            Guard::Hafen,
+            FencePeerHandler::Hafen,
             super::version(),
             secret,
         );
@@ -265,9 +265,9 @@ impl Volume {
         let free = (FIRST_VOLUME_MINOR..u16::MAX / 2)
             .find(|minor| taken.split_whitespace().all(|one| one.parse() != Ok(*minor)));
         let act =
-            Act::Create(mib, free.ok_or_else(|| HostError::state("DRBD has no free minor number", ""))?);
+            DrbdAction::Create(mib, free.ok_or_else(|| HostError::state("DRBD has no free minor number", ""))?);
         // A host with an older release rejects the secret. The volume then has none.
-        let secret = Act::Authenticate(super::new_secret()?);
+        let secret = DrbdAction::Authenticate(super::new_secret()?);
         match order(&host, peer, &name, secret.clone()) {
             Ok(_) => super::answer(&host, &name, &secret)?,
             Err(_) => disk::remove(&secret_file(&name))?,
@@ -283,7 +283,7 @@ impl Volume {
             }
         });
         made.inspect_err(|_| {
-            [peer, &host.name].into_iter().for_each(|to| drop(order(&host, to, &name, Act::Remove)))
+            [peer, &host.name].into_iter().for_each(|to| drop(order(&host, to, &name, DrbdAction::Remove)))
         })
     }
 
@@ -300,7 +300,7 @@ impl Volume {
         }
         [&peer, &host.name]
             .into_iter()
-            .try_for_each(|to| order(&host, to, &name, Act::Extend(mib)).map(drop))?;
+            .try_for_each(|to| order(&host, to, &name, DrbdAction::Extend(mib)).map(drop))?;
         // The drbdadm for DRBD 8.4 does not accept `--assume-clean`.
         services::output(
             Path::new("drbdsetup"),
@@ -315,13 +315,13 @@ impl Volume {
         let (host, name) = (this_host()?, self.resource());
         let peer = peer(&host, &name)?;
         self.release()?;
-        [&peer, &host.name].into_iter().try_for_each(|to| order(&host, to, &name, Act::Remove).map(drop))?;
+        [&peer, &host.name].into_iter().try_for_each(|to| order(&host, to, &name, DrbdAction::Remove).map(drop))?;
         outdated::erase(&host, &name, &peer)
     }
 }
 
 /// Creates, extends or deletes this host's copy of a volume.
-pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), HostError> {
+pub(super) fn answer(host: &Host, name: &str, act: &DrbdAction) -> Result<(), HostError> {
     let volume =
         Volume::of_resource(name).ok_or_else(|| HostError::input(format!("{name} is no volume"), ""))?;
     let pool = volume.pool().map_err(|error| HostError::state(format!("{}: {error}", host.name), ""))?;
@@ -329,7 +329,7 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), HostError
     // DRBD keeps its metadata at the end: 32 KiB per GiB, plus a small fixed part.
     let with_metadata = |mib: u64| mib + (mib >> 15) + 1;
     match *act {
-        Act::Create(mib, minor) => {
+        DrbdAction::Create(mib, minor) => {
             let secret = disk::read_text_optional(&secret_file(name))?;
             disk::remove(&secret_file(name))?;
             lvm(&[
@@ -349,9 +349,9 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), HostError
                 .and_then(|()| pool.write(&volume, minor, secret.as_deref()))
                 .and_then(|()| run(&["create-md", "--force", name]))
                 .and_then(|_| run(&["up", name]));
-            made.map(drop).inspect_err(|_| drop(answer(host, name, &Act::Remove)))
+            made.map(drop).inspect_err(|_| drop(answer(host, name, &DrbdAction::Remove)))
         }
-        Act::Extend(mib) => extend(&backing, with_metadata(mib)),
+        DrbdAction::Extend(mib) => extend(&backing, with_metadata(mib)),
         _ => {
             if let Some(now) = states().get(name) {
                 if now.role == "Primary" {

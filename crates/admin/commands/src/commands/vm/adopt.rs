@@ -1,7 +1,7 @@
 //! `hafen vm adopt`.
 
 use hafen_cib::Cib;
-use hafen_libvirt_setup::Survey;
+use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_operations::{Cluster, Failure, adoption};
 use hafen_vm_config::{Adoption, VmAgent, virtual_machine};
 
@@ -27,7 +27,7 @@ pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters:
     // the VM in maintenance.
     if !plan.is_rewritten {
         let host = this_host()?;
-        let survey = Survey::take(&host, &host.corosync_conf()?.nodes(), Some(&cib))?;
+        let survey = LibvirtSurvey::take(&host, &host.corosync_conf()?.nodes(), Some(&cib))?;
         if let Some(why) = obstacle(&survey, &cib, &plan) {
             return Err(refused(why).into());
         }
@@ -52,7 +52,7 @@ pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters:
 }
 
 /// Returns the reason why the new agent would not work on all hosts, if there is one.
-fn obstacle(survey: &Survey, cib: &Cib, plan: &Adoption) -> Option<String> {
+fn obstacle(survey: &LibvirtSurvey, cib: &Cib, plan: &Adoption) -> Option<String> {
     let agent = plan.agent.as_str();
     if let Some(why) = survey.unknown.values().next() {
         return Some(format!("all hosts must have {agent}, and {why}"));

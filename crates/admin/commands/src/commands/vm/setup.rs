@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use hafen_libvirt_setup::Survey;
-use hafen_peer::request::vm::{Leases, Options, Outcome};
+use hafen_libvirt_setup::LibvirtSurvey;
+use hafen_peer::request::vm::{Leases, LibvirtOptions, LibvirtOutcome};
 use hafen_system::HostError;
 
 use crate::arguments::VmSetup;
@@ -12,7 +12,7 @@ use crate::commands::setup::this_host;
 pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     let otherwise = if arguments.no_leases { Leases::Off } else { Leases::Keep };
-    let options = Options {
+    let options = LibvirtOptions {
         leases: arguments.leases.map_or(otherwise, Leases::In),
         replace_tls: arguments.replace_tls,
     };
@@ -26,7 +26,7 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     }
     let mut nodes = host.corosync_conf()?.nodes();
     nodes.retain(|node| matches!(outcomes.get(&node.name), Some(Ok(outcome)) if outcome.has_libvirt));
-    let survey = Survey::take(&host, &nodes, None)?;
+    let survey = LibvirtSurvey::take(&host, &nodes, None)?;
     problems.extend(survey.broken_channels());
     problems.extend(survey.unknown.into_values());
     if !problems.is_empty() {
@@ -38,7 +38,7 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn tell(name: &str, outcome: &Outcome) {
+fn tell(name: &str, outcome: &LibvirtOutcome) {
     let leases =
         outcome.leases.as_ref().map_or("no leases".to_owned(), |folder| format!("leases in {folder}"));
     if outcome.has_libvirt {

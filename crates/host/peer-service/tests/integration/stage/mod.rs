@@ -22,7 +22,7 @@ use hafen_system::network::InterfaceAddress;
 use hafen_system::services::Services;
 use hafen_system::{Host, HostError, Paths, disk};
 
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 pub const CONF: &str = "/etc/corosync/corosync.conf";
 
 /// Script for `-R`: every mock Corosync reloads its file, which becomes its running configuration.
@@ -148,7 +148,7 @@ impl Stage {
         let host = self.host(id);
         let credentials = host.credentials().unwrap();
         let at: SocketAddr = format!("{}:{}", address(id), host.peer_port).parse().unwrap();
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         let port = loop {
             // Retry, because the previous listener may not have closed yet.
             match self.runtime.block_on(PeerPort::open(&credentials, &[at], Arc::clone(&handler))) {
@@ -235,7 +235,7 @@ pub fn joiner(name: &str, token: &Token, key: &HostKey) -> Joiner {
 
 pub fn ask(stage: &Stage, token: &Token, request: &JoinRequest) -> Result<JoinReply, HostError> {
     let at: SocketAddr = format!("{}:{}", address(1), stage.host(1).peer_port).parse().unwrap();
-    PeerClient::connect_to_join(token, "host1", at)?.ask_to_join(request, PATIENCE)
+    PeerClient::connect_to_join(token, "host1", at)?.ask_to_join(request, TIMEOUT)
 }
 
 pub fn welcomed(reply: JoinReply) -> Welcome {

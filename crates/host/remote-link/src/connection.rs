@@ -11,12 +11,12 @@ use hafen_system::network::resolve;
 use hafen_system::{Code, Host, HostError};
 use serde::Serialize;
 
-use crate::{Answer, Call, container};
+use crate::{CallReply, Call, container};
 
 /// A connection for one call to a remote node.
-pub struct Line(Way);
+pub struct RemoteConnection(Transport);
 
-enum Way {
+enum Transport {
     Network(Box<PeerClient>),
     /// Through a remote node to one of its containers, with the bundle node's name.
     Relayed(Box<PeerClient>, String),
@@ -24,7 +24,7 @@ enum Way {
     Socket(UnixStream, String),
 }
 
-impl Line {
+impl RemoteConnection {
     /// Connects to the remote node that has the link's certificate, or to the bundle node in the link's container.
     ///
     /// # Errors
@@ -32,15 +32,15 @@ impl Line {
     /// The connection fails, or the server has another certificate.
     pub fn open(host: &Host, name: &str, link: &Link, timeout: Duration) -> Result<Self, HostError> {
         if link.container.is_none() {
-            return Ok(Self(Way::Network(Self::over_network(host, name, link, timeout)?)));
+            return Ok(Self(Transport::Network(Self::over_network(host, name, link, timeout)?)));
         }
         if link.server.is_empty() {
             let socket = container::connect(&host.paths, name).map_err(|error| silent(name, &error))?;
-            return Ok(Self(Way::Socket(socket, name.to_owned())));
+            return Ok(Self(Transport::Socket(socket, name.to_owned())));
         }
         let mut client = Self::over_network(host, &link.server, link, timeout)?;
         done(client.exchange(&Call::Enter { node: name.to_owned() }, timeout)?)?;
-        Ok(Self(Way::Relayed(client, name.to_owned())))
+        Ok(Self(Transport::Relayed(client, name.to_owned())))
     }
 
     fn over_network(
@@ -60,15 +60,15 @@ impl Line {
         Err(of_node(name, failed))
     }
 
-    fn exchange(&mut self, said: &impl Serialize, timeout: Duration) -> Result<Answer, HostError> {
+    fn exchange(&mut self, message: &impl Serialize, timeout: Duration) -> Result<CallReply, HostError> {
         match &mut self.0 {
-            Way::Network(client) => client.exchange(said, timeout),
-            Way::Relayed(client, name) => client.exchange(said, timeout).map_err(|_| {
+            Transport::Network(client) => client.exchange(message, timeout),
+            Transport::Relayed(client, name) => client.exchange(message, timeout).map_err(|_| {
                 silent(name, &io::Error::other("the call through its remote node got no answer"))
             }),
-            Way::Socket(socket, name) => {
+            Transport::Socket(socket, name) => {
                 let timeout = Some(timeout.max(Duration::from_millis(1)));
-                let sent = socket.set_write_timeout(timeout).and_then(|()| wire::write(socket, said));
+                let sent = socket.set_write_timeout(timeout).and_then(|()| wire::write(socket, message));
                 let waits = sent.and_then(|()| socket.set_read_timeout(timeout));
                 waits.and_then(|()| wire::read(socket)).map_err(|error| silent(name, &timed_out(error)))
             }
@@ -85,17 +85,17 @@ impl Line {
         call: &Call,
         timeout: Duration,
         reply: impl Fn(Request) -> Reply,
-    ) -> Result<Answer, HostError> {
+    ) -> Result<CallReply, HostError> {
         let end = Instant::now() + timeout;
         let mut answer = self.exchange(call, timeout)?;
-        while let Answer::Question { request } = answer {
+        while let CallReply::Question { request } = answer {
             answer = self.exchange(&reply(request), end.saturating_duration_since(Instant::now()))?;
         }
         Ok(answer)
     }
 
     /// Makes a call that belongs to no session.
-    pub(super) fn tell(self, call: &Call, timeout: Duration) -> Result<(), HostError> {
+    pub(super) fn call_without_session(self, call: &Call, timeout: Duration) -> Result<(), HostError> {
         let refusal = |_| {
             Reply::Failed(Failure {
                 kind: ErrorCode::Invalid,
@@ -107,10 +107,10 @@ impl Line {
     }
 }
 
-fn done(answer: Answer) -> Result<(), HostError> {
+fn done(answer: CallReply) -> Result<(), HostError> {
     match answer {
-        Answer::Done => Ok(()),
-        Answer::Refused { why } => Err(HostError::state(why, "")),
+        CallReply::Done => Ok(()),
+        CallReply::Refused { why } => Err(HostError::state(why, "")),
         _ => Err(HostError::state(
             "the node's answer is not understood",
             "Use the same version of hafen there",

@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_analysis::explain::names;
 use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
-use hafen_libvirt_setup::Survey;
+use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_peer::request::vm::LibvirtFacts;
 use hafen_vm_config::{Adoption, VirtualMachine, VmAgent, virtual_machines};
 
-use crate::{Level, Lines, Situation, Topic};
+use crate::{Level, CheckResults, CheckInput, Topic};
 
 /// Longest acceptable keepalive timeout. A VM stays paused that long if the other host is lost during a hand-over.
 const KEEPALIVE_MAXIMUM_S: u64 = 20;
 /// Days before a certificate expires at which the warning begins.
 const EXPIRY_NOTICE_DAYS: i64 = 30;
 
-pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
+pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let survey = &situation.machines;
     let mut migrating = situation.cib.as_ref().map(virtual_machines).unwrap_or_default();
     migrating.retain(|machine| machine.allow_migrate);
@@ -44,7 +44,7 @@ pub(crate) fn judge(situation: &Situation, lines: &mut Lines) {
     leases(survey, lines);
 }
 
-fn definitions(survey: &Survey, lines: &mut Lines) {
+fn definitions(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     for (host, facts) in &survey.hosts {
         if !facts.undefined.is_empty() {
             let what = format!(
@@ -77,7 +77,7 @@ fn run(fix: Fix) -> Hint {
     fix.hint(|command| format!("Run {command}"))
 }
 
-fn autostart(survey: &Survey, lines: &mut Lines) {
+fn autostart(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     for (name, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.autostart.is_empty()) {
         let what = format!(
             "{name} has autostart on for {}: its next boot can run a guest twice",
@@ -87,7 +87,7 @@ fn autostart(survey: &Survey, lines: &mut Lines) {
     }
 }
 
-fn xendomains(survey: &Survey, lines: &mut Lines) {
+fn xendomains(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     let armed = survey.hosts.iter().filter(|(_, facts)| facts.xendomains_interferes);
     let hosts: Vec<String> = armed.map(|(name, _)| name.clone()).collect();
     if !hosts.is_empty() {
@@ -102,7 +102,7 @@ fn xendomains(survey: &Survey, lines: &mut Lines) {
     }
 }
 
-fn channel(survey: &Survey, level: Level, lines: &mut Lines) {
+fn channel(survey: &LibvirtSurvey, level: Level, lines: &mut CheckResults) {
     let broken = survey.broken_channels();
     if broken.is_empty() {
         let hosts: Vec<String> = survey.libvirts().map(|(name, _)| name.clone()).collect();
@@ -135,7 +135,7 @@ fn channel(survey: &Survey, level: Level, lines: &mut Lines) {
     }
 }
 
-fn expiry(survey: &Survey, now: u64, level: Level, lines: &mut Lines) {
+fn expiry(survey: &LibvirtSurvey, now: u64, level: Level, lines: &mut CheckResults) {
     for (name, facts) in survey.libvirts() {
         let Some((end, file)) = &facts.expiry else { continue };
         let days = end.saturating_sub_unsigned(now).div_euclid(24 * 3600);
@@ -149,7 +149,7 @@ fn expiry(survey: &Survey, now: u64, level: Level, lines: &mut Lines) {
     }
 }
 
-fn settings(survey: &Survey, lines: &mut Lines) {
+fn settings(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     let mut warn = |is: fn(&LibvirtFacts) -> bool, what: &str, fix: Hint| {
         let hosts: Vec<String> =
             survey.libvirts().filter(|(_, facts)| is(facts)).map(|(name, _)| name.clone()).collect();
@@ -183,7 +183,7 @@ fn settings(survey: &Survey, lines: &mut Lines) {
     );
 }
 
-fn leases(survey: &Survey, lines: &mut Lines) {
+fn leases(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     let mut by_folder: BTreeMap<Option<&str>, Vec<String>> = BTreeMap::new();
     for (name, facts) in survey.libvirts() {
         by_folder.entry(facts.leases.as_deref()).or_default().push(name.clone());
@@ -208,7 +208,7 @@ fn leases(survey: &Survey, lines: &mut Lines) {
     }
 }
 
-fn agents(survey: &Survey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut Lines) {
+fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut CheckResults) {
     let ids = |is: &dyn Fn(&VirtualMachine) -> bool| -> Vec<String> {
         migrating.iter().filter(|machine| is(machine)).map(|machine| machine.id.clone()).collect()
     };
