@@ -29,13 +29,22 @@ fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
     }
 }
 
+/// Returns the Rust files below `crates/LAYER/NAME/src`.
+fn crate_sources() -> Vec<PathBuf> {
+    let mut sources = Vec::new();
+    for layer in fs::read_dir(root().join("crates")).expect("the layers").flatten() {
+        for package in fs::read_dir(layer.path()).expect("a layer's crates").flatten() {
+            files(&package.path().join("src"), &["rs"], &mut sources);
+        }
+    }
+    sources
+}
+
 /// Returns the `hafen` commands quoted in sources and documentation, each with the first file that quotes it.
 fn named() -> BTreeMap<String, PathBuf> {
     let mut sources = vec![root().join("README.md")];
     files(&root().join("docs"), &["md"], &mut sources);
-    for entry in fs::read_dir(root().join("crates")).expect("the crates").flatten() {
-        files(&entry.path().join("src"), &["rs"], &mut sources);
-    }
+    sources.extend(crate_sources());
     let quoted = Regex::new("[`'](hafen [a-z][^`'\n]*)[`']").expect("sound");
     let continued = Regex::new(r"\\\n\s*").expect("sound");
     let mut all = BTreeMap::new();
@@ -127,8 +136,8 @@ fn every_command_that_a_text_names_exists() {
     assert!(named.len() > 60, "commands are found: {}", named.len());
     let mut wrong = String::new();
     for (command, file) in &named {
-        if let Err(said) = is_known(&words(command)) {
-            wrong += &format!("{}: `{command}`: {}\n", file.display(), said.lines().next().unwrap_or(""));
+        if let Err(error) = is_known(&words(command)) {
+            wrong += &format!("{}: `{command}`: {}\n", file.display(), error.lines().next().unwrap_or(""));
         }
     }
     assert!(wrong.is_empty(), "{wrong}");
@@ -136,10 +145,7 @@ fn every_command_that_a_text_names_exists() {
 
 #[test]
 fn no_message_names_a_program_that_may_not_be_on_the_path() {
-    let mut sources = Vec::new();
-    for entry in fs::read_dir(root().join("crates")).expect("the crates").flatten() {
-        files(&entry.path().join("src"), &["rs"], &mut sources);
-    }
+    let sources = crate_sources();
     let bare = Regex::new("`(crm|crm_[a-z]+|cibadmin|stonith_admin) [a-z-][^`\n]*`").expect("sound");
     for source in sources {
         let text = fs::read_to_string(&source).expect("text");
