@@ -34,7 +34,7 @@ pub enum ClientError {
         what: String,
     },
     /// The daemon refused the request, or failed to carry it out.
-    #[error("{}{}{}", .0.message, if .0.mend.is_empty() { "" } else { ". " }, .0.mend)]
+    #[error("{}{}{}", .0.message, if .0.hint.is_empty() { "" } else { ". " }, .0.hint)]
     Refused(Failure),
 }
 

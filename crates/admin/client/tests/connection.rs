@@ -70,7 +70,7 @@ fn a_refusal_says_what_to_do() {
         let failure = Failure {
             kind: "no-quorum".into(),
             message: "1 of 3 hosts is here".into(),
-            mend: "Start more hosts".into(),
+            hint: "Start more hosts".into(),
         };
         say(stream, request.number, Reply::Failed(failure));
     });

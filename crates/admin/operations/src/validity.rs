@@ -39,7 +39,7 @@ pub(crate) fn stays_valid(before: &Cib, after: &Cib) -> Result<(), Failure> {
 #[must_use]
 pub fn would_start_twice(wanted: &Cib, status: Element<'_>, now: u64) -> Option<String> {
     let found = second_starts(wanted, status, now)?;
-    Some(format!("{}. {}", found.message, found.mend))
+    Some(format!("{}. {}", found.message, found.hint))
 }
 
 /// Raises the version as the node does for a change: `epoch` if the configuration changed, otherwise `num_updates`.

@@ -73,5 +73,5 @@ fn of_devices(cib: &Cib) -> Vec<String> {
         .primitives()
         .filter(is_bare)
         .map(|one| format!("{} has no parameters, so it cannot reach its device", one.id()));
-    found.map(|one| format!("{}; {}", one.problem, one.mend)).chain(bare).collect()
+    found.map(|one| format!("{}; {}", one.problem, one.hint)).chain(bare).collect()
 }

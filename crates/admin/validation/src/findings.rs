@@ -36,7 +36,7 @@ impl Findings {
         found.errors.extend(constraints::errors(before, after));
         agents::check(before, after, force_hint, &mut found);
         // New findings about names, values and references are only warnings.
-        let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.mend);
+        let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.hint);
         let known: BTreeSet<String> = checks::check_writing(before).iter().map(text).collect();
         let new = checks::check_writing(after).into_iter().filter(|finding| !known.contains(&text(finding)));
         found.warnings.extend(new.map(|finding| format!("warning: {}", text(&finding))));

@@ -65,7 +65,7 @@ pub fn judge(document: Document) -> Report {
                 "Cannot validate CIB with {kind} validate-with (manually edit to use a known schema)"
             );
             let complaint =
-                Complaint { is_error: true, text, mend: None, of_state: false, is_weakened: false };
+                Complaint { is_error: true, text, hint: None, of_state: false, is_weakened: false };
             report.complaints.push(complaint);
         }
     }

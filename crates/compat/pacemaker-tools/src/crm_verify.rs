@@ -77,7 +77,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
         notes.extend(report.complaints.iter().map(Complaint::line));
     }
     if verbosity > 1 {
-        notes.extend(report.complaints.iter().filter_map(|complaint| complaint.mend.clone()));
+        notes.extend(report.complaints.iter().filter_map(|complaint| complaint.hint.clone()));
         notes.extend(report.found);
     }
     let mere = !report.complaints.is_empty() && report.complaints.iter().all(|complaint| !complaint.is_error);

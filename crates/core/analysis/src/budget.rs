@@ -267,7 +267,7 @@ impl Fencing {
             worst.push(setting_part(PartKind::Fencing, "watchdog", name, watchdog_ms));
             expected = worst.clone();
             let finding = check_watchdog(cib, timings.quorum_known_ms);
-            gaps.extend(finding.map(|finding| format!("{}; {}", finding.problem, finding.mend)));
+            gaps.extend(finding.map(|finding| format!("{}; {}", finding.problem, finding.hint)));
         } else if levels.is_empty() && has_watchdog && watchdog_ms > 0 {
             gaps.push(format!(
                 "a watchdog alone does not fence where there are two hosts: what {uname} ran is not recovered at all; add a \

@@ -13,7 +13,7 @@ pub struct FailedDevice {
     /// The problem, as a sentence without its full stop.
     pub what: String,
     /// A hint on how to fix the problem.
-    pub mend: Hint,
+    pub hint: Hint,
 }
 
 /// Returns the devices whose last real attempt failed. Each item of `fencings` is a target and the attempts on it, oldest first.
@@ -44,7 +44,7 @@ impl FailedDevice {
                 "the fence device {device} failed when it was needed last ({} of {target}{answer}), and has fenced nothing since",
                 failed.action
             ),
-            mend: Fix::RealDrill { host: target.to_owned() }.hint(|drill| {
+            hint: Fix::RealDrill { host: target.to_owned() }.hint(|drill| {
 format!("Mend it, then prove it with {drill}, or, once {target} is back, accept it with `hafen fence forget {target}`")
 }),
         }

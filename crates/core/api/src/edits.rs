@@ -103,7 +103,7 @@ fn patch(cib: &mut Cib, xml: &str) -> Result<(), Failure> {
         PatchError::Base { .. } | PatchError::Digest { .. } => Failure {
             kind: ErrorCode::Changed,
             message: error.to_string(),
-            mend: "read the configuration again and make the change anew".into(),
+            hint: "read the configuration again and make the change anew".into(),
         },
         error => Failure::invalid(error.to_string(), "give a patchset as `crm_diff` prints it"),
     };
@@ -176,8 +176,8 @@ pub fn parse_fragment(xml: &str) -> Result<Document, Failure> {
 }
 
 fn not_found(message: String) -> Failure {
-    let mend = "see what there is with `hafen status` and `hafen config show`".to_string();
-    Failure { kind: ErrorCode::NotFound, message, mend }
+    let hint = "see what there is with `hafen status` and `hafen config show`".to_string();
+    Failure { kind: ErrorCode::NotFound, message, hint }
 }
 
 #[cfg(test)]

@@ -45,27 +45,27 @@ pub struct Failure {
     /// The cause, in a sentence.
     pub message: String,
     /// A hint at the next step.
-    pub mend: String,
+    #[serde(rename = "mend")] pub hint: String,
 }
 
 impl Failure {
     /// A failure of the kind `invalid`.
     #[must_use]
     pub fn invalid(message: String, hint: &str) -> Self {
-        Self { kind: ErrorCode::Invalid, message, mend: hint.to_owned() }
+        Self { kind: ErrorCode::Invalid, message, hint: hint.to_owned() }
     }
 
     /// A refusal by the ACLs.
     #[must_use]
     pub fn not_permitted(message: String) -> Self {
-        let mend = "An administrator can grant a role with `hafen user add`".to_owned();
-        Self { kind: ErrorCode::Permission, message, mend }
+        let hint = "An administrator can grant a role with `hafen user add`".to_owned();
+        Self { kind: ErrorCode::Permission, message, hint }
     }
 }
 
 impl From<&Denied> for Failure {
     fn from(denied: &Denied) -> Self {
         let refusal = Self::not_permitted(denied.summary());
-        Self { mend: format!("{}, or the right to {} {}", refusal.mend, denied.act, denied.place), ..refusal }
+        Self { hint: format!("{}, or the right to {} {}", refusal.hint, denied.act, denied.place), ..refusal }
     }
 }

@@ -76,7 +76,7 @@ fn round_trip(document: &Document) {
 
 fn read_everything(cib: &Cib) {
     for finding in checks::check(cib) {
-        assert!(!finding.mend.is_empty(), "{finding}");
+        assert!(!finding.hint.is_empty(), "{finding}");
     }
     for resource in cib.primitives() {
         let _ = (resource.meta("target-role"), resource.instance_attributes(), resource.operations());

@@ -32,14 +32,14 @@ pub(crate) fn check(before: &Cib, after: &Cib) -> Result<(), Failure> {
         0 => String::new(),
         more => format!(" (and {more} more faults)"),
     };
-    Err(Failure::invalid(format!("{line}{}{more}", first.problem), &first.mend))
+    Err(Failure::invalid(format!("{line}{}{more}", first.problem), &first.hint))
 }
 
 /// Rejects a change after which hosts would start a resource a second time. A status section that comes with an edit is
 /// discarded, but may show that resources run on remote nodes.
 pub(crate) fn refuse_second_starts(after: &Cib, edits: &[Edit], now: u64) -> Result<(), Failure> {
     let judge = |status: Element<'_>| match second_starts(after, status, now) {
-        Some(found) => Err(Failure::invalid(found.message, &found.mend)),
+        Some(found) => Err(Failure::invalid(found.message, &found.hint)),
         None => Ok(()),
     };
     for edit in edits {

@@ -17,7 +17,7 @@ pub struct SecondStarts {
     /// Names the resources that would start twice, and the nodes that they may run on.
     pub message: String,
     /// The suggested fix.
-    pub mend: String,
+    pub hint: String,
 }
 
 /// Finds resources that may run on a remote or guest node according to `status`, and that hosts would start once that section is
@@ -74,6 +74,6 @@ pub fn second_starts(cib: &Cib, status: Element<'_>, now: u64) -> Option<SecondS
             "{first} may run on the {place}{also}, says the file's status section. That node has not joined, and Hafen \
              would start {them} on a host as well"
         ),
-        mend: format!("Set is-managed=false for {them} first, or stop {them} there and save the file again"),
+        hint: format!("Set is-managed=false for {them} first, or stop {them} there and save the file again"),
     })
 }

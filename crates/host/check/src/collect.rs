@@ -87,26 +87,26 @@ fn site(host: &Host, cib: &Cib) -> Option<Findings> {
 /// Splits an error into its message and its hint.
 fn fault(error: &HostError) -> (String, String) {
     match error {
-        HostError::Refused { what, mend, .. } => (what.clone(), mend.clone()),
+        HostError::Refused { what, hint, .. } => (what.clone(), hint.clone()),
         other => (other.to_string(), "Try again as root".to_owned()),
     }
 }
 
 fn silent(error: &HostError) -> HostResponse {
-    let (what, mend) = fault(error);
-    HostResponse::Silent { code: error.code(), what, mend }
+    let (what, hint) = fault(error);
+    HostResponse::Silent { code: error.code(), what, hint }
 }
 
 fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: &mut CheckInput) {
     let credentials = match host.credentials() {
         Ok(credentials) => Arc::new(credentials),
         Err(error) => {
-            let (what, mend) = fault(&error);
+            let (what, hint) = fault(&error);
             for node in others {
                 let what = format!("{} cannot be asked: {what}", node.name);
                 situation
                     .others
-                    .insert(node.name, HostResponse::Silent { code: error.code(), what, mend: mend.clone() });
+                    .insert(node.name, HostResponse::Silent { code: error.code(), what, hint: hint.clone() });
             }
             return;
         }
@@ -124,8 +124,8 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
     drop(sender);
     for node in others {
         let what = format!("{} did not answer within {} s", node.name, TOTAL_TIMEOUT.as_secs());
-        let mend = "Look whether that host is on and its daemon runs".to_owned();
-        situation.others.insert(node.name, HostResponse::Silent { code: Code::NoResponse, what, mend });
+        let hint = "Look whether that host is on and its daemon runs".to_owned();
+        situation.others.insert(node.name, HostResponse::Silent { code: Code::NoResponse, what, hint });
     }
     let deadline = Instant::now() + TOTAL_TIMEOUT;
     while let Ok((name, (answer, measures))) =

@@ -35,8 +35,8 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let hosts: Vec<String> = members.map(|node| node.uname().to_owned()).collect();
     for device in &devices {
         let fault = device.fixed_outlet().and_then(|outlet| outlet.fault(device.id()));
-        if let Some((problem, mend)) = fault {
-            lines.error(Topic::Fencing, problem, mend);
+        if let Some((problem, hint)) = fault {
+            lines.error(Topic::Fencing, problem, hint);
         }
     }
     covered(cib, &devices, &hosts, lines);
@@ -52,7 +52,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     }
     let failed = situation.daemon.iter().flat_map(|daemon| &daemon.failed_devices);
     for failed in failed.filter(|failed| devices.iter().any(|device| device.id() == failed.device)) {
-        lines.error(Topic::Fencing, &failed.what, failed.mend.clone());
+        lines.error(Topic::Fencing, &failed.what, failed.hint.clone());
     }
     let mut tried = String::new();
     match &situation.daemon {
@@ -133,7 +133,7 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
         }
         let fix = delay_advice(cib, devices)
             .filter(|_| lacks_delay)
-            .unwrap_or(Hint { text: finding.mend, remedy: finding.remedy });
+            .unwrap_or(Hint { text: finding.hint, remedy: finding.remedy });
         match finding.severity {
             Severity::Error => lines.error(Topic::Fencing, &finding.problem, fix),
             _ => lines.warning(Topic::Fencing, &finding.problem, fix),

@@ -57,9 +57,9 @@ fn certificates(situation: &CheckInput, lines: &mut CheckResults) {
 
 fn answers(situation: &CheckInput, lines: &mut CheckResults) {
     for (host, answer) in &situation.others {
-        if let HostResponse::Silent { what, mend, .. } = answer {
+        if let HostResponse::Silent { what, hint, .. } = answer {
             let what = if what.contains(host.as_str()) { what.clone() } else { format!("{host}: {what}") };
-            lines.error(Topic::Hosts, format!("{what}; it is not checked"), mend);
+            lines.error(Topic::Hosts, format!("{what}; it is not checked"), hint);
         }
     }
     for facts in situation.known() {
@@ -297,14 +297,14 @@ fn watchdogs(situation: &CheckInput, lines: &mut CheckResults) {
              nowayout=0".into(),
         ),
     ];
-    for (hosts, what, mend) in cases.into_iter().filter(|(hosts, _, _)| !hosts.is_empty()) {
-        lines.advice(Topic::Watchdog, format!("on {}: {what}", hosts.join(", ")), mend);
+    for (hosts, what, hint) in cases.into_iter().filter(|(hosts, _, _)| !hosts.is_empty()) {
+        lines.advice(Topic::Watchdog, format!("on {}: {what}", hosts.join(", ")), hint);
     }
     let device_ms = situation.conf.as_ref().and_then(CorosyncConf::quorum_device_sync_timeout_ms);
     if let (Some(cib), Some(sync_timeout_ms)) = (&situation.cib, device_ms)
         && let Some(finding) = check_watchdog(cib, known_after_ms(sync_timeout_ms))
     {
-        lines.error(Topic::Watchdog, finding.problem, finding.mend);
+        lines.error(Topic::Watchdog, finding.problem, finding.hint);
     }
     if timeout_ms != 0 {
         lines.ok_unless_reported(

@@ -114,7 +114,7 @@ pub struct CheckResult {
     /// The problem and its location, as a sentence without a full stop.
     pub what: String,
     /// Hint for fixing it. Empty if no action is needed.
-    pub mend: String,
+    #[serde(rename = "mend")] pub hint: String,
     /// The step of the hint, as data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Fix>,
@@ -136,7 +136,7 @@ pub enum HostResponse {
         /// The error message.
         what: String,
         /// Hint for fixing it.
-        mend: String,
+        hint: String,
     },
 }
 
@@ -216,25 +216,25 @@ impl CheckInput {
 struct CheckResults(Vec<CheckResult>);
 
 impl CheckResults {
-    fn add(&mut self, topic: Topic, level: Level, what: impl Into<String>, mend: impl Into<Hint>) {
-        let Hint { text: mend, remedy } = mend.into();
-        self.0.push(CheckResult { topic, level, what: what.into(), mend, remedy });
+    fn add(&mut self, topic: Topic, level: Level, what: impl Into<String>, hint: impl Into<Hint>) {
+        let Hint { text: hint, remedy } = hint.into();
+        self.0.push(CheckResult { topic, level, what: what.into(), hint, remedy });
     }
 
     fn ok(&mut self, topic: Topic, what: impl Into<String>) {
         self.add(topic, Level::Ok, what, "");
     }
 
-    fn advice(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<Hint>) {
-        self.add(topic, Level::Advice, what, mend);
+    fn advice(&mut self, topic: Topic, what: impl Into<String>, hint: impl Into<Hint>) {
+        self.add(topic, Level::Advice, what, hint);
     }
 
-    fn warning(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<Hint>) {
-        self.add(topic, Level::Warning, what, mend);
+    fn warning(&mut self, topic: Topic, what: impl Into<String>, hint: impl Into<Hint>) {
+        self.add(topic, Level::Warning, what, hint);
     }
 
-    fn error(&mut self, topic: Topic, what: impl Into<String>, mend: impl Into<Hint>) {
-        self.add(topic, Level::Error, what, mend);
+    fn error(&mut self, topic: Topic, what: impl Into<String>, hint: impl Into<Hint>) {
+        self.add(topic, Level::Error, what, hint);
     }
 
     /// Adds an OK line for a topic, unless the topic has a warning or an error.
@@ -336,8 +336,8 @@ fn unwatched(cib: &Cib) -> Vec<String> {
 }
 
 fn cluster(situation: &CheckInput, lines: &mut CheckResults) {
-    for (what, mend) in &situation.faults {
-        lines.error(Topic::Cluster, what, mend);
+    for (what, hint) in &situation.faults {
+        lines.error(Topic::Cluster, what, hint);
     }
     let Some(conf) = &situation.conf else {
         if situation.faults.is_empty() {
@@ -385,7 +385,7 @@ fn cluster(situation: &CheckInput, lines: &mut CheckResults) {
     }
     for finding in &situation.conf_findings {
         let level = if finding.is_error { Level::Error } else { Level::Warning };
-        lines.add(Topic::Configuration, level, format!("corosync.conf: {}", finding.what), &finding.mend);
+        lines.add(Topic::Configuration, level, format!("corosync.conf: {}", finding.what), &finding.hint);
     }
 }
 

@@ -132,7 +132,7 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
             }
             let port = udp_port(conf, link.link);
             let to = name(link.to);
-            let mend = format!(
+            let hint = format!(
                 "Open UDP port {port} between {} and {to} in both firewalls; look at cable and switch of link {}",
                 facts.name, link.link
             );
@@ -142,7 +142,7 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
                     "Corosync on {} has no connection to {to} on link {} (UDP {port})",
                     facts.name, link.link
                 ),
-                mend,
+                hint,
             );
         }
     }

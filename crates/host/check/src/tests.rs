@@ -83,10 +83,10 @@ fn daemon(situation: &mut CheckInput) -> &mut DaemonView {
 #[test]
 fn a_renewal_that_was_interrupted_is_named() {
     let mut situation = healthy();
-    assert!(!judge(&situation).iter().any(|line| line.mend.contains("hafen pki renew")));
+    assert!(!judge(&situation).iter().any(|line| line.hint.contains("hafen pki renew")));
     situation.facts.check.renewal_under_way = true;
     let lines = judge(&situation);
-    let line = lines.iter().find(|line| line.mend.contains("hafen pki renew")).expect("a line");
+    let line = lines.iter().find(|line| line.hint.contains("hafen pki renew")).expect("a line");
     assert!(line.level == Level::Warning && line.what.contains("host1"), "{line:?}");
 }
 
@@ -307,8 +307,8 @@ fn every_problem_is_reported_with_a_hint() {
         (|s| s.daemon = Some(DaemonView::default()), Topic::Cluster, Level::Error, "no quorum"),
         (
             |s| {
-                let (what, mend) = ("st failed when it was needed last".into(), "Mend it".into());
-                let failed = FailedDevice { device: "st".into(), what, mend };
+                let (what, hint) = ("st failed when it was needed last".into(), "Mend it".into());
+                let failed = FailedDevice { device: "st".into(), what, hint };
                 daemon(s).failed_devices = vec![failed];
             },
             Topic::Fencing,
@@ -345,7 +345,7 @@ fn every_problem_is_reported_with_a_hint() {
         let found = lines.iter().find(|line| line.what.contains(wanted));
         let found = found.unwrap_or_else(|| panic!("{wanted} in {lines:#?}"));
         assert_eq!((found.topic, found.level), (topic, level), "{wanted}");
-        assert!(level == Level::Ok || !found.mend.is_empty(), "{wanted}");
+        assert!(level == Level::Ok || !found.hint.is_empty(), "{wanted}");
         if level >= Level::Warning {
             let fine = lines.iter().any(|line| line.topic == topic && line.level == Level::Ok);
             assert!(
@@ -368,7 +368,7 @@ fn a_watchdog_alone_does_not_fence_one_of_two_hosts() {
     assert!(errors(&three).is_empty(), "{:#?}", errors(&three));
     let found = errors(&three.replace(r#"<node id="3" uname="host3"/>"#, ""));
     assert!(found.len() == 1 && found[0].what.contains("host1 and host2"), "{found:#?}");
-    assert!(found[0].mend.contains("hafen fence add"), "{found:#?}");
+    assert!(found[0].hint.contains("hafen fence add"), "{found:#?}");
 }
 
 #[test]
@@ -444,7 +444,7 @@ fn before_there_is_a_cluster_it_says_how_to_begin_one() {
     let mut facts = facts("host1", 1);
     facts.check.links.clear();
     let lines = judge(&CheckInput { own: "host1".into(), facts, ..CheckInput::default() });
-    assert!(lines.iter().any(|line| line.mend.contains("hafen init")), "{lines:#?}");
+    assert!(lines.iter().any(|line| line.hint.contains("hafen init")), "{lines:#?}");
     assert!(worst(&lines) < Level::Error, "{lines:#?}");
 }
 
@@ -474,7 +474,7 @@ fn an_unmonitored_resource_is_reported() {
         let cib =
             Cib::parse(&CIB.replace("</resources>", &format!("{resources}</resources>"))).expect("sound");
         let lines = judge(&CheckInput { cib: Some(cib), ..CheckInput::default() });
-        lines.into_iter().find(|line| line.what.contains("no monitor")).map(|line| line.what + &line.mend)
+        lines.into_iter().find(|line| line.what.contains("no monitor")).map(|line| line.what + &line.hint)
     };
     assert_eq!(reported(&dummy("d1", monitor)), None);
     let both = reported(&(dummy("d1", "") + &dummy("d2", ""))).expect("a warning");
@@ -486,5 +486,5 @@ fn a_host_that_stays_out_of_the_cluster_is_named() {
     let mut situation = healthy();
     situation.facts.check.kept_out = Some("stays out of the cluster: it cannot reach host2".to_owned());
     let finding = judge(&situation).into_iter().find(|line| line.what.starts_with("host1 stays out"));
-    assert!(finding.is_some_and(|line| line.level == Level::Error && line.mend.contains("by itself")));
+    assert!(finding.is_some_and(|line| line.level == Level::Error && line.hint.contains("by itself")));
 }

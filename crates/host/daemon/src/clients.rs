@@ -284,7 +284,7 @@ fn ending() -> Failure {
     Failure {
         kind: ErrorCode::NoCoordinator,
         message: "the daemon is about to end".to_owned(),
-        mend: "try again in a few seconds".to_owned(),
+        hint: "try again in a few seconds".to_owned(),
     }
 }
 
@@ -292,7 +292,7 @@ fn no_input(transition: u64, error: &io::Error) -> Reply {
     Reply::Failed(Failure {
         kind: ErrorCode::NotFound,
         message: format!("this host has no input of a transition {transition} ({error})"),
-        mend: "Ask the host that was coordinator then, by the number that its event `plan` has".to_owned(),
+        hint: "Ask the host that was coordinator then, by the number that its event `plan` has".to_owned(),
     })
 }
 
@@ -300,7 +300,7 @@ fn no_request(error: &serde_json::Error) -> Reply {
     Reply::Failed(Failure {
         kind: ErrorCode::Version,
         message: format!("the daemon does not understand the request ({error})"),
-        mend: "Use a program of the daemon's version".to_owned(),
+        hint: "Use a program of the daemon's version".to_owned(),
     })
 }
 

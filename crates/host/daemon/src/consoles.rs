@@ -118,7 +118,7 @@ async fn connect(name: &str) -> io::Result<BoxStream> {
 
 /// Connects to a console or to the hypervisor on this host.
 async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
-    let failure = |kind, message, mend: &str| Failure { kind, message, mend: mend.to_owned() };
+    let failure = |kind, message, hint: &str| Failure { kind, message, hint: hint.to_owned() };
     let Wanted { resource, kind: Some(kind) } = wanted else {
         let failed =
             |error| failure(ErrorCode::Busy, format!("cannot ask the hypervisor: {error}"), "Try again");
@@ -168,7 +168,7 @@ fn unreachable(host: &str, why: &str) -> Failure {
     Failure {
         kind: ErrorCode::Unreachable,
         message: format!("{host} cannot be reached: {why}"),
-        mend: "Look whether that host's daemon runs, in the same version as here".to_owned(),
+        hint: "Look whether that host's daemon runs, in the same version as here".to_owned(),
     }
 }
 

@@ -55,8 +55,8 @@ pub(crate) fn answer(inquiry: Inquiry) -> Result<Value, String> {
         Inquiry::SiteInit => own_host().and_then(|_| told(background_apply::init())),
         Inquiry::SitePlan(order) => own_host().and_then(|_| told(background_apply::plan(&order))),
         Inquiry::SiteApply(order) => told(background_apply::begin(&own_host()?, order)),
-        Inquiry::MendPlan(mend) => own_host().and_then(|_| told(background_apply::plan_fix(&mend))),
-        Inquiry::Mend(mend) => own_host().and_then(|_| told(background_apply::mend(&mend))),
+        Inquiry::MendPlan(host_fix) => own_host().and_then(|_| told(background_apply::plan_fix(&host_fix))),
+        Inquiry::Mend(host_fix) => own_host().and_then(|_| told(background_apply::apply_fix(&host_fix))),
         Inquiry::SiteProgress => told(background_apply::progress(&own_host()?)),
     }
 }

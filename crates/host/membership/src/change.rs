@@ -91,7 +91,7 @@ pub fn change(
     if let Some(finding) = corosync_conf::check(&conf).into_iter().find(|finding| finding.is_error) {
         return Err(HostError::state(
             format!("the new corosync.conf would be wrong: {}", finding.what),
-            finding.mend,
+            finding.hint,
         ));
     }
     let text = conf.to_string();
@@ -306,7 +306,7 @@ fn all_must_answer(name: &str, error: &HostError) -> HostError {
         kind: if error.kind() == Kind::Unreachable { Kind::Unreachable } else { Kind::State },
         code: error.code(),
         what: format!("{name} must know of the change, and does not answer: {why}"),
-        mend: format!(
+        hint: format!(
             "Bring {name} back, or take it out of the cluster with 'hafen remove {name}'; nothing was changed"
         ),
     }

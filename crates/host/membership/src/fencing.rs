@@ -48,8 +48,8 @@ impl Device {
     /// If the agent's name or a parameter is invalid, or a parameter is repeated.
     pub fn of(agent: &str, pairs: &[String]) -> Result<Self, HostError> {
         let wrong = |what: String| {
-            let mend = "Write it as AGENT:name=value,name=value, such as fence_ipmilan:ip=10.0.0.9,pcmk_host_list=host1";
-            HostError::input(format!("the fence device '{agent}' cannot be read: {what}"), mend)
+            let hint = "Write it as AGENT:name=value,name=value, such as fence_ipmilan:ip=10.0.0.9,pcmk_host_list=host1";
+            HostError::input(format!("the fence device '{agent}' cannot be read: {what}"), hint)
         };
         let letter = |char: char| char.is_ascii_alphanumeric() || "_-./".contains(char);
         if agent.is_empty() || !agent.chars().all(letter) || agent.contains("..") {

@@ -327,7 +327,7 @@ fn must_be_sound(host: &Host) -> Result<(), HostError> {
                 host.paths.corosync_conf().display(),
                 finding.what
             ),
-            finding.mend,
+            finding.hint,
         )),
         None => change::test(host, conf.to_string().as_bytes()),
     }

@@ -363,7 +363,7 @@ fn configuration(
     timing::apply(&timing, &mut conf);
     notes.push(format!("a lost host is noticed within {} ms", timing.detection_ms));
     match corosync_conf::check(&conf).into_iter().find(|finding| finding.is_error) {
-        Some(finding) => Err(HostError::state(finding.what, finding.mend)),
+        Some(finding) => Err(HostError::state(finding.what, finding.hint)),
         None => Ok(conf),
     }
 }

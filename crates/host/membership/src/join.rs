@@ -409,11 +409,11 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Joi
     // Set up migration before the daemon starts: VMs may migrate here as soon as it runs.
     notes.extend(hafen_libvirt_setup::set_up_new_host(host));
     start_services(host, &conf).and_then(|()| settle(host)).map_err(|error| match error {
-        HostError::Refused { kind, code, what, mend } => HostError::Refused {
+        HostError::Refused { kind, code, what, hint } => HostError::Refused {
             kind,
             code,
             what: format!("this host is in the cluster's configuration now, but {what}"),
-            mend,
+            hint,
         },
         other => other,
     })?;

@@ -86,8 +86,8 @@ const OF_ONE_HOST: &str = "files there belong to one host";
 const BY_NATURE: &str = "it differs from host to host by its nature";
 
 fn wrong(pattern: &str, why: &str) -> HostError {
-    let mend = "Give an absolute path such as /etc/xen/vm/web or /etc/multipath/*.conf";
-    HostError::input(format!("'{pattern}' cannot be an agreed file: {why}"), mend)
+    let hint = "Give an absolute path such as /etc/xen/vm/web or /etc/multipath/*.conf";
+    HostError::input(format!("'{pattern}' cannot be an agreed file: {why}"), hint)
 }
 
 /// A resolved path, used to recognise a file behind symbolic and hard links.

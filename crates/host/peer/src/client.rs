@@ -150,9 +150,9 @@ impl PeerClient {
         }
     }
 
-    fn refused(&self, Refusal { kind, code, what, mend }: Refusal) -> HostError {
+    fn refused(&self, Refusal { kind, code, what, hint }: Refusal) -> HostError {
         let code = code.unwrap_or_else(|| released_texts::code_of(&what));
-        HostError::Refused { kind, code, what: format!("{}: {what}", self.label), mend }
+        HostError::Refused { kind, code, what: format!("{}: {what}", self.label), hint }
     }
 
     pub fn exchange<Q: Serialize, A: DeserializeOwned>(
@@ -184,7 +184,7 @@ fn failed(label: &str, error: &io::Error) -> HostError {
     if let Some(tls) = tls {
         return untrusted(label, tls);
     }
-    let mend = match error.kind() {
+    let hint = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             "Nothing listens there: start the daemon on that host ('systemctl start hafen')"
         }
@@ -204,7 +204,7 @@ fn failed(label: &str, error: &io::Error) -> HostError {
         }
         _ => Code::Other,
     };
-    HostError::unreachable(format!("{label} does not answer: {error}"), mend).with_code(code)
+    HostError::unreachable(format!("{label} does not answer: {error}"), hint).with_code(code)
 }
 
 fn untrusted(label: &str, error: &rustls::Error) -> HostError {

@@ -230,15 +230,15 @@ pub struct Refusal {
     /// The cause.
     pub what: String,
     /// A hint on how to fix it.
-    pub mend: String,
+    #[serde(rename = "mend")] pub hint: String,
 }
 
 impl From<HostError> for Refusal {
     fn from(error: HostError) -> Self {
         let (kind, code) = (error.kind(), Some(error.code()));
         match error {
-            HostError::Refused { what, mend, .. } => Self { kind, code, what, mend },
-            other => Self { kind, code, what: other.to_string(), mend: String::new() },
+            HostError::Refused { what, hint, .. } => Self { kind, code, what, hint },
+            other => Self { kind, code, what: other.to_string(), hint: String::new() },
         }
     }
 }

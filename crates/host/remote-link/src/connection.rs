@@ -100,7 +100,7 @@ impl RemoteConnection {
             Reply::Failed(Failure {
                 kind: ErrorCode::Invalid,
                 message: "no session".into(),
-                mend: String::new(),
+                hint: String::new(),
             })
         };
         done(self.call(call, timeout, refusal)?)
@@ -125,7 +125,7 @@ fn silent(node: &str, error: &io::Error) -> HostError {
 /// Replaces an error's hint, which is written for hosts, with one for a remote node.
 fn of_node(name: &str, error: HostError) -> HostError {
     let HostError::Refused { kind, code, what, .. } = error else { return error };
-    let mend = match code {
+    let hint = match code {
         Code::PortClosed => format!("Start the service hafen-remote on {name}"),
         Code::NoResponse => {
             format!("Check that {name} is on, and that no firewall blocks its port")
@@ -135,5 +135,5 @@ fn of_node(name: &str, error: HostError) -> HostError {
              its line there"
         ),
     };
-    HostError::Refused { kind, code, what, mend }
+    HostError::Refused { kind, code, what, hint }
 }

@@ -77,15 +77,15 @@ pub fn plan(order: &SiteOrder) -> Result<SitePlan, HostError> {
 }
 
 /// Returns a preview of a fix.
-pub fn plan_fix(mend: &Mend) -> Result<Printed, HostError> {
-    let (text, look) = mend.plan();
+pub fn plan_fix(host_fix: &Mend) -> Result<Printed, HostError> {
+    let (text, look) = host_fix.plan();
     let details = if look.is_empty() { String::new() } else { printed(hafen().args(look), "")?.text };
     Ok(Printed { text: format!("{text}\n{details}"), succeeded: Some(true) })
 }
 
 /// Applies a fix.
-pub fn mend(mend: &Mend) -> Result<Printed, HostError> {
-    printed(hafen().args(mend.words()), "")
+pub fn apply_fix(host_fix: &Mend) -> Result<Printed, HostError> {
+    printed(hafen().args(host_fix.words()), "")
 }
 
 fn is_running(host: &Host) -> Result<bool, HostError> {

@@ -65,10 +65,10 @@ pub(super) fn undo<'a>(host: &Host, steps: impl IntoIterator<Item = &'a WorkStep
 
 pub(super) fn all_or_nothing(host: &Host, work: &Work) -> Result<(), HostError> {
     all(host, &work.steps).map_err(|error| {
-        let mend = undo(host, &work.undo).map_or_else(
+        let hint = undo(host, &work.undo).map_or_else(
             |again| format!("Taking the change back failed too: {again}"),
             |()| "The change was taken back".to_owned(),
         );
-        HostError::state(error.to_string(), mend)
+        HostError::state(error.to_string(), hint)
     })
 }

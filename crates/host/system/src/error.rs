@@ -57,14 +57,14 @@ impl Code {
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
     /// The operation was refused, by this host or another.
-    #[error("{what}{}{mend}", separator(what, mend))]
+    #[error("{what}{}{hint}", separator(what, hint))]
     Refused {
         kind: Kind,
         code: Code,
         /// The problem and its location, as a sentence without a full stop.
         what: String,
         /// Hint for fixing it. May be empty.
-        mend: String,
+        hint: String,
     },
     /// A local system call failed.
     #[error("cannot {doing} {path}: {source}")]
@@ -76,8 +76,8 @@ pub enum HostError {
     },
 }
 
-fn separator(what: &str, mend: &str) -> &'static str {
-    match (mend.is_empty(), what.ends_with(['.', '?', '!'])) {
+fn separator(what: &str, hint: &str) -> &'static str {
+    match (hint.is_empty(), what.ends_with(['.', '?', '!'])) {
         (true, _) => "",
         (false, true) => " ",
         (false, false) => ". ",
@@ -85,20 +85,20 @@ fn separator(what: &str, mend: &str) -> &'static str {
 }
 
 impl HostError {
-    pub fn input(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Input, code: Code::Other, what: what.into(), mend: mend.into() }
+    pub fn input(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::Refused { kind: Kind::Input, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
-    pub fn state(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::State, code: Code::Other, what: what.into(), mend: mend.into() }
+    pub fn state(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::Refused { kind: Kind::State, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
-    pub fn unreachable(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Unreachable, code: Code::Other, what: what.into(), mend: mend.into() }
+    pub fn unreachable(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::Refused { kind: Kind::Unreachable, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
-    pub fn conflict(what: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Conflict, code: Code::Other, what: what.into(), mend: mend.into() }
+    pub fn conflict(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::Refused { kind: Kind::Conflict, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
     /// Returns a closure for `map_err` that wraps an I/O error.

@@ -188,11 +188,11 @@ pub fn choose_for_link(
     own: &[InterfaceAddress],
 ) -> Result<InterfaceAddress, HostError> {
     choose(&format!("{network}/{prefix}"), own).map_err(|error| match error {
-        HostError::Refused { kind, code, what, mend } => HostError::Refused {
+        HostError::Refused { kind, code, what, hint } => HostError::Refused {
             kind,
             code,
             what: format!("link {link} of the cluster: {what}"),
-            mend: format!("{mend}; --address {link}=ADDRESS says which address this host has on a link"),
+            hint: format!("{hint}; --address {link}=ADDRESS says which address this host has on a link"),
         },
         other => other,
     })

@@ -139,7 +139,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
             Reply::Failed(Failure {
                 kind: "no-quorum".into(),
                 message: "without quorum the configuration cannot be changed".to_owned(),
-                mend: "Bring more hosts back: `hafen quorum` shows who is missing, and what to do when one is off for good"
+                hint: "Bring more hosts back: `hafen quorum` shows who is missing, and what to do when one is off for good"
                     .to_owned(),
             })
         }
@@ -175,7 +175,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
         other => Reply::Failed(Failure {
             kind: "invalid".into(),
             message: format!("the test has no answer to {other:?}"),
-            mend: String::new(),
+            hint: String::new(),
         }),
     }
 }

@@ -186,8 +186,8 @@ fn what_cannot_be_taken_back_is_told_with_the_command_that_does_it() {
         std::thread::sleep(std::time::Duration::from_millis(100));
     }
     let told = told.join().expect("no panic");
-    let mend = "`hafen crm_resource --resource r --meta --delete-parameter target-role` sets it right";
-    assert!(told.contains("r is left with the target role `stopped`") && told.contains(mend), "{told}");
+    let hint = "`hafen crm_resource --resource r --meta --delete-parameter target-role` sets it right";
+    assert!(told.contains("r is left with the target role `stopped`") && told.contains(hint), "{told}");
     assert!(!child.wait().expect("ended").success());
 }
 

@@ -25,7 +25,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
         topic: Topic::Protection,
         level: Level::Warning,
         what,
-        mend: fix.to_owned(),
+        hint: fix.to_owned(),
         remedy: None,
     }));
     lines.sort_by_key(|line| (line.topic, std::cmp::Reverse(line.level)));
@@ -59,11 +59,11 @@ fn render(lines: &[CheckResult]) -> String {
             Level::Error => "ERROR",
         };
         let head = format!("{} {} ", Left(7).pad(level), Left(8).pad(line.topic.name()));
-        let mend = match line.mend.as_str() {
+        let hint = match line.hint.as_str() {
             "" => String::new(),
-            mend => wrapped(&" ".repeat(head.len()), &format!("-> {mend}")),
+            hint => wrapped(&" ".repeat(head.len()), &format!("-> {hint}")),
         };
-        wrapped(&head, &line.what) + &mend
+        wrapped(&head, &line.what) + &hint
     };
     lines.iter().map(line).collect()
 }
@@ -75,11 +75,11 @@ mod tests {
 
     #[test]
     fn each_line_tells_its_mend_within_80_columns() {
-        let line = |level, mend: &str| CheckResult {
+        let line = |level, hint: &str| CheckResult {
             topic: Topic::SinglePoint,
             level,
             what: "there is one link: its switch or a cable takes the cluster with it".into(),
-            mend: mend.into(),
+            hint: hint.into(),
             remedy: None,
         };
         let text = render(&[line(Level::Warning, "Give all hosts a second network"), line(Level::Ok, "")]);

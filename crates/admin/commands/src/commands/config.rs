@@ -182,7 +182,7 @@ fn tell_notes(notes: &[Note], left: &[Loss], dry_run: bool) {
     notes.iter().for_each(|note| outln!("{note}"));
     left.iter().for_each(|loss| outln!("{loss}"));
     // A loss without a hint only follows from another loss, so it needs no fix of its own.
-    let by_hand = left.iter().filter(|loss| !loss.mend.is_empty()).count();
+    let by_hand = left.iter().filter(|loss| !loss.hint.is_empty()).count();
     let done = notes.iter().filter(|note| note.done).count();
     let changed = if dry_run { "would be translated" } else { "translated" };
     outln!("{done} {changed}, {} left to do by hand", notes.len() - done + by_hand);

@@ -49,7 +49,7 @@ pub(super) fn guarded(
     let mut cluster = cluster(client, manner, what);
     cluster.edit(edits, without_quorum).map_err(|error| match error {
         Failure::Daemon(ClientError::Refused(mut failure)) if failure.kind == ErrorCode::NoQuorum => {
-            failure.mend += ". If you know that the others are off, add --without-quorum";
+            failure.hint += ". If you know that the others are off, add --without-quorum";
             Failure::Daemon(ClientError::Refused(failure))
         }
         other => other,

@@ -43,7 +43,7 @@ fn problems(cib: &Cib) -> impl Iterator<Item = (String, &'static str)> {
 /// Returns all values that are invalid, ignored or misinterpreted, for `hafen check`.
 pub fn misread_values(cib: &Cib) -> Vec<String> {
     let of_options =
-        checks::check_fallbacks(cib).into_iter().map(|one| format!("{}; {}", one.problem, one.mend));
+        checks::check_fallbacks(cib).into_iter().map(|one| format!("{}; {}", one.problem, one.hint));
     problems(cib)
         .map(|(what, problem)| format!("{what} {problem}"))
         .chain(checks::wrong_values(cib))

@@ -24,7 +24,7 @@ pub struct Complaint {
     /// Whether the message concerns the state of hosts rather than the configuration.
     pub of_state: bool,
     /// Hafen's own hint: the location in the XML, and the fix.
-    pub mend: Option<String>,
+    pub hint: Option<String>,
     /// Whether the cluster falls back to a weaker behaviour, so that the error need not block a change.
     pub is_weakened: bool,
 }
@@ -50,11 +50,11 @@ struct Complaints {
 
 impl Complaints {
     fn add(&mut self, is_error: bool, place: Option<(Element<'_>, &str)>, text: String) {
-        let mend = place.map(|(element, mend)| {
+        let hint = place.map(|(element, hint)| {
             let id = element.id().unwrap_or_default();
-            format!("line {}: <{} id=\"{id}\">: {mend}", element.line(), element.name())
+            format!("line {}: <{} id=\"{id}\">: {hint}", element.line(), element.name())
         });
-        self.all.push(Complaint { is_error, text, mend, of_state: false, is_weakened: false });
+        self.all.push(Complaint { is_error, text, hint, of_state: false, is_weakened: false });
     }
 
     /// Adds an error for which the cluster has a weaker fallback.
@@ -80,8 +80,8 @@ impl Complaints {
                     "Support for the {old} role is deprecated and will be removed in a future release. Use {today} \
                      instead."
                 );
-                let mend = format!("say {today}");
-                self.warn_once(old, (element, mend.as_str()), text);
+                let hint = format!("say {today}");
+                self.warn_once(old, (element, hint.as_str()), text);
             }
         }
     }

@@ -117,7 +117,7 @@ pub(crate) async fn findings(
                 level: one.level,
                 topic: one.topic.name(),
                 what: one.what,
-                fix: one.mend,
+                fix: one.hint,
                 remedy: one.remedy,
             })
             .collect(),
@@ -241,7 +241,7 @@ pub(crate) struct Fixing {
     /// It has `fix` (`set-up-migration`, `replace-tls`, `adopt`, `renew-certificates`, `push-files`, `tune`, `add-link`, `cancel-shutdown`), and `about`
     /// for the machine or the network.
     #[schema(value_type = Object)]
-    mend: Mend,
+    #[serde(rename = "mend")] host_fix: Mend,
 }
 
 /// What a fix would do.
@@ -252,8 +252,8 @@ pub(crate) struct FixPlan {
     command: String,
 }
 
-fn command(mend: &Mend) -> String {
-    format!("hafen {}", mend.words().join(" ").replace(" -- ", " "))
+fn command(host_fix: &Mend) -> String {
+    format!("hafen {}", host_fix.words().join(" ").replace(" -- ", " "))
 }
 
 /// What a fix that changes the hosts would do. Nothing is changed.
@@ -261,11 +261,11 @@ fn command(mend: &Mend) -> String {
 pub(crate) async fn consider_fix(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(Fixing { mend }): Json<Fixing>,
+    Json(Fixing { host_fix }): Json<Fixing>,
 ) -> Result<Json<FixPlan>, Refused> {
-    let command = command(&mend);
+    let command = command(&host_fix);
     let Printed { text, .. } =
-        console.work(&user, |cluster| Ok(here(cluster, Inquiry::MendPlan(mend))?)).await?;
+        console.work(&user, |cluster| Ok(here(cluster, Inquiry::MendPlan(host_fix))?)).await?;
     Ok(Json(FixPlan { text, command }))
 }
 
@@ -274,7 +274,7 @@ pub(crate) async fn consider_fix(
 pub(crate) async fn apply_fix(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(Fixing { mend }): Json<Fixing>,
+    Json(Fixing { host_fix }): Json<Fixing>,
 ) -> Result<Json<Job>, Refused> {
     let (own, who) = (Arc::clone(&console), user.clone());
     let begun = console.work(&user, move |cluster| {
@@ -282,8 +282,8 @@ pub(crate) async fn apply_fix(
         here::<Printed>(cluster, Inquiry::MendPlan(Mend::SetUpMigration))?;
         let mut cluster = Cluster::of_daemon(own.connect(&who.name, ANSWER_TIMEOUT).map_err(Failure::from)?);
         own.jobs().begin(&who.name.clone(), move || {
-            who.note(format_args!("runs {}", command(&mend)));
-            match here(&mut cluster, Inquiry::Mend(mend)).map_err(|failure| failure.to_string())? {
+            who.note(format_args!("runs {}", command(&host_fix)));
+            match here(&mut cluster, Inquiry::Mend(host_fix)).map_err(|failure| failure.to_string())? {
                 Printed { text, succeeded: Some(true) } => Ok(vec![text]),
                 Printed { text, .. } => Err(text),
             }

@@ -102,8 +102,8 @@ fn failed(restart: &Restart<'_>, unfinished: Unfinished) -> Failed {
         }
         (_, cause) => return cause.unwrap_or_else(|| Failed::silent(CrmExit::Error)),
     };
-    let (left, mend) = left(&stop, name);
-    let text = format!("{left}, and does not start again by itself: `{mend}` sets it right");
+    let (left, hint) = left(&stop, name);
+    let text = format!("{left}, and does not start again by itself: `{hint}` sets it right");
     Failed { text: Some(text), ..why }
 }
 
@@ -112,11 +112,11 @@ fn left(stop: &Stop, resource: &str) -> (String, String) {
     let command = format!("hafen crm_resource --resource {resource}");
     match stop {
         Stop::Role(name, before) => {
-            let mend = match before.get(name) {
+            let hint = match before.get(name) {
                 Some(value) => format!("--meta --set-parameter target-role --parameter-value {value}"),
                 None => "--meta --delete-parameter target-role".to_owned(),
             };
-            (format!("{name} is left with the target role `stopped`"), format!("{command} {mend}"))
+            (format!("{name} is left with the target role `stopped`"), format!("{command} {hint}"))
         }
         Stop::Ban(host) => {
             (format!("{resource} is left banned from {host}"), format!("{command} --clear --node {host}"))

@@ -45,8 +45,8 @@ fn parameters<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &
         }
         let element = pair(device, name);
         let Some(values) = fencing_parameter(name) else {
-            let mend = nearest(name, &known_parameters(), "it has no effect; check its name");
-            checker.warning(element, format!("fence devices have no parameter `{name}`"), mend);
+            let hint = nearest(name, &known_parameters(), "it has no effect; check its name");
+            checker.warning(element, format!("fence devices have no parameter `{name}`"), hint);
             continue;
         };
         if let Some(expected) = values.fault(value) {
@@ -56,9 +56,9 @@ fn parameters<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &
     }
     targets(checker, device, nodes);
     if let Some(outlet) = device.fixed_outlet()
-        && let Some((problem, mend)) = outlet.fault(id)
+        && let Some((problem, hint)) = outlet.fault(id)
     {
-        checker.unsafe_(pair(device, outlet.parameter), problem, mend);
+        checker.unsafe_(pair(device, outlet.parameter), problem, hint);
     }
     delays(checker, device);
     let has_list = ["pcmk_host_list", "pcmk_host_map"].iter().any(|name| device.parameter(name).is_some());
@@ -221,11 +221,11 @@ fn level_shape<'a>(
         );
     }
     let Some(index) = level.index().filter(|index| FENCING_LEVELS.contains(index)) else {
-        let mend = "expected a number from 1 to 9, the order in which levels are tried".to_owned();
+        let hint = "expected a number from 1 to 9, the order in which levels are tried".to_owned();
         checker.error(
             element,
             format!("{} has index=\"{}\"", named(element), of("index").unwrap_or("")),
-            mend,
+            hint,
         );
         return;
     };

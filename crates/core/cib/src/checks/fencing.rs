@@ -192,12 +192,12 @@ pub(super) fn watchdog_in(checker: &mut Checker<'_>, quorum_known_ms: u64) {
             seconds(device_ms)
         );
         let device = if quorum_known_ms > 0 { ", or sync_timeout of the quorum device" } else { "" };
-        let mend = format!(
+        let hint = format!(
             "set it to {}s (at least {}s), or lower {RESTART} or {DEVICE}{device}",
             needed_ms.saturating_mul(4).div_ceil(3_000),
             needed_ms / 1000 + 1,
         );
-        checker.error(element, problem, mend);
+        checker.error(element, problem, hint);
     }
 }
 

@@ -43,7 +43,7 @@ pub struct Finding {
     pub line: u32,
     pub problem: String,
     /// A hint on how to fix the problem.
-    pub mend: String,
+    pub hint: String,
     pub remedy: Option<Fix>,
 }
 
@@ -56,7 +56,7 @@ impl fmt::Display for Finding {
         if self.line > 0 {
             write!(formatter, "line {}: ", self.line)?;
         }
-        write!(formatter, "{severity}: {}; {}", self.problem, self.mend)
+        write!(formatter, "{severity}: {}; {}", self.problem, self.hint)
     }
 }
 
@@ -135,16 +135,16 @@ impl<'a> Checker<'a> {
         self.findings
     }
 
-    fn error(&mut self, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
-        self.add(Severity::Error, element, problem, mend);
+    fn error(&mut self, element: Element<'_>, problem: String, hint: impl Into<Hint>) {
+        self.add(Severity::Error, element, problem, hint);
     }
 
-    fn warning(&mut self, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
-        self.add(Severity::Warning, element, problem, mend);
+    fn warning(&mut self, element: Element<'_>, problem: String, hint: impl Into<Hint>) {
+        self.add(Severity::Warning, element, problem, hint);
     }
 
-    fn unsafe_(&mut self, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
-        self.add(Severity::Unsafe, element, problem, mend);
+    fn unsafe_(&mut self, element: Element<'_>, problem: String, hint: impl Into<Hint>) {
+        self.add(Severity::Unsafe, element, problem, hint);
     }
 
     /// Returns the nvpair that sets a property, or the enclosing section if it is not set.
@@ -157,11 +157,11 @@ impl<'a> Checker<'a> {
         Some(set.unwrap_or(section))
     }
 
-    fn add(&mut self, severity: Severity, element: Element<'_>, problem: String, mend: impl Into<Hint>) {
+    fn add(&mut self, severity: Severity, element: Element<'_>, problem: String, hint: impl Into<Hint>) {
         let with_id = std::iter::successors(Some(element), |element| element.parent()).find_map(Element::id);
         let id = with_id.unwrap_or("").to_string();
-        let Hint { text: mend, remedy } = mend.into();
-        self.findings.push(Finding { severity, id, line: element.line(), problem, mend, remedy });
+        let Hint { text: hint, remedy } = hint.into();
+        self.findings.push(Finding { severity, id, line: element.line(), problem, hint, remedy });
     }
 
     /// The elements of the configuration in document order.

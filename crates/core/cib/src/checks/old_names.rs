@@ -10,7 +10,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     checker.findings.extend(notes.into_iter().map(|note| Finding {
         severity: Severity::Warning,
         problem: format!("`{}` has {}, which is {} today", note.id, note.was, note.today),
-        mend: if note.done { format!("{} does it: {}", Fix::Translate, note.why) } else { note.why },
+        hint: if note.done { format!("{} does it: {}", Fix::Translate, note.why) } else { note.why },
         remedy: note.done.then_some(Fix::Translate),
         id: note.id,
         line: note.line,

@@ -143,11 +143,11 @@ fn primitive(checker: &mut Checker<'_>, element: Element<'_>) {
             continue;
         };
         if !seen.insert((name, interval)) {
-            let mend = "keep one, or give them different intervals".to_string();
+            let hint = "keep one, or give them different intervals".to_string();
             checker.error(
                 operation,
                 format!("{} has two operations `{name}` with the same interval", named(element)),
-                mend,
+                hint,
             );
         }
     }
@@ -190,7 +190,7 @@ fn names_of_replicas(checker: &mut Checker<'_>, bundle: Element<'_>) {
 
 fn network(checker: &mut Checker<'_>, bundle: Element<'_>) {
     let said = |name| bundle.child("network").and_then(|network| network.attribute(name));
-    let (problem, mend) = match said("ip-range-start") {
+    let (problem, hint) = match said("ip-range-start") {
         Some(first) if first.trim().parse::<std::net::IpAddr>().is_err() => {
             (format!("its replicas get no addresses, since `{first}` is none"), "correct `ip-range-start`")
         }
@@ -200,7 +200,7 @@ fn network(checker: &mut Checker<'_>, bundle: Element<'_>) {
         ),
         _ => return,
     };
-    checker.warning(bundle, format!("{}: {problem}", named(bundle)), mend.to_owned());
+    checker.warning(bundle, format!("{}: {problem}", named(bundle)), hint.to_owned());
 }
 
 fn children(
@@ -225,8 +225,8 @@ fn location(checker: &mut Checker<'_>, element: Element<'_>) {
     let subjects = ["rsc", "rsc-pattern"].iter().filter(|name| element.attribute(name).is_some()).count()
         + usize::from(element.child("resource_set").is_some());
     if subjects != 1 {
-        let mend = "name what it is about once: by `rsc`, by `rsc-pattern`, or by <resource_set>".to_string();
-        checker.error(element, format!("{} names {subjects} kinds of resources", named(element)), mend);
+        let hint = "name what it is about once: by `rsc`, by `rsc-pattern`, or by <resource_set>".to_string();
+        checker.error(element, format!("{} names {subjects} kinds of resources", named(element)), hint);
     }
     let rules = element.child("rule").is_some();
     if !rules && (element.attribute("node").is_none() || element.attribute("score").is_none()) {

@@ -187,8 +187,8 @@ fn a_device_is_kept_off_the_host_that_it_shoots() {
     assert!(bare[0].contains("error") && bare[0].contains("`g` shoots `h1`"), "{bare:#?}");
     // The finding's hint must fix the problem.
     assert!(bare[0].contains("`hafen crm configure location g-not-on-h1 g -inf: h1`"), "{bare:#?}");
-    let mend = r#"<rsc_location id="g-not-on-h1" rsc="g" node="h1" score="-INFINITY"/>"#;
-    assert_eq!(for_one(mend), Vec::<String>::new());
+    let hint = r#"<rsc_location id="g-not-on-h1" rsc="g" node="h1" score="-INFINITY"/>"#;
+    assert_eq!(for_one(hint), Vec::<String>::new());
     let elsewhere = r#"<rsc_location id="l" rsc="g" node="h2" score="-INFINITY"/><rsc_location id="m" rsc="g" node="h3" score="-INFINITY"/>"#;
     assert!(for_one(elsewhere)[0].contains("no other host may run it"));
 }
@@ -282,7 +282,7 @@ fn a_watchdog_waits_for_a_host_that_hears_late_of_its_quorum() {
     {
         let finding = found("10s", quorum_known_ms).expect("too short");
         for value in proposed {
-            assert!(finding.mend.contains(value), "{value}: {}", finding.mend);
+            assert!(finding.hint.contains(value), "{value}: {}", finding.hint);
             assert_eq!(found(value, quorum_known_ms), None, "what is proposed is accepted");
         }
     }

@@ -127,8 +127,8 @@ fn property(checker: &mut Checker<'_>, element: Element<'_>, name: &str, value: 
     } else if !FOREIGN_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
         let mut words: Vec<&str> = CLUSTER_OPTIONS.iter().map(|option| option.name).collect();
         words.extend(ALIASES.iter().map(|(alias, _)| alias));
-        let mend = nearest(name, &words, "it has no effect; check its name");
-        checker.warning(element, format!("the cluster has no property `{name}`"), mend);
+        let hint = nearest(name, &words, "it has no effect; check its name");
+        checker.warning(element, format!("the cluster has no property `{name}`"), hint);
     }
 }
 

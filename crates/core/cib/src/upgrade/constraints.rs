@@ -33,11 +33,11 @@ impl Upgrader<'_> {
             let Some(location) = around.filter(|around| around.name() == "rsc_location").map(Element::node)
             else {
                 if self.element(lifetime).children().next().is_some() {
-                    let mend = "remove the constraint when its time is over";
+                    let hint = "remove the constraint when its time is over";
                     self.lose(
                         lifetime,
                         "only location constraints can end, so this one holds at all times",
-                        mend,
+                        hint,
                     );
                 }
                 self.remove(lifetime);

@@ -17,23 +17,23 @@ pub struct Loss {
     pub what: String,
     pub why: String,
     /// A hint on how to keep the effect. Empty if the setting is dropped only because another one is.
-    pub mend: String,
+    pub hint: String,
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { line, what, why, mend, .. } = self;
+        let Self { line, what, why, hint, .. } = self;
         if *line > 0 {
             write!(formatter, "line {line}: ")?;
         }
         write!(formatter, "the upgrade to {SCHEMA} drops {what}: {why}")?;
-        if mend.is_empty() { Ok(()) } else { write!(formatter, ". To keep its effect, {mend}") }
+        if hint.is_empty() { Ok(()) } else { write!(formatter, ". To keep its effect, {hint}") }
     }
 }
 
 impl Upgrader<'_> {
     /// Records that an element is dropped.
-    pub(super) fn lose(&mut self, node: NodeId, why: &str, mend: &str) {
+    pub(super) fn lose(&mut self, node: NodeId, why: &str, hint: &str) {
         let element = self.element(node);
         let id = element.id().or(element.attribute("id-ref")).unwrap_or_default();
         let what = match element.name() {
@@ -41,13 +41,13 @@ impl Upgrader<'_> {
             name if id.is_empty() => format!("<{name}>"),
             name => format!("<{name} id=\"{id}\">"),
         };
-        self.lose_part(node, what, why, mend);
+        self.lose_part(node, what, why, hint);
     }
 
     /// Records that a part of an element is dropped.
-    pub(super) fn lose_part(&mut self, node: NodeId, what: String, why: &str, mend: &str) {
+    pub(super) fn lose_part(&mut self, node: NodeId, what: String, why: &str, hint: &str) {
         let element = self.element(node);
         let (line, id) = (element.line(), element.id().unwrap_or_default().to_owned());
-        self.losses.push(Loss { line, id, what, why: why.to_owned(), mend: mend.to_owned() });
+        self.losses.push(Loss { line, id, what, why: why.to_owned(), hint: hint.to_owned() });
     }
 }

@@ -76,7 +76,7 @@ pub fn renamed_property(name: &str) -> Option<&'static str> {
 
 /// Returns the advice for a resource option that 3.0 dropped.
 fn instead(name: &str) -> Option<&'static str> {
-    DROPPED_META_BEFORE_3.iter().find(|(old, _)| *old == name).map(|(_, mend)| *mend)
+    DROPPED_META_BEFORE_3.iter().find(|(old, _)| *old == name).map(|(_, hint)| *hint)
 }
 
 fn is_property(element: Element<'_>) -> bool {
@@ -99,9 +99,9 @@ impl Upgrader<'_> {
         let mut renamed = BTreeSet::new();
         for pair in self.find(is_property) {
             let name = self.value(pair, "name");
-            if let Some((_, mend)) = DROPPED_PROPERTIES.iter().find(|(old, _)| *old == name) {
+            if let Some((_, hint)) = DROPPED_PROPERTIES.iter().find(|(old, _)| *old == name) {
                 if name != VOTES {
-                    self.lose(pair, UNKNOWN, mend);
+                    self.lose(pair, UNKNOWN, hint);
                 }
                 self.remove(pair);
             } else if let Some((_, new)) = RENAMED_BEFORE_3.iter().find(|(old, _)| *old == name) {

@@ -13,9 +13,9 @@ const DROPPED_CLASSES: [(&str, &str); 2] = [
 fn why_dropped(element: Element<'_>) -> Option<(String, &'static str)> {
     match element.name() {
         "primitive" | "template" => {
-            let (class, mend) =
+            let (class, hint) =
                 DROPPED_CLASSES.iter().find(|(class, _)| element.attribute("class") == Some(class))?;
-            Some((format!("agents of class `{class}` are not supported any more"), mend))
+            Some((format!("agents of class `{class}` are not supported any more"), hint))
         }
         "bundle" if element.child("rkt").is_some() => {
             Some(("rkt is not supported any more".to_owned(), "run its containers by podman or docker"))
@@ -67,13 +67,13 @@ impl Upgrader<'_> {
     fn lose_option_of_operation(&mut self, pair: NodeId) {
         let operation = self.element(pair).parent().and_then(Element::parent);
         let is_start = operation.is_some_and(|operation| operation.attribute("name") == Some("start"));
-        let mend = match self.value(pair, "name").as_str() {
+        let hint = match self.value(pair, "name").as_str() {
             "timeout" => "set the attribute `timeout` of the operation",
             // `requires` had an effect only on a start.
             _ if !is_start => return,
             _ => "set the meta attribute `requires` of the resource",
         };
-        self.lose(pair, "it is no parameter of an operation any more", mend);
+        self.lose(pair, "it is no parameter of an operation any more", hint);
     }
 
     /// Returns the resource's `meta_attributes` set for upgraded options, and creates it if it is missing.
@@ -105,8 +105,8 @@ impl Upgrader<'_> {
     pub(super) fn dropped_resources(&mut self) {
         let mut gone = self.find(|element| why_dropped(element).is_some());
         for node in &gone {
-            if let Some((why, mend)) = why_dropped(self.element(*node)) {
-                self.lose(*node, &why, mend);
+            if let Some((why, hint)) = why_dropped(self.element(*node)) {
+                self.lose(*node, &why, hint);
             }
         }
         for container in self.find(|element| matches!(element.name(), "docker" | "podman")) {

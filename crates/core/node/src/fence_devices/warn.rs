@@ -9,7 +9,7 @@ pub fn warnings(cib: &Cib) -> Vec<String> {
     let lines = devices.flat_map(|device| {
         let fault = device.fixed_outlet().and_then(|outlet| outlet.fault(device.id()));
         let about = about(device.agent()).map(|about| format!("{}: {about}", device.id()));
-        about.into_iter().chain(fault.map(|(problem, mend)| format!("{problem}; {mend}")))
+        about.into_iter().chain(fault.map(|(problem, hint)| format!("{problem}; {hint}")))
     });
     lines.collect()
 }

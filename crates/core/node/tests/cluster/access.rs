@@ -43,7 +43,7 @@ fn refused(world: &mut World, user: &User, body: Request) -> String {
 
 fn refused_with_hint(world: &mut World, user: &User, body: Request) -> (String, String) {
     match ask(world, user, body) {
-        Reply::Failed(failure) if failure.kind.as_str() == "permission" => (failure.message, failure.mend),
+        Reply::Failed(failure) if failure.kind.as_str() == "permission" => (failure.message, failure.hint),
         other => panic!("{other:?}"),
     }
 }

@@ -191,7 +191,7 @@ fn a_constraint_on_what_does_not_exist_is_refused_with_a_mend() {
     let Reply::Failed(failure) = &world.replies[&request] else { panic!("{:?}", world.replies[&request]) };
     assert_eq!(failure.kind.as_str(), "invalid");
     assert!(failure.message.contains("nothing"), "{failure:?}");
-    assert!(!failure.mend.is_empty());
+    assert!(!failure.hint.is_empty());
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn each_thing_that_is_left_alone_is_told_in_a_sentence() {
 /// Returns the error for a file with a resource that a running cluster would start a second time.
 fn refused(cib: &Cib) -> Option<String> {
     let status = cib.status().expect("a status section");
-    second_starts(cib, status, NOW).map(|found| format!("{}. {}.", found.message, found.mend))
+    second_starts(cib, status, NOW).map(|found| format!("{}. {}.", found.message, found.hint))
 }
 
 #[test]

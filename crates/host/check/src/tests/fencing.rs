@@ -9,7 +9,7 @@ fn two_hosts_without_a_fencing_delay_get_a_warning() {
         let lines = judge(&CheckInput { cib: Some(Cib::parse(xml).expect("sound")), ..healthy() });
         let found =
             lines.into_iter().find(|line| line.level == Level::Warning && line.what.contains("both may die"));
-        found.map(|line| line.mend)
+        found.map(|line| line.hint)
     };
     assert!(warns(&two).is_some_and(|fix| fix.contains("pcmk_delay_base=host1:5s")));
     let delay = r#"<nvpair id="st-d" name="pcmk_delay_base" value="host1:5s"/></instance_attributes>"#;

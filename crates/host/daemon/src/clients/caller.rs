@@ -25,7 +25,7 @@ pub(super) enum Caller {
 }
 
 fn refusal(message: String, hint: &str) -> Failure {
-    Failure { kind: ErrorCode::Permission, message, mend: hint.to_owned() }
+    Failure { kind: ErrorCode::Permission, message, hint: hint.to_owned() }
 }
 
 fn needs_login() -> Failure {

@@ -72,7 +72,7 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
                 return Err(Ended::Refused(Failure {
                     kind: ErrorCode::Invalid,
                     message: format!("the request is longer than {mebibytes} MiB"),
-                    mend: "Ask for less at a time".to_owned(),
+                    hint: "Ask for less at a time".to_owned(),
                 }));
             }
             self.memory.take(used).map_err(Ended::Refused)?;

@@ -72,8 +72,8 @@ impl Quotas {
 
 /// Builds the failure for a client that exceeds a limit.
 pub(super) fn busy(message: String) -> Failure {
-    let mend = "End programs of yours that you do not need, or try again later".to_owned();
-    Failure { kind: ErrorCode::Busy, message, mend }
+    let hint = "End programs of yours that you do not need, or try again later".to_owned();
+    Failure { kind: ErrorCode::Busy, message, hint }
 }
 
 /// A connection slot, released on drop.

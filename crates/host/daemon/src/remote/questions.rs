@@ -94,7 +94,7 @@ async fn serve(stream: UnixStream, questions: mpsc::Sender<Question>) -> io::Res
             Reply::Failed(Failure {
                 kind: ErrorCode::UnknownOutcome,
                 message,
-                mend: "See `hafen status` on a host".to_owned(),
+                hint: "See `hafen status` on a host".to_owned(),
             })
         });
         let mut bytes = serde_json::to_vec(&Numbered { number, body })?;

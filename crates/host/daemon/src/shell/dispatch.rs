@@ -67,8 +67,8 @@ impl Shell {
             )),
             _ => None,
         };
-        if let Some((kind, message, mend)) = failure {
-            let failure = Failure { kind, message, mend: mend.to_owned() };
+        if let Some((kind, message, hint)) = failure {
+            let failure = Failure { kind, message, hint: hint.to_owned() };
             return self.reply(request, Reply::Failed(failure));
         }
         if let (Some(host), true) = (&host, real) {
@@ -80,8 +80,8 @@ impl Shell {
             return self.feed(Input::Client { request, body });
         }
         if let Err(message) = self.dispatcher.drill(&self.node, request, host.as_deref()) {
-            let mend = "wait until they have ended".to_owned();
-            self.reply(request, Reply::Failed(Failure { kind: ErrorCode::Busy, message, mend }));
+            let hint = "wait until they have ended".to_owned();
+            self.reply(request, Reply::Failed(Failure { kind: ErrorCode::Busy, message, hint }));
         }
     }
 }

@@ -37,7 +37,7 @@ fn contradicted(host: &str, checks: &[FenceCheck]) -> Option<Failure> {
     Some(Failure {
         kind: ErrorCode::HostOn,
         message: format!("{host} is on: the fence device {} reads it. Nothing was changed", check.device),
-        mend: format!(
+        hint: format!(
             "cut its power with `hafen fence now {host}`; where this host is cut off from the others, mend its network"
         ),
     })
@@ -63,8 +63,8 @@ impl Shell {
             Ok(()) => drop(self.words.insert(request, word)),
             // Without the check, a wrong confirmation could run a VM twice.
             Err(message) => {
-                let mend = "The fence devices are checked first. Try again in a moment".to_owned();
-                self.reply(request, Reply::Failed(Failure { kind: ErrorCode::Busy, message, mend }));
+                let hint = "The fence devices are checked first. Try again in a moment".to_owned();
+                self.reply(request, Reply::Failed(Failure { kind: ErrorCode::Busy, message, hint }));
             }
         }
     }
@@ -110,7 +110,7 @@ impl Shell {
             && let Some(outdated) = self.place.outdated(&self.node.report())
         {
             let message = format!("{}. Nothing was changed", outdated.cause());
-            let failure = Failure { kind: ErrorCode::OutdatedHostList, message, mend: outdated.hint() };
+            let failure = Failure { kind: ErrorCode::OutdatedHostList, message, hint: outdated.hint() };
             return self.reply(request, Reply::Failed(failure));
         }
         let Word { user, body } = word;
@@ -141,7 +141,7 @@ mod tests {
     fn only_a_device_that_reads_on_counts_more_than_a_word() {
         let on = read("Host2", "status", true, "on");
         let failure = contradicted("host2", &[read("host2", "status", true, "off"), on]).expect("refused");
-        assert!(failure.message.contains("host2 is on") && failure.mend.contains("hafen fence now host2"));
+        assert!(failure.message.contains("host2 is on") && failure.hint.contains("hafen fence now host2"));
         let others = [
             read("host3", "status", true, "on"),
             read("host2", "status", false, "on"),

@@ -121,11 +121,11 @@ pub(super) fn take(
         ));
     }
     host.services.reload_corosync().map_err(|error| match error {
-        HostError::Refused { kind, code, what, mend } => HostError::Refused {
+        HostError::Refused { kind, code, what, hint } => HostError::Refused {
             kind,
             code,
             what: format!("{} is on all hosts now, but {what}", change::PATH),
-            mend,
+            hint,
         },
         other => other,
     })?;

@@ -46,7 +46,7 @@ fn restarts(stage: &Stage, id: u32) -> usize {
 fn findings(machines: LibvirtSurvey, cib: Option<Cib>) -> String {
     let lines = judge(&CheckInput { machines, cib, ..CheckInput::default() });
     let ours = lines.iter().filter(|line| line.topic == Topic::Machines);
-    ours.map(|line| format!("{:?} {} {}", line.level, line.what, line.mend)).collect::<Vec<_>>().join("\n")
+    ours.map(|line| format!("{:?} {} {}", line.level, line.what, line.hint)).collect::<Vec<_>>().join("\n")
 }
 
 fn surveyed(stage: &Stage, cib: Option<Cib>) -> String {
@@ -162,7 +162,7 @@ impl Handler for EarlierRelease {
             kind: Kind::State,
             code: None,
             what: "the request is not understood".into(),
-            mend: String::new(),
+            hint: String::new(),
         })
     }
 

@@ -180,7 +180,7 @@ impl Handler for RefusesAll {
 
     fn peer(&self, from: u32, _: PeerRequest) -> PeerReply {
         let what = format!("host {from} is not in this cluster's nodelist, as its hosts agreed");
-        PeerReply::Refused(Refusal { kind: hafen_system::Kind::State, code: None, what, mend: String::new() })
+        PeerReply::Refused(Refusal { kind: hafen_system::Kind::State, code: None, what, hint: String::new() })
     }
 
     fn join(&self, _: JoinRequest) -> JoinReply {

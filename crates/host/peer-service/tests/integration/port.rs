@@ -44,7 +44,7 @@ impl Handler for Echoing {
             kind: Kind::Input,
             code: None,
             what: "heard".into(),
-            mend: String::new(),
+            hint: String::new(),
         })
     }
 }

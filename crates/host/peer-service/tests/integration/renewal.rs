@@ -242,7 +242,7 @@ impl Handler for Before {
                 kind: Kind::State,
                 code: None,
                 what: "the request is not understood (unknown variant `renewal`)".to_owned(),
-                mend: "Use the same version of hafen on all hosts".to_owned(),
+                hint: "Use the same version of hafen on all hosts".to_owned(),
             }),
             request => match self.0.peer(from, request) {
                 PeerReply::Configuration { text, prepared, .. } => {

@@ -23,7 +23,7 @@ enum Refusal {
 }
 
 pub(super) fn reply(node: &str, request: Request) -> Reply {
-    let failure = |kind, message, mend: &str| Reply::Failed(Failure { kind, message, mend: mend.to_owned() });
+    let failure = |kind, message, hint: &str| Reply::Failed(Failure { kind, message, hint: hint.to_owned() });
     let socket = std::env::var_os(SOCKET_VARIABLE).map_or(PathBuf::from(SOCKET_PATH), PathBuf::from);
     let asked = Client::connect(&socket, REMOTE_TIMEOUT).map(|mut client| {
         let request = permitted(node, request, || Cib::parse(&client.cib(false).ok()?).ok());

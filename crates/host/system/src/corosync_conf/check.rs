@@ -13,12 +13,12 @@ pub struct Finding {
     /// The problem and its location, as a sentence.
     pub what: String,
     /// Hint for fixing it.
-    pub mend: String,
+    pub hint: String,
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}. {}", self.what, self.mend)
+        write!(formatter, "{}. {}", self.what, self.hint)
     }
 }
 
@@ -34,12 +34,12 @@ pub fn check(conf: &CorosyncConf) -> Vec<Finding> {
 struct Findings(Vec<Finding>);
 
 impl Findings {
-    fn error(&mut self, what: impl Into<String>, mend: impl Into<String>) {
-        self.0.push(Finding { is_error: true, what: what.into(), mend: mend.into() });
+    fn error(&mut self, what: impl Into<String>, hint: impl Into<String>) {
+        self.0.push(Finding { is_error: true, what: what.into(), hint: hint.into() });
     }
 
-    fn warning(&mut self, what: impl Into<String>, mend: impl Into<String>) {
-        self.0.push(Finding { is_error: false, what: what.into(), mend: mend.into() });
+    fn warning(&mut self, what: impl Into<String>, hint: impl Into<String>) {
+        self.0.push(Finding { is_error: false, what: what.into(), hint: hint.into() });
     }
 }
 

@@ -40,8 +40,8 @@ pub(super) fn change(options: &FenceChange, connection: &Connection) -> anyhow::
     let before = Cib::parse(&client.cib(false)?)?;
     let after = changed(&before, &options.device, &changes)?;
     let device = device(&after, &options.device)?;
-    if let Some((problem, mend)) = device.fixed_outlet().and_then(|outlet| outlet.fault(device.id())) {
-        return Err(WrongInput(format!("{problem}. Nothing was changed: {mend}")).into());
+    if let Some((problem, hint)) = device.fixed_outlet().and_then(|outlet| outlet.fault(device.id())) {
+        return Err(WrongInput(format!("{problem}. Nothing was changed: {hint}")).into());
     }
     let all = device.resource().instance_attributes().into_iter();
     let all: BTreeMap<String, String> =

@@ -94,8 +94,8 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
         }
         0 => text += "The devices that were tried answer as they must. Nothing was switched.\n",
         failed => {
-            let mend = "Mend that before it is needed: a host whose device fails keeps what it ran blocked.";
-            text += &wrapped("", &format!("{failed} failed. {mend}"));
+            let hint = "Mend that before it is needed: a host whose device fails keeps what it ran blocked.";
+            text += &wrapped("", &format!("{failed} failed. {hint}"));
         }
     }
     text

@@ -46,8 +46,8 @@ fn list(records: &[FenceRecord], unclean: &BTreeSet<String>) -> String {
         records.iter().rfind(|other| other.target == record.target).is_some_and(|last| last.id == record.id)
     };
     for record in records.iter().filter(last) {
-        if let Some(mend) = mend(record, unclean) {
-            text += &wrapped("", &format!("{}: {mend}", record.target));
+        if let Some(hint) = hint(record, unclean) {
+            text += &wrapped("", &format!("{}: {hint}", record.target));
         }
     }
     text + "`hafen fence history --verbose` shows who asked, and what each device said.\n"
@@ -74,7 +74,7 @@ fn has_failed(record: &FenceRecord) -> bool {
 }
 
 /// Returns a hint if the fencing failed and its target is still unclean.
-fn mend(record: &FenceRecord, unclean: &BTreeSet<String>) -> Option<String> {
+fn hint(record: &FenceRecord, unclean: &BTreeSet<String>) -> Option<String> {
     let host = &record.target;
     (has_failed(record) && unclean.contains(host)).then(|| {
         format!(
@@ -146,8 +146,8 @@ pub(super) fn render(record: &FenceRecord, unclean: &BTreeSet<String>) -> String
     if let Some(error) = &record.error {
         text += &wrapped("  error     ", error);
     }
-    if let Some(mend) = mend(record, unclean) {
-        text += &wrapped("  mend      ", &mend);
+    if let Some(hint) = hint(record, unclean) {
+        text += &wrapped("  mend      ", &hint);
     }
     text
 }

@@ -100,8 +100,8 @@ fn on_fail(instance: &Instance<'_>, operation: Operation<'_>, fencing: bool, fou
             let text = format!(
                 "Resetting 'on-fail' for {resource} {name} action to default value because 'demote' is not allowed for it"
             );
-            let mend = "it is for promote, and for recurring monitors with role Promoted";
-            found.add(true, Some((operation.element(), mend)), text);
+            let hint = "it is for promote, and for recurring monitors with role Promoted";
+            found.add(true, Some((operation.element(), hint)), text);
         }
         _ => {}
     }
@@ -135,8 +135,8 @@ pub(super) fn failure_timeouts(cib: &Cib, instances: &[Instance<'_>], found: &mu
                 readable(timeout),
                 instance.name
             );
-            let mend = "leave one of the two out: who blocks a resource wants to look at it";
-            found.add(false, Some((instance.resource.element(), mend)), text);
+            let hint = "leave one of the two out: who blocks a resource wants to look at it";
+            found.add(false, Some((instance.resource.element(), hint)), text);
         }
     }
 }

@@ -173,8 +173,8 @@ fn requires(instance: &Instance<'_>, fencing: bool, found: &mut Complaints) {
     match value.to_ascii_lowercase().as_str() {
         "nothing" | "quorum" => {}
         "unfencing" if is_device => {
-            let mend = "leave it out: a device that has to be on for itself could never start";
-            found.add(false, Some((place, mend)), reset("fencing devices cannot require unfencing"));
+            let hint = "leave it out: a device that has to be on for itself could never start";
+            found.add(false, Some((place, hint)), reset("fencing devices cannot require unfencing"));
         }
         "fencing" if !fencing => {
             let text = format!("{name} requires fencing but fencing is disabled");
@@ -232,8 +232,8 @@ fn words(instance: &Instance<'_>, found: &mut Complaints) {
     if let Some(value) = value.filter(|value| !ACTIVE.contains(value)) {
         let text =
             format!("{value} is not a valid value for multiple-active, using default of \"stop_start\"");
-        let mend = "set it to stop_start, stop_only, stop_unexpected or block";
-        found.add(false, Some((instance.place("multiple-active"), mend)), text);
+        let hint = "set it to stop_start, stop_only, stop_unexpected or block";
+        found.add(false, Some((instance.place("multiple-active"), hint)), text);
     }
 }
 
@@ -246,8 +246,8 @@ fn numbers(instance: &Instance<'_>, found: &mut Complaints) {
                  value provided",
                 instance.name
             );
-            let mend = "set it to a whole number, or INFINITY";
-            found.add(false, Some((instance.place(name), mend)), text);
+            let hint = "set it to a whole number, or INFINITY";
+            found.add(false, Some((instance.place(name), hint)), text);
         }
     }
 }
@@ -266,8 +266,8 @@ fn old_counts(instance: &Instance<'_>, found: &mut Complaints) {
                  Use the {today} meta-attribute instead.",
                 instance.name
             );
-            let mend = format!("call it {today}");
-            found.warn_once(old, (instance.place(old), &mend), text);
+            let hint = format!("call it {today}");
+            found.warn_once(old, (instance.place(old), &hint), text);
         }
     }
 }

@@ -255,5 +255,5 @@ fn length(edit: &Edit) -> usize {
 
 fn unwritable() -> Failure {
     let message = "the change cannot be written as a patchset that leads to it".to_string();
-    Failure { kind: ErrorCode::Invalid, message, mend: "make it in smaller steps".into() }
+    Failure { kind: ErrorCode::Invalid, message, hint: "make it in smaller steps".into() }
 }

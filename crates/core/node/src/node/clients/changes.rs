@@ -217,11 +217,11 @@ impl Node {
 
 /// The error for a change without quorum.
 pub(super) fn no_quorum() -> Failure {
-    let mend =
+    let hint =
         "Bring more hosts back: `hafen quorum` shows who is missing, and what to do when one is off for good";
     Failure {
         kind: ErrorCode::NoQuorum,
         message: "without quorum the configuration cannot be changed".into(),
-        mend: mend.into(),
+        hint: hint.into(),
     }
 }

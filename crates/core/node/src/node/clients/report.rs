@@ -151,9 +151,9 @@ impl Node {
                     .to_string(),
             ),
             HostState::Unclean { cause } => {
-                let mend = if hangs { ": restart hafen on it" } else { "" };
+                let hint = if hangs { ": restart hafen on it" } else { "" };
                 let trouble = self.fencing_trouble(host).map_or("", |_| "; it could not be fenced");
-                (NodeState::Unclean, format!("{cause}{mend}{trouble}"))
+                (NodeState::Unclean, format!("{cause}{hint}{trouble}"))
             }
             HostState::Down { proof: None } => (NodeState::Offline, "it left in good order".to_string()),
             HostState::Down { proof: Some(ProofLevel::None) } => {

@@ -127,8 +127,8 @@ impl Node {
             Request::Fence { .. } if !self.quorate() && !self.local.may_fence() => {
                 let message =
                     format!("{} has had no quorum since it booted: it may fence nobody", self.identity.uname);
-                let mend = "If this host sees no other one, mend its own network: the others may be well";
-                self.refuse(request, ErrorCode::NoQuorum, message, mend);
+                let hint = "If this host sees no other one, mend its own network: the others may be well";
+                self.refuse(request, ErrorCode::NoQuorum, message, hint);
             }
             Request::Fence { host, action, origin } => match self.replica.node_by_name(&host) {
                 Some(host) => {
@@ -200,15 +200,15 @@ impl Node {
         self.outputs.push_back(Output::Reply { request, reply: Box::new(reply) });
     }
 
-    pub(crate) fn refuse(&mut self, request: u64, kind: ErrorCode, message: String, mend: &str) {
-        let failure = Failure { kind, message, mend: mend.to_string() };
+    pub(crate) fn refuse(&mut self, request: u64, kind: ErrorCode, message: String, hint: &str) {
+        let failure = Failure { kind, message, hint: hint.to_string() };
         self.reply(request, Reply::Failed(failure));
     }
 
     pub(crate) fn refuse_host(&mut self, request: u64, host: &str) {
         let known: Vec<&str> = self.replica.hosts.values().map(|record| record.uname.as_str()).collect();
-        let mend = format!("name one of {}", known.join(", "));
-        self.refuse(request, ErrorCode::NotFound, format!("there is no host {host}"), &mend);
+        let hint = format!("name one of {}", known.join(", "));
+        self.refuse(request, ErrorCode::NotFound, format!("there is no host {host}"), &hint);
     }
 
     pub(crate) fn broadcast_request(&mut self, request: u64, asked: ClusterRequest) {

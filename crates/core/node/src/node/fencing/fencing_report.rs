@@ -158,7 +158,7 @@ impl Node {
         let ended = ended.map(|entry| (entry.start.target_uname.as_str(), entry.result.tried.as_slice()));
         let failed = failed_devices(ended).into_iter();
         let failed = failed.filter(|one| self.replica.cib().resource(&one.device).is_some());
-        failed.map(|one| format!("{}. {}", one.what, one.mend)).collect()
+        failed.map(|one| format!("{}. {}", one.what, one.hint)).collect()
     }
 
     /// Whether a configured host has no daemon in the cluster, or a remote node's state is unknown.

@@ -98,7 +98,7 @@ impl Node {
             Ok(alarms) => alarms,
             Err((name, open)) => {
                 let open: Vec<String> = open.into_iter().collect();
-                let mend = match open.is_empty() {
+                let hint = match open.is_empty() {
                     true => "there is none at all".to_owned(),
                     false => format!("there are alarms for {}", open.join(", ")),
                 };
@@ -106,7 +106,7 @@ impl Node {
                     request,
                     ErrorCode::NotFound,
                     format!("there is no alarm for {name}"),
-                    &mend,
+                    &hint,
                 );
             }
         };
