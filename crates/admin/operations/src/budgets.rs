@@ -1,10 +1,10 @@
 //! Failover budgets: how long it takes until all resources of a lost host run again.
 
-use hafen_analysis::budget::{Budget, Part, PartKind, Timings, budget};
+use hafen_analysis::budget::{Budget, RecoveryStep, RecoveryStepKind, Timings, budget};
 use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
-use hafen_scheduler::{Whereabouts, whereabouts};
+use hafen_scheduler::{ResourceStatus, resource_statuses};
 
 use crate::cluster::now;
 use crate::{Cluster, Detection, Failure};
@@ -54,7 +54,7 @@ impl Cluster {
             .collect();
         let mut budgets: Vec<Budget> =
             hosts.iter().filter_map(|host| budget(&cib, now(), host, &timings)).collect();
-        let resources = whereabouts(&cib, now());
+        let resources = resource_statuses(&cib, now());
         for budget in &mut budgets {
             let is_host = cib.configured_node(&budget.host).is_some_and(|node| node.node_type() != "remote");
             budget.gaps.extend(detection.clone().err().filter(|_| is_host));
@@ -71,12 +71,12 @@ impl Cluster {
 }
 
 /// Returns a note on the resources that run only on the lost host and would start nowhere else.
-fn stays_down(resources: &[Whereabouts], budget: &Budget) -> Option<String> {
-    let in_clone = |resource: &Whereabouts| {
-        let above = |one: &Whereabouts| resources.get(one.parent?).cloned();
+fn stays_down(resources: &[ResourceStatus], budget: &Budget) -> Option<String> {
+    let in_clone = |resource: &ResourceStatus| {
+        let above = |one: &ResourceStatus| resources.get(one.parent?).cloned();
         std::iter::successors(above(resource), above).any(|parent| parent.is_clone)
     };
-    let is_down = |resource: &&Whereabouts| {
+    let is_down = |resource: &&ResourceStatus| {
         resource.is_primitive
             && resource.hosts == [budget.host.as_str()]
             && !resource.agent.starts_with("stonith:")
@@ -91,20 +91,20 @@ fn stays_down(resources: &[Whereabouts], budget: &Budget) -> Option<String> {
 
 /// Returns advice on how to shorten a part of a budget.
 #[must_use]
-pub fn shortening(part: &Part) -> Hint {
+pub fn shortening(part: &RecoveryStep) -> Hint {
     let text = match part.kind {
-        PartKind::Detection => {
+        RecoveryStepKind::Detection => {
             return Fix::TuneQuorum
                 .hint(|command| format!("{command} proposes shorter timings where the links allow them."));
         }
-        PartKind::Monitor => {
+        RecoveryStepKind::Monitor => {
             format!("the {} may be shorter, if no network outage lasts that long.", part.setting)
         }
-        PartKind::FencingDelay => {
+        RecoveryStepKind::FencingDelay => {
             format!("{} may be shorter, where it still exceeds the device's time.", part.setting)
         }
-        PartKind::Fencing if part.seen => "a faster device, or a shorter power cycle, would help.".to_owned(),
-        PartKind::Fencing => {
+        RecoveryStepKind::Fencing if part.seen => "a faster device, or a shorter power cycle, would help.".to_owned(),
+        RecoveryStepKind::Fencing => {
             let drill = Fix::RealDrill { host: "HOST".to_owned() };
             return Hint::new(
                 format!("it was never seen; {} allows so much. {drill} measures it.", part.setting),
@@ -119,7 +119,7 @@ pub fn shortening(part: &Part) -> Hint {
 
 #[cfg(test)]
 mod tests {
-    use hafen_analysis::budget::{Path, Recovery};
+    use hafen_analysis::budget::{RecoveryPath, Recovery};
 
     use super::*;
 
@@ -141,12 +141,12 @@ mod tests {
 
     #[test]
     fn what_stays_down_is_named() {
-        let resource = |id: &str, hosts: &[&str], agent: &str| Whereabouts {
+        let resource = |id: &str, hosts: &[&str], agent: &str| ResourceStatus {
             id: id.into(),
             is_primitive: true,
             hosts: hosts.iter().map(|host| (*host).to_owned()).collect(),
             agent: agent.into(),
-            ..Whereabouts::default()
+            ..ResourceStatus::default()
         };
         let dummy = "ocf:pacemaker:Dummy";
         let all = [
@@ -156,7 +156,7 @@ mod tests {
         ];
         let mut budget = Budget { host: "host2".into(), ..Budget::default() };
         assert_eq!(stays_down(&all, &budget).as_deref(), Some("nothing starts these again: d1"));
-        let (expected, worst) = (Path::default(), Path::default());
+        let (expected, worst) = (RecoveryPath::default(), RecoveryPath::default());
         budget.recoveries.push(Recovery { resource: "d1".into(), host: "host1".into(), expected, worst });
         assert_eq!(stays_down(&all, &budget), None);
     }

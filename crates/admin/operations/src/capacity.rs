@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use hafen_analysis::balance::{Balance, Shift, balance};
+use hafen_analysis::balance::{Balance, ProposedMove, balance};
 use hafen_analysis::capacity;
 use hafen_analysis::capacity::{CASES_MAXIMUM, CPU, Capacity, HostLoad, MEMORY, Shortfall};
 use hafen_cib::{Cib, Element};
@@ -175,7 +175,7 @@ impl Cluster {
     }
 
     /// Carries out one move from `balance` and waits for it. Leaves no constraint.
-    pub fn shift(&mut self, Shift { resource, to, .. }: &Shift) -> Result<(), Failure> {
+    pub fn shift(&mut self, ProposedMove { resource, to, .. }: &ProposedMove) -> Result<(), Failure> {
         let wish = Wish { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..Wish::default() };
         let Some(moving) = self.move_to(resource, to, &wish)?.moving() else { return Ok(()) };
         let passing = Passing::new(moving, &self.cib(false)?);

@@ -1,6 +1,6 @@
 //! Confirmation of changes to a running cluster, and which changes need it.
 
-use hafen_analysis::{Consequence, Extent, Preview};
+use hafen_analysis::{Consequence, GapSeverity, Preview};
 use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element};
 
@@ -68,7 +68,7 @@ pub fn danger(preview: &Preview, named: &[String]) -> Option<Danger> {
     if preview.leaves_nowhere().next().is_some() || preview.consequences.iter().any(is_other) {
         return Some(Danger::Interrupts);
     }
-    let unprotects = preview.gaps.iter().any(|gap| gap.extent > Extent::Part);
+    let unprotects = preview.gaps.iter().any(|gap| gap.extent > GapSeverity::Part);
     unprotects.then_some(Danger::Unprotects)
 }
 
@@ -115,13 +115,13 @@ pub fn reconfigured(cluster: &Cib, wanted: &Cib) -> Cib {
 
 #[cfg(test)]
 mod tests {
-    use hafen_analysis::Idle;
+    use hafen_analysis::UnplacedResource;
 
     use super::*;
 
     fn stop(subject: &str) -> Consequence {
         Consequence {
-            effect: hafen_analysis::Effect::Resource(hafen_scheduler::Verb::Stop),
+            effect: hafen_analysis::ConsequenceKind::Resource(hafen_scheduler::Verb::Stop),
             subject: subject.into(),
             from: Some("host3".into()),
             to: None,
@@ -144,7 +144,7 @@ mod tests {
         assert_eq!((asks("g", &["a", "b"]), asks("c", &["c"])), (None, None));
         assert_eq!(asks("g", &["a", "c"]), Some(Danger::Interrupts));
         assert_eq!(asks("a", &["a", "b"]), Some(Danger::Interrupts), "a member takes the next ones with it");
-        let idle = Idle { resource: "c".into(), from: vec!["host3".into()], reasons: Vec::new() };
+        let idle = UnplacedResource { resource: "c".into(), from: vec!["host3".into()], reasons: Vec::new() };
         let nowhere = Preview { consequences: vec![stop("c")], idle: vec![idle], ..Preview::default() };
         assert_eq!(danger(&nowhere, &["c".into()]), Some(Danger::Interrupts), "it has no place left");
     }

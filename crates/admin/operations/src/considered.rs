@@ -6,8 +6,8 @@ use hafen_analysis::Preview;
 use hafen_api::{ChangeRecord, ErrorCode};
 use hafen_cib::Cib;
 use hafen_cib::merge::{Conflict, touched};
-use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::{Whereabouts, whereabouts};
+use hafen_scheduler::simulation::carried_out;
+use hafen_scheduler::{ResourceStatus, resource_statuses};
 
 use crate::cluster::now;
 use crate::history::state_before;
@@ -51,7 +51,7 @@ impl Considered {
             _ => None,
         });
         let hosts: Vec<_> = hosts.collect();
-        let all = if hosts.is_empty() { Vec::new() } else { whereabouts(&self.after, now()) };
+        let all = if hosts.is_empty() { Vec::new() } else { resource_statuses(&self.after, now()) };
         let mut staying = Vec::new();
         for (host, is_meant) in hosts {
             let there = all.iter().filter(|one| one.is_primitive && one.hosts.contains(host));
@@ -75,7 +75,7 @@ impl Considered {
     /// effect only later.
     #[must_use]
     pub fn caveats(&self, proposals: &[Proposal]) -> Vec<String> {
-        let all = std::cell::LazyCell::new(|| whereabouts(&self.after, now()));
+        let all = std::cell::LazyCell::new(|| resource_statuses(&self.after, now()));
         let changed = std::cell::LazyCell::new(|| touched(&self.before, &self.after));
         let mut found = Vec::new();
         for proposal in proposals {
@@ -91,7 +91,7 @@ impl Considered {
                     );
                 }
                 Proposal::Start { .. } | Proposal::Stop { .. } => {
-                    let is_part = |one: &Whereabouts| {
+                    let is_part = |one: &ResourceStatus| {
                         std::iter::successors(Some(one), |one| all.get(one.parent?))
                             .any(|one| one.name == name)
                     };
@@ -107,7 +107,7 @@ impl Considered {
         found
     }
 
-    fn leaves(&self, one: &Whereabouts, host: &str) -> bool {
+    fn leaves(&self, one: &ResourceStatus, host: &str) -> bool {
         let is_its = |subject: &str| subject == one.id || subject == one.name;
         let mut all = self.preview.consequences.iter().filter(|found| is_its(&found.subject));
         all.any(|found| {
@@ -116,7 +116,7 @@ impl Considered {
     }
 }
 
-fn why_staying(one: &Whereabouts, is_meant: bool) -> &'static str {
+fn why_staying(one: &ResourceStatus, is_meant: bool) -> &'static str {
     let has = |mark: &str| one.marks.contains(&mark);
     match one.state {
         _ if is_meant => "it goes on, and is not restarted if it fails",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_api::{FailuresOf, Request};
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 
 use crate::{Cluster, Failure, Named, hosts};
 
@@ -84,7 +84,7 @@ impl Cluster {
 
 impl Named {
     /// Returns the primitives of the named resource, or all primitives.
-    fn parts(&self, is_named: bool, what: &Forget) -> Vec<&Whereabouts> {
+    fn parts(&self, is_named: bool, what: &Forget) -> Vec<&ResourceStatus> {
         match is_named {
             true => self.primitives(what.alone),
             false => self.all.iter().filter(|part| part.is_primitive).collect(),
@@ -94,7 +94,7 @@ impl Named {
     /// Returns the histories that a cleanup would affect, as pairs of primitive and host.
     #[must_use]
     pub fn places(&self, is_named: bool, what: &Forget) -> Vec<(String, String)> {
-        let hosts = |part: &Whereabouts| {
+        let hosts = |part: &ResourceStatus| {
             let hosts = what.host.as_ref().map_or_else(|| part.known_on.clone(), |host| vec![host.clone()]);
             let id = part.id.clone();
             hosts.into_iter().map(move |host| (id.clone(), host))

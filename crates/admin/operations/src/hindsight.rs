@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
 use hafen_cib::merge::merge;
-use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::whereabouts;
+use hafen_scheduler::simulation::carried_out;
+use hafen_scheduler::resource_statuses;
 
 use crate::history::state_before;
 use crate::restart::expiring::PLANS_MAXIMUM;
@@ -27,7 +27,7 @@ pub struct Regret {
 
 /// Returns the resources that should run, but do not once all plans are carried out.
 fn down(cib: &Cib, now: u64) -> BTreeSet<String> {
-    let all = whereabouts(&carried_out(cib, now, PLANS_MAXIMUM), now).into_iter();
+    let all = resource_statuses(&carried_out(cib, now, PLANS_MAXIMUM), now).into_iter();
     let down = all.filter(|one| one.is_primitive && one.hosts.is_empty() && !one.marks.contains(&"disabled"));
     down.map(|one| one.id).collect()
 }
@@ -38,7 +38,7 @@ fn lost_by(then: &Cib, down_then: &BTreeSet<String>, before: &Cib, after: &Cib, 
     if merge(after, before, &mut without).is_err() {
         return Vec::new();
     }
-    let all = whereabouts(&carried_out(&without, now, PLANS_MAXIMUM), now).into_iter();
+    let all = resource_statuses(&carried_out(&without, now, PLANS_MAXIMUM), now).into_iter();
     all.filter(|one| down_then.contains(&one.id) && !one.hosts.is_empty()).map(|one| one.id).collect()
 }
 

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_api::ChangeRecord;
-use hafen_cib::merge::{Conflict, Touch, merge, touched};
+use hafen_cib::merge::{Conflict, ObjectChange, merge, touched};
 use hafen_cib::{Cib, Element, Patchset};
 use hafen_vm_config::{DEFINITION, virtual_machine, virtual_machines};
 
@@ -33,7 +33,7 @@ pub struct PastChange {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangedObject {
     /// Whether the object was created, changed or deleted.
-    pub touch: Touch,
+    pub touch: ObjectChange,
     /// Its element and id.
     pub object: Conflict,
     /// The names of the values that changed in it, such as a VM's `memory`.
@@ -45,9 +45,9 @@ impl ChangedObject {
     #[must_use]
     pub fn words(&self) -> String {
         let word = match self.touch {
-            Touch::Created => "new",
-            Touch::Changed => "changed",
-            Touch::Deleted => "deleted",
+            ObjectChange::Created => "new",
+            ObjectChange::Changed => "changed",
+            ObjectChange::Deleted => "deleted",
         };
         let values: Vec<&str> = self.values.iter().map(String::as_str).collect();
         let values = if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) };
@@ -128,7 +128,7 @@ impl Cluster {
             }
             if was_valid && !conforms(cib) {
                 let created =
-                    touched(&before, &after).into_iter().filter(|(touch, _)| *touch == Touch::Created);
+                    touched(&before, &after).into_iter().filter(|(touch, _)| *touch == ObjectChange::Created);
                 let objects = created.map(|(_, object)| in_words(&object)).collect();
                 return Err(Failure::InUse { version: version.clone(), objects });
             }
@@ -231,9 +231,9 @@ fn history_of(records: Vec<ChangeRecord>, present: Cib, count: usize) -> Vec<Pas
 }
 
 fn changed_objects(before: &Cib, after: &Cib) -> Vec<ChangedObject> {
-    let changed = |(touch, object): (Touch, Conflict)| {
+    let changed = |(touch, object): (ObjectChange, Conflict)| {
         let (old, new) = (values(before, &object.id), values(after, &object.id));
-        let differ = old.symmetric_difference(&new).filter(|_| touch == Touch::Changed);
+        let differ = old.symmetric_difference(&new).filter(|_| touch == ObjectChange::Changed);
         ChangedObject { touch, values: differ.map(|(name, _)| name.clone()).collect(), object }
     };
     touched(before, after).into_iter().map(changed).collect()
@@ -286,8 +286,8 @@ mod tests {
             let values = values.iter().map(|name| (*name).to_owned()).collect();
             Some(vec![ChangedObject { touch, object: object(id), values }])
         };
-        assert_eq!(past[0].objects, changed(Touch::Created, "b", &[]));
-        assert_eq!(past[1].objects, changed(Touch::Changed, "a", &["op_sleep"]));
+        assert_eq!(past[0].objects, changed(ObjectChange::Created, "b", &[]));
+        assert_eq!(past[1].objects, changed(ObjectChange::Changed, "a", &["op_sleep"]));
         assert_eq!(history_of(records.clone(), three.clone(), 1).len(), 1);
 
         let mut cluster = Cluster::of_draft(three.clone());

@@ -1,6 +1,6 @@
 //! Moves and bans: creates and clears the constraints that Pacemaker's tools write for them, with the same ids.
 
-use hafen_analysis::Moving;
+use hafen_analysis::MoveRequest;
 use hafen_cib::xml::{Document, NodeId};
 use hafen_cib::{Cib, Element};
 use hafen_vm_config::format_until;
@@ -66,8 +66,8 @@ impl Move {
 
     /// Returns the move in the form that the scheduler checks. `None` for a ban.
     #[must_use]
-    pub fn moving(&self) -> Option<Moving> {
-        Some(Moving {
+    pub fn moving(&self) -> Option<MoveRequest> {
+        Some(MoveRequest {
             resource: self.resource.clone(),
             host: self.preferred.clone()?,
             promoted: self.role == "Promoted",

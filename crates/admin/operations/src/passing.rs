@@ -1,7 +1,7 @@
 //! Temporary constraints of one-time moves and restarts. They are removed when the resource has arrived or stopped.
 
 use hafen_analysis::leaves;
-use hafen_analysis::{Moving, Settling, settle};
+use hafen_analysis::{MoveRequest, MoveOutcome, settle};
 use hafen_cib::Cib;
 
 use crate::cluster::now;
@@ -18,7 +18,7 @@ const JUDGED_MAXIMUM: usize = 8;
 #[derive(Debug, Clone)]
 pub(crate) enum Aim {
     /// A resource is on a host.
-    Arrival(Moving),
+    Arrival(MoveRequest),
     /// A resource has stopped for a restart.
     Standstill(Halt),
 }
@@ -32,7 +32,7 @@ impl Aim {
         }
     }
 
-    fn moving(&self) -> Option<&Moving> {
+    fn moving(&self) -> Option<&MoveRequest> {
         match self {
             Self::Arrival(moving) => Some(moving),
             Self::Standstill(_) => None,
@@ -67,11 +67,11 @@ impl Cluster {
             return Ok(());
         }
         let is_quiet = self.running()?.status()?.waiting_for.is_none();
-        let all = hafen_scheduler::whereabouts(&cib, now());
+        let all = hafen_scheduler::resource_statuses(&cib, now());
         let is_reached = |one: &Passing| match &one.aim {
             // Do not wait for the cluster to settle: a stopped resource must start again.
             Aim::Standstill(halt) => halt.has_stopped(&all) || halt.is_over(now()),
-            Aim::Arrival(Moving { resource, host, .. }) => {
+            Aim::Arrival(MoveRequest { resource, host, .. }) => {
                 is_quiet && all.iter().any(|found| found.name == *resource && found.hosts == [host.as_str()])
             }
         };
@@ -81,7 +81,7 @@ impl Cluster {
         let together = constraints_of(reached.iter().map(|one| &one.aim));
         let stays = |one: &Passing| {
             one.aim.moving().is_none_or(|moving| {
-                let without_all = Moving { constraints: together.clone(), ..moving.clone() };
+                let without_all = MoveRequest { constraints: together.clone(), ..moving.clone() };
                 matches!(leaves(&cib, now(), &without_all), Ok(None))
             })
         };
@@ -113,7 +113,7 @@ fn as_they_stand(cib: &Cib, ids: &[String]) -> Vec<String> {
 impl Passing {
     /// Tracks a move whose constraints are already in `cib`.
     #[must_use]
-    pub fn new(moving: Moving, cib: &Cib) -> Self {
+    pub fn new(moving: MoveRequest, cib: &Cib) -> Self {
         Self::of(Aim::Arrival(moving), cib)
     }
 
@@ -153,22 +153,22 @@ impl Passing {
         let together = constraints_of(aims.iter().map(|(_, aim)| aim));
         let moves = aims.iter().filter_map(|(place, aim)| Some((*place, aim.moving()?)));
         for (place, moving) in moves.take(JUDGED_MAXIMUM) {
-            let without_all = Moving { constraints: together.clone(), ..moving.clone() };
+            let without_all = MoveRequest { constraints: together.clone(), ..moving.clone() };
             stays(after, &without_all).map_err(|failure| (place, failure))?;
         }
         Ok(aims.into_iter().map(|(_, aim)| Self::of(aim, after)).collect())
     }
 }
 
-fn stays(after: &Cib, moving: &Moving) -> Result<(), Failure> {
+fn stays(after: &Cib, moving: &MoveRequest) -> Result<(), Failure> {
     let (resource, host) = (moving.resource.clone(), moving.host.clone());
     match settle(after, now(), moving) {
         Err(_) => Err(Failure::NoSuchResource(resource)),
-        Ok(Settling::Stays(_)) => Ok(()),
-        Ok(Settling::Leaves(why)) => {
+        Ok(MoveOutcome::Stays(_)) => Ok(()),
+        Ok(MoveOutcome::Leaves(why)) => {
             Err(Failure::WouldLeave { resource, host, why: reasons(&why).join(" ") })
         }
-        Ok(Settling::NeverThere(why)) => {
+        Ok(MoveOutcome::NeverThere(why)) => {
             Err(Failure::WouldNotArrive { resource, host, why: reasons(&why).join(" ") })
         }
     }

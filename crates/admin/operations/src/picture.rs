@@ -7,7 +7,7 @@ use hafen_api::{
     ErrorCode, FailedOperation, FenceRecord, HostReport, NodeState, RemoteReport, ResourceState, StatusReport,
 };
 use hafen_cib::Cib;
-use hafen_scheduler::{Leftover, Whereabouts, leftovers, whereabouts};
+use hafen_scheduler::{Leftover, ResourceStatus, leftovers, resource_statuses};
 
 use crate::cluster::now;
 use crate::restart::expiring::{Halt, halts};
@@ -19,7 +19,7 @@ pub struct Picture {
     /// The daemon's status report.
     pub status: StatusReport,
     /// The resources, parents before their children.
-    pub resources: Vec<Whereabouts>,
+    pub resources: Vec<ResourceStatus>,
     /// The condition of each entry of `resources`.
     pub conditions: Vec<Condition>,
     /// The fencings on record, the oldest first.
@@ -64,7 +64,7 @@ impl Picture {
     /// seconds since the Unix epoch.
     #[must_use]
     pub fn of(status: StatusReport, cib: &Cib, fencings: Vec<FenceRecord>, now: u64) -> Self {
-        let resources = whereabouts(cib, now);
+        let resources = resource_statuses(cib, now);
         let mut failures: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (at, failure) in status.failed_operations.iter().enumerate() {
             failures.entry(failure.resource.clone()).or_default().push(at);
@@ -114,7 +114,7 @@ impl Picture {
     }
 
     /// The absent remote node or guest node that a resource is the connection to.
-    fn absent_node_of(&self, resource: &Whereabouts) -> Option<&RemoteReport> {
+    fn absent_node_of(&self, resource: &ResourceStatus) -> Option<&RemoteReport> {
         self.absent_remotes().find(|node| node.name == resource.id)
     }
 
@@ -129,9 +129,9 @@ impl Picture {
         let machines = self.status.resources.iter().filter(|report| report.virtual_machine);
         let machines: BTreeSet<&str> = machines.map(|report| report.id.as_str()).collect();
         let is_machine =
-            |resource: &Whereabouts| resource.is_primitive && machines.contains(resource.name.as_str());
+            |resource: &ResourceStatus| resource.is_primitive && machines.contains(resource.name.as_str());
         let unclean: BTreeSet<&str> = self.lost_hosts().collect();
-        let is_down = |resource: &Whereabouts| {
+        let is_down = |resource: &ResourceStatus| {
             let is_gone = resource.hosts.iter().all(|host| unclean.contains(host.as_str()));
             resource.has_failed || is_gone && !self.awaits_probe(resource)
         };
@@ -143,7 +143,7 @@ impl Picture {
     }
 
     /// Whether a resource may well be running, and only its probe is missing.
-    fn awaits_probe(&self, resource: &Whereabouts) -> bool {
+    fn awaits_probe(&self, resource: &ResourceStatus) -> bool {
         resource.hosts.is_empty()
             && self.sees_all()
             && self.lost_hosts().next().is_none()
@@ -167,7 +167,7 @@ impl Picture {
         let is_vm =
             |name: &str| self.status.resources.iter().any(|one| one.id == name && one.virtual_machine);
         let unknown = self.resources.iter().filter(|one| self.awaits_probe(one) && is_vm(&one.name)).count();
-        let on_lost = |one: &&Whereabouts| {
+        let on_lost = |one: &&ResourceStatus| {
             let is_lost = |host: &String| self.lost_hosts().any(|lost| lost == host);
             one.is_primitive && !one.hosts.is_empty() && one.hosts.iter().all(is_lost) && is_vm(&one.name)
         };
@@ -215,18 +215,18 @@ impl Picture {
     }
 
     /// The failures on record of a resource.
-    pub fn failures_of(&self, resource: &Whereabouts) -> impl Iterator<Item = &FailedOperation> {
+    pub fn failures_of(&self, resource: &ResourceStatus) -> impl Iterator<Item = &FailedOperation> {
         let its = self.failures.get(&resource.history).into_iter().flatten();
         its.filter_map(|at| self.status.failed_operations.get(*at))
     }
 
     /// Whether the reporting host cannot know if a resource runs, since it may run on hosts that are out of reach.
-    pub fn is_unknown(&self, resource: &Whereabouts) -> bool {
+    pub fn is_unknown(&self, resource: &ResourceStatus) -> bool {
         resource.hosts.is_empty() && self.state_of(resource) == Some(ResourceState::Unknown)
     }
 
     /// The state of a primitive. The instances of a clone share one.
-    pub fn state_of(&self, resource: &Whereabouts) -> Option<ResourceState> {
+    pub fn state_of(&self, resource: &ResourceStatus) -> Option<ResourceState> {
         let state = self.states.get(&resource.name).or_else(|| self.states.get(&resource.history));
         state.cloned().filter(|_| resource.is_primitive)
     }
@@ -237,13 +237,13 @@ impl Picture {
     }
 
     /// Returns the resource at an index, with its condition.
-    pub fn resource(&self, at: usize) -> Option<(&Whereabouts, Condition)> {
+    pub fn resource(&self, at: usize) -> Option<(&ResourceStatus, Condition)> {
         Some((self.resources.get(at)?, self.conditions.get(at).copied().unwrap_or_default()))
     }
 
     /// Returns the resources that should run but are active on no host. Leaves out those whose state is unknown to this host, and
     /// the connections to absent nodes.
-    pub fn idle(&self) -> impl Iterator<Item = (&Whereabouts, Condition)> {
+    pub fn idle(&self) -> impl Iterator<Item = (&ResourceStatus, Condition)> {
         let all = self.resources.iter().zip(self.conditions.iter().copied());
         all.filter(|(resource, condition)| {
             let is_idle =
@@ -253,15 +253,15 @@ impl Picture {
     }
 
     /// Returns the resources that ran on a lost host and nowhere else.
-    pub fn lost_with<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a Whereabouts> {
-        let only = move |one: &&Whereabouts| {
+    pub fn lost_with<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a ResourceStatus> {
+        let only = move |one: &&ResourceStatus| {
             one.is_primitive && !one.hosts.is_empty() && one.hosts.iter().all(|on| on == host)
         };
         self.resources.iter().filter(only)
     }
 
     /// Whether a resource is inside a clone.
-    pub fn is_in_clone(&self, resource: &Whereabouts) -> bool {
+    pub fn is_in_clone(&self, resource: &ResourceStatus) -> bool {
         let mut parent = resource.parent;
         while let Some(above) = parent.and_then(|at| self.resources.get(at)) {
             if above.is_clone {
@@ -274,8 +274,8 @@ impl Picture {
 
     /// Whether a resource, or one of its parents, is stopped for a restart.
     #[must_use]
-    pub fn is_restarting(&self, resource: &Whereabouts) -> bool {
-        let above = |one: &&Whereabouts| one.parent.and_then(|at| self.resources.get(at));
+    pub fn is_restarting(&self, resource: &ResourceStatus) -> bool {
+        let above = |one: &&ResourceStatus| one.parent.and_then(|at| self.resources.get(at));
         std::iter::successors(Some(resource), above)
             .any(|one| self.halted.iter().any(|halt| halt.resource == one.name))
     }
@@ -303,7 +303,7 @@ impl Picture {
         self.conditions = conditions;
     }
 
-    fn condition_of(&self, resource: &Whereabouts, unclean: &BTreeSet<String>) -> Condition {
+    fn condition_of(&self, resource: &ResourceStatus, unclean: &BTreeSet<String>) -> Condition {
         let has = |mark: &str| resource.marks.contains(&mark);
         let is_lost = resource.hosts.iter().any(|host| unclean.contains(host));
         let is_off = matches!(resource.state, "Stopped");
@@ -338,7 +338,7 @@ fn as_host(node: &RemoteReport) -> HostReport {
 
 /// Whether a resource is a fence device. It may start elsewhere before its old host is known to be off, since two instances
 /// cannot corrupt anything.
-pub fn is_fence_device(resource: &Whereabouts) -> bool {
+pub fn is_fence_device(resource: &ResourceStatus) -> bool {
     resource.agent.starts_with("stonith:")
 }
 

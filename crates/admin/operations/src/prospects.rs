@@ -1,7 +1,7 @@
 //! Previews of moves: a quick check of all hosts, and the full effects for one host.
 
 use hafen_analysis::explain::{Destination, Explanation, destinations, turned_away};
-use hafen_analysis::{Fate, Preview, Settling, forecast, preview, settle};
+use hafen_analysis::{ForecastOutcome, Preview, MoveOutcome, forecast, preview, settle};
 use hafen_cib::Cib;
 
 use crate::cluster::now;
@@ -88,7 +88,7 @@ impl Cluster {
         let stranded = hosts.map(|node| {
             let host = node.uname().to_owned();
             let found = forecast(&cib, now(), std::slice::from_ref(&host)).resources.into_iter();
-            let nowhere = found.filter(|found| matches!(found.fate, Fate::Nowhere { .. }));
+            let nowhere = found.filter(|found| matches!(found.fate, ForecastOutcome::Nowhere { .. }));
             Stranded { host, resources: nowhere.map(|found| found.resource).collect() }
         });
         Ok(stranded.filter(|stranded| !stranded.resources.is_empty()).collect())
@@ -112,9 +112,9 @@ fn prospect(cib: &Cib, named: &Named, host: &str) -> Result<Prospect, Failure> {
     planned.put(&mut with);
     let unknown = |_| Failure::NoSuchResource(planned.resource.clone());
     let leaves = match settle(&with, now(), &moving).map_err(unknown)? {
-        Settling::NeverThere(why) => return Ok(Prospect::No(reasons(&why))),
-        Settling::Leaves(why) => reasons(&why),
-        Settling::Stays(_) => Vec::new(),
+        MoveOutcome::NeverThere(why) => return Ok(Prospect::No(reasons(&why))),
+        MoveOutcome::Leaves(why) => reasons(&why),
+        MoveOutcome::Stays(_) => Vec::new(),
     };
     let preview = preview(cib, &with, now());
     let its = named_parts(cib, std::slice::from_ref(&planned.resource));

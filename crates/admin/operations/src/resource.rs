@@ -1,7 +1,7 @@
 //! Looks up resources by the names that users give.
 
 use hafen_cib::Cib;
-use hafen_scheduler::{Whereabouts, whereabouts};
+use hafen_scheduler::{ResourceStatus, resource_statuses};
 
 use crate::Failure;
 
@@ -9,7 +9,7 @@ use crate::Failure;
 #[derive(Debug, Clone)]
 pub struct Named {
     /// All resources, parents before their children.
-    pub all: Vec<Whereabouts>,
+    pub all: Vec<ResourceStatus>,
     /// The index of the named resource in `all`. `None` if it does not exist.
     pub at: Option<usize>,
     /// The name as the user gave it.
@@ -21,26 +21,26 @@ impl Named {
     /// anonymous, or if `is_configuration` is set. `now` is in seconds since the Unix epoch.
     #[must_use]
     pub fn find(cib: &Cib, now: u64, name: &str, is_configuration: bool) -> Self {
-        Self::among(whereabouts(cib, now), name, is_configuration)
+        Self::among(resource_statuses(cib, now), name, is_configuration)
     }
 
     /// Like [`Self::find`], for resources that are already known.
     #[must_use]
-    pub fn among(all: Vec<Whereabouts>, name: &str, is_configuration: bool) -> Self {
-        let by_name = |found: &Whereabouts| found.name == name && (is_configuration || !found.is_unique);
+    pub fn among(all: Vec<ResourceStatus>, name: &str, is_configuration: bool) -> Self {
+        let by_name = |found: &ResourceStatus| found.name == name && (is_configuration || !found.is_unique);
         let at = all.iter().position(|found| found.id == name).or_else(|| all.iter().position(by_name));
         Self { all, at, name: name.to_owned() }
     }
 
     /// Returns the named resource, or an error if it does not exist.
-    pub fn resource(&self) -> Result<&Whereabouts, Failure> {
+    pub fn resource(&self) -> Result<&ResourceStatus, Failure> {
         let found = self.at.and_then(|at| self.all.get(at));
         found.ok_or_else(|| Failure::NoSuchResource(self.name.clone()))
     }
 
     /// Returns the clone that is or contains the resource.
     #[must_use]
-    pub fn within_clone(&self) -> Option<&Whereabouts> {
+    pub fn within_clone(&self) -> Option<&ResourceStatus> {
         let mut at = self.at;
         while let Some(resource) = at.and_then(|at| self.all.get(at)) {
             if resource.is_clone {
@@ -57,12 +57,12 @@ impl Named {
     pub fn active(&self) -> Vec<(&str, bool)> {
         let Some(resource) = self.at.and_then(|at| self.all.get(at)) else { return Vec::new() };
         let is_one = resource.id == self.name && !resource.is_clone;
-        let parts: Vec<&Whereabouts> = if is_one {
+        let parts: Vec<&ResourceStatus> = if is_one {
             vec![resource]
         } else {
-            let named = |part: &&Whereabouts| part.name == self.name && !part.is_clone;
+            let named = |part: &&ResourceStatus| part.name == self.name && !part.is_clone;
             let children = resource.children.iter().filter_map(|&child| self.all.get(child));
-            let mut parts: Vec<&Whereabouts> =
+            let mut parts: Vec<&ResourceStatus> =
                 if resource.is_clone { children.collect() } else { self.all.iter().filter(named).collect() };
             parts.reverse();
             parts
@@ -86,7 +86,7 @@ impl Named {
     /// Returns the primitives of the whole group or clone that contains the resource. With `alone`, only those of the resource
     /// itself.
     #[must_use]
-    pub fn primitives(&self, alone: bool) -> Vec<&Whereabouts> {
+    pub fn primitives(&self, alone: bool) -> Vec<&ResourceStatus> {
         let mut top = self.at;
         while let Some(parent) = top.and_then(|at| self.all.get(at)).and_then(|resource| resource.parent) {
             if alone {

@@ -9,19 +9,19 @@
 mod attended;
 pub(crate) mod expiring;
 
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 
 pub use attended::{Attendant, Cause, Restart, Restored, Step, Stop, Unfinished};
 
 use crate::{Failure, Named};
 
 /// Returns the resource that a restart stops. An instance cannot be stopped alone, so for a clone's member this is the clone.
-fn subject(named: &Named) -> Result<&Whereabouts, Failure> {
+fn subject(named: &Named) -> Result<&ResourceStatus, Failure> {
     named.within_clone().map_or_else(|| named.resource(), Ok)
 }
 
 /// Whether a resource or a part of it runs anywhere.
-fn is_active(all: &[Whereabouts], id: &str) -> bool {
+fn is_active(all: &[ResourceStatus], id: &str) -> bool {
     let mut left: Vec<usize> = all.iter().position(|found| found.id == id).into_iter().collect();
     while let Some(found) = left.pop().and_then(|at| all.get(at)) {
         if !found.hosts.is_empty() {

@@ -1,6 +1,6 @@
 //! Checks which configurations a cluster accepts.
 
-use hafen_cib::upgrade::{self, Claim};
+use hafen_cib::upgrade::{self, DeclaredSchema};
 use hafen_cib::{Cib, Element, schema};
 use hafen_scheduler::second_starts;
 
@@ -15,12 +15,12 @@ pub fn conforms(cib: &Cib) -> bool {
 /// Returns the first validation error of a CIB.
 pub(crate) fn fault(cib: &Cib) -> Option<String> {
     match upgrade::claim(cib) {
-        Claim::Unchecked => None,
-        Claim::Unknown => Some("`validate-with` of <cib> names no known schema".to_owned()),
-        Claim::Schema { .. } if cib.configuration().is_none() => {
+        DeclaredSchema::Unchecked => None,
+        DeclaredSchema::Unknown => Some("`validate-with` of <cib> names no known schema".to_owned()),
+        DeclaredSchema::Schema { .. } if cib.configuration().is_none() => {
             Some("<cib> has no <configuration>".to_owned())
         }
-        Claim::Schema { .. } => {
+        DeclaredSchema::Schema { .. } => {
             schema::validate_and_upgrade(&mut cib.clone()).first().map(|fault| fault.to_string())
         }
     }

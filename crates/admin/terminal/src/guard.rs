@@ -208,13 +208,13 @@ pub fn lines(preview: &Preview) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use hafen_analysis::Idle;
+    use hafen_analysis::UnplacedResource;
 
     use super::*;
 
     fn stop(subject: &str) -> Consequence {
         Consequence {
-            effect: hafen_analysis::Effect::Resource(hafen_scheduler::Verb::Stop),
+            effect: hafen_analysis::ConsequenceKind::Resource(hafen_scheduler::Verb::Stop),
             subject: subject.into(),
             from: Some("host3".into()),
             to: None,
@@ -242,7 +242,7 @@ mod tests {
 
     #[test]
     fn the_standby_of_the_last_host_says_so_first() {
-        let idle = |resource: &str| Idle {
+        let idle = |resource: &str| UnplacedResource {
             resource: resource.into(),
             from: vec!["host3".into()],
             reasons: Vec::new(),

@@ -2,7 +2,7 @@
 
 use hafen_api::ResourceState;
 use hafen_operations::{Condition, Picture, condition_of_host, failure_words, word_of_host};
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 
 use crate::screen::View;
 
@@ -230,7 +230,7 @@ fn of_host(picture: &Picture, at: usize) -> Words {
 fn state_of(picture: &Picture, at: usize) -> String {
     let Some((resource, _)) = picture.resource(at) else { return String::new() };
     if !resource.is_primitive {
-        let parts: Vec<&Whereabouts> = leaves(picture, at);
+        let parts: Vec<&ResourceStatus> = leaves(picture, at);
         let active = parts.iter().filter(|part| !part.hosts.is_empty()).count();
         return format!("{active} of {} run", parts.len());
     }
@@ -245,7 +245,7 @@ fn state_of(picture: &Picture, at: usize) -> String {
 }
 
 /// The primitives within a group or a clone.
-fn leaves(picture: &Picture, at: usize) -> Vec<&Whereabouts> {
+fn leaves(picture: &Picture, at: usize) -> Vec<&ResourceStatus> {
     let mut found = Vec::new();
     let mut left = vec![at];
     while let Some(resource) = left.pop().and_then(|at| picture.resources.get(at)) {

@@ -2,7 +2,7 @@
 
 mod complaints;
 
-use hafen_cib::upgrade::{self, Claim};
+use hafen_cib::upgrade::{self, DeclaredSchema};
 use hafen_cib::{Cib, Document, checks, schema};
 
 pub use complaints::Complaint;
@@ -53,13 +53,13 @@ pub fn judge(document: Document) -> Report {
     };
     let mut present = cib.clone();
     match upgrade::claim(&cib) {
-        Claim::Schema { .. } => {
+        DeclaredSchema::Schema { .. } => {
             let faults = schema::validate_and_upgrade(&mut present);
             report.schema = faults.iter().map(|fault| fault.to_string()).collect();
             report.lost = upgrade::losses(&cib).iter().map(|loss| loss.to_string()).collect();
         }
-        Claim::Unchecked => report.unchecked = true,
-        Claim::Unknown => {
+        DeclaredSchema::Unchecked => report.unchecked = true,
+        DeclaredSchema::Unknown => {
             let kind = if cib.root().attribute("validate-with").is_some() { "unknown" } else { "missing" };
             let text = format!(
                 "Cannot validate CIB with {kind} validate-with (manually edit to use a known schema)"

@@ -1,7 +1,7 @@
 //! Explains a resource's placement for the UI: the score on each host, and the conditions that would change the result, with
 //! proposals to meet them.
 
-use hafen_analysis::explain::{Counterfactual, Edit, Part, Standing, explain};
+use hafen_analysis::explain::{Counterfactual, Edit, PrimitiveExplanation, HostScore, explain};
 use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Proposal};
 use hafen_scheduler::{Change, score};
@@ -100,7 +100,7 @@ pub(crate) fn explained_now(cluster: &mut Cluster, id: &str) -> Result<Explained
     })
 }
 
-fn part(part: Part) -> PartView {
+fn part(part: PrimitiveExplanation) -> PartView {
     PartView {
         resource: part.resource,
         running_on: part.running_on,
@@ -111,7 +111,7 @@ fn part(part: Part) -> PartView {
     }
 }
 
-fn standing(standing: Standing) -> StandingView {
+fn standing(standing: HostScore) -> StandingView {
     let steps = standing.contributions.into_iter().map(|step| ScoreStep {
         value: match step.change {
             Change::Add(value) if value >= 0 => format!("+{}", score::text(value)),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hafen_analysis::Effect;
-use hafen_analysis::{Consequence, Hindrance, Idle};
+use hafen_analysis::ConsequenceKind;
+use hafen_analysis::{Consequence, Blocker, UnplacedResource};
 use hafen_cib::old_names;
 use hafen_cib::views::ResourceKind;
 use hafen_operations::{Considered, Proposal};
@@ -187,12 +187,12 @@ fn said(kind: Kind, subject: &str, reason: String) -> Line {
 }
 
 /// Builds the line for a resource that no host can run: `Nowhere` if it is running, a warning if it is only meant to run.
-fn nowhere(idle: &Idle) -> Line {
+fn nowhere(idle: &UnplacedResource) -> Line {
     if idle.from.is_empty() {
         return said(Kind::Warning, "", idle.to_string());
     }
     // The change itself explains why the resource leaves its host. Show only why it cannot run elsewhere.
-    let is_elsewhere = |one: &&Hindrance| one.host.as_ref().is_none_or(|host| !idle.from.contains(host));
+    let is_elsewhere = |one: &&Blocker| one.host.as_ref().is_none_or(|host| !idle.from.contains(host));
     let reasons: Vec<String> = idle.reasons.iter().filter(is_elsewhere).map(ToString::to_string).collect();
     let line = said(Kind::Nowhere, &idle.resource, reasons.join("; "));
     Line { from: Some(idle.from.join(", ")), reason: line.reason.filter(|text| !text.is_empty()), ..line }
@@ -210,11 +210,11 @@ fn belongs_to_standby(considered: &Considered, proposals: &[Proposal], one: &Con
 
 fn line(one: &Consequence) -> Line {
     let kind = match one.effect {
-        Effect::Fence(_) => Kind::Fenced,
-        Effect::Resource(Verb::Stop) => Kind::Stops,
-        Effect::Resource(Verb::Restart | Verb::Recover | Verb::Move) => Kind::Restarts,
-        Effect::Resource(Verb::Migrate) => Kind::MovesLive,
-        Effect::Resource(Verb::Start) => Kind::Starts,
+        ConsequenceKind::Fence(_) => Kind::Fenced,
+        ConsequenceKind::Resource(Verb::Stop) => Kind::Stops,
+        ConsequenceKind::Resource(Verb::Restart | Verb::Recover | Verb::Move) => Kind::Restarts,
+        ConsequenceKind::Resource(Verb::Migrate) => Kind::MovesLive,
+        ConsequenceKind::Resource(Verb::Start) => Kind::Starts,
         _ if one.interrupts => Kind::Restarts,
         _ => Kind::Changes,
     };
@@ -239,7 +239,7 @@ mod tests {
 
     use super::*;
 
-    fn consequence(effect: Effect, subject: &str, interrupts: bool) -> Consequence {
+    fn consequence(effect: ConsequenceKind, subject: &str, interrupts: bool) -> Consequence {
         Consequence {
             effect,
             subject: subject.into(),
@@ -253,14 +253,14 @@ mod tests {
 
     #[test]
     fn what_has_no_place_is_told_once_with_the_reason() {
-        let hindrance = |host: &str, reason: &str| Hindrance {
+        let hindrance = |host: &str, reason: &str| Blocker {
             host: Some(host.into()),
             source: None,
             reason: reason.into(),
         };
         let reasons = vec![hindrance("host1", "the host is in standby"), hindrance("host2", "too small")];
-        let idle = vec![Idle { resource: "vm1".into(), from: vec!["host1".into()], reasons }];
-        let stop = Consequence { to: None, ..consequence(Effect::Resource(Verb::Stop), "vm1", true) };
+        let idle = vec![UnplacedResource { resource: "vm1".into(), from: vec!["host1".into()], reasons }];
+        let stop = Consequence { to: None, ..consequence(ConsequenceKind::Resource(Verb::Stop), "vm1", true) };
         let preview = Preview { consequences: vec![stop], idle, ..Preview::default() };
         let outcome = Outcome::of(&Considered { preview, ..Considered::default() }, &[]);
         let told: Vec<_> = outcome.lines.iter().map(|line| (line.kind, line.reason.as_deref())).collect();
@@ -271,10 +271,10 @@ mod tests {
     #[test]
     fn what_interrupts_comes_first_and_is_counted() {
         let consequences = vec![
-            consequence(Effect::Resource(Verb::Start), "vm3", false),
-            consequence(Effect::Resource(Verb::Migrate), "vm2", false),
-            consequence(Effect::Resource(Verb::Move), "vm1", true),
-            consequence(Effect::Fence("Fence (reboot)".into()), "host3", true),
+            consequence(ConsequenceKind::Resource(Verb::Start), "vm3", false),
+            consequence(ConsequenceKind::Resource(Verb::Migrate), "vm2", false),
+            consequence(ConsequenceKind::Resource(Verb::Move), "vm1", true),
+            consequence(ConsequenceKind::Fence("Fence (reboot)".into()), "host3", true),
         ];
         let preview = Preview { consequences, ..Preview::default() };
         let considered = Considered { preview, ..Considered::default() };

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_analysis::capacity::{CPU, MEMORY};
-use hafen_analysis::{Fate, forecast};
+use hafen_analysis::{ForecastOutcome, forecast};
 use hafen_api::{Advice, Event, FenceOutcome, NodeState};
 use hafen_cib::Cib;
 use hafen_fix::Fix;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::virtual_machines;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -256,7 +256,7 @@ impl View {
     }
 }
 
-fn in_maintenance(found: &Whereabouts) -> Option<bool> {
+fn in_maintenance(found: &ResourceStatus) -> Option<bool> {
     found.marks.contains(&"maintenance").then_some(true)
 }
 
@@ -266,8 +266,8 @@ fn needed<T: std::str::FromStr>(cib: &Cib, resource: &str, names: &[&str]) -> Op
     needs.into_iter().find(|(name, _)| names.contains(name))?.1.parse().ok()
 }
 
-fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: State) -> ResourceView {
-    let above = |one: &&Whereabouts| one.parent.and_then(|at| picture.resources.get(at));
+fn resource(picture: &Picture, place: usize, found: &ResourceStatus, condition: State) -> ResourceView {
+    let above = |one: &&ResourceStatus| one.parent.and_then(|at| picture.resources.get(at));
     let depth = std::iter::successors(Some(found), above).count() - 1;
     let kind = match found {
         found if found.is_primitive => "primitive",
@@ -299,7 +299,7 @@ fn next_hosts(picture: &Picture, cib: &Cib) -> BTreeMap<String, String> {
     }
     let found = forecast(cib, picture.seen_at, &lost).resources.into_iter();
     let starts = found.filter_map(|found| match found.fate {
-        Fate::Starts { host } | Fate::Waits { host, .. } => Some((found.resource, host)),
+        ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => Some((found.resource, host)),
         _ => None,
     });
     starts.collect()

@@ -61,7 +61,7 @@ const COMMON: [OptionSpec; 5] = [
 ];
 
 /// An applet's command line.
-pub struct Spec {
+pub struct CommandSpec {
     pub name: &'static str,
     /// A one-sentence description.
     pub about: &'static str,
@@ -73,7 +73,7 @@ pub struct Spec {
 
 /// A parsed command line.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Given {
+pub struct ParsedArgs {
     /// Option letters with their values, in the order given.
     pub options: Vec<(char, Option<String>)>,
     /// Positional arguments.
@@ -82,7 +82,7 @@ pub struct Given {
     pub attached: Vec<(char, String)>,
 }
 
-impl Given {
+impl ParsedArgs {
     /// Whether an option was given.
     pub fn has(&self, letter: char) -> bool {
         self.options.iter().any(|(given, _)| *given == letter)
@@ -105,13 +105,13 @@ impl Given {
     }
 }
 
-impl Spec {
+impl CommandSpec {
     fn all(&self) -> impl Iterator<Item = &OptionSpec> + Clone {
         self.options.iter().chain(&COMMON)
     }
 
     /// Parses a command line without the program name. The error is the text to print after `NAME: `.
-    pub fn parse(&self, words: &[String]) -> Result<Given, String> {
+    pub fn parse(&self, words: &[String]) -> Result<ParsedArgs, String> {
         parse(self.all(), words)
     }
 
@@ -143,8 +143,8 @@ impl Spec {
 pub fn parse<'s>(
     options: impl Iterator<Item = &'s OptionSpec> + Clone,
     words: &[String],
-) -> Result<Given, String> {
-    let mut given = Given::default();
+) -> Result<ParsedArgs, String> {
+    let mut given = ParsedArgs::default();
     let mut rest = words.iter().peekable();
     while let Some(word) = rest.next() {
         if word == "--" {
@@ -184,7 +184,7 @@ fn parse_letters<'a, 's>(
     options: &(impl Iterator<Item = &'s OptionSpec> + Clone),
     letters: &str,
     rest: &mut std::iter::Peekable<impl Iterator<Item = &'a String>>,
-    given: &mut Given,
+    given: &mut ParsedArgs,
 ) -> Result<(), String> {
     for (index, letter) in letters.char_indices() {
         let spec = match options.clone().find(|option| option.letter == letter) {
@@ -249,7 +249,7 @@ pub fn aligned(head: &str, help: &str) -> String {
 mod tests {
     use super::*;
 
-    const SPEC: Spec = Spec {
+    const SPEC: CommandSpec = CommandSpec {
         name: "tool",
         about: "A tool",
         options: &[
@@ -261,7 +261,7 @@ mod tests {
         examples: "Example:\n  tool -Q",
     };
 
-    fn parse(line: &str) -> Result<Given, String> {
+    fn parse(line: &str) -> Result<ParsedArgs, String> {
         SPEC.parse(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
     }
 
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_in_the_old_words() {
+    fn usage_errors_use_pacemakers_wording() {
         for (line, text) in [
             ("--nonsense", "Unknown option --nonsense"),
             ("-z", "Unknown option -z"),

@@ -1,7 +1,7 @@
 //! The body of the fuzz target for reading, planning and printing. The ordinary tests run it too.
 
 use hafen_cib::{Cib, Document, schema, upgrade};
-use hafen_scheduler::{Problem, lint, schedule};
+use hafen_scheduler::{PlanViolation, lint, schedule};
 
 use crate::crm_simulate::{self, Arguments};
 
@@ -70,7 +70,7 @@ fn play(cib: &Cib, switches: &[&str]) {
 /// one ID may name several resources.
 fn check_plan(cib: &Cib) {
     let mut problems = lint(&schedule(cib, NOW));
-    problems.retain(|problem| !matches!(problem, Problem::StartsBeforeStop(_)) || is_valid(cib));
+    problems.retain(|problem| !matches!(problem, PlanViolation::StartsBeforeStop(_)) || is_valid(cib));
     assert!(problems.is_empty(), "{problems:?}\n{}", cib.to_xml());
 }
 

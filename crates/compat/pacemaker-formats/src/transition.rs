@@ -28,8 +28,8 @@ pub(crate) fn transition_summary(cluster: &Cluster<'_>, format: Format) -> Strin
 /// Returns a node's name. A guest node also names its VM resource, because stopping that fences it.
 fn node_name(cluster: &Cluster<'_>, change: &NodeChange) -> String {
     let name = &cluster.node(change.node).uname;
-    match cluster.machine_of(change.node) {
-        Some(machine) => format!("{name} (resource: {})", cluster.rsc(machine).id),
+    match cluster.guest_resource_of(change.node) {
+        Some(guest_resource) => format!("{name} (resource: {})", cluster.rsc(guest_resource).id),
         None => name.clone(),
     }
 }

@@ -9,10 +9,10 @@ use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure, Transient};
 use regex_lite::Regex;
 
-use super::options::{Given, Operand, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "attrd_updater",
     about: "Shows and changes attributes of hosts that last until the host leaves",
     options: &[
@@ -59,7 +59,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let command = given.last(&COMMANDS).unwrap_or('Q');
     let (name, pattern) = (given.value(&['n']), given.value(&['P']));
     if let Some(until) = given.value(&['W'])
@@ -94,7 +94,7 @@ fn update(
     command: char,
     name: Option<&str>,
     value: Option<String>,
-    given: &Given,
+    given: &ParsedArgs,
 ) -> Result<Printed, Failed> {
     let told = |name: Option<&str>, error: &ClientError| match error.kind() {
         ErrorCode::NoDaemon => {
@@ -150,7 +150,7 @@ pub(super) fn values(client: &mut Client, name: Option<&str>) -> Result<Vec<Attr
     }
 }
 
-fn query(name: &str, given: &Given) -> Result<Printed, Failed> {
+fn query(name: &str, given: &ParsedArgs) -> Result<Printed, Failed> {
     let mut client = output::connect().map_err(|error| output::failed_request(MANAGER, &error))?;
     let reports = values(&mut client, Some(name))?;
     if reports.is_empty() {

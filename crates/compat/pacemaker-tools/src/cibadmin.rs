@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Document, FEATURE_SET, SCHEMA, Version};
 use hafen_operations::{conforms, would_start_twice};
 use hafen_terminal::guard;
 
-use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 pub(super) use operations::as_pacemaker_applies;
@@ -24,7 +24,7 @@ const SCORE: char = super::options::SCORE;
 /// Prefix of the error message when the CIB cannot be opened.
 const INIT_FAILED: &str = "Init failed, could not perform requested operations";
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "cibadmin",
     about: "Reads and changes the configuration and the status of the cluster",
     options: &[
@@ -92,7 +92,7 @@ fn call_failed(exit: CrmExit, reason: &str) -> Failed {
     Failed { notes: vec![format!("Call failed: {reason}")], cib_error, ..Failed::silent(exit) }
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     if let Some(word) = given.words.first() {
         return Err(Failed::usage(format!("non-option ARGV-elements: {word}")));
     }
@@ -175,7 +175,7 @@ fn called(mut failed: Failed, command: char) -> Failed {
     failed
 }
 
-fn empty(given: &Given) -> Printed {
+fn empty(given: &ParsedArgs) -> Printed {
     let schema = escaped_value(given.value(&['a']).unwrap_or(SCHEMA));
     let text = format!(
         "<cib crm_feature_set=\"{FEATURE_SET}\" validate-with=\"{schema}\" epoch=\"1\" num_updates=\"0\" \
@@ -186,7 +186,7 @@ fn empty(given: &Given) -> Printed {
 }
 
 /// Parses the input XML from a file, an argument or standard input. `None` if no input option was given.
-fn input(given: &Given) -> Result<Option<Document>, Failed> {
+fn input(given: &ParsedArgs) -> Result<Option<Document>, Failed> {
     let unreadable =
         |place: &str| Failed::new(CrmExit::Configuration, format!("Couldn't parse input from {place}."));
     let (place, text) = match given.last(&['x', 'X', 'p']) {
@@ -201,7 +201,7 @@ fn input(given: &Given) -> Result<Option<Document>, Failed> {
     Document::parse_bytes(&text).map(Some).map_err(|_| unreadable(place))
 }
 
-fn digest(given: &Given, command: char) -> Result<Printed, Failed> {
+fn digest(given: &ParsedArgs, command: char) -> Result<Printed, Failed> {
     let input =
         input(given)?.ok_or_else(|| Failed::usage("Please supply XML to process with -X, -x, or -p"))?;
     let digest = match command {
@@ -243,7 +243,7 @@ fn upgrade(source: &mut Source) -> Result<Printed, Failed> {
 }
 
 fn change(
-    given: &Given,
+    given: &ParsedArgs,
     command: char,
     input: Option<&Document>,
     source: &mut Source,
@@ -335,7 +335,7 @@ fn refused(refusal: &Refusal) -> Failed {
 }
 
 /// Returns the section named by `--scope`. `None` means the whole CIB; an unknown name prints a warning and gives `None`.
-fn section(given: &Given) -> Result<Option<&str>, Failed> {
+fn section(given: &ParsedArgs) -> Result<Option<&str>, Failed> {
     const SECTIONS: [&str; 12] = [
         "configuration",
         "nodes",

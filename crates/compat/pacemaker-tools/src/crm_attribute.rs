@@ -8,7 +8,7 @@ use hafen_operations::{Attribute, Failure, Holder, Scope};
 use regex_lite::Regex;
 
 use super::option_lists::{CLUSTER_LIST, list};
-use super::options::{Given, Operand, OptionSpec, SCORE, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, SCORE, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 use super::{attrd_updater, crm_node};
@@ -53,7 +53,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('!', "inhibit-policy-engine", Operand::None),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_attribute",
     about: "Shows and changes options of the cluster and attributes of its hosts",
     options: OPTIONS,
@@ -128,7 +128,7 @@ impl<'a> Wanted<'a> {
     }
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     if let Some(kind) = given.value(&['L']) {
         return list_options(kind, given.has('a'));
     }
@@ -156,7 +156,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Returns the name of the attribute that holds a resource's promotion score.
-fn promotion_score(given: &Given) -> Result<String, Failed> {
+fn promotion_score(given: &ParsedArgs) -> Result<String, Failed> {
     let resource = given.value(&['p']).map(str::to_owned);
     let resource = resource.or_else(|| std::env::var("OCF_RESOURCE_INSTANCE").ok());
     let resource = resource.filter(|resource| !resource.is_empty()).ok_or_else(|| {
@@ -168,7 +168,7 @@ fn promotion_score(given: &Given) -> Result<String, Failed> {
 }
 
 /// Returns the scope that the options select.
-fn scope(given: &Given) -> Result<Scope, Failed> {
+fn scope(given: &ParsedArgs) -> Result<Scope, Failed> {
     let scope = match given.value(&['t', 'l']) {
         Some(word) => scope_named(word)?,
         None if given.has('p') => Scope::Transient,

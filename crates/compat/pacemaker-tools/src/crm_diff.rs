@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use hafen_cib::{Cib, Document, NodeId, PatchError, Patchset, Version};
 
 use super::cibadmin::{as_pacemaker_applies, elements};
-use super::options::{Given, Spec, flag, valued};
+use super::options::{ParsedArgs, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_diff",
     about: "Compares two CIBs, or applies such a comparison",
     options: &[
@@ -41,7 +41,7 @@ fn with_text(exit: CrmExit, text: impl Into<String>) -> Failed {
     Failed { notes: vec![text.into()], ..Failed::silent(exit) }
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     if given.has('c') && given.has('u') {
         return Err(with_text(CrmExit::Usage, "error: -u/--no-version incompatible with -c/--cib"));
     }
@@ -62,7 +62,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Parses XML from standard input, from the option `text`, or from the file that one of the options `files` names.
-fn fragment(given: &Given, which: &str, text: char, files: &[char]) -> Result<Document, Failed> {
+fn fragment(given: &ParsedArgs, which: &str, text: char, files: &[char]) -> Result<Document, Failed> {
     let wrong = || with_text(CrmExit::DataError, format!("Could not parse the {which} XML fragment"));
     let source = if given.has('s') {
         eprint!("Input {which} XML fragment:");
@@ -82,7 +82,7 @@ fn cib(document: Document) -> Result<Cib, Failed> {
 }
 
 /// Returns the patchset from `first` to `second` as text. Empty if they are equal.
-fn compared(mut first: Document, mut second: Document, given: &Given) -> Result<String, Failed> {
+fn compared(mut first: Document, mut second: Document, given: &ParsedArgs) -> Result<String, Failed> {
     if given.has('u') {
         for document in [&mut first, &mut second] {
             let root = document.root().node();

@@ -6,11 +6,11 @@ use std::process::ExitCode;
 
 use hafen_cib::xml::escaped_value;
 
-use super::options::{Given, Spec, flag};
+use super::options::{ParsedArgs, CommandSpec, flag};
 use super::output::{self, Failed, Printed};
 use codes::{Code, EXIT_CODES, LEGACY_CODES, RETURN_CODES, SYSTEM_ERRORS};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_error",
     about: "Tells what a number means that Pacemaker's tools or functions return",
     options: &[
@@ -64,7 +64,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "as all applets")]
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let scale = match (given.has('r'), given.has('X')) {
         (true, _) => Scale::Return,
         (_, true) => Scale::Exit,

@@ -8,7 +8,7 @@ use hafen_operations::Scope;
 use regex_lite::Regex;
 
 use super::crm_attribute::{self, Wanted};
-use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 
@@ -32,7 +32,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('D', "delete-attr", Operand::None),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_failcount",
     about: "Shows how often a resource has failed on a host, and forgets it",
     options: OPTIONS,
@@ -45,7 +45,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let wrong = |text: &str| {
         out!("{}", SPEC.help());
         Err(Failed { notes: vec![format!("error: {text}")], ..Failed::silent(CrmExit::Usage) })
@@ -63,13 +63,13 @@ fn act(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Prints the fail count of one operation, or the sum over all.
-fn query(given: &Given, resource: &str) -> Result<Printed, Failed> {
+fn query(given: &ParsedArgs, resource: &str) -> Result<Printed, Failed> {
     let operation = given.value(&['n']).map(|task| (task, interval_ms(given)));
     let count = count(resource, operation, given.value(&['N', 'U']), &mut opened()?)?;
     Ok(shown(resource, operation, count, given.has('q') || given.has('Q')))
 }
 
-fn interval_ms(given: &Given) -> u64 {
+fn interval_ms(given: &ParsedArgs) -> u64 {
     given.value(&['I']).and_then(parse_duration_ms).unwrap_or(0)
 }
 
@@ -113,7 +113,7 @@ pub(super) fn shown(resource: &str, operation: Option<(&str, u64)>, count: Score
     printed
 }
 
-fn forget(given: &Given, resource: &str) -> Result<Printed, Failed> {
+fn forget(given: &ParsedArgs, resource: &str) -> Result<Printed, Failed> {
     let failures = match given.value(&['n']) {
         Some(task) => FailuresOf::Operation { task: task.to_owned(), interval_ms: interval_ms(given) },
         None => FailuresOf::All,

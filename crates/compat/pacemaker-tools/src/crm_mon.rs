@@ -17,7 +17,7 @@ use hafen_terminal::screen;
 use hafen_tui::View;
 
 use super::crm_node::own_host;
-use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{self, Chosen, Source};
 use super::stonith_admin::history;
@@ -34,7 +34,7 @@ const IN_BACKGROUND: &str = "HAFEN_CRM_MON_IN_BACKGROUND";
 /// Default refresh interval.
 const INTERVAL_MS: u64 = 5000;
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_mon",
     about: "Shows the state of the cluster",
     options: &[
@@ -113,7 +113,7 @@ fn complain(failed: &Failed) -> ExitCode {
     ExitCode::from(failed.exit as u8)
 }
 
-fn form(given: &Given) -> Result<Form, Failed> {
+fn form(given: &ParsedArgs) -> Result<Form, Failed> {
     if given.has('X') {
         return Ok(Form::OldXml);
     }
@@ -129,14 +129,14 @@ fn form(given: &Given) -> Result<Form, Failed> {
     })
 }
 
-fn interval(given: &Given) -> Result<u64, Failed> {
+fn interval(given: &ParsedArgs) -> Result<u64, Failed> {
     let Some(text) = given.value(&['i']) else { return Ok(INTERVAL_MS) };
     hafen_cib::values::parse_duration_ms(text)
         .filter(|interval| *interval > 0)
         .ok_or_else(|| Failed::usage(format!("Invalid value for -i: {text}")))
 }
 
-fn watch(given: &Given, words: &[String]) -> Result<ExitCode, Failed> {
+fn watch(given: &ParsedArgs, words: &[String]) -> Result<ExitCode, Failed> {
     if let Some(file) = given.value(&['x']) {
         source::choose(Chosen::File(file.into()));
     }
@@ -204,13 +204,13 @@ fn unwritten(error: &std::io::Error) -> Failed {
 }
 
 /// Whether to use the terminal UI: there is a terminal, and no option needs the plain text output.
-fn shows_on_screen(given: &Given) -> bool {
+fn shows_on_screen(given: &ParsedArgs) -> bool {
     const TEXT_ALONE: [char; 15] =
         ['d', 'f', 'o', 't', 'c', 'L', 'A', 'D', 'R', DESCRIPTION, 'b', 'I', 'U', 'Q', OUTPUT_TO];
     given.last(&TEXT_ALONE).is_none() && screen::is_possible()
 }
 
-fn on_screen(given: &Given, interval: u64) -> Result<ExitCode, Failed> {
+fn on_screen(given: &ParsedArgs, interval: u64) -> Result<ExitCode, Failed> {
     // If no daemon answers, fail with the usual error before the UI starts.
     drop(Source::open().map_err(unreachable)?);
     let view = View {
@@ -238,7 +238,7 @@ fn unreachable(failed: Failed) -> Failed {
 }
 
 /// Runs the same command again as a background process.
-fn go_to_background(given: &Given, words: &[String]) -> Result<ExitCode, Failed> {
+fn go_to_background(given: &ParsedArgs, words: &[String]) -> Result<ExitCode, Failed> {
     use std::os::unix::process::CommandExt as _;
     let failed = |error: std::io::Error| Failed::new(CrmExit::Error, error.to_string());
     let program = std::env::current_exe().map_err(failed)?;
@@ -259,7 +259,7 @@ struct Asked {
     every_fencing: bool,
 }
 
-fn asked(given: &Given, form: Form) -> Result<Asked, Failed> {
+fn asked(given: &ParsedArgs, form: Form) -> Result<Asked, Failed> {
     let in_xml = matches!(form, Form::Xml | Form::OldXml);
     let chosen = sections::chosen(given, in_xml, form == Form::Html)?;
     let view = MonitorView {

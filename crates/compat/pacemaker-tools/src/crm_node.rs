@@ -9,10 +9,10 @@ use hafen_operations::Cluster;
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
 
-use super::options::{Given, Operand, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_node",
     about: "Shows hosts of the cluster as the cluster knows them",
     options: &[
@@ -60,7 +60,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let Some(command) = given.last(&COMMANDS) else {
         eprint!("{}", SPEC.help());
         return Err(Failed::silent(CrmExit::Usage));

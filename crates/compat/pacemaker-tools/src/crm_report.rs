@@ -12,7 +12,7 @@ use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use regex_lite::Regex;
 
-use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use collect::{File, Span};
 use mask::Masks;
@@ -23,7 +23,7 @@ const SOS: char = '\u{12}';
 const DEST: char = '\u{13}';
 const CTS_LOG: char = '\u{14}';
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_report",
     about: "Collects logs, configuration and state from all nodes into one archive. Passwords are masked",
     options: &[
@@ -66,11 +66,11 @@ fn wrong(text: impl Into<String>) -> Failed {
 }
 
 /// All values that were given for an option.
-fn values(given: &Given, letter: char) -> impl Iterator<Item = &str> {
+fn values(given: &ParsedArgs, letter: char) -> impl Iterator<Item = &str> {
     given.options.iter().filter(move |(given, _)| *given == letter).filter_map(|(_, value)| value.as_deref())
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     if given.has('v') || given.has(FEATURES) {
         let features = if given.has(FEATURES) { ": corosync-ge-2 cibsecrets lsb heartbeat" } else { "" };
         let text = format!("crm_report {}{features}\n", output::VERSION);
@@ -100,7 +100,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Collects the other hosts' files, and writes them with this host's files `own` as the report.
-fn report(given: &Given, span: &Span, masks: &Masks, own: Vec<File>) -> Result<Printed, Failed> {
+fn report(given: &ParsedArgs, span: &Span, masks: &Masks, own: Vec<File>) -> Result<Printed, Failed> {
     let me = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let folder = destination(given)?;
     let keep = given.has('d') || given.has(SOS);
@@ -158,7 +158,7 @@ fn summary(span: &Span, hosts: &[String], missing: &[String]) -> String {
 }
 
 /// Returns the report's path: the given name without an archive extension, or a default name with the date.
-fn destination(given: &Given) -> Result<PathBuf, Failed> {
+fn destination(given: &ParsedArgs) -> Result<PathBuf, Failed> {
     let name = given.words.first().map(String::as_str).or_else(|| given.value(&[DEST]));
     let name = match name {
         Some(name) => {
@@ -178,7 +178,7 @@ fn destination(given: &Given) -> Result<PathBuf, Failed> {
 }
 
 /// Returns the other hosts to collect from: those named with `--nodes`, or else all that the daemon knows.
-fn others(given: &Given, me: &str) -> Vec<String> {
+fn others(given: &ParsedArgs, me: &str) -> Vec<String> {
     let named: Vec<String> = values(given, 'n').flat_map(str::split_whitespace).map(str::to_owned).collect();
     let known = || -> Vec<String> {
         let report: Option<StatusReport> = output::connect().ok().and_then(|mut client| client.status().ok());
@@ -190,7 +190,7 @@ fn others(given: &Given, me: &str) -> Vec<String> {
 }
 
 /// Fetches another host's files by remote login. The error text includes a workaround.
-fn from_host(given: &Given, span: &Span, masks: &Masks, host: &str) -> Result<Vec<File>, String> {
+fn from_host(given: &ParsedArgs, span: &Span, masks: &Masks, host: &str) -> Result<Vec<File>, String> {
     let shell: Vec<&str> =
         given.value(&['e']).unwrap_or("ssh -T -o BatchMode=yes").split_whitespace().collect();
     let [program, words @ ..] = shell.as_slice() else { return Err("-e needs a command".to_owned()) };
@@ -217,7 +217,7 @@ fn from_host(given: &Given, span: &Span, masks: &Masks, host: &str) -> Result<Ve
         .map_err(|error| format!("{host} sent no valid report: {error}; {advice}"))
 }
 
-fn span(given: &Given) -> Result<Span, Failed> {
+fn span(given: &ParsedArgs) -> Result<Span, Failed> {
     let now = i64::try_from(output::now()).unwrap_or_default();
     let from = given.value(&['f']).map(|text| moment(text, now)).transpose()?;
     let from = match (from, given.has(SOS)) {

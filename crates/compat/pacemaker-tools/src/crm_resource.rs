@@ -14,12 +14,12 @@ use std::process::ExitCode;
 
 use hafen_cib::Cib;
 use hafen_operations::{Named, Restart, known_host};
-use hafen_pacemaker_formats::Inquiry;
-use hafen_scheduler::{Options, whereabouts_with};
+use hafen_pacemaker_formats::ResourceQuery;
+use hafen_scheduler::{Options, resource_statuses_with};
 use hafen_terminal::guard;
 
 use super::option_lists;
-use super::options::{Given, OUTPUT_AS, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, OUTPUT_AS, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 use agent_calls::{Call, Task};
@@ -133,7 +133,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('\u{1a}', "master", Operand::None),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_resource",
     about: "Shows, configures and moves resources",
     options: OPTIONS,
@@ -204,7 +204,7 @@ fn in_own_words(failed: Failed) -> Failed {
     }
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     const OVERRIDING: [char; 7] =
         [DIGESTS, VALIDATE, FORCE_START, FORCE_STOP, FORCE_PROMOTE, FORCE_DEMOTE, FORCE_CHECK];
     if !given.words.is_empty() && given.last(&OVERRIDING).is_none() {
@@ -250,7 +250,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     on_source(command, given, &mut Source::open()?)
 }
 
-fn on_source(command: char, given: &Given, source: &mut Source) -> Result<Printed, Failed> {
+fn on_source(command: char, given: &ParsedArgs, source: &mut Source) -> Result<Printed, Failed> {
     let (resource, host) = (given.value(&['r']), given.value(&['N', 'H']));
     let named = resource.unwrap_or_default();
     let (is_quiet, is_forced) = (given.has('Q'), given.has('f'));
@@ -301,7 +301,7 @@ fn on_source(command: char, given: &Given, source: &mut Source) -> Result<Printe
 }
 
 /// Handles a call of an agent named by `--class`, `--provider` and `--agent`, without a resource. `None` if there is none.
-fn by_agent(command: char, given: &Given) -> Option<Result<Printed, Failed>> {
+fn by_agent(command: char, given: &ParsedArgs) -> Option<Result<Printed, Failed>> {
     let named = [CLASS, AGENT, PROVIDER].iter().any(|letter| given.has(*letter));
     let refused = |text: &str| Some(Err(Failed::usage(text)));
     if named && given.value(&['r']).is_some() {
@@ -341,7 +341,7 @@ impl Wanted {
         let mut cib = source.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
         let options = source.options();
-        let all = whereabouts_with(&cib, output::now(), options);
+        let all = resource_statuses_with(&cib, output::now(), options);
         let named = Named::among(all, resource.unwrap_or_default(), false);
         if resource.is_some() {
             named.resource()?;
@@ -350,10 +350,10 @@ impl Wanted {
         Ok((Self { named, host: host.map(str::to_owned), options }, cib))
     }
 
-    fn find(given: &Given, cib: &Cib, command: char, options: Options) -> Result<Self, Failed> {
+    fn find(given: &ParsedArgs, cib: &Cib, command: char, options: Options) -> Result<Self, Failed> {
         let is_configuration = matches!(command, 'q' | 'w' | 'g' | 'p' | 'd');
         let name = given.value(&['r']);
-        let all = whereabouts_with(cib, output::now(), options);
+        let all = resource_statuses_with(cib, output::now(), options);
         let named = Named::among(all, name.unwrap_or_default(), is_configuration);
         if name.is_some() && !matches!(command, 'D' | 'O' | 'o' | 'F') {
             named.resource()?;
@@ -369,7 +369,7 @@ impl Wanted {
     }
 
     /// Returns the cluster state of `cib`, for further queries.
-    fn inquiry<'a>(&self, cib: &'a Cib) -> Inquiry<'a> {
-        Inquiry::of(cib, output::now(), self.options)
+    fn inquiry<'a>(&self, cib: &'a Cib) -> ResourceQuery<'a> {
+        ResourceQuery::of(cib, output::now(), self.options)
     }
 }

@@ -5,13 +5,13 @@ use std::process::ExitCode;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, Document, Element};
 use hafen_scheduler::date;
-use hafen_scheduler::rule_date::{Standing, standing};
+use hafen_scheduler::rule_date::{DatePosition, date_position};
 
-use super::options::{Given, Spec, flag, valued};
+use super::options::{ParsedArgs, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_rule",
     about: "Tells whether rules of the configuration are in effect",
     options: &[
@@ -27,7 +27,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     if !given.has('c') {
         return Err(Failed::usage("No mode operation given"));
     }
@@ -63,7 +63,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     }
 }
 
-fn cib(given: &Given) -> Result<Cib, Failed> {
+fn cib(given: &ParsedArgs) -> Result<Cib, Failed> {
     let text = match given.value(&['X']) {
         None => return Source::open().map_err(|failed| not_opened(failed, None))?.cib(false),
         Some(output::STANDARD_INPUT) => output::input(output::STANDARD_INPUT)
@@ -77,7 +77,7 @@ fn cib(given: &Given) -> Result<Cib, Failed> {
 
 /// Result of checking a rule.
 enum Verdict {
-    Known(Standing),
+    Known(DatePosition),
     Unknown(CrmExit, &'static str),
 }
 
@@ -99,19 +99,19 @@ fn of_rule(cib: &Cib, id: &str, now: date::Seconds) -> Verdict {
     {
         return no("Rule must either not use date_spec, or use date_spec with years=");
     }
-    match standing(condition, now) {
-        Standing::Undetermined => Verdict::Unknown(CrmExit::Configuration, "Error parsing rule"),
+    match date_position(condition, now) {
+        DatePosition::Undetermined => Verdict::Unknown(CrmExit::Configuration, "Error parsing rule"),
         known => Verdict::Known(known),
     }
 }
 
 fn verdict_text(verdict: &Verdict) -> (CrmExit, &'static str) {
     match verdict {
-        Verdict::Known(Standing::Before) => (CrmExit::NotYet, "has not yet taken effect"),
-        Verdict::Known(Standing::Within) => (CrmExit::Ok, "is still in effect"),
-        Verdict::Known(Standing::After) => (CrmExit::Expired, "is expired"),
-        Verdict::Known(Standing::Fits) => (CrmExit::Ok, "satisfies conditions"),
-        Verdict::Known(Standing::Undetermined) => (CrmExit::Configuration, "Error parsing rule"),
+        Verdict::Known(DatePosition::Before) => (CrmExit::NotYet, "has not yet taken effect"),
+        Verdict::Known(DatePosition::Within) => (CrmExit::Ok, "is still in effect"),
+        Verdict::Known(DatePosition::After) => (CrmExit::Expired, "is expired"),
+        Verdict::Known(DatePosition::Fits) => (CrmExit::Ok, "satisfies conditions"),
+        Verdict::Known(DatePosition::Undetermined) => (CrmExit::Configuration, "Error parsing rule"),
         Verdict::Unknown(exit, text) => (*exit, text),
     }
 }

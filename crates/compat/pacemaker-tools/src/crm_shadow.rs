@@ -6,12 +6,12 @@ use std::process::{Command, ExitCode};
 use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_cib::{Cib, Document, Element, FEATURE_SET, Patchset, SCHEMA};
 
-use super::options::{Given, Operand, OptionSpec, Spec, flag, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, valued};
 use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{self, Source};
 use super::{cibadmin, crm_diff};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_shadow",
     about: "Keeps copies of the configuration, to which all tools turn while CIB_shadow names one",
     options: &[
@@ -46,7 +46,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-pub(super) fn act(given: &Given) -> Result<Printed, Failed> {
+pub(super) fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     if let Some(word) = given.words.first() {
         return Err(Failed::usage(format!("non-option ARGV-elements: {word}")));
     }
@@ -92,7 +92,7 @@ fn active() -> Result<String, Failed> {
         .ok_or_else(|| Failed::new(CrmExit::NoSuchObject, "No active shadow configuration defined"))
 }
 
-fn forced(given: &Given, exit: CrmExit, why: &str, what: &str) -> Result<(), Failed> {
+fn forced(given: &ParsedArgs, exit: CrmExit, why: &str, what: &str) -> Result<(), Failed> {
     if given.has('f') {
         return Ok(());
     }
@@ -103,7 +103,7 @@ fn forced(given: &Given, exit: CrmExit, why: &str, what: &str) -> Result<(), Fai
 }
 
 /// Starts `$SHELL` with the shadow copy selected. With `--batch` or without `$SHELL`, prints how to select it instead.
-fn switch(given: &Given, name: &str, how: &str) -> Printed {
+fn switch(given: &ParsedArgs, name: &str, how: &str) -> Printed {
     if let (false, Some(shell)) = (given.has('b'), std::env::var_os("SHELL")) {
         let mut command = Command::new(shell);
         let prompt = format!("shadow[{name}] # ");
@@ -121,7 +121,7 @@ fn instruct(printed: &mut Printed, text: &str) {
     printed.xml += &format!("  <instruction>{}</instruction>\n", escaped_content(text));
 }
 
-fn absent(given: &Given, name: &str) -> Result<(), Failed> {
+fn absent(given: &ParsedArgs, name: &str) -> Result<(), Failed> {
     if !source::shadow_file(name).exists() {
         return Ok(());
     }
@@ -153,13 +153,13 @@ fn unconnected(failed: Failed) -> Failed {
     Failed::new(failed.exit, format!("Could not connect to CIB: {}", failed.connect_reason()))
 }
 
-fn create(given: &Given, name: &str) -> Result<Printed, Failed> {
+fn create(given: &ParsedArgs, name: &str) -> Result<Printed, Failed> {
     absent(given, name)?;
     write(name, &copied()?)?;
     Ok(switch(given, name, NEW))
 }
 
-fn create_empty(given: &Given, name: &str) -> Result<Printed, Failed> {
+fn create_empty(given: &ParsedArgs, name: &str) -> Result<Printed, Failed> {
     absent(given, name)?;
     let schema = given.value(&['v']).unwrap_or(SCHEMA);
     let cib = format!(
@@ -186,7 +186,7 @@ pub(super) fn read(name: &str) -> Result<(PathBuf, Cib), Failed> {
     Ok((file, cib))
 }
 
-fn commit(given: &Given, name: &str) -> Result<Printed, Failed> {
+fn commit(given: &ParsedArgs, name: &str) -> Result<Printed, Failed> {
     let why = "The commit command overwrites the active cluster configuration.";
     forced(given, CrmExit::Usage, why, "cluster")?;
     let (_, copy) = read(name)?;
@@ -202,7 +202,7 @@ fn commit(given: &Given, name: &str) -> Result<Printed, Failed> {
     })
 }
 
-fn delete(given: &Given, name: &str) -> Result<Printed, Failed> {
+fn delete(given: &ParsedArgs, name: &str) -> Result<Printed, Failed> {
     forced(given, CrmExit::Usage, "The delete command removes the specified shadow file.", FILE)?;
     match std::fs::remove_file(source::shadow_file(name)) {
         Ok(()) => {}

@@ -6,7 +6,7 @@ use hafen_cib::PairIds;
 use hafen_operations::Scope;
 
 use super::crm_attribute::{self, Deed, Wanted};
-use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 
@@ -26,7 +26,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('D', "delete-attr", Operand::None),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_standby",
     about: "Shows and changes whether a host may run resources",
     options: OPTIONS,
@@ -37,7 +37,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run_as(&SPEC, CrmExit::Error, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let source = &mut Source::open().map_err(Failed::of_crm_attribute)?;
     let wanted = |scope| Wanted {
         host: given.value(&['N', 'U']),

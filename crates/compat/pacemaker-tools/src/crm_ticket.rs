@@ -8,7 +8,7 @@ use hafen_cib::xml::escaped_value;
 use hafen_cib::xml::{Element, NodeId};
 use hafen_scheduler::hash_order;
 
-use super::options::{Given, Operand, OptionSpec, Spec, flag, old, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 
@@ -35,7 +35,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('Q', "quiet", Operand::None),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_ticket",
     about: "Shows and changes tickets, by which one cluster of several may run a resource",
     options: OPTIONS,
@@ -51,7 +51,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let ticket = given.value(&['t']);
     let command = given.last(&['l', 'L', 'w', 'q', 'c', 'G', 'C']);
     let changes = changes(given);
@@ -88,7 +88,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Returns the attributes to set (`Some`) or delete (`None`). The last option for a name wins.
-fn changes(given: &Given) -> Vec<(String, Option<String>)> {
+fn changes(given: &ParsedArgs) -> Vec<(String, Option<String>)> {
     let mut changes: Vec<(String, Option<String>)> = Vec::new();
     let mut values =
         given.options.iter().filter(|(letter, _)| *letter == 'v').map(|(_, value)| value.clone());
@@ -153,7 +153,7 @@ fn revoking(ticket: &str) -> String {
 }
 
 fn modify(
-    given: &Given,
+    given: &ParsedArgs,
     ticket: &str,
     changes: &[(String, Option<String>)],
     source: &mut Source,
@@ -200,7 +200,7 @@ fn new_state(cib: &mut Cib, ticket: &str) -> NodeId {
     state
 }
 
-fn clean_up(given: &Given, ticket: &str, source: &mut Source) -> Result<Printed, Failed> {
+fn clean_up(given: &ParsedArgs, ticket: &str, source: &mut Source) -> Result<Printed, Failed> {
     source.change(SPEC.name, |cib| {
         let found = state(cib, ticket).ok_or_else(|| no_such(ticket))?;
         if is_true(Some(found), GRANTED) && !given.has('f') {
@@ -219,7 +219,7 @@ fn no_such(ticket: &str) -> Failed {
     Failed::new(CrmExit::NoSuchObject, format!("No such ticket '{ticket}'"))
 }
 
-fn attribute(given: &Given, ticket: &str, cib: &Cib) -> Result<Printed, Failed> {
+fn attribute(given: &ParsedArgs, ticket: &str, cib: &Cib) -> Result<Printed, Failed> {
     let name = given.value(&['G']).unwrap_or_default();
     let value = state(cib, ticket).and_then(|state| state.attribute(name)).or(given.value(&['d']));
     let value = value.ok_or(Failed::silent(CrmExit::NoSuchObject))?;

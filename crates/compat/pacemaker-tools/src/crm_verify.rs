@@ -5,11 +5,11 @@ use std::process::ExitCode;
 use hafen_cib::Document;
 use hafen_validation::verify::{Complaint, judge};
 
-use super::options::{Given, OUTPUT_AS, Spec, flag, valued};
+use super::options::{ParsedArgs, OUTPUT_AS, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crm_verify",
     about: "Checks a configuration: its form, its schema, and what it asks for",
     options: &[
@@ -38,7 +38,7 @@ fn failed(reason: &str) -> Failed {
     Failed::new(CrmExit::Configuration, format!("Verification failed: {reason}"))
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let document = document(given)?;
     if document.root().name() != "cib" {
         let text = format!("Input is not a CIB (outermost element is {} not cib)", document.root().name());
@@ -95,7 +95,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
     Err(Failed { notes, ..Failed::silent(CrmExit::Configuration) })
 }
 
-fn document(given: &Given) -> Result<Document, Failed> {
+fn document(given: &ParsedArgs) -> Result<Document, Failed> {
     let (place, text) = match given.last(&['L', 'x', 'p', 'X']) {
         None => return Err(Failed::new(CrmExit::Error, "No input specified")),
         Some('L') => return live(),

@@ -9,7 +9,7 @@ use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, Element};
 use hafen_client::Client;
 
-use super::options::{Given, Operand, OptionSpec, Spec, flag, valued};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{self, Source};
 
@@ -34,7 +34,7 @@ const OPTIONS: &[OptionSpec] = &[
     flag('q', "quiet", "Only what was asked for"),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "crmadmin",
     about: "Asks the controllers of the cluster's hosts",
     options: OPTIONS,
@@ -45,7 +45,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let Some(command) = given.last(&['S', 'P', 'D', 'N']) else {
         let notes = vec![format!("error: Must specify a command option\n{}", SPEC.help())];
         return Err(Failed { notes, ..Failed::silent(CrmExit::Usage) });
@@ -69,7 +69,7 @@ fn ask() -> Result<StatusReport, Failed> {
     connected()?.status().map_err(|error| output::failed_request("controller", &error))
 }
 
-fn coordinator(given: &Given, status: &StatusReport) -> Result<Printed, Failed> {
+fn coordinator(given: &ParsedArgs, status: &StatusReport) -> Result<Printed, Failed> {
     let Some(name) = &status.coordinator else {
         return Err(Failed::silent(CrmExit::Timeout));
     };
@@ -103,7 +103,7 @@ fn host(name: &str, status: &StatusReport) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-fn daemon(given: &Given) -> Result<Printed, Failed> {
+fn daemon(given: &ParsedArgs) -> Result<Printed, Failed> {
     let now = output::now();
     let now = i64::try_from(now).ok().and_then(output::moment).unwrap_or_default();
     let mut printed = Printed::default();
@@ -121,7 +121,7 @@ fn daemon(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Lists the CIB's nodes: hosts, then guest nodes, then remote nodes.
-fn hosts(given: &Given) -> Result<Printed, Failed> {
+fn hosts(given: &ParsedArgs) -> Result<Printed, Failed> {
     if source::file().is_none() {
         connected()?;
     }

@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use hafen_cib::xml::escaped_value;
 use hafen_scheduler::date::{self, Fields, Seconds, Span};
 
-use super::options::{Given, Spec, flag, valued};
+use super::options::{ParsedArgs, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "iso8601",
     about: "Shows dates, periods and durations as Pacemaker reads them",
     options: &[
@@ -33,7 +33,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let now = jiff::Timestamp::now().as_second();
     let mut printed = Printed::default();
     let mut shown = None;
@@ -87,7 +87,7 @@ fn act(given: &Given) -> Result<Printed, Failed> {
 }
 
 /// Formats a time as the options request: in UTC, or at `offset` with `--local`.
-fn show(given: &Given, moment: Seconds, offset: Seconds) -> String {
+fn show(given: &ParsedArgs, moment: Seconds, offset: Seconds) -> String {
     written(given, moment, if given.has('L') { offset } else { 0 })
 }
 
@@ -98,7 +98,7 @@ fn local_offset(moment: Seconds) -> Seconds {
 }
 
 /// Formats a time at the given UTC offset.
-fn written(given: &Given, moment: Seconds, offset: Seconds) -> String {
+fn written(given: &ParsedArgs, moment: Seconds, offset: Seconds) -> String {
     if given.has('s') {
         return (moment + YEAR_ONE).to_string();
     }

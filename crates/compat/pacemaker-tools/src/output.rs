@@ -13,7 +13,7 @@ use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
 use hafen_operations::{Failure, read_plain};
 
-use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Spec};
+use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, CommandSpec};
 
 /// File name that means standard input.
 pub(super) const STANDARD_INPUT: &str = "-";
@@ -360,19 +360,19 @@ fn patiently<T>(act: impl FnOnce() -> T) -> T {
 
 /// Runs an applet: parses its command line, handles `--help` and `--version`, and prints the result of `act`.
 pub(super) fn run(
-    spec: &Spec,
+    spec: &CommandSpec,
     words: &[String],
-    act: impl FnOnce(&Given) -> Result<Printed, Failed>,
+    act: impl FnOnce(&ParsedArgs) -> Result<Printed, Failed>,
 ) -> ExitCode {
     run_as(spec, CrmExit::Usage, words, act)
 }
 
 /// Like `run`, with `usage` as the exit status for an invalid command line.
 pub(super) fn run_as(
-    spec: &Spec,
+    spec: &CommandSpec,
     usage: CrmExit,
     words: &[String],
-    act: impl FnOnce(&Given) -> Result<Printed, Failed>,
+    act: impl FnOnce(&ParsedArgs) -> Result<Printed, Failed>,
 ) -> ExitCode {
     let given = match spec.parse(words) {
         Ok(given) => given,
@@ -418,7 +418,7 @@ pub(super) fn run_as(
 
 /// Writes to the file of `--output-to`, which `open` creates, or else to standard output.
 pub(super) fn write(
-    given: &Given,
+    given: &ParsedArgs,
     text: &str,
     open: impl FnOnce(&Path) -> std::io::Result<File>,
 ) -> std::io::Result<()> {

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use hafen_operations::Cluster;
 
-use super::options::{Given, Operand, OptionSpec, Spec, flag, old};
+use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old};
 use super::output::{self, CrmExit, Failed, Printed, VERSION};
 
 const OPTIONS: &[OptionSpec] = &[
@@ -15,7 +15,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('s', "standby", Operand::None),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "pacemakerd",
     about: "Answers for the cluster's daemon, as agents ask",
     options: OPTIONS,
@@ -29,7 +29,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     // Options that would start the daemon have no effect here, so they are an error.
     let starts = given.last(&['f', 'p', 's']).is_some();
     if given.has('F') && !starts {

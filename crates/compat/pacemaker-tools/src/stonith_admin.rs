@@ -14,7 +14,7 @@ use hafen_operations::{Cluster, Failure, Fence};
 use hafen_terminal::guard;
 use hafen_validation::fence_metadata;
 
-use super::options::{Given, OUTPUT_AS, Operand, OptionSpec, Spec, TOLERANCE, flag, old, valued};
+use super::options::{ParsedArgs, OUTPUT_AS, Operand, OptionSpec, CommandSpec, TOLERANCE, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
 const OPTIONS: &[OptionSpec] = &[
@@ -60,7 +60,7 @@ const OPTIONS: &[OptionSpec] = &[
     old('d', "deregister-level", Operand::Required("TARGET")),
 ];
 
-const SPEC: Spec = Spec {
+const SPEC: CommandSpec = CommandSpec {
     name: "stonith_admin",
     about: "Fences hosts by hand, and shows devices and what was fenced",
     options: OPTIONS,
@@ -76,7 +76,7 @@ pub(super) fn run(words: &[String]) -> ExitCode {
     output::run(&SPEC, words, act)
 }
 
-fn act(given: &Given) -> Result<Printed, Failed> {
+fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let Some(command) = given.last(&COMMANDS) else {
         return Err(Failed { notes: vec![SPEC.help()], ..Failed::silent(CrmExit::Usage) });
     };
@@ -107,7 +107,7 @@ fn connected() -> Result<Client, Failed> {
     output::connect().map_err(|error| output::failed_request("fencer", &error))
 }
 
-fn seconds(given: &Given, letter: char, default: u64) -> Result<u64, Failed> {
+fn seconds(given: &ParsedArgs, letter: char, default: u64) -> Result<u64, Failed> {
     let Some(text) = given.value(&[letter]) else { return Ok(default) };
     let milliseconds = hafen_cib::values::parse_duration_ms(text);
     let wrong = || Failed::usage(format!("'{text}' is no number of seconds"));
@@ -135,7 +135,7 @@ fn to_failed(failure: Failure) -> Failed {
     output::failed_operation("fencer", failure)
 }
 
-fn fence(given: &Given, host: &str, action: &str) -> Result<Printed, Failed> {
+fn fence(given: &ParsedArgs, host: &str, action: &str) -> Result<Printed, Failed> {
     let limit = Duration::from_secs(seconds(given, 't', TIMEOUT_S)?);
     let tolerance = seconds(given, TOLERANCE, 0)?;
     let how = match action {
@@ -202,7 +202,7 @@ fn records(host: &str) -> Result<Vec<FenceRecord>, Failed> {
     }
 }
 
-fn events(given: &Given, host: &str) -> Result<Printed, Failed> {
+fn events(given: &ParsedArgs, host: &str) -> Result<Printed, Failed> {
     if given.has('c') {
         let whose = if host.is_empty() { "*" } else { host };
         cluster(given.value(&['T']), connected()?).forget_fencings(whose).map_err(to_failed)?;
@@ -230,7 +230,7 @@ fn events(given: &Given, host: &str) -> Result<Printed, Failed> {
     Ok(printed)
 }
 
-fn last(given: &Given, host: &str) -> Result<Printed, Failed> {
+fn last(given: &ParsedArgs, host: &str) -> Result<Printed, Failed> {
     let host = match given.has('n') {
         true => {
             let status = connected()?.status().map_err(|error| output::failed_request("fencer", &error))?;
@@ -333,14 +333,14 @@ fn installed() -> Printed {
     list("installed fence devices", DEVICE_ITEM, DEVICES, &agents)
 }
 
-fn agent(given: &Given) -> Result<AgentName, Failed> {
+fn agent(given: &ParsedArgs) -> Result<AgentName, Failed> {
     let Some(kind) = given.value(&['a']) else {
         return Err(Failed::usage("Please specify the agent to use with --agent"));
     };
     AgentName::new("stonith", None, kind).map_err(|error| Failed::usage(error.to_string()))
 }
 
-fn metadata(given: &Given) -> Result<Printed, Failed> {
+fn metadata(given: &ParsedArgs) -> Result<Printed, Failed> {
     let agent = agent(given)?;
     let found = output::waited(Agents::default().metadata(&agent))?;
     let xml = found.map_err(|_| {
@@ -354,7 +354,7 @@ fn metadata(given: &Given) -> Result<Printed, Failed> {
     })
 }
 
-fn validate(given: &Given) -> Result<Printed, Failed> {
+fn validate(given: &ParsedArgs) -> Result<Printed, Failed> {
     let agent = agent(given)?;
     let mut parameters = std::collections::BTreeMap::new();
     for (letter, operand) in &given.options {

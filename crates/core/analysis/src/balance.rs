@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
 use hafen_scheduler::Verb;
-use hafen_scheduler::playing::carried_out;
+use hafen_scheduler::simulation::carried_out;
 
 use crate::capacity::{Amounts, CPU, HostLoad, MEMORY, Planned, add};
 use crate::settle::PLANS_MAXIMUM;
@@ -19,7 +19,7 @@ const KINDS: [(&str, &str); 2] = [(MEMORY, "memory"), (CPU, "CPUs")];
 
 /// A proposed move of a resource between two hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shift {
+pub struct ProposedMove {
     pub resource: String,
     pub from: String,
     pub to: String,
@@ -31,7 +31,7 @@ pub struct Shift {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Balance {
     /// The moves, in execution order.
-    pub moves: Vec<Shift>,
+    pub moves: Vec<ProposedMove>,
     /// Resources whose move would help, but that cannot migrate live without other changes, or would not stay on the target.
     pub immovable: BTreeSet<String>,
 }
@@ -73,7 +73,7 @@ fn gain(from: &HostLoad, to: &HostLoad, needs: &Amounts) -> Option<(i64, String)
 
 /// Returns all moves that help, best first. Each comes with its negated gain, and with whether the resource may migrate to that
 /// host.
-fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, Shift)> {
+fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, ProposedMove)> {
     let Planned { cluster, hosts, .. } = Planned::of(cib, now, false);
     let mut found = Vec::new();
     for known in cluster.resource_ids().filter(|id| cluster.clone_of(*id).is_none()).map(|id| cluster.rsc(id))
@@ -86,7 +86,7 @@ fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, Shift)> {
             found.push((
                 -gain,
                 may,
-                Shift { resource: known.id.clone(), from: from.host.clone(), to: to.host.clone(), reason },
+                ProposedMove { resource: known.id.clone(), from: from.host.clone(), to: to.host.clone(), reason },
             ));
         }
     }
@@ -95,7 +95,7 @@ fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, Shift)> {
 }
 
 /// Returns the CIB after a move, or `None` if the move causes other actions or needs a constraint to last.
-fn moved(cib: &Cib, now: u64, shift: &Shift) -> Option<Cib> {
+fn moved(cib: &Cib, now: u64, shift: &ProposedMove) -> Option<Cib> {
     const ID: &str = "balance-trial";
     let mut with = cib.clone();
     let section = with.section_or_new("constraints");
@@ -117,7 +117,7 @@ fn moved(cib: &Cib, now: u64, shift: &Shift) -> Option<Cib> {
 }
 
 /// Proposes moves, at most one for each resource. `allowed` can veto each move that the scheduler would make.
-pub fn balance(cib: &Cib, now: u64, mut allowed: impl FnMut(&Shift) -> bool) -> Balance {
+pub fn balance(cib: &Cib, now: u64, mut allowed: impl FnMut(&ProposedMove) -> bool) -> Balance {
     let (mut cib, mut balance) = (carried_out(cib, now, PLANS_MAXIMUM), Balance::default());
     let mut tried = BTreeSet::new();
     while balance.moves.len() < MOVES_MAXIMUM {

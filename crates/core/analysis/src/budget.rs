@@ -8,8 +8,8 @@ use hafen_cib::views::{FencingDevice, LrmOperation, NodeState};
 use hafen_scheduler::cluster::Task;
 use hafen_scheduler::{Action, ActionKind, Options, Plan, schedule};
 
-use crate::lose::remote::{is_managed, without_offline_remotes};
-use crate::lose::{Gone, without_host};
+use crate::host_loss::remote::{is_managed, without_offline_remotes};
+use crate::host_loss::{LossKind, without_host};
 use crate::view::ClusterView;
 
 /// Timings that are not in the CIB: how long it takes to detect a loss, and how long past fencings took. All are in milliseconds.
@@ -27,7 +27,7 @@ pub struct Timings {
 
 /// The kind of a part of the recovery time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PartKind {
+pub enum RecoveryStepKind {
     /// Detecting the loss of the host.
     Detection,
     /// Detecting that a remote node or guest node does not respond.
@@ -46,8 +46,8 @@ pub enum PartKind {
 
 /// A part of the recovery time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
-    pub kind: PartKind,
+pub struct RecoveryStep {
+    pub kind: RecoveryStepKind,
     /// The resource, device or mechanism.
     pub what: String,
     /// The setting that limits the duration.
@@ -59,21 +59,21 @@ pub struct Part {
 
 /// A sequence of parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Path {
+pub struct RecoveryPath {
     /// Sum of the parts' durations.
     pub total_ms: u64,
-    pub parts: Vec<Part>,
+    pub parts: Vec<RecoveryStep>,
 }
 
-impl Path {
-    fn of(parts: Vec<Part>) -> Path {
+impl RecoveryPath {
+    fn of(parts: Vec<RecoveryStep>) -> RecoveryPath {
         let total_ms = parts.iter().fold(0, |sum: u64, part| sum.saturating_add(part.duration_ms));
-        Path { total_ms, parts }
+        RecoveryPath { total_ms, parts }
     }
 
     /// Returns the longest part, or the first of several equally long ones.
     #[must_use]
-    pub fn largest(&self) -> Option<&Part> {
+    pub fn largest(&self) -> Option<&RecoveryStep> {
         self.parts.iter().rev().max_by_key(|part| part.duration_ms)
     }
 }
@@ -85,9 +85,9 @@ pub struct Recovery {
     /// The host where it starts.
     pub host: String,
     /// The expected time. It uses measured durations where they exist, and the configured limits elsewhere.
-    pub expected: Path,
+    pub expected: RecoveryPath,
     /// The longest time that the settings allow, if every step succeeds at the last moment.
-    pub worst: Path,
+    pub worst: RecoveryPath,
 }
 
 /// The time to recovery after the loss of a host.
@@ -125,18 +125,18 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
     let lost = without_host(
         &without_offline_remotes(cib),
         uname,
-        if is_remote { Gone::Fenced } else { Gone::Lost },
+        if is_remote { LossKind::Fenced } else { LossKind::Lost },
     )?;
     let plan = schedule(&lost, now);
     let mut gaps = Vec::new();
-    let (mut begin, machine) = match is_remote {
+    let (mut begin, guest_resource) = match is_remote {
         true => unanswered(cib, now, uname, &mut gaps)?,
         false => {
-            let part = |name, ms| setting_part(PartKind::Detection, name, name, ms);
+            let part = |name, ms| setting_part(RecoveryStepKind::Detection, name, name, ms);
             (vec![part("token", timings.token_ms), part("consensus", timings.consensus_ms)], None)
         }
     };
-    let fencing = match machine {
+    let fencing = match guest_resource {
         Some(stop) => {
             begin.push(stop);
             Fencing::default()
@@ -146,7 +146,7 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
     let seen = starts_seen(cib);
     let walk = |worst: bool| {
         let first = if worst { &fencing.worst } else { &fencing.expected }.iter().filter(|_| is_remote);
-        let begin = Path::of(begin.iter().chain(first).cloned().collect());
+        let begin = RecoveryPath::of(begin.iter().chain(first).cloned().collect());
         longest_chains(&plan, &begin, |action| step(action, uname, &fencing, &seen, worst))
     };
     let (expected, worst) = (walk(false), walk(true));
@@ -181,7 +181,7 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
 
 /// Returns the time that the connection's monitor needs to detect an unresponsive node. For a guest node, also returns the time
 /// to stop its VM or container.
-fn unanswered(cib: &Cib, now: u64, name: &str, gaps: &mut Vec<String>) -> Option<(Vec<Part>, Option<Part>)> {
+fn unanswered(cib: &Cib, now: u64, name: &str, gaps: &mut Vec<String>) -> Option<(Vec<RecoveryStep>, Option<RecoveryStep>)> {
     let mut cluster = ClusterView::unpack(cib, i64::try_from(now).ok()?, Options::default());
     let node = cluster.node_by_name(name)?;
     let connection = cluster.node(node).link.connection?;
@@ -192,7 +192,7 @@ fn unanswered(cib: &Cib, now: u64, name: &str, gaps: &mut Vec<String>) -> Option
             let timeout_ms = cluster.run.timeout_ms(connection, Task::Monitor, interval_ms);
             let what = format!("monitor of {name}");
             parts.push(setting_part(
-                PartKind::Monitor,
+                RecoveryStepKind::Monitor,
                 &what,
                 &format!("interval and timeout of {what}"),
                 interval_ms + timeout_ms,
@@ -202,23 +202,23 @@ fn unanswered(cib: &Cib, now: u64, name: &str, gaps: &mut Vec<String>) -> Option
             "the connection {name} has no monitor: only another operation there notices the loss"
         )),
     }
-    let stop = cluster.machine_of(node).map(|machine| {
-        let what = format!("stop of {}", cluster.rsc(machine).id);
-        let timeout_ms = cluster.run.timeout_ms(machine, Task::Stop, 0);
-        setting_part(PartKind::Stop, &what, &format!("timeout of {what}"), timeout_ms)
+    let stop = cluster.guest_resource_of(node).map(|guest_resource| {
+        let what = format!("stop of {}", cluster.rsc(guest_resource).id);
+        let timeout_ms = cluster.run.timeout_ms(guest_resource, Task::Stop, 0);
+        setting_part(RecoveryStepKind::Stop, &what, &format!("timeout of {what}"), timeout_ms)
     });
     Some((parts, stop))
 }
 
-fn setting_part(kind: PartKind, what: &str, setting: &str, duration_ms: u64) -> Part {
-    Part { kind, what: what.to_owned(), setting: setting.to_owned(), duration_ms, seen: false }
+fn setting_part(kind: RecoveryStepKind, what: &str, setting: &str, duration_ms: u64) -> RecoveryStep {
+    RecoveryStep { kind, what: what.to_owned(), setting: setting.to_owned(), duration_ms, seen: false }
 }
 
 /// The expected and worst-case parts of fencing one host.
 #[derive(Default)]
 struct Fencing {
-    expected: Vec<Part>,
-    worst: Vec<Part>,
+    expected: Vec<RecoveryStep>,
+    worst: Vec<RecoveryStep>,
 }
 
 impl Fencing {
@@ -236,7 +236,7 @@ impl Fencing {
         let priority_ms = cib.property_duration_ms("priority-fencing-delay");
         if priority_ms > 0 {
             let name = "priority-fencing-delay";
-            worst.push(setting_part(PartKind::FencingDelay, name, name, priority_ms));
+            worst.push(setting_part(RecoveryStepKind::FencingDelay, name, name, priority_ms));
         }
         let mut expected = worst.clone();
         for (number, level) in levels.iter().enumerate() {
@@ -246,17 +246,17 @@ impl Fencing {
                 let setting = format!("pcmk_{action}_timeout of {} (stonith-timeout)", device.id());
                 let delay = |duration_ms| {
                     let setting = format!("pcmk_delay_base and pcmk_delay_max of {}", device.id());
-                    setting_part(PartKind::FencingDelay, device.id(), &setting, duration_ms)
+                    setting_part(RecoveryStepKind::FencingDelay, device.id(), &setting, duration_ms)
                 };
                 if most_ms > 0 {
                     worst.push(delay(most_ms));
                 }
-                worst.push(setting_part(PartKind::Fencing, device.id(), &setting, timeout_ms));
+                worst.push(setting_part(RecoveryStepKind::Fencing, device.id(), &setting, timeout_ms));
                 if number == 0 {
                     if most_ms > 0 {
                         expected.push(delay(base_ms.midpoint(most_ms)));
                     }
-                    expected.push(setting_part(PartKind::Fencing, device.id(), &setting, timeout_ms));
+                    expected.push(setting_part(RecoveryStepKind::Fencing, device.id(), &setting, timeout_ms));
                 }
             }
         }
@@ -264,7 +264,7 @@ impl Fencing {
         let has_watchdog = !is_managed(cib, uname);
         if levels.is_empty() && has_watchdog && cib.counts_on_watchdog() {
             let name = "stonith-watchdog-timeout";
-            worst.push(setting_part(PartKind::Fencing, "watchdog", name, watchdog_ms));
+            worst.push(setting_part(RecoveryStepKind::Fencing, "watchdog", name, watchdog_ms));
             expected = worst.clone();
             let finding = check_watchdog(cib, timings.quorum_known_ms);
             gaps.extend(finding.map(|finding| format!("{}; {}", finding.problem, finding.hint)));
@@ -278,8 +278,8 @@ impl Fencing {
         } else if let Some(&seen_ms) = timings.fencing_seen_ms.get(uname) {
             // The measured time includes the devices' delays, but not `priority-fencing-delay`.
             expected.retain(|part| part.what == "priority-fencing-delay");
-            expected.push(Part {
-                kind: PartKind::Fencing,
+            expected.push(RecoveryStep {
+                kind: RecoveryStepKind::Fencing,
                 what: levels
                     .first()
                     .into_iter()
@@ -357,7 +357,7 @@ fn step(
     fencing: &Fencing,
     seen: &BTreeMap<(String, String), u64>,
     worst: bool,
-) -> Vec<Part> {
+) -> Vec<RecoveryStep> {
     match &action.kind {
         ActionKind::Fence { target, .. } if target.uname == uname => {
             if worst {
@@ -368,12 +368,12 @@ fn step(
         }
         ActionKind::Resource { resource, task, interval_ms: 0, timeout_ms, .. } => {
             let kind = match task.as_str() {
-                "start" | "promote" | "migrate_from" => PartKind::Start,
-                "stop" | "demote" | "migrate_to" => PartKind::Stop,
-                _ => PartKind::Other,
+                "start" | "promote" | "migrate_from" => RecoveryStepKind::Start,
+                "stop" | "demote" | "migrate_to" => RecoveryStepKind::Stop,
+                _ => RecoveryStepKind::Other,
             };
             let took = seen.get(&(resource.id.clone(), task.to_string())).copied().filter(|_| !worst);
-            vec![Part {
+            vec![RecoveryStep {
                 kind,
                 what: format!("{task} of {}", resource.id),
                 setting: format!("timeout of {task} of {}", resource.id),
@@ -388,12 +388,12 @@ fn step(
 }
 
 /// Returns the longest chain of steps that ends with each start or promotion, by action ID.
-fn longest_chains(plan: &Plan, begin: &Path, step: impl Fn(&Action) -> Vec<Part>) -> BTreeMap<u32, Path> {
-    let mut chains: BTreeMap<u32, (u64, Option<u32>, Vec<Part>)> = BTreeMap::new();
+fn longest_chains(plan: &Plan, begin: &RecoveryPath, step: impl Fn(&Action) -> Vec<RecoveryStep>) -> BTreeMap<u32, RecoveryPath> {
+    let mut chains: BTreeMap<u32, (u64, Option<u32>, Vec<RecoveryStep>)> = BTreeMap::new();
     for action in plan.in_order() {
         let before = action.inputs.iter().filter_map(|input| Some((chains.get(input)?.0, *input))).max();
         let parts = step(action);
-        let own = Path::of(parts);
+        let own = RecoveryPath::of(parts);
         let (until_ms, previous) = match before {
             Some((until_ms, input)) => (until_ms, Some(input)),
             None => (begin.total_ms, None),
@@ -403,7 +403,7 @@ fn longest_chains(plan: &Plan, begin: &Path, step: impl Fn(&Action) -> Vec<Part>
     let wanted = plan.actions.iter().filter(|action| matches!(action.task().as_str(), "start" | "promote"));
     let mut paths = BTreeMap::new();
     for action in wanted {
-        let mut steps: Vec<&[Part]> = Vec::new();
+        let mut steps: Vec<&[RecoveryStep]> = Vec::new();
         let mut at = Some(action.id);
         while let Some((_, previous, parts)) = at.and_then(|id| chains.get(&id)) {
             steps.push(parts);
@@ -411,7 +411,7 @@ fn longest_chains(plan: &Plan, begin: &Path, step: impl Fn(&Action) -> Vec<Part>
         }
         let mut parts = begin.parts.clone();
         parts.extend(steps.into_iter().rev().flatten().cloned());
-        paths.insert(action.id, Path::of(parts));
+        paths.insert(action.id, RecoveryPath::of(parts));
     }
     paths
 }

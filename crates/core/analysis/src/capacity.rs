@@ -9,12 +9,12 @@ use hafen_scheduler::Options;
 use hafen_scheduler::Verb;
 use hafen_scheduler::cluster::{NodeIndex, Placement, Role};
 use hafen_scheduler::date::Seconds;
-use hafen_scheduler::playing::carried_out;
+use hafen_scheduler::simulation::carried_out;
 
 use crate::explain::names;
-use crate::forecast::Fate;
-use crate::lose::remote::without_offline_remotes;
-use crate::lose::{Gone, without_host};
+use crate::forecast::ForecastOutcome;
+use crate::host_loss::remote::without_offline_remotes;
+use crate::host_loss::{LossKind, without_host};
 use crate::settle::PLANS_MAXIMUM;
 use crate::view::ClusterView;
 
@@ -187,7 +187,7 @@ impl Capacity {
     }
 
     fn without(&self, lost: &[String]) -> Cib {
-        lost.iter().fold(self.cib.clone(), |cib, host| without_host(&cib, host, Gone::Fenced).unwrap_or(cib))
+        lost.iter().fold(self.cib.clone(), |cib, host| without_host(&cib, host, LossKind::Fenced).unwrap_or(cib))
     }
 
     /// Returns the shortfall after losing these hosts, or `None` if everything still fits.
@@ -225,7 +225,7 @@ impl Capacity {
             (Some((host, lack)), _) => {
                 advice.push(format!("It would help to add {} to {}", in_words(lack), host.host).into())
             }
-            (None, Fate::Nowhere { reasons }) => {
+            (None, ForecastOutcome::Nowhere { reasons }) => {
                 let others =
                     reasons.iter().filter(|one| one.host.as_ref().is_none_or(|host| !lost.contains(host)));
                 advice.extend(others.map(|reason| format!("{first}: {reason}").into()));

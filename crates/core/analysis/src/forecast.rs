@@ -10,8 +10,8 @@ use hafen_scheduler::date::Seconds;
 use hafen_scheduler::score::INFINITY;
 use hafen_scheduler::{Change, Entry, Options, Reason};
 
-use crate::lose::remote::{guests_on, without_offline_remotes};
-use crate::lose::{Gone, without_host};
+use crate::host_loss::remote::{guests_on, without_offline_remotes};
+use crate::host_loss::{LossKind, without_host};
 use crate::view::ClusterView;
 
 /// Limit of causes listed for one resource on one host.
@@ -40,12 +40,12 @@ pub struct ResourceForecast {
     pub from: String,
     /// Whether that host is lost, or is a guest node on a lost host.
     pub lost: bool,
-    pub fate: Fate,
+    pub fate: ForecastOutcome,
 }
 
 /// The outcome for a resource whose host is lost, or that has to make room for another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum ForecastOutcome {
     /// The resource starts on `host`.
     Starts { host: String },
     /// The resource is assigned to `host`, but its start is blocked.
@@ -58,13 +58,13 @@ pub enum Fate {
     /// The resource cannot run on any host.
     Nowhere {
         /// The causes for each host. The host is `None` if a cause applies to all.
-        reasons: Vec<Hindrance>,
+        reasons: Vec<Blocker>,
     },
 }
 
 /// A cause that keeps a resource from running on a host.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Hindrance {
+pub struct Blocker {
     /// The host; `None` for all hosts.
     pub host: Option<String>,
     /// The ID of the constraint, rule or property, if there is one.
@@ -74,7 +74,7 @@ pub struct Hindrance {
 }
 
 /// For each resource name in a forecast, its hosts and the resources that share the name.
-type Places = BTreeMap<String, (Vec<String>, Vec<ResourceId>)>;
+type HostsByName = BTreeMap<String, (Vec<String>, Vec<ResourceId>)>;
 
 /// Simulates the loss and fencing of hosts. `now` is in seconds since 1970.
 ///
@@ -86,7 +86,7 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
     let mut changed = without_offline_remotes(cib);
     let mut result = Forecast::default();
     for uname in lost_hosts {
-        match without_host(&changed, uname, Gone::Fenced) {
+        match without_host(&changed, uname, LossKind::Fenced) {
             Some(next) => {
                 changed = next;
                 let spelled = cib.configured_nodes().find(|node| node.uname().eq_ignore_ascii_case(uname));
@@ -134,8 +134,8 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
 }
 
 impl ClusterView<'_> {
-    fn places_of(&self, hosts: impl Fn(ResourceId) -> Vec<NodeIndex>) -> Places {
-        let mut places = Places::new();
+    fn places_of(&self, hosts: impl Fn(ResourceId) -> Vec<NodeIndex>) -> HostsByName {
+        let mut places = HostsByName::new();
         for resource in self.resource_ids() {
             if self.rsc(resource).variant != Variant::Primitive {
                 continue;
@@ -155,11 +155,11 @@ impl ClusterView<'_> {
         places
     }
 
-    pub(crate) fn places_now(&self) -> Places {
+    pub(crate) fn places_now(&self) -> HostsByName {
         self.places_of(|resource| self.rsc(resource).running_on.clone())
     }
 
-    pub(crate) fn places_planned(&self) -> Places {
+    pub(crate) fn places_planned(&self) -> HostsByName {
         self.places_of(|resource| {
             let known = self.rsc(resource);
             known.placing.assigned_to.filter(|_| known.placing.next_role.is_active()).into_iter().collect()
@@ -181,15 +181,15 @@ impl ClusterView<'_> {
             .collect()
     }
 
-    pub(crate) fn fate(&self, name: &str, place: Option<&String>, others: &[String]) -> Fate {
+    pub(crate) fn fate(&self, name: &str, place: Option<&String>, others: &[String]) -> ForecastOutcome {
         let members = self.resources_named(name);
         let Some(host) = place else {
             if !others.is_empty() {
-                return Fate::GoesOnWithout { hosts: others.to_vec() };
+                return ForecastOutcome::GoesOnWithout { hosts: others.to_vec() };
             }
             let member = members.iter().copied().find(|member| !self.rsc(*member).orphan_filler);
             let reasons = member.or(members.first().copied()).map(|member| self.hindrances(member));
-            return Fate::Nowhere { reasons: reasons.unwrap_or_default() };
+            return ForecastOutcome::Nowhere { reasons: reasons.unwrap_or_default() };
         };
         let start =
             members.iter().flat_map(|member| self.rsc(*member).actions.iter().copied()).find(|action| {
@@ -197,8 +197,8 @@ impl ClusterView<'_> {
                 known.task == Task::Start && known.node.is_some_and(|node| self.node(node).uname == *host)
             });
         match start.filter(|start| !self.act(*start).runnable) {
-            None => Fate::Starts { host: host.clone() },
-            Some(start) => Fate::Waits { host: host.clone(), reason: self.what_blocks(start) },
+            None => ForecastOutcome::Starts { host: host.clone() },
+            Some(start) => ForecastOutcome::Waits { host: host.clone(), reason: self.what_blocks(start) },
         }
     }
 
@@ -222,11 +222,11 @@ impl ClusterView<'_> {
     }
 
     /// Returns the causes that keep an unassigned resource off each host.
-    fn hindrances(&self, resource: ResourceId) -> Vec<Hindrance> {
+    fn hindrances(&self, resource: ResourceId) -> Vec<Blocker> {
         let everywhere = |source: &str, reason: &str| {
-            vec![Hindrance { host: None, source: Some(source.to_owned()), reason: reason.to_owned() }]
+            vec![Blocker { host: None, source: Some(source.to_owned()), reason: reason.to_owned() }]
         };
-        let own = |name: &str| Hindrance { host: Some(name.to_owned()), source: None, reason: String::new() };
+        let own = |name: &str| Blocker { host: Some(name.to_owned()), source: None, reason: String::new() };
         if self.target_role(resource) == Some(Role::Stopped) {
             return everywhere("target-role", "it is configured to be stopped");
         }
@@ -241,10 +241,10 @@ impl ClusterView<'_> {
             }
             let weight = self.rsc(resource).placing.allowed[node.at()];
             if let Some(why) = self.unavailable(node) {
-                reasons.push(Hindrance { reason: why.to_owned(), ..own(&known.uname) });
+                reasons.push(Blocker { reason: why.to_owned(), ..own(&known.uname) });
             } else if !weight.present {
                 let reason = "no location constraint allows it there".to_owned();
-                reasons.push(Hindrance { reason, ..own(&known.uname) });
+                reasons.push(Blocker { reason, ..own(&known.uname) });
             } else if weight.score < 0 {
                 reasons.extend(self.what_bans(resource, node));
             }
@@ -272,7 +272,7 @@ impl ClusterView<'_> {
     }
 
     /// Returns the causes of the negative score that a resource, or one of its parents, has on a node.
-    fn what_bans(&self, resource: ResourceId, node: NodeIndex) -> Vec<Hindrance> {
+    fn what_bans(&self, resource: ResourceId, node: NodeIndex) -> Vec<Blocker> {
         let host = &self.node(node).uname;
         let mut chain = BTreeSet::new();
         let mut at = Some(resource);
@@ -290,9 +290,9 @@ impl ClusterView<'_> {
             counts.then_some((amount, entry))
         });
         let (bans, others): (Vec<_>, Vec<_>) = contributions.partition(|(amount, _)| *amount <= -INFINITY);
-        let mut found: Vec<Hindrance> = Vec::new();
+        let mut found: Vec<Blocker> = Vec::new();
         for (_, entry) in if bans.is_empty() { others } else { bans } {
-            let hindrance = Hindrance {
+            let hindrance = Blocker {
                 host: Some(host.clone()),
                 source: Some(entry.source.clone()).filter(|source| !source.is_empty()),
                 reason: in_words(entry).to_owned(),
@@ -302,7 +302,7 @@ impl ClusterView<'_> {
             }
         }
         if found.is_empty() {
-            found.push(Hindrance {
+            found.push(Blocker {
                 host: Some(host.clone()),
                 source: None,
                 reason: "its score is below zero there".to_owned(),
@@ -322,10 +322,10 @@ fn in_words(entry: &Entry) -> &'static str {
         Reason::ShutdownLock => "it is reserved for the host that was shut down (shutdown-lock)",
         Reason::Capacity => "not enough capacity left",
         Reason::Location => "a location constraint keeps it off",
-        Reason::ColocatedWith { .. } | Reason::Wish { .. } if entry.source == "#group-members" => {
+        Reason::ColocatedWith { .. } | Reason::DependentPreference { .. } if entry.source == "#group-members" => {
             "another member of its group cannot run there"
         }
-        Reason::ColocatedWith { .. } | Reason::Wish { .. } => "a colocation constraint keeps it off",
+        Reason::ColocatedWith { .. } | Reason::DependentPreference { .. } => "a colocation constraint keeps it off",
         Reason::ExclusiveDiscovery => "resource-discovery restricts it to other hosts",
         Reason::MultiplyActive => "it is active on several hosts",
         Reason::Orphan => "it is no longer configured",
@@ -335,7 +335,7 @@ fn in_words(entry: &Entry) -> &'static str {
         Reason::NodeScore
         | Reason::Stickiness
         | Reason::Unmanaged
-        | Reason::WishesCut
+        | Reason::PreferencesCapped
         | Reason::PromotionScore
         | Reason::PromotionOrder => "its score is below zero there",
     }

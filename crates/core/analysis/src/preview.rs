@@ -11,7 +11,7 @@ use hafen_scheduler::cluster::{Role, Variant};
 use hafen_scheduler::corrections;
 use hafen_scheduler::date::Seconds;
 
-use crate::forecast::{Fate, Hindrance};
+use crate::forecast::{ForecastOutcome, Blocker};
 use crate::protection::{self, Gap};
 use crate::view::ClusterView;
 
@@ -21,7 +21,7 @@ pub struct Preview {
     /// The actions on hosts and resources, fencing first.
     pub consequences: Vec<Consequence>,
     /// Resources that are configured to run, but would not run on any host.
-    pub idle: Vec<Idle>,
+    pub idle: Vec<UnplacedResource>,
     /// Whether the change takes away the last host that can run resources.
     pub is_last_host: bool,
     /// Protections that the change would remove.
@@ -32,17 +32,17 @@ pub struct Preview {
 
 /// The kind of a consequence. It is displayed as in `crm_simulate`'s transition summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum ConsequenceKind {
     Resource(Verb),
     /// Contains the description, such as `Fence (reboot)`.
     Fence(String),
 }
 
-impl fmt::Display for Effect {
+impl fmt::Display for ConsequenceKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Effect::Resource(verb) => f.write_str(verb.word()),
-            Effect::Fence(description) => f.write_str(description),
+            ConsequenceKind::Resource(verb) => f.write_str(verb.word()),
+            ConsequenceKind::Fence(description) => f.write_str(description),
         }
     }
 }
@@ -50,7 +50,7 @@ impl fmt::Display for Effect {
 /// A planned action on a host or a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consequence {
-    pub effect: Effect,
+    pub effect: ConsequenceKind,
     /// The resource's or the host's name.
     pub subject: String,
     /// The resource's current host.
@@ -66,12 +66,12 @@ pub struct Consequence {
 
 /// A resource that would not run on any host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Idle {
+pub struct UnplacedResource {
     pub resource: String,
     /// The hosts that it currently runs on.
     pub from: Vec<String>,
     /// The reasons, per host.
-    pub reasons: Vec<Hindrance>,
+    pub reasons: Vec<Blocker>,
 }
 
 impl Preview {
@@ -83,7 +83,7 @@ impl Preview {
     }
 
     /// Returns the running resources that would have no host left.
-    pub fn leaves_nowhere(&self) -> impl Iterator<Item = &Idle> {
+    pub fn leaves_nowhere(&self) -> impl Iterator<Item = &UnplacedResource> {
         self.idle.iter().filter(|idle| !idle.from.is_empty())
     }
 
@@ -100,12 +100,12 @@ impl Preview {
 impl Consequence {
     #[must_use]
     pub fn is(&self, verb: Verb) -> bool {
-        self.effect == Effect::Resource(verb)
+        self.effect == ConsequenceKind::Resource(verb)
     }
 
     #[must_use]
     pub fn is_fencing(&self) -> bool {
-        matches!(self.effect, Effect::Fence(_))
+        matches!(self.effect, ConsequenceKind::Fence(_))
     }
 
     /// Returns the reason, unless it is the one that every stop gets, even a requested one.
@@ -131,15 +131,15 @@ impl fmt::Display for Consequence {
     }
 }
 
-impl fmt::Display for Idle {
+impl fmt::Display for UnplacedResource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} would not run on any host", self.resource)?;
-        let reasons: Vec<String> = self.reasons.iter().map(Hindrance::to_string).collect();
+        let reasons: Vec<String> = self.reasons.iter().map(Blocker::to_string).collect();
         if reasons.is_empty() { Ok(()) } else { write!(f, ": {}", reasons.join("; ")) }
     }
 }
 
-impl fmt::Display for Hindrance {
+impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(host) = &self.host {
             write!(f, "{host}: ")?;
@@ -186,7 +186,7 @@ impl ClusterView<'_> {
     pub(crate) fn consequences(&self) -> Vec<Consequence> {
         let name = |node| self.node(node).uname.clone();
         let fencings = self.node_changes().into_iter().map(|change| Consequence {
-            effect: Effect::Fence(change.task),
+            effect: ConsequenceKind::Fence(change.task),
             subject: name(change.node),
             from: None,
             to: None,
@@ -198,7 +198,7 @@ impl ClusterView<'_> {
         for change in self.changes() {
             let (reason, is_blocked) = self.why(&change);
             all.push(Consequence {
-                effect: Effect::Resource(change.verb),
+                effect: ConsequenceKind::Resource(change.verb),
                 subject: self.shared_name(change.resource),
                 from: change.from.map(name),
                 to: change.to.map(name),
@@ -211,7 +211,7 @@ impl ClusterView<'_> {
     }
 
     /// Returns the resources that have no host in this plan, but have one in `present` or are new.
-    fn idle_unlike(&self, present: &ClusterView<'_>) -> Vec<Idle> {
+    fn idle_unlike(&self, present: &ClusterView<'_>) -> Vec<UnplacedResource> {
         let (planned, running, before) = (self.places_planned(), self.places_now(), present.places_planned());
         let old: BTreeSet<String> = present.resource_ids().map(|known| present.shared_name(known)).collect();
         let (mut idle, mut listed) = (Vec::new(), BTreeSet::new());
@@ -230,9 +230,9 @@ impl ClusterView<'_> {
             if !is_new && !before.contains_key(&name) {
                 continue;
             }
-            if let Fate::Nowhere { reasons } = self.fate(&name, None, &[]) {
+            if let ForecastOutcome::Nowhere { reasons } = self.fate(&name, None, &[]) {
                 let from = running.get(&name).map(|(hosts, _)| hosts.clone()).unwrap_or_default();
-                idle.push(Idle { resource: name, from, reasons });
+                idle.push(UnplacedResource { resource: name, from, reasons });
             }
         }
         idle

@@ -16,7 +16,7 @@ use crate::view::ClusterView;
 
 /// Severity of a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Extent {
+pub enum GapSeverity {
     /// One host, one resource, or one of several fence devices is not protected.
     Part,
     /// The cluster recovers from most failures, but not safely from all.
@@ -28,7 +28,7 @@ pub enum Extent {
 /// A protection that is not in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
-    pub extent: Extent,
+    pub extent: GapSeverity,
     /// The problem and its consequence, without a full stop.
     pub what: String,
     /// The suggested fix, without a full stop.
@@ -49,7 +49,7 @@ impl fmt::Display for Gap {
 pub fn protection(cib: &Cib, now: u64) -> Vec<Gap> {
     let now = Seconds::try_from(now).unwrap_or(Seconds::MAX);
     let cluster = ClusterView::unpack(cib, now, Options::default());
-    let judge = Judge { cib, hosts: cluster.member_hosts(), cluster };
+    let judge = GapFinder { cib, hosts: cluster.member_hosts(), cluster };
     let mut gaps = Gaps::default();
     judge.whole_cluster(&mut gaps);
     judge.fencing(&mut gaps);
@@ -78,9 +78,9 @@ pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
     // Maintenance mode hides the gaps of single hosts and resources, so they would wrongly appear as new.
     let hid_parts = before.property_boolean("maintenance-mode");
     gaps.retain(|gap| gap.about.iter().any(|about| !known.contains(about)));
-    gaps.retain(|gap| !(hid_parts && gap.extent == Extent::Part));
+    gaps.retain(|gap| !(hid_parts && gap.extent == GapSeverity::Part));
     gaps.extend(crate::capacity::broken_by(before, after, now).map(|shortfall| Gap {
-        extent: Extent::Weak,
+        extent: GapSeverity::Weak,
         what: shortfall.to_string(),
         fix: format!("{} shows what would help", Fix::ShowCapacity),
         remedy: Some(Fix::ShowCapacity),
@@ -93,7 +93,7 @@ pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
 struct Gaps(Vec<Gap>);
 
 impl Gaps {
-    fn add(&mut self, extent: Extent, about: Vec<String>, what: impl Into<String>, hint: impl Into<Hint>) {
+    fn add(&mut self, extent: GapSeverity, about: Vec<String>, what: impl Into<String>, hint: impl Into<Hint>) {
         let Hint { text: fix, remedy } = hint.into();
         self.0.push(Gap { extent, what: what.into(), fix, remedy, about });
     }
@@ -101,7 +101,7 @@ impl Gaps {
     fn remote_without_device(&mut self, name: &str, has_watchdogs: bool) {
         let though = if has_watchdogs { ", and watchdogs do not count for it" } else { "" };
         self.add(
-            Extent::Off,
+            GapSeverity::Off,
             vec![fencing_of(name)],
             format!(
                 "no device can fence the remote node {name}{though}: if it is lost, what it ran stays down"
@@ -120,7 +120,7 @@ enum Health {
     Fails(String),
 }
 
-struct Judge<'c> {
+struct GapFinder<'c> {
     cib: &'c Cib,
     cluster: ClusterView<'c>,
     /// The hosts that run the cluster's daemon.
@@ -150,7 +150,7 @@ fn switch_on(property: &str) -> Hint {
     Fix::set_property(property, "true").hint(|command| format!("Switch it on with {command}"))
 }
 
-impl Judge<'_> {
+impl GapFinder<'_> {
     fn name(&self, node: NodeIndex) -> String {
         self.cluster.node(node).uname.clone()
     }
@@ -173,7 +173,7 @@ impl Judge<'_> {
             let lost = self.hosts_that_are_lost();
             let end = Fix::set_property("maintenance-mode", "false");
             gaps.add(
-                Extent::Off,
+                GapSeverity::Off,
                 vec!["maintenance-mode".to_owned()],
                 "maintenance mode is on: the cluster monitors nothing, and what fails or loses its host stays down",
                 end.hint(|end| match lost.is_empty() {
@@ -189,14 +189,14 @@ impl Judge<'_> {
         if self.cluster.shuts_down() {
             let what = "the whole cluster is shutting down";
             gaps.add(
-                Extent::Off,
+                GapSeverity::Off,
                 vec![SHUTDOWN_ALL.to_owned()],
                 what,
                 Fix::CancelShutdown.hint(|command| format!("To undo that, run {command}")),
             );
         } else if properties.stop_all {
             gaps.add(
-                Extent::Off,
+                GapSeverity::Off,
                 vec!["stop-all-resources".to_owned()],
                 "stop-all-resources is true: the cluster keeps all resources stopped",
                 Fix::set_property("stop-all-resources", "false")
@@ -210,7 +210,7 @@ impl Judge<'_> {
         {
             let all: Vec<String> = online.iter().map(|node| self.name(*node)).collect();
             gaps.add(
-                Extent::Off,
+                GapSeverity::Off,
                 vec![STANDBY.to_owned()],
                 format!("no resource can run: every host that is up is in standby ({})", names(&all)),
                 Fix::EndStandby { host: self.name(*first) }
@@ -219,7 +219,7 @@ impl Judge<'_> {
         }
         if !properties.probe {
             gaps.add(
-                Extent::Weak,
+                GapSeverity::Weak,
                 vec!["enable-startup-probes".to_owned()],
                 "enable-startup-probes is false: a resource that runs already on a host that joins can start a second time",
                 switch_on("enable-startup-probes"),
@@ -240,7 +240,7 @@ impl Judge<'_> {
         if !properties.stonith {
             let enable = Fix::set_property("stonith-enabled", "true");
             gaps.add(
-                if self.hosts.len() > 1 { Extent::Off } else { Extent::Weak },
+                if self.hosts.len() > 1 { GapSeverity::Off } else { GapSeverity::Weak },
                 self.fencing_of_all(),
                 "fencing is off (stonith-enabled is false): what a lost host ran starts elsewhere while it may still run there",
                 match devices.is_empty() {
@@ -252,7 +252,7 @@ impl Judge<'_> {
         }
         if !properties.startup_fencing {
             gaps.add(
-                Extent::Weak,
+                GapSeverity::Weak,
                 vec!["startup-fencing".to_owned()],
                 "startup-fencing is false: a host that was not seen since the cluster started is taken for off, and may run resources",
                 switch_on("startup-fencing"),
@@ -260,7 +260,7 @@ impl Judge<'_> {
         }
         if properties.lacks_fence_device(!devices.is_empty()) && !self.cib.counts_on_watchdog() {
             let (what, hint) = no_fence_device();
-            return gaps.add(Extent::Off, self.fencing_of_all(), what, hint);
+            return gaps.add(GapSeverity::Off, self.fencing_of_all(), what, hint);
         }
         self.devices(&devices, gaps);
     }
@@ -289,7 +289,7 @@ impl Judge<'_> {
         for (at, (device, health)) in devices.iter().zip(&health).enumerate() {
             if *health != Health::Works && !bare.keys().any(|its| its.contains(&at)) {
                 let (what, fix) = trouble(device.id(), health);
-                gaps.add(Extent::Part, vec![format!("device {}", device.id())], what, fix);
+                gaps.add(GapSeverity::Part, vec![format!("device {}", device.id())], what, fix);
             }
         }
     }
@@ -303,7 +303,7 @@ impl Judge<'_> {
             return match self.cib.property_timeout_ms("stonith-watchdog-timeout") > 0 {
                 // With two hosts, neither has a majority alone.
                 true => gaps.add(
-                    Extent::Off,
+                    GapSeverity::Off,
                     about,
                     format!(
                         "only its watchdog would fence {who}, which does not count where there are two hosts: what a lost host \
@@ -312,7 +312,7 @@ impl Judge<'_> {
                     add_device(Some(first), ", or a third host"),
                 ),
                 false => gaps.add(
-                    Extent::Off,
+                    GapSeverity::Off,
                     about,
                     format!("no device can fence {who}: if a host is lost, what it ran stays down"),
 add_device(Some(first), ""),
@@ -330,7 +330,7 @@ add_device(Some(first), ""),
             1 => format!("what {who} runs stays down if it is lost"),
             _ => format!("what {who} run stays down if they are lost"),
         };
-        gaps.add(Extent::Off, about, format!("{what}{others}: {follows}"), fix);
+        gaps.add(GapSeverity::Off, about, format!("{what}{others}: {follows}"), fix);
     }
 
     fn health(&self, device: FencingDevice<'_>) -> Health {
@@ -359,8 +359,8 @@ add_device(Some(first), ""),
             return;
         }
         let (extent, follows) = match self.cluster.properties.stonith {
-            true => (Extent::Weak, "a host that is cut off fences the others, and starts what they ran"),
-            false => (Extent::Off, "hosts that are cut off from each other all run everything"),
+            true => (GapSeverity::Weak, "a host that is cut off fences the others, and starts what they ran"),
+            false => (GapSeverity::Off, "hosts that are cut off from each other all run everything"),
         };
         let about = vec!["no-quorum-policy".to_owned()];
         gaps.add(
@@ -372,10 +372,10 @@ add_device(Some(first), ""),
     }
 
     fn changed_guests(&self, gaps: &mut Gaps) {
-        let told = self.cluster.nodes.iter().filter_map(|node| node.attributes.get(GUESTS_DIFFER));
-        for (vm, how) in told.flat_map(|text| text.lines()).filter_map(|line| line.split_once(' ')) {
+        let reported = self.cluster.nodes.iter().filter_map(|node| node.attributes.get(GUESTS_DIFFER));
+        for (vm, how) in reported.flat_map(|text| text.lines()).filter_map(|line| line.split_once(' ')) {
             gaps.add(
-                Extent::Part,
+                GapSeverity::Part,
                 vec![format!("definition of {vm}")],
                 format!("{vm} differs from its definition. After a failover or restart it would {how}"),
                 Fix::Accept { vm: vm.to_owned() }
@@ -386,9 +386,9 @@ add_device(Some(first), ""),
 
     fn site(&self, gaps: &mut Gaps) {
         let online = self.cluster.nodes.iter().filter(|node| node.online);
-        let told = online.filter_map(|node| node.attributes.get(SITE_TROUBLES));
-        for (what, fix) in told.flat_map(|text| text.lines()).filter_map(|line| line.split_once(" -> ")) {
-            gaps.add(Extent::Part, vec![what.to_owned()], what, Hint::new(fix, Fix::CheckSite));
+        let reported = online.filter_map(|node| node.attributes.get(SITE_TROUBLES));
+        for (what, fix) in reported.flat_map(|text| text.lines()).filter_map(|line| line.split_once(" -> ")) {
+            gaps.add(GapSeverity::Part, vec![what.to_owned()], what, Hint::new(fix, Fix::CheckSite));
         }
     }
 
@@ -400,7 +400,7 @@ add_device(Some(first), ""),
                 continue;
             }
             gaps.add(
-                Extent::Part,
+                GapSeverity::Part,
                 vec![format!("maintenance of {host}")],
                 format!(
                     "{host} is in maintenance: what runs there is not monitored, and a resource that fails stays down"
@@ -443,7 +443,7 @@ add_device(Some(first), ""),
             let (are, they) = if found.len() == 1 { ("is", "it") } else { ("are", "they") };
             let stay = if found.len() == 1 { "stays" } else { "stay" };
             gaps.add(
-                Extent::Part,
+                GapSeverity::Part,
                 found.iter().map(|resource| format!("management of {resource}")).collect(),
                 format!("{} {are} {state}: {they} {stay} down after a failure", names(&found)),
                 fix(first.clone()).hint(|command| format!("End it with {command}")),

@@ -7,9 +7,9 @@ use hafen_cib::{Cib, NodeId};
 use hafen_scheduler::Options;
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 use hafen_scheduler::date::Seconds;
-use hafen_scheduler::playing::carried_out;
+use hafen_scheduler::simulation::carried_out;
 
-use crate::explain::{Explanation, Unknown, explain};
+use crate::explain::{Explanation, UnknownName, explain};
 use crate::view::ClusterView;
 
 /// Limit of successive plans to simulate.
@@ -17,7 +17,7 @@ pub(crate) const PLANS_MAXIMUM: usize = 8;
 
 /// A move to check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Moving {
+pub struct MoveRequest {
     /// The ID of a primitive, group or clone.
     pub resource: String,
     /// The target host.
@@ -30,7 +30,7 @@ pub struct Moving {
 
 /// The outcome of a move whose constraints are removed afterwards.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Settling {
+pub enum MoveOutcome {
     /// The resource arrives and stays. Contains the names of its members or instances on the target.
     Stays(BTreeSet<String>),
     /// The resource does not arrive. The explanation is for the cluster with the constraints.
@@ -44,24 +44,24 @@ pub enum Settling {
 /// # Errors
 ///
 /// The CIB has no such resource, or no such host.
-pub fn settle(cib: &Cib, now: u64, moving: &Moving) -> Result<Settling, Unknown> {
+pub fn settle(cib: &Cib, now: u64, moving: &MoveRequest) -> Result<MoveOutcome, UnknownName> {
     let before = View::of(cib, now, false);
     let moved = carried_out(cib, now, PLANS_MAXIMUM);
     let after = View::of(&moved, now, false);
     let is_there = after.runs_there(moving) && before.lost(&after, moving).is_empty();
     if !is_there {
         let why = explain(cib, now, &moving.resource, Some(&moving.host))?;
-        return Ok(Settling::NeverThere(Box::new(why)));
+        return Ok(MoveOutcome::NeverThere(Box::new(why)));
     }
     Ok(match leaves(&moved, now, moving)? {
-        None => Settling::Stays(after.names_there(moving)),
-        Some(why) => Settling::Leaves(Box::new(why)),
+        None => MoveOutcome::Stays(after.names_there(moving)),
+        Some(why) => MoveOutcome::Leaves(Box::new(why)),
     })
 }
 
 /// Whether the status shows the resource on its target: all `expected` parts, or for a clone any instance.
 #[must_use]
-pub fn has_arrived(cib: &Cib, now: u64, moving: &Moving, expected: &BTreeSet<String>) -> bool {
+pub fn has_arrived(cib: &Cib, now: u64, moving: &MoveRequest, expected: &BTreeSet<String>) -> bool {
     let present = View::of(cib, now, false);
     present.runs_there(moving)
         && (present.is_clone(moving) || expected.is_subset(&present.names_there(moving)))
@@ -72,7 +72,7 @@ pub fn has_arrived(cib: &Cib, now: u64, moving: &Moving, expected: &BTreeSet<Str
 /// # Errors
 ///
 /// The CIB has no such resource, or no such host.
-pub fn leaves(cib: &Cib, now: u64, moving: &Moving) -> Result<Option<Explanation>, Unknown> {
+pub fn leaves(cib: &Cib, now: u64, moving: &MoveRequest) -> Result<Option<Explanation>, UnknownName> {
     let mut free = cib.clone();
     remove(&mut free, &moving.constraints);
     let (present, planned) = (View::of(cib, now, false), View::of(&free, now, true));
@@ -83,7 +83,7 @@ pub fn leaves(cib: &Cib, now: u64, moving: &Moving) -> Result<Option<Explanation
         return Ok(None);
     }
     let mut why = explain(&free, now, &moving.resource, Some(&moving.host))?;
-    let elsewhere = |part: &crate::explain::Part| part.planned_on.as_ref() != Some(&moving.host);
+    let elsewhere = |part: &crate::explain::PrimitiveExplanation| part.planned_on.as_ref() != Some(&moving.host);
     // Omit instances that were never on the target. Keep all for a promotion, where an instance may be demoted without moving.
     if !moving.promoted && why.parts.iter().any(elsewhere) {
         why.parts.retain(|part| elsewhere(part) && part.running_on.contains(&moving.host));
@@ -135,7 +135,7 @@ impl<'c> View<'c> {
     }
 
     /// Returns the names of the parts that run on the target host. For a move of the promoted role, they must be promoted there.
-    fn names_there(&self, moving: &Moving) -> BTreeSet<String> {
+    fn names_there(&self, moving: &MoveRequest) -> BTreeSet<String> {
         let Some(host) = self.cluster.node_by_name(&moving.host) else { return BTreeSet::new() };
         let counts = |part: &ResourceId| {
             let (nodes, promoted) = self.places(*part);
@@ -145,18 +145,18 @@ impl<'c> View<'c> {
         parts.map(|part| self.cluster.shared_name(part)).collect()
     }
 
-    fn names_running(&self, moving: &Moving) -> BTreeSet<String> {
+    fn names_running(&self, moving: &MoveRequest) -> BTreeSet<String> {
         let parts = self.cluster.parts_of(&moving.resource).into_iter();
         let active = parts.filter(|part| !self.places(*part).0.is_empty());
         active.map(|part| self.cluster.shared_name(part)).collect()
     }
 
-    fn is_clone(&self, moving: &Moving) -> bool {
+    fn is_clone(&self, moving: &MoveRequest) -> bool {
         self.cluster.parts_of(&moving.resource).iter().any(|part| self.cluster.clone_of(*part).is_some())
     }
 
     /// Whether the resource runs on the target host and, unless it is a clone, on no other.
-    fn runs_there(&self, moving: &Moving) -> bool {
+    fn runs_there(&self, moving: &MoveRequest) -> bool {
         let there = self.names_there(moving);
         let is_here_alone = || {
             let parts = self.cluster.parts_of(&moving.resource).into_iter();
@@ -168,7 +168,7 @@ impl<'c> View<'c> {
     }
 
     /// Returns the parts that run in this view but not in `other`.
-    fn lost(&self, other: &Self, moving: &Moving) -> BTreeSet<String> {
+    fn lost(&self, other: &Self, moving: &MoveRequest) -> BTreeSet<String> {
         &self.names_running(moving) - &other.names_running(moving)
     }
 }

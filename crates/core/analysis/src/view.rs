@@ -4,22 +4,22 @@ use std::ops::Deref;
 
 use hafen_cib::Cib;
 use hafen_scheduler::Options;
-use hafen_scheduler::cluster::{Cluster, Run};
+use hafen_scheduler::cluster::{Cluster, SchedulerRun};
 use hafen_scheduler::date::Seconds;
 
 pub(crate) struct ClusterView<'a> {
-    pub(crate) run: Run<'a>,
+    pub(crate) run: SchedulerRun<'a>,
 }
 
 impl<'a> ClusterView<'a> {
     /// Returns the state before planning.
     pub(crate) fn unpack(cib: &'a Cib, now: Seconds, options: Options) -> Self {
-        Self { run: Run::of(cib, u64::try_from(now).unwrap_or(0), options) }
+        Self { run: SchedulerRun::of(cib, u64::try_from(now).unwrap_or(0), options) }
     }
 
     /// Returns the state after planning, as a running cluster plans.
     pub(crate) fn decide(cib: &'a Cib, now: Seconds, options: Options) -> Self {
-        Self { run: Run::decided(cib, u64::try_from(now).unwrap_or(0), options) }
+        Self { run: SchedulerRun::decided(cib, u64::try_from(now).unwrap_or(0), options) }
     }
 }
 

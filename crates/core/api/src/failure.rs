@@ -1,6 +1,6 @@
 //! The error that a daemon returns for a request.
 
-use hafen_cib::acl::Denied;
+use hafen_cib::acl::AclDenial;
 use serde::{Deserialize, Serialize};
 
 use crate::open_enum::open_enum;
@@ -63,8 +63,8 @@ impl Failure {
     }
 }
 
-impl From<&Denied> for Failure {
-    fn from(denied: &Denied) -> Self {
+impl From<&AclDenial> for Failure {
+    fn from(denied: &AclDenial) -> Self {
         let refusal = Self::not_permitted(denied.summary());
         Self { hint: format!("{}, or the right to {} {}", refusal.hint, denied.act, denied.place), ..refusal }
     }

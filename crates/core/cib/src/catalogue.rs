@@ -2,7 +2,7 @@
 
 /// The type of an option's values, as `--list-options` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Values {
+pub enum ValueType {
     /// `true` or `false`.
     Boolean,
     /// A non-negative duration.
@@ -34,9 +34,9 @@ pub enum Daemon {
 
 /// An option with its description.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Described {
+pub struct OptionMetadata {
     pub name: &'static str,
-    pub values: Values,
+    pub values: ValueType,
     pub default: Option<&'static str>,
     /// The description.
     pub about: &'static str,
@@ -51,15 +51,15 @@ pub struct Described {
 
 const fn described(
     name: &'static str,
-    values: Values,
+    values: ValueType,
     default: Option<&'static str>,
     about: &'static str,
-) -> Described {
+) -> OptionMetadata {
     let daemon = Daemon::Schedulerd;
-    Described { name, values, default, about, advanced: false, generated: false, deprecated: false, daemon }
+    OptionMetadata { name, values, default, about, advanced: false, generated: false, deprecated: false, daemon }
 }
 
-impl Described {
+impl OptionMetadata {
     const fn advanced(self) -> Self {
         Self { advanced: true, ..self }
     }
@@ -77,7 +77,7 @@ impl Described {
     }
 }
 
-impl Values {
+impl ValueType {
     /// Returns the type name used by `--list-options`.
     #[must_use]
     pub fn word(self) -> &'static str {
@@ -118,12 +118,12 @@ impl Values {
 }
 
 use Daemon::{Based, Controld};
-use Values::{
+use ValueType::{
     Boolean, Duration, Integer, NonnegativeInteger, Percentage, Port, Score, Select, String, Timeout, Version,
 };
 
 /// The cluster options.
-pub const CLUSTER: &[Described] = &[
+pub const CLUSTER: &[OptionMetadata] = &[
     described("dc-version", Version, None, "The version of the member that coordinates").generated().of(Controld),
     described("cluster-infrastructure", String, None, "What carries the cluster's messages").generated().of(Controld),
     described("cluster-name", String, None, "A name for the cluster, which rules can ask for as #cluster-name").of(Controld),
@@ -289,7 +289,7 @@ pub const CLUSTER: &[Described] = &[
 ];
 
 /// The meta attributes of a primitive.
-pub const PRIMITIVE: &[Described] = &[
+pub const PRIMITIVE: &[OptionMetadata] = &[
     described("priority", Score, Some("0"), "Which resources run when not all can: those of higher priority"),
     described(
         "critical",
@@ -351,7 +351,7 @@ pub const PRIMITIVE: &[Described] = &[
 ];
 
 /// The parameters that every fence device has.
-pub const FENCING: &[Described] = &[
+pub const FENCING: &[OptionMetadata] = &[
     described("pcmk_host_argument", String, None, "The parameter of the agent that takes the host to fence")
         .advanced(),
     described("pcmk_host_map", String, None, "What hosts are called by the device: host1:1;host2:2,3"),

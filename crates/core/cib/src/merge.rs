@@ -14,7 +14,7 @@ pub struct Conflict {
 
 /// The kind of change to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Touch {
+pub enum ObjectChange {
     Created,
     Changed,
     Deleted,
@@ -65,7 +65,7 @@ pub fn merge(base: &Cib, ours: &Cib, theirs: &mut Cib) -> Result<(), Vec<Conflic
 
 /// Returns the objects that differ between two configurations, each with the kind of change.
 #[must_use]
-pub fn touched(before: &Cib, after: &Cib) -> Vec<(Touch, Conflict)> {
+pub fn touched(before: &Cib, after: &Cib) -> Vec<(ObjectChange, Conflict)> {
     let mut found = Vec::new();
     if let (Some(before), Some(after)) = (before.configuration(), after.configuration()) {
         add_touched(before, after, &mut found);
@@ -73,18 +73,18 @@ pub fn touched(before: &Cib, after: &Cib) -> Vec<(Touch, Conflict)> {
     found
 }
 
-fn add_touched(before: Element<'_>, after: Element<'_>, found: &mut Vec<(Touch, Conflict)>) {
+fn add_touched(before: Element<'_>, after: Element<'_>, found: &mut Vec<(ObjectChange, Conflict)>) {
     let (old_ones, new_ones) = (index(before), index(after));
     for old in before.children() {
         match new_ones.get(&key(old)).map(|new| after.document().element(*new)) {
-            None => found.push((Touch::Deleted, named(old))),
+            None => found.push((ObjectChange::Deleted, named(old))),
             Some(new) if is_same(old, new) => {}
             Some(new) if is_container(old) && same_attributes(old, new) => add_touched(old, new, found),
-            Some(_) => found.push((Touch::Changed, named(old))),
+            Some(_) => found.push((ObjectChange::Changed, named(old))),
         }
     }
     let new = after.children().filter(|new| !old_ones.contains_key(&key(*new)));
-    found.extend(new.map(|new| (Touch::Created, named(new))));
+    found.extend(new.map(|new| (ObjectChange::Created, named(new))));
 }
 
 fn merge_children(
@@ -222,14 +222,14 @@ mod tests {
     }
 
     #[test]
-    fn what_both_touch_is_told_and_nothing_is_changed() {
+    fn conflicts_are_reported_and_nothing_is_changed() {
         let base = cib(&pair("batch-limit", "1"), &(vm("a", "one") + &vm("b", "one")));
         let ours = cib(&pair("batch-limit", "2"), &(vm("a", "ours") + &vm("c", "ours")));
         let mut theirs = cib(&pair("batch-limit", "3"), &(vm("b", "theirs") + &vm("c", "theirs")));
         let before = theirs.to_xml();
         let conflicts = merge(&base, &ours, &mut theirs).expect_err("they meet");
-        let told: Vec<String> = conflicts.iter().map(|one| format!("{} {}", one.element, one.id)).collect();
-        assert_eq!(told, ["nvpair batch-limit", "primitive a", "primitive b", "primitive c"]);
+        let reported: Vec<String> = conflicts.iter().map(|one| format!("{} {}", one.element, one.id)).collect();
+        assert_eq!(reported, ["nvpair batch-limit", "primitive a", "primitive b", "primitive c"]);
         assert_eq!(theirs.to_xml(), before);
     }
 
@@ -242,9 +242,9 @@ mod tests {
         assert_eq!(theirs.to_xml(), ours.to_xml());
         let names = touched(&base, &ours).into_iter().map(|(touch, one)| (touch, one.id));
         let expected = [
-            (Touch::Created, "batch-limit".to_owned()),
-            (Touch::Deleted, "a".to_owned()),
-            (Touch::Created, "b".to_owned()),
+            (ObjectChange::Created, "batch-limit".to_owned()),
+            (ObjectChange::Deleted, "a".to_owned()),
+            (ObjectChange::Created, "b".to_owned()),
         ];
         assert_eq!(names.collect::<Vec<_>>(), expected);
     }

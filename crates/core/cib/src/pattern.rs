@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_select_what_posix_says() {
+    fn patterns_match_as_in_posix() {
         for (pattern, ids, is_extended) in [
             ("^web|1$", "web web12 db-1 vm_1", false),
             ("^db-[0-9]+$", "db-1", false),

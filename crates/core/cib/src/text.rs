@@ -212,8 +212,8 @@ mod tests {
             (vec![0xff, 0xfe, 0x00, 0xd8], "not in the encoding that it names: UTF-16LE"),
         ];
         for (bytes, expected) in cases {
-            let said = plain(bytes).expect_err(expected).to_string();
-            assert!(said.contains(expected), "{said}");
+            let message = plain(bytes).expect_err(expected).to_string();
+            assert!(message.contains(expected), "{message}");
         }
     }
 

@@ -53,12 +53,12 @@ pub fn apply(cib: &mut Cib, statements: &[Statement], mode: Mode) -> Result<(), 
     make(cib, statements, mode, mode == Mode::Replace)
 }
 
-/// Like [`apply`]. With `says_all`, options that the text omits are removed from their set.
+/// Like [`apply`]. With `remove_omitted`, options that the text omits are removed from their set.
 pub(crate) fn make(
     cib: &mut Cib,
     statements: &[Statement],
     mode: Mode,
-    says_all: bool,
+    remove_omitted: bool,
 ) -> Result<(), Vec<Diagnostic>> {
     // A configuration with an older schema keeps its old option names.
     let is_of_today = cib.root().attribute("validate-with") == Some(hafen_cib::SCHEMA);
@@ -86,7 +86,7 @@ pub(crate) fn make(
             references::resolve(&mut changed, statement, &nodes);
         }
     }
-    options::finish(&mut changed, statements, says_all);
+    options::finish(&mut changed, statements, remove_omitted);
     references::lists_exist(&changed, statements)?;
     references::follow_parents(&mut changed, &parents, statements);
     *cib = changed;

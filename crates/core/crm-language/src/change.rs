@@ -109,7 +109,7 @@ pub fn rename(cib: &mut Cib, old: &str, new: &str) -> Result<(), ChangeError> {
 
 /// Position of a new member in a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place<'p> {
+pub enum GroupPosition<'p> {
     Last,
     Before(&'p str),
     After(&'p str),
@@ -120,7 +120,7 @@ pub enum Place<'p> {
 /// # Errors
 ///
 /// An object does not exist or is of the wrong kind, the primitive already has a parent, or `place` names no member.
-pub fn add_to_group(cib: &mut Cib, group: &str, id: &str, place: Place<'_>) -> Result<(), ChangeError> {
+pub fn add_to_group(cib: &mut Cib, group: &str, id: &str, place: GroupPosition<'_>) -> Result<(), ChangeError> {
     let parent = group_node(cib, group)?;
     let member = object(cib, id)?;
     let node = member.node();
@@ -143,9 +143,9 @@ pub fn add_to_group(cib: &mut Cib, group: &str, id: &str, place: Place<'_>) -> R
         found.ok_or_else(|| ChangeError::NoMember { group: group.to_string(), id: wanted.to_string() })
     };
     let position = match place {
-        Place::Last => members.last().map_or(0, |(position, _)| position + 1),
-        Place::Before(other) => at(other)?,
-        Place::After(other) => at(other)? + 1,
+        GroupPosition::Last => members.last().map_or(0, |(position, _)| position + 1),
+        GroupPosition::Before(other) => at(other)?,
+        GroupPosition::After(other) => at(other)? + 1,
     };
     cib.document_mut().move_to(node, parent, position);
     Ok(())
@@ -264,12 +264,12 @@ mod tests {
     fn groups_gain_and_lose_members() {
         let mut cib = cib("primitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\n\
             primitive c ocf:pacemaker:Dummy\ngroup g a\n");
-        add_to_group(&mut cib, "g", "b", Place::Before("a")).expect("it fits");
-        add_to_group(&mut cib, "g", "c", Place::After("b")).expect("it fits");
+        add_to_group(&mut cib, "g", "b", GroupPosition::Before("a")).expect("it fits");
+        add_to_group(&mut cib, "g", "c", GroupPosition::After("b")).expect("it fits");
         assert!(shown(&cib).contains(&"group g b c a".to_string()), "{:?}", shown(&cib));
         remove_from_group(&mut cib, "g", "c").expect("it is a member");
         remove_from_group(&mut cib, "g", "b").expect("it is a member");
         assert!(remove_from_group(&mut cib, "g", "a").is_err(), "nothing would be left");
-        assert!(add_to_group(&mut cib, "g", "a", Place::Last).is_err(), "it is in it");
+        assert!(add_to_group(&mut cib, "g", "a", GroupPosition::Last).is_err(), "it is in it");
     }
 }

@@ -10,7 +10,7 @@ use crate::draft::MEMBER;
 use crate::statement::{Kind, Reference, Statement};
 
 /// Element names by object ID, as they will be after the statements are applied.
-struct Known<'k> {
+struct ObjectIndex<'k> {
     tags: BTreeMap<&'k str, &'k str>,
     cib: &'k Cib,
 }
@@ -19,7 +19,7 @@ struct Known<'k> {
 pub(crate) fn check(cib: &Cib, statements: &[Statement]) -> Result<(), Vec<Diagnostic>> {
     let mut problems = Vec::new();
     let nodes = Nodes::of(cib);
-    let mut known = Known { tags: BTreeMap::new(), cib };
+    let mut known = ObjectIndex { tags: BTreeMap::new(), cib };
     let objects = cib.configuration().into_iter().flat_map(|configuration| configuration.descendants());
     for object in objects.filter(|object| section_of(object.name()).is_some()) {
         if let Some(id) = object.id() {
@@ -109,7 +109,7 @@ pub(crate) fn word_of(tag: &str) -> &str {
     }
 }
 
-impl Known<'_> {
+impl ObjectIndex<'_> {
     fn reference(&self, reference: &Reference, problems: &mut Vec<Diagnostic>) {
         let tag = self.tags.get(reference.id.as_str()).copied();
         let (fits, what): (fn(&str) -> bool, &str) = match reference.kind {

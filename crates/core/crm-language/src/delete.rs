@@ -19,7 +19,7 @@ const CONSTRAINTS: [&str; 4] = ["rsc_location", "rsc_colocation", "rsc_order", "
 
 /// Side effects of a deletion on other objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Deleted {
+pub struct DeleteEffects {
     /// Objects that were also deleted, because they cannot exist without the deleted ones.
     pub gone: Vec<String>,
     /// Constraints that moved from a group or clone to its first member, as (constraint, member).
@@ -32,7 +32,7 @@ pub struct Deleted {
 /// # Errors
 ///
 /// An object does not exist, or it is a template or ACL role that is in use. The CIB is then unchanged.
-pub fn delete(cib: &mut Cib, ids: &[String]) -> Result<Deleted, ChangeError> {
+pub fn delete(cib: &mut Cib, ids: &[String]) -> Result<DeleteEffects, ChangeError> {
     let mut changed = cib.clone();
     let mut going: Vec<(String, NodeId)> = Vec::new();
     for id in ids {
@@ -54,7 +54,7 @@ pub fn delete(cib: &mut Cib, ids: &[String]) -> Result<Deleted, ChangeError> {
         element if element.name() == "group" => 1,
         _ => 2,
     });
-    let mut done = Deleted::default();
+    let mut done = DeleteEffects::default();
     for (id, node) in going {
         if is_there(&changed, node) {
             pass_on(&mut changed, &id, node, &mut done.moved);

@@ -59,7 +59,7 @@ impl Diagnostic {
     #[must_use]
     pub fn render(&self, source_name: &str, text: &str) -> String {
         let (line, column) = self.place(text);
-        let mut told = format!("{source_name}:{line}:{column}: error: {}\n", self.message);
+        let mut rendered = format!("{source_name}:{line}:{column}: error: {}\n", self.message);
         let start = text.get(..self.span.start).and_then(|before| before.rfind('\n')).map_or(0, |at| at + 1);
         let whole = text.get(start..).and_then(|rest| rest.lines().next()).unwrap_or("");
         let whole = whole.trim_end();
@@ -76,16 +76,16 @@ impl Diagnostic {
         let gutter = " ".repeat(line.to_string().len());
         let indent = " ".repeat((column - 1).saturating_sub(skip));
         let mark = "^".repeat(width.min(SHOWN_CHARACTERS));
-        let _ = writeln!(told, "{gutter} |\n{line} | {shown}\n{gutter} | {indent}{mark}");
+        let _ = writeln!(rendered, "{gutter} |\n{line} | {shown}\n{gutter} | {indent}{mark}");
         if !self.expected.is_empty() {
             let shown: Vec<&str> = self.expected.iter().take(EXPECTED_SHOWN).map(String::as_str).collect();
             let more = if self.expected.len() > EXPECTED_SHOWN { ", ..." } else { "" };
-            let _ = writeln!(told, "{gutter} = expected {}{more}", shown.join(", "));
+            let _ = writeln!(rendered, "{gutter} = expected {}{more}", shown.join(", "));
         }
         if let Some(word) = &self.suggestion {
-            let _ = writeln!(told, "{gutter} = did you mean `{word}`?");
+            let _ = writeln!(rendered, "{gutter} = did you mean `{word}`?");
         }
-        told
+        rendered
     }
 }
 

@@ -34,7 +34,7 @@ pub fn run(input: &[u8]) {
     let _ = complete(text, &Cib::new(), &Nothing);
     let statements = match parse(text) {
         Ok(statements) => statements,
-        Err(problems) => return told(text, &problems),
+        Err(problems) => return check_diagnostics(text, &problems),
     };
     let mut full = Cib::new();
     let before = parse(BEFORE).map(|before| apply(&mut full, &before, Mode::Update));
@@ -45,7 +45,7 @@ pub fn run(input: &[u8]) {
         let mut changed = cib.clone();
         match apply(&mut changed, &statements, mode) {
             Err(problems) => {
-                told(text, &problems);
+                check_diagnostics(text, &problems);
                 assert_eq!(changed.to_xml(), cib.to_xml());
             }
             Ok(()) => back(&changed, text.contains("xml")),
@@ -54,7 +54,7 @@ pub fn run(input: &[u8]) {
     let _ = complete(text, &full, &Nothing);
 }
 
-fn told(text: &str, problems: &[Diagnostic]) {
+fn check_diagnostics(text: &str, problems: &[Diagnostic]) {
     assert!(!problems.is_empty());
     for problem in problems.iter().take(3) {
         assert!(text.get(problem.span.start..problem.span.end).is_some(), "{problem:?}");

@@ -2,7 +2,7 @@
 
 /// A kind of statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Word {
+pub struct StatementKeyword {
     /// The keyword that begins the statement.
     pub word: &'static str,
     pub usage: &'static str,
@@ -16,8 +16,8 @@ const fn word(
     usage: &'static str,
     help: &'static str,
     sections: &'static [&'static str],
-) -> Word {
-    Word { word, usage, help, sections }
+) -> StatementKeyword {
+    StatementKeyword { word, usage, help, sections }
 }
 
 const RESOURCE_SECTIONS: &[&str] =
@@ -25,7 +25,7 @@ const RESOURCE_SECTIONS: &[&str] =
 const PARENT_SECTIONS: &[&str] = &["params", "meta"];
 
 /// All statements, in the order in which [`crate::show`] writes their objects.
-pub const WORDS: &[Word] = &[
+pub const WORDS: &[StatementKeyword] = &[
     word(
         "node",
         "node [$id=ID | ID:] NAME[:member|:remote] [description=TEXT] [attributes LIST] [utilization LIST]",
@@ -146,7 +146,7 @@ pub const WORDS: &[Word] = &[
 
 /// Looks up a statement by its keyword.
 #[must_use]
-pub fn find(word: &str) -> Option<&'static Word> {
+pub fn find(word: &str) -> Option<&'static StatementKeyword> {
     WORDS.iter().find(|known| known.word == word)
 }
 

@@ -52,7 +52,7 @@ fn of_group(id: &str) -> String {
 
 /// Kind of constraint, which selects the style of its edge.
 #[derive(Clone, Copy)]
-enum Look {
+enum EdgeStyle {
     Order,
     Colocation,
     Location,
@@ -112,16 +112,16 @@ impl<'c> Graph<'c> {
         objects.filter(is_plain).flat_map(|id| self.points(id)).collect()
     }
 
-    fn connect(&mut self, from: &str, to: &str, label: &str, look: Look) {
-        let style = match look {
-            Look::Order => "solid",
-            Look::Colocation => "dashed",
-            Look::Location => "dotted",
+    fn connect(&mut self, from: &str, to: &str, label: &str, edge_style: EdgeStyle) {
+        let style = match edge_style {
+            EdgeStyle::Order => "solid",
+            EdgeStyle::Colocation => "dashed",
+            EdgeStyle::Location => "dotted",
         };
         for (tail, tail_box) in self.points(from) {
-            let heads = match look {
-                Look::Location => vec![(of_host(to), None)],
-                Look::Order | Look::Colocation => self.points(to),
+            let heads = match edge_style {
+                EdgeStyle::Location => vec![(of_host(to), None)],
+                EdgeStyle::Order | EdgeStyle::Colocation => self.points(to),
             };
             for (head, head_box) in heads {
                 let mut attributes = format!("label={}, style={style}", quoted(label));
@@ -145,12 +145,12 @@ impl<'c> Graph<'c> {
         match constraint.name() {
             "rsc_location" => self.location(constraint, &sets, &label),
             "rsc_order" => match (get("first"), get("then")) {
-                (Some(first), Some(then)) => self.connect(first, then, &label, Look::Order),
-                _ => self.sets(&sets, &label, Look::Order),
+                (Some(first), Some(then)) => self.connect(first, then, &label, EdgeStyle::Order),
+                _ => self.sets(&sets, &label, EdgeStyle::Order),
             },
             "rsc_colocation" => match (get("rsc"), get("with-rsc")) {
-                (Some(resource), Some(with)) => self.connect(resource, with, &label, Look::Colocation),
-                _ => self.sets(&sets, &label, Look::Colocation),
+                (Some(resource), Some(with)) => self.connect(resource, with, &label, EdgeStyle::Colocation),
+                _ => self.sets(&sets, &label, EdgeStyle::Colocation),
             },
             _ => {}
         }
@@ -162,31 +162,31 @@ impl<'c> Graph<'c> {
         // Rules get no edge: the hosts that they match depend on time and attributes.
         let Some(host) = constraint.attribute("node") else { return };
         for resource in resources {
-            self.connect(resource, host, label, Look::Location);
+            self.connect(resource, host, label, EdgeStyle::Location);
         }
     }
 
     /// Draws the edges of resource sets: from each set to the next, and between neighbours in a sequential set. In a colocation,
     /// each set depends on the next set, but within a set each member depends on the previous one.
-    fn sets(&mut self, sets: &[Element<'c>], label: &str, look: Look) {
+    fn sets(&mut self, sets: &[Element<'c>], label: &str, edge_style: EdgeStyle) {
         for set in sets {
             let members: Vec<&str> = references(*set).collect();
             if set.attribute("sequential") == Some("false") {
                 continue;
             }
             for pair in members.windows(2) {
-                match (pair, look) {
-                    ([first, second], Look::Colocation) => self.connect(second, first, label, look),
-                    ([first, second], _) => self.connect(first, second, label, look),
+                match (pair, edge_style) {
+                    ([first, second], EdgeStyle::Colocation) => self.connect(second, first, label, edge_style),
+                    ([first, second], _) => self.connect(first, second, label, edge_style),
                     _ => {}
                 }
             }
         }
         for pair in sets.windows(2) {
             let [first, second] = pair else { continue };
-            for from in ends(*first, look, true) {
-                for to in ends(*second, look, false) {
-                    self.connect(from, to, label, look);
+            for from in ends(*first, edge_style, true) {
+                for to in ends(*second, edge_style, false) {
+                    self.connect(from, to, label, edge_style);
                 }
             }
         }
@@ -194,13 +194,13 @@ impl<'c> Graph<'c> {
 }
 
 /// Returns the members that connect a set to its neighbour: all of them, or one end if the set is sequential.
-fn ends<'c>(set: Element<'c>, look: Look, before: bool) -> Vec<&'c str> {
+fn ends<'c>(set: Element<'c>, edge_style: EdgeStyle, before: bool) -> Vec<&'c str> {
     let members: Vec<&str> = references(set).collect();
     if set.attribute("sequential") == Some("false") {
         return members;
     }
     // An ordering links the first set's last member to the second set's first. A colocation links the first to the last.
-    let last = before == matches!(look, Look::Order);
+    let last = before == matches!(edge_style, EdgeStyle::Order);
     let end = if last { members.last() } else { members.first() };
     end.copied().into_iter().collect()
 }

@@ -28,17 +28,17 @@ mod statement;
 mod text;
 
 pub use apply::{Mode, apply, renamed_meta};
-pub use change::{ChangeError, Place, add_to_group, remove_from_group, rename};
+pub use change::{ChangeError, GroupPosition, add_to_group, remove_from_group, rename};
 pub use comments::{loose_comment, merge_comments};
 pub use complete::{CANDIDATES_MAXIMUM, Candidate, Catalogue, Completion, complete, full_agent};
-pub use delete::{Deleted, delete};
+pub use delete::{DeleteEffects, delete};
 pub use diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic, nearest, wrong_encoding};
 pub use draft::{Draft, Id, MEMBER};
 pub use graph::graph;
 pub use options::to_stored_options;
 pub use parse::parse;
 pub use pasted::plain_text;
-pub use rewrite::{RewriteError, Rewritten, rewrite};
+pub use rewrite::{RewriteError, RewriteEffects, rewrite};
 pub use set::{SetError, set};
 pub use show::{
     Changes, Filter, FilterError, Object, changes, difference, is_pattern, matches, objects, show, show_json,

@@ -134,8 +134,8 @@ fn is_set(statement: &&Statement) -> bool {
     matches!(statement.word.word, "property" | "rsc_defaults" | "op_defaults")
 }
 
-/// Gives each set the comments of its statements. With `says_all`, also removes the entries that the statements omit.
-pub(crate) fn finish(cib: &mut Cib, statements: &[Statement], says_all: bool) {
+/// Gives each set the comments of its statements. With `remove_omitted`, also removes the entries that the statements omit.
+pub(crate) fn finish(cib: &mut Cib, statements: &[Statement], remove_omitted: bool) {
     let mut sets: BTreeMap<NodeId, Vec<&Statement>> = BTreeMap::new();
     for statement in statements.iter().filter(is_set) {
         if let Some(node) = target(cib, statement) {
@@ -146,21 +146,21 @@ pub(crate) fn finish(cib: &mut Cib, statements: &[Statement], says_all: bool) {
     for (node, about) in sets {
         let comments: Vec<String> =
             about.iter().flat_map(|statement| statement.draft.comments.iter().cloned()).collect();
-        if says_all {
-            let said = || about.iter().flat_map(|statement| &statement.draft.children);
-            let is_said = |child: &Element<'_>| match child.attribute("name") {
-                Some(name) => said().any(|draft| draft.get("name") == Some(name)),
-                None => said().any(|draft| draft.name == child.name()),
+        if remove_omitted {
+            let given = || about.iter().flat_map(|statement| &statement.draft.children);
+            let is_given = |child: &Element<'_>| match child.attribute("name") {
+                Some(name) => given().any(|draft| draft.get("name") == Some(name)),
+                None => given().any(|draft| draft.name == child.name()),
             };
             let gone: Vec<NodeId> = document
                 .element(node)
                 .children()
-                .filter(|child| !is_said(child))
+                .filter(|child| !is_given(child))
                 .map(Element::node)
                 .collect();
             gone.into_iter().for_each(|child| document.remove(child));
         }
-        if says_all || !comments.is_empty() {
+        if remove_omitted || !comments.is_empty() {
             comments::put(document, node, &comments);
         }
     }
@@ -220,15 +220,15 @@ pub(crate) fn fencing(cib: &mut Cib, draft: &Draft) {
     for node in old.iter().rev() {
         let element = document.element(*node);
         let pairs = element.attributes().filter(|(name, _)| *name != "id");
-        let mut said: Vec<_> = pairs.map(|(name, value)| (name.to_string(), value.to_string())).collect();
-        said.sort_unstable();
-        kept.extend(element.id().map(|id| (said, id.to_string())));
+        let mut given: Vec<_> = pairs.map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        given.sort_unstable();
+        kept.extend(element.id().map(|id| (given, id.to_string())));
     }
     let mut builder = Builder::new(document);
     for level in levels(draft, &nodes) {
-        let mut said: Vec<(String, String)> = level.attributes.clone();
-        said.sort_unstable();
-        let id = kept.get(&said).cloned().unwrap_or_else(|| builder.free_id("", "fencing"));
+        let mut given: Vec<(String, String)> = level.attributes.clone();
+        given.sort_unstable();
+        let id = kept.get(&given).cloned().unwrap_or_else(|| builder.free_id("", "fencing"));
         let node = Draft { id: Id::None, ..level }.build(&mut builder, section, "");
         builder.document.set_attribute(node, "id", &id);
     }

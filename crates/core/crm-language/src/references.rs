@@ -62,11 +62,11 @@ pub(crate) fn follow_parents(cib: &mut Cib, adopted: &Adopted, statements: &[Sta
     if adopted.is_empty() {
         return;
     }
-    let said: BTreeSet<&str> = statements.iter().filter_map(Statement::id).collect();
+    let given_ids: BTreeSet<&str> = statements.iter().filter_map(Statement::id).collect();
     let Some(constraints) = cib.constraints() else { return };
     let mut changes: Vec<(NodeId, &'static str, String)> = Vec::new();
     for constraint in
-        constraints.children().filter(|constraint| !constraint.id().is_some_and(|id| said.contains(id)))
+        constraints.children().filter(|constraint| !constraint.id().is_some_and(|id| given_ids.contains(id)))
     {
         let mut moved = Vec::new();
         for element in std::iter::once(constraint).chain(constraint.descendants()) {

@@ -14,7 +14,7 @@ use crate::statement::Statement;
 
 /// Side effects of a rewrite.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Rewritten {
+pub struct RewriteEffects {
     /// Renamed objects, as (old ID, new ID).
     pub renamed: Vec<(String, String)>,
     /// Objects that were deleted because they cannot exist without one that the text omits.
@@ -57,9 +57,9 @@ pub fn rewrite(
     filter: &Filter,
     statements: &[Statement],
     keeps_comments: bool,
-) -> Result<Rewritten, RewriteError> {
+) -> Result<RewriteEffects, RewriteError> {
     let mut changed = cib.clone();
-    let mut done = Rewritten::default();
+    let mut done = RewriteEffects::default();
     let shown: BTreeSet<(&str, String)> = {
         let chosen = filter.over(&changed);
         let objects = objects(&changed);

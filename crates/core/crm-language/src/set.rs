@@ -257,9 +257,9 @@ mod tests {
         ] {
             let (before, mut after) = (cib(), cib());
             assert_eq!(set(&mut after, path, value), Ok(()), "{path}");
-            let told = crate::difference(&before, &after);
-            assert!(told.contains(&format!("{expected}\n")), "{path}: {told}");
-            assert_eq!(told.lines().filter(|line| line.starts_with('+')).count(), 1, "{path}: {told}");
+            let diff = crate::difference(&before, &after);
+            assert!(diff.contains(&format!("{expected}\n")), "{path}: {diff}");
+            assert_eq!(diff.lines().filter(|line| line.starts_with('+')).count(), 1, "{path}: {diff}");
         }
         let mut cib = cib();
         assert!(cib.document().by_id("d-monitor-10s").is_some());

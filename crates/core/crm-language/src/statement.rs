@@ -1,7 +1,7 @@
 //! A parsed statement.
 
 use crate::draft::Draft;
-use crate::grammar::Word;
+use crate::grammar::StatementKeyword;
 use crate::text::Span;
 
 /// The kind of object that a reference must name.
@@ -29,7 +29,7 @@ pub struct Reference {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Statement {
     /// The grammar entry of the statement's keyword.
-    pub word: &'static Word,
+    pub word: &'static StatementKeyword,
     pub span: Span,
     /// The object's name and its position. Option sets may have none.
     pub name: Option<(String, Span)>,

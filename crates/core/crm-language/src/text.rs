@@ -14,7 +14,7 @@ pub struct Span {
 
 /// A token with its quotes removed. `name="a b"` is one word.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Word {
+pub(crate) struct Token {
     pub(crate) text: String,
     pub(crate) span: Span,
     /// Index in `text` of the first `=` outside quotes.
@@ -23,7 +23,7 @@ pub(crate) struct Word {
     pub(crate) quoted: bool,
 }
 
-impl Word {
+impl Token {
     /// `name` and `value` of `name=value`.
     pub(crate) fn pair(&self) -> Option<(&str, &str)> {
         let equals = self.equals?;
@@ -39,7 +39,7 @@ impl Word {
 /// One statement's words, continued lines joined.
 #[derive(Debug)]
 pub(crate) struct Line {
-    pub(crate) words: Vec<Word>,
+    pub(crate) words: Vec<Token>,
     pub(crate) span: Span,
     /// The comments before the statement, including their `#`.
     pub(crate) comments: Vec<String>,
@@ -104,9 +104,9 @@ impl Reader<'_> {
         }
     }
 
-    fn word(&mut self, problems: &mut Vec<Diagnostic>) -> Word {
+    fn word(&mut self, problems: &mut Vec<Diagnostic>) -> Token {
         let start = self.at;
-        let mut word = Word { text: String::new(), span: Span::default(), equals: None, quoted: false };
+        let mut word = Token { text: String::new(), span: Span::default(), equals: None, quoted: false };
         while let Some(char) = self.peek() {
             match char {
                 ' ' | '\t' | '\r' | '\n' => break,
@@ -207,7 +207,7 @@ fn line(reader: &mut Reader<'_>, problems: &mut Vec<Diagnostic>) -> Line {
             .is_some_and(|rest| rest.trim_start_matches([' ', '\t', '\\', '\n']).starts_with('<'))
     });
     if raw {
-        words.push(Word {
+        words.push(Token {
             text: "xml".into(),
             span: Span { start, end: start + 3 },
             equals: None,
@@ -229,7 +229,7 @@ fn line(reader: &mut Reader<'_>, problems: &mut Vec<Diagnostic>) -> Line {
     Line { words, span: Span { start, end }, comments: Vec::new() }
 }
 
-fn raw_word(reader: &mut Reader<'_>) -> Word {
+fn raw_word(reader: &mut Reader<'_>) -> Token {
     let start = reader.at;
     let mut text = String::new();
     while let Some(char) = reader.peek() {
@@ -243,5 +243,5 @@ fn raw_word(reader: &mut Reader<'_>) -> Word {
         text.push(char);
         reader.at += char.len_utf8();
     }
-    Word { text, span: Span { start, end: reader.at }, equals: None, quoted: true }
+    Token { text, span: Span { start, end: reader.at }, equals: None, quoted: true }
 }

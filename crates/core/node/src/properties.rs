@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::ProofLevel;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_scheduler::bundles::{self, Inside, Replica};
+use hafen_scheduler::bundles::{self, ContainerContents, Replica};
 use hafen_scheduler::joined::{self, Connection};
 
 use crate::driver::DriverSettings;
@@ -128,7 +128,7 @@ fn remotes(cib: &Cib, replicas: &[Replica]) -> BTreeMap<String, Remote> {
             .map(|connection| (name, Remote { connection, certificate, primitive: None }))
     };
     let inside = |replica: &Replica| {
-        let Inside { node, primitive } = replica.inside.clone()?;
+        let ContainerContents { node, primitive } = replica.inside.clone()?;
         let connection = Connection { machine: Some(replica.container.clone()), ..Connection::default() };
         Some((node, Remote { connection, certificate: String::new(), primitive: Some(primitive) }))
     };

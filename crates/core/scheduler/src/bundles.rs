@@ -20,12 +20,12 @@ pub struct Replica {
     /// The ID of the replica's IP address resource, if it has one.
     pub address: Option<String>,
     /// The node and primitive inside the container; `None` if the bundle has no primitive.
-    pub inside: Option<Inside>,
+    pub inside: Option<ContainerContents>,
 }
 
 /// The bundle node and the primitive inside a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Inside {
+pub struct ContainerContents {
     /// The name of the node, and of the connection to it.
     pub node: String,
     /// The id of the bundle's primitive.
@@ -44,7 +44,7 @@ pub fn replicas(cib: &Cib) -> Vec<Replica> {
             container: layout.container_id(number),
             agent: layout.container.name().to_owned(),
             address: layout.address(number).map(|address| layout.address_id(&address)),
-            inside: primitive.map(|id| Inside { node: layout.node_name(number), primitive: id.to_owned() }),
+            inside: primitive.map(|id| ContainerContents { node: layout.node_name(number), primitive: id.to_owned() }),
         }));
     }
     replicas

@@ -1,14 +1,14 @@
 //! The scheduler's view of the cluster, readable between the steps of a run. It exists for `hafen-pacemaker-formats`, which prints it,
 //! and for `hafen-analysis`, which explains it. For a single question, use one of the crate's other functions.
 //!
-//! Outside the scheduler it is read-only: the only access is the `&Cluster` that a [`Run`] returns.
+//! Outside the scheduler it is read-only: the only access is the `&Cluster` that a [`SchedulerRun`] returns.
 
 use hafen_cib::Cib;
 
 use crate::plan::Plan;
 use crate::run::{Options, decide, unpack};
 
-pub use crate::actions::{Action, DEFAULT_STOP_REASON, Flag, Outlook, Reason, Task, hashed_fewer};
+pub use crate::actions::{Action, DEFAULT_STOP_REASON, Flag, ActionFlags, Reason, Task, hashed_fewer};
 pub use crate::input::bundle::container_of;
 pub use crate::input::nvpairs::Values;
 pub use crate::input::record::{Record, active_range, key_of, sorted, sorted_as_listed};
@@ -23,21 +23,21 @@ pub use crate::order::relation;
 pub use crate::transition::{Change, NodeChange, Verb};
 
 /// A run of the scheduler, step by step.
-pub struct Run<'a> {
+pub struct SchedulerRun<'a> {
     cluster: Cluster<'a>,
 }
 
-impl<'a> Run<'a> {
+impl<'a> SchedulerRun<'a> {
     /// Unpacks a CIB's nodes, resources and status. `now` is in seconds since 1970.
     #[must_use]
-    pub fn of(cib: &'a Cib, now: u64, options: Options) -> Run<'a> {
-        Run { cluster: unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
+    pub fn of(cib: &'a Cib, now: u64, options: Options) -> SchedulerRun<'a> {
+        SchedulerRun { cluster: unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
     }
 
     /// Runs all steps as [`schedule`](crate::schedule) does.
     #[must_use]
-    pub fn decided(cib: &'a Cib, now: u64, options: Options) -> Run<'a> {
-        Run { cluster: decide(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
+    pub fn decided(cib: &'a Cib, now: u64, options: Options) -> SchedulerRun<'a> {
+        SchedulerRun { cluster: decide(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
     }
 
     /// Returns the cluster's state after the steps done so far.
@@ -66,7 +66,7 @@ impl<'a> Run<'a> {
         self.cluster.settings_for(Some(resource), task, interval_ms).timeout_ms
     }
 
-    /// Runs all steps of [`Run::plan`] but the last, which builds the plan.
+    /// Runs all steps of [`SchedulerRun::plan`] but the last, which builds the plan.
     pub fn run_all(&mut self) {
         self.cluster.run_all();
     }

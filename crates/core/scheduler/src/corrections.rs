@@ -17,7 +17,7 @@ const SECTION: &str = "hafen_corrections";
 
 /// The effect of a correction on its resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum CorrectionEffect {
     /// The resource moves by a stop and a start instead of a live migration.
     NoMigration,
     /// The resource is unmanaged.
@@ -36,15 +36,15 @@ pub enum Effect {
     Uncertain,
 }
 
-const NAMES: [(Effect, &str); 8] = [
-    (Effect::NoMigration, "no-migration"),
-    (Effect::Unmanaged, "unmanaged"),
-    (Effect::Stopped, "stopped"),
-    (Effect::NoInfluence, "no-influence"),
-    (Effect::BlockStop, "block-stop"),
-    (Effect::LastResort, "last-resort"),
-    (Effect::Wait, "wait"),
-    (Effect::Uncertain, "uncertain"),
+const NAMES: [(CorrectionEffect, &str); 8] = [
+    (CorrectionEffect::NoMigration, "no-migration"),
+    (CorrectionEffect::Unmanaged, "unmanaged"),
+    (CorrectionEffect::Stopped, "stopped"),
+    (CorrectionEffect::NoInfluence, "no-influence"),
+    (CorrectionEffect::BlockStop, "block-stop"),
+    (CorrectionEffect::LastResort, "last-resort"),
+    (CorrectionEffect::Wait, "wait"),
+    (CorrectionEffect::Uncertain, "uncertain"),
 ];
 
 /// An exception to Pacemaker's rules for one resource.
@@ -52,7 +52,7 @@ const NAMES: [(Effect, &str); 8] = [
 pub struct Correction {
     /// The ID of a primitive.
     pub resource: String,
-    pub effect: Effect,
+    pub effect: CorrectionEffect,
     /// The rest of a sentence that begins with the ID: `waits for the stop of db on host2`.
     pub text: String,
     /// The target host to which a wait is limited; `None` for all hosts.
@@ -61,13 +61,13 @@ pub struct Correction {
 
 impl Correction {
     /// Creates a correction that applies to all hosts.
-    pub fn new(resource: &str, effect: Effect, text: impl Into<String>) -> Self {
+    pub fn new(resource: &str, effect: CorrectionEffect, text: impl Into<String>) -> Self {
         Correction { resource: resource.to_owned(), effect, text: text.into(), host: None }
     }
 
     /// Whether the correction delays a resource's start on a host, or its move there.
     pub fn delays(&self, resource: &str, host: &str) -> bool {
-        self.effect == Effect::Wait
+        self.effect == CorrectionEffect::Wait
             && self.resource == resource
             && self.host.as_ref().is_none_or(|own| own == host)
     }
@@ -77,17 +77,17 @@ impl Correction {
     }
 }
 
-impl Effect {
+impl CorrectionEffect {
     /// Changes the configuration of a resource, so that the scheduler decides accordingly.
     pub fn apply(self, cib: &mut Cib, resource: &str) {
         match self {
-            Effect::NoMigration => force_meta(cib, resource, "allow-migrate", "false"),
-            Effect::Unmanaged => force_meta(cib, resource, "is-managed", "false"),
-            Effect::Stopped => force_meta(cib, resource, "target-role", "Stopped"),
-            Effect::NoInfluence => force_meta(cib, resource, "critical", "false"),
-            Effect::BlockStop => block_stop(cib, resource),
-            Effect::LastResort => force_meta(cib, resource, "migration-threshold", "0"),
-            Effect::Wait | Effect::Uncertain => {}
+            CorrectionEffect::NoMigration => force_meta(cib, resource, "allow-migrate", "false"),
+            CorrectionEffect::Unmanaged => force_meta(cib, resource, "is-managed", "false"),
+            CorrectionEffect::Stopped => force_meta(cib, resource, "target-role", "Stopped"),
+            CorrectionEffect::NoInfluence => force_meta(cib, resource, "critical", "false"),
+            CorrectionEffect::BlockStop => block_stop(cib, resource),
+            CorrectionEffect::LastResort => force_meta(cib, resource, "migration-threshold", "0"),
+            CorrectionEffect::Wait | CorrectionEffect::Uncertain => {}
         }
     }
 }
@@ -158,8 +158,8 @@ pub fn read(cib: &Cib) -> Vec<Correction> {
 pub fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
     let mut corrected = Cow::Borrowed(cib);
     let (last_resorts, others): (Vec<_>, Vec<_>) =
-        read(cib).into_iter().partition(|one| one.effect == Effect::LastResort);
-    for correction in others.iter().filter(|one| !matches!(one.effect, Effect::Wait | Effect::Uncertain)) {
+        read(cib).into_iter().partition(|one| one.effect == CorrectionEffect::LastResort);
+    for correction in others.iter().filter(|one| !matches!(one.effect, CorrectionEffect::Wait | CorrectionEffect::Uncertain)) {
         correction.effect.apply(corrected.to_mut(), &correction.resource);
     }
     if !last_resorts.is_empty() {

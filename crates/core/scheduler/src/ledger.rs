@@ -69,12 +69,12 @@ pub enum Reason {
     /// The resource is the dependent of a colocation whose primary is already assigned.
     ColocatedWith { primary: String },
     /// The preferences of a direct or indirect colocation dependent were merged in.
-    Wish {
+    DependentPreference {
         /// The resource whose score was scaled and added.
         of: String,
     },
     /// Merged preferences would have ruled out the node, so the score was set to 1.
-    WishesCut,
+    PreferencesCapped,
     /// The node lacks the capacity for the resource and those that must run with it.
     Capacity,
     /// For a clone instance: the node is unavailable, or the clone is banned from it.
@@ -175,11 +175,11 @@ pub(crate) enum Cause {
     Stopped,
     /// By index in `Cluster::colocations`.
     Colocation(usize),
-    Wish {
+    DependentPreference {
         colocation: usize,
         of: ResourceId,
     },
-    WishesCut,
+    PreferencesCapped,
     Capacity,
     NodeClosed,
     NodeFull,
@@ -350,8 +350,8 @@ impl Cluster<'_> {
                 let primary = self.rsc(colocation.primary).id.clone();
                 return (colocation.id.clone(), None, Reason::ColocatedWith { primary });
             }
-            Cause::Wish { colocation, of } => {
-                let reason = Reason::Wish { of: self.rsc(of).id.clone() };
+            Cause::DependentPreference { colocation, of } => {
+                let reason = Reason::DependentPreference { of: self.rsc(of).id.clone() };
                 return (self.colocations[colocation].id.clone(), None, reason);
             }
             Cause::Ticket(at) => return (self.ticket_constraints[at].id.clone(), None, Reason::Ticket),
@@ -367,7 +367,7 @@ impl Cluster<'_> {
             Cause::Orphan => ("stop-orphan-resources", Reason::Orphan),
             Cause::MultiplyActive => ("multiple-active", Reason::MultiplyActive),
             Cause::Stopped => ("target-role", Reason::Stopped),
-            Cause::WishesCut => ("", Reason::WishesCut),
+            Cause::PreferencesCapped => ("", Reason::PreferencesCapped),
             Cause::Capacity => ("utilization", Reason::Capacity),
             Cause::NodeClosed => ("", Reason::NodeClosed),
             Cause::NodeFull => ("clone-node-max", Reason::NodeFull),

@@ -130,18 +130,18 @@ mod tests {
         .expect("a CIB")
     }
 
-    fn told(constraints: &str, now: i64) -> Vec<String> {
+    fn descriptions(constraints: &str, now: i64) -> Vec<String> {
         leftovers(&with(constraints)).iter().map(|one| one.text(now)).collect()
     }
 
     #[test]
-    fn each_kind_is_told_with_what_takes_it_away() {
+    fn each_kind_is_reported_with_its_removal_command() {
         let constraints = r#"<rsc_location id="mine" rsc="vm1" node="host1" score="5"/>
             <rsc_location id="cli-prefer-vm1" rsc="vm1" role="Started" node="host2" score="INFINITY"/>
             <rsc_location id="cli-ban-ms-on-host1" rsc="ms" role="Promoted" node="host1" score="-INFINITY"/>
             <rsc_location id="cli-ban-other" rsc="web" node="host1" score="-INFINITY"/>"#;
         assert_eq!(
-            told(constraints, END),
+            descriptions(constraints, END),
             [
                 "cli-prefer-vm1: vm1 prefers host2 (INFINITY); remove it with `hafen crm resource clear vm1`",
                 "cli-ban-ms-on-host1: ms keeps off host1 in role Promoted (-INFINITY); remove it with `hafen crm resource clear ms`",
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_told_and_that_it_is_over() {
+    fn an_expiry_is_reported_before_and_after_it() {
         let constraints = r##"<rsc_location id="cli-prefer-vm1" rsc="vm1" role="Started">
             <rule id="cli-prefer-rule-vm1" score="INFINITY" boolean-op="and">
             <expression id="cli-prefer-expr-vm1" attribute="#uname" operation="eq" value="host2" type="string"/>
@@ -159,11 +159,11 @@ mod tests {
         let until = "(INFINITY) until 2026-11-22 17:44:58Z";
         let remedy = "remove it with `hafen crm resource clear vm1`";
         assert_eq!(
-            told(constraints, END - 1),
+            descriptions(constraints, END - 1),
             [format!("cli-prefer-vm1: vm1 prefers host2 {until}; {remedy}")]
         );
         assert_eq!(
-            told(constraints, END),
+            descriptions(constraints, END),
             [format!("cli-prefer-vm1: vm1 preferred host2 {until}, which is over; {remedy}")]
         );
     }

@@ -20,7 +20,7 @@ mod names;
 pub mod obstacles;
 mod order;
 mod plan;
-pub mod playing;
+pub mod simulation;
 mod results;
 mod role;
 pub mod rule_date;
@@ -32,7 +32,7 @@ mod sequence;
 mod standstill;
 mod state;
 mod transition;
-mod whereabouts;
+mod resource_statuses;
 
 pub use actions::parameters_digest;
 pub use date::readable;
@@ -45,7 +45,7 @@ pub use input::rules::rule_holds_at;
 pub use input::status::PROBED_ABSENT;
 pub use ledger::{Change, Decision, Entry, Ledger, Measure, Reason};
 pub use leftovers::{Leftover, LeftoverKind, leftovers};
-pub use lint::{Problem, lint};
+pub use lint::{PlanViolation, lint};
 pub use plan::{
     Action, ActionKind, Attributes, FenceAction, GraphParameters, NodeRef, Plan, ResourceRef, TransitionKey,
     transition_magic,
@@ -56,4 +56,4 @@ pub use score_rows::ScoreRow;
 pub use second_starts::{SecondStarts, second_starts};
 pub use standstill::no_fence_device;
 pub use transition::Verb;
-pub use whereabouts::{Whereabouts, whereabouts, whereabouts_with};
+pub use resource_statuses::{ResourceStatus, resource_statuses, resource_statuses_with};

@@ -8,7 +8,7 @@ use crate::plan::{ActionKind, Plan, ResourceRef};
 
 /// A violated invariant of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum PlanViolation {
     /// Two actions share a number.
     DuplicateId(u32),
     /// An action waits for one that is not part of the plan.
@@ -19,39 +19,39 @@ pub enum Problem {
     StartsBeforeStop(String),
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for PlanViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Problem::DuplicateId(id) => write!(f, "two actions have the number {id}"),
-            Problem::DanglingInput(id, input) => {
+            PlanViolation::DuplicateId(id) => write!(f, "two actions have the number {id}"),
+            PlanViolation::DanglingInput(id, input) => {
                 write!(f, "action {id} waits for {input}, which does not exist")
             }
-            Problem::Cycle(id) => write!(f, "action {id} waits for itself"),
-            Problem::StartsBeforeStop(key) => write!(f, "{key} does not wait for its stop"),
+            PlanViolation::Cycle(id) => write!(f, "action {id} waits for itself"),
+            PlanViolation::StartsBeforeStop(key) => write!(f, "{key} does not wait for its stop"),
         }
     }
 }
 
 /// Returns all problems of a plan. Every plan from the scheduler must have none.
 #[must_use]
-pub fn lint(plan: &Plan) -> Vec<Problem> {
+pub fn lint(plan: &Plan) -> Vec<PlanViolation> {
     let mut problems = Vec::new();
     let mut ids = BTreeSet::new();
     for action in &plan.actions {
         if !ids.insert(action.id) {
-            problems.push(Problem::DuplicateId(action.id));
+            problems.push(PlanViolation::DuplicateId(action.id));
         }
     }
     for action in &plan.actions {
         for input in &action.inputs {
             if !ids.contains(input) {
-                problems.push(Problem::DanglingInput(action.id, *input));
+                problems.push(PlanViolation::DanglingInput(action.id, *input));
             }
         }
     }
     let reach = Reach::of(plan);
     if let Some(id) = reach.cycle {
-        problems.push(Problem::Cycle(id));
+        problems.push(PlanViolation::Cycle(id));
     } else {
         check_starts(plan, &mut problems);
     }
@@ -93,7 +93,7 @@ impl Reach {
 }
 
 /// A start must come after every stop of the same resource in the plan, real or implied by fencing.
-fn check_starts(plan: &Plan, problems: &mut Vec<Problem>) {
+fn check_starts(plan: &Plan, problems: &mut Vec<PlanViolation>) {
     // Keyed by pointer, because two resources may share an ID in a damaged CIB.
     let mut stops: BTreeMap<*const ResourceRef, Vec<u32>> = BTreeMap::new();
     for action in &plan.actions {
@@ -111,7 +111,7 @@ fn check_starts(plan: &Plan, problems: &mut Vec<Problem>) {
         }
         for stop in stops.get(&Arc::as_ptr(resource)).into_iter().flatten() {
             if !comes_before(plan, *stop, action.id) {
-                problems.push(Problem::StartsBeforeStop(operation_key.clone()));
+                problems.push(PlanViolation::StartsBeforeStop(operation_key.clone()));
             }
         }
     }

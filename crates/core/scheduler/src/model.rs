@@ -12,7 +12,7 @@ use hafen_cib::xml::{Document, Element};
 
 pub(crate) use crate::actions::Task;
 use crate::actions::{Action, Catalogue};
-use crate::build::Seen;
+use crate::build::FlagChanges;
 use crate::date::Seconds;
 use crate::input::left_alone::{LeftAlone, RemoteHistory};
 use crate::input::nvpairs::Values;
@@ -215,15 +215,15 @@ pub struct Assignment {
 /// Each phase's results are sealed: only that phase's module can write them. Another phase that needs a change calls a method of
 /// `input/revisions.rs`, `actions/requests.rs`, `actions/outlook.rs` or `order/requests.rs`.
 pub struct Cluster<'a> {
-    pub(crate) input: input::Sealed<Input<'a>>,
-    pub assignment: assign::Sealed<Assignment>,
+    pub(crate) input: input::PhaseOutput<Input<'a>>,
+    pub assignment: assign::PhaseOutput<Assignment>,
     pub nodes: Vec<Node>,
     pub resources: Vec<Resource<'a>>,
-    pub actions: actions::Sealed<Vec<Action>>,
+    pub actions: actions::PhaseOutput<Vec<Action>>,
     pub(crate) catalogue: Catalogue,
     pub(crate) relations: Relations,
     pub(crate) warnings: Vec<String>,
-    pub(crate) seen: Seen,
+    pub(crate) seen: FlagChanges,
 }
 
 impl<'a> Deref for Cluster<'a> {

@@ -7,7 +7,7 @@ use crate::input::rules::{date_range, spec_matches};
 
 /// Position of a time relative to a date expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum DatePosition {
     Before,
     Within,
     After,
@@ -19,40 +19,40 @@ pub enum Standing {
 
 /// Returns the position of `now` relative to a date expression.
 #[must_use]
-pub fn standing(condition: Element<'_>, now: Seconds) -> Standing {
+pub fn date_position(condition: Element<'_>, now: Seconds) -> DatePosition {
     let start = condition.attribute("start").and_then(|text| date::parse(text, now));
     let end = condition.attribute("end").and_then(|text| date::parse(text, now));
     match condition.attribute("operation").unwrap_or("in_range") {
         "gt" => match start {
-            Some(start) if now > start => Standing::Within,
-            Some(_) => Standing::Before,
-            None => Standing::Undetermined,
+            Some(start) if now > start => DatePosition::Within,
+            Some(_) => DatePosition::Before,
+            None => DatePosition::Undetermined,
         },
         "lt" => match end {
-            Some(end) if now < end => Standing::Within,
-            Some(_) => Standing::After,
-            None => Standing::Undetermined,
+            Some(end) if now < end => DatePosition::Within,
+            Some(_) => DatePosition::After,
+            None => DatePosition::Undetermined,
         },
         "in_range" => {
-            let Some((start, end)) = date_range(condition, now) else { return Standing::Undetermined };
+            let Some((start, end)) = date_range(condition, now) else { return DatePosition::Undetermined };
             match (start, end) {
-                (None, None) => Standing::Undetermined,
-                (Some(start), _) if now < start => Standing::Before,
-                (_, Some(end)) if now > end => Standing::After,
-                _ => Standing::Within,
+                (None, None) => DatePosition::Undetermined,
+                (Some(start), _) if now < start => DatePosition::Before,
+                (_, Some(end)) if now > end => DatePosition::After,
+                _ => DatePosition::Within,
             }
         }
         "date_spec" => match condition.child("date_spec") {
-            Some(spec) if spec_matches(spec, now) => Standing::Fits,
+            Some(spec) if spec_matches(spec, now) => DatePosition::Fits,
             Some(spec) => beside(spec, Fields::of(now)),
-            None => Standing::Undetermined,
+            None => DatePosition::Undetermined,
         },
-        _ => Standing::Undetermined,
+        _ => DatePosition::Undetermined,
     }
 }
 
 /// Returns whether a time is before or after a `date_spec`. The first field that does not match decides.
-fn beside(spec: Element<'_>, now: Fields) -> Standing {
+fn beside(spec: Element<'_>, now: Fields) -> DatePosition {
     let fields = [
         ("years", now.year),
         ("months", now.month),
@@ -70,12 +70,12 @@ fn beside(spec: Element<'_>, now: Fields) -> Standing {
         let Some(range) = spec.attribute(name) else { continue };
         let (low, high) = range.split_once('-').unwrap_or((range, range));
         match (number(low), number(high)) {
-            (Some(low), _) if value < low => return Standing::Before,
-            (_, Some(high)) if value > high => return Standing::After,
+            (Some(low), _) if value < low => return DatePosition::Before,
+            (_, Some(high)) if value > high => return DatePosition::After,
             _ => {}
         }
     }
-    Standing::Undetermined
+    DatePosition::Undetermined
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::Cib;
 
 use crate::build::{
-    await_own_probes_alone, break_cycles, leave_out_what_waits_in_vain, migrations_on_cycles,
+    await_own_probes_alone, break_cycles, prune_unrunnable, migrations_on_cycles,
 };
 use crate::date::Seconds;
 pub(crate) use crate::input::unpack;
@@ -40,7 +40,7 @@ pub struct Report {
 #[must_use]
 pub fn schedule(cib: &Cib, now: u64) -> Plan {
     let mut plan = decide(cib, i64::try_from(now).unwrap_or(i64::MAX), Options::default()).build_plan();
-    leave_out_what_waits_in_vain(&mut plan);
+    prune_unrunnable(&mut plan);
     await_own_probes_alone(&mut plan);
     break_cycles(&mut plan.actions, &mut plan.warnings);
     // A plan with only pseudo-actions changes nothing. Return it empty, or the coordinator would plan for ever.

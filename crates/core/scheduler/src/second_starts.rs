@@ -36,8 +36,8 @@ pub fn second_starts(cib: &Cib, status: Element<'_>, now: u64) -> Option<SecondS
     let mut with = without.clone();
     let root = with.root().node();
     with.document_mut().append_copy(root, status);
-    let told = unpack(&with, now, Options::default());
-    let places = told.remote_places();
+    let with_status = unpack(&with, now, Options::default());
+    let places = with_status.remote_places();
     if places.is_empty() {
         return None;
     }

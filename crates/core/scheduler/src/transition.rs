@@ -132,7 +132,7 @@ impl Cluster<'_> {
         }
         // Planning a recovery leaves an active resource with the role `Stopped`.
         let role = if current.is_some() && known.role <= Role::Stopped { Role::Started } else { known.role };
-        let mut telling = Telling {
+        let mut collector = ChangeCollector {
             changes,
             resource,
             current,
@@ -143,8 +143,8 @@ impl Cluster<'_> {
             start: next.and_then(|next| self.action_on(resource, Task::Start, next)),
             stop: None,
         };
-        let possible = telling.start.is_some_and(|start| self.act(start).runnable);
-        telling.stop = match current {
+        let possible = collector.start.is_some_and(|start| self.act(start).runnable);
+        collector.stop = match current {
             Some(current) if possible => self.action_on(resource, Task::Stop, current).or_else(|| {
                 // With `stop_unexpected`, the resource stays on this node but stops on others.
                 let unexpected = known.recovery == Recovery::StopUnexpected;
@@ -153,9 +153,9 @@ impl Cluster<'_> {
             _ => self.actions_of(resource, Task::Stop, 0).next(),
         };
         if role == known.placing.next_role {
-            self.tell_same_role(&mut telling, possible);
+            self.collect_same_role(&mut collector, possible);
         } else {
-            self.tell_other_role(&mut telling, possible);
+            self.collect_role_change(&mut collector, possible);
         }
     }
 
@@ -168,61 +168,61 @@ impl Cluster<'_> {
         stop.filter(|stop| self.act(*stop).reason.is_some()).or(start)
     }
 
-    fn tell_same_role(&self, telling: &mut Telling<'_>, possible: bool) {
-        let known = self.rsc(telling.resource);
-        let (current, next, start, stop) = (telling.current, telling.next, telling.start, telling.stop);
-        let there = |task: Task| next.and_then(|next| self.action_on(telling.resource, task, next));
+    fn collect_same_role(&self, collector: &mut ChangeCollector<'_>, possible: bool) {
+        let known = self.rsc(collector.resource);
+        let (current, next, start, stop) = (collector.current, collector.next, collector.start, collector.stop);
+        let there = |task: Task| next.and_then(|next| self.action_on(collector.resource, task, next));
         let arrive = there(Task::MigrateFrom).filter(|arrive| self.act(*arrive).runnable);
         if self.is_required(arrive) {
-            telling.add(Verb::Migrate, current, next, start.or(arrive), None);
+            collector.add(Verb::Migrate, current, next, start.or(arrive), None);
         } else if *known.reload {
-            telling.add(Verb::Reload, current, next, start, None);
+            collector.add(Verb::Reload, current, next, start, None);
         } else if !self.is_required(start) {
             let (promote, demote) = (there(Task::Promote), there(Task::Demote));
             if self.is_required(demote) && self.is_required(promote) {
-                telling.add(Verb::RePromote, current, next, promote, demote);
+                collector.add(Verb::RePromote, current, next, promote, demote);
             }
         } else if !possible {
-            telling.add(Verb::Stop, current, None, stop, self.who_knows(stop, start));
-        } else if telling.moved {
-            telling.add(if known.failed { Verb::Recover } else { Verb::Move }, current, next, stop, None);
+            collector.add(Verb::Stop, current, None, stop, self.who_knows(stop, start));
+        } else if collector.moved {
+            collector.add(if known.failed { Verb::Recover } else { Verb::Move }, current, next, stop, None);
         } else if known.failed {
-            telling.add(Verb::Recover, current, None, stop, None);
+            collector.add(Verb::Recover, current, None, stop, None);
         } else {
-            telling.add(Verb::Restart, current, next, start, None);
+            collector.add(Verb::Restart, current, next, start, None);
         }
     }
 
-    fn tell_other_role(&self, telling: &mut Telling<'_>, possible: bool) {
-        let known = self.rsc(telling.resource);
-        let (current, next, start, stop) = (telling.current, telling.next, telling.start, telling.stop);
-        let there = |task: Task| next.and_then(|next| self.action_on(telling.resource, task, next));
+    fn collect_role_change(&self, collector: &mut ChangeCollector<'_>, possible: bool) {
+        let known = self.rsc(collector.resource);
+        let (current, next, start, stop) = (collector.current, collector.next, collector.start, collector.stop);
+        let there = |task: Task| next.and_then(|next| self.action_on(collector.resource, task, next));
         let stopping = known.placing.next_role <= Role::Stopped || start.is_some() && !possible;
         if stop.is_some() && stopping {
             for &node in &known.running_on {
-                let stop = self.action_on(telling.resource, Task::Stop, node);
-                telling.add(Verb::Stop, Some(node), None, stop, self.who_knows(stop, start));
+                let stop = self.action_on(collector.resource, Task::Stop, node);
+                collector.add(Verb::Stop, Some(node), None, stop, self.who_knows(stop, start));
             }
         } else if stop.is_some() && known.failed && known.stop_on_fail {
-            telling.add(Verb::Recover, current, next, stop, start);
-        } else if telling.moved {
-            telling.add(Verb::Move, current, next, stop, None);
+            collector.add(Verb::Recover, current, next, stop, start);
+        } else if collector.moved {
+            collector.add(Verb::Move, current, next, stop, None);
         } else if *known.reload {
-            telling.add(Verb::Reload, current, next, start, None);
+            collector.add(Verb::Reload, current, next, start, None);
         } else if self.is_required(stop) {
-            telling.add(Verb::Restart, current, next, start, None);
-        } else if telling.role == Role::Promoted {
-            telling.add(Verb::Demote, current, next, there(Task::Demote), None);
+            collector.add(Verb::Restart, current, next, start, None);
+        } else if collector.role == Role::Promoted {
+            collector.add(Verb::Demote, current, next, there(Task::Demote), None);
         } else if known.placing.next_role == Role::Promoted {
-            telling.add(Verb::Promote, current, next, there(Task::Promote), None);
-        } else if telling.role <= Role::Stopped && known.placing.next_role > Role::Stopped {
-            telling.add(Verb::Start, current, next, start, None);
+            collector.add(Verb::Promote, current, next, there(Task::Promote), None);
+        } else if collector.role <= Role::Stopped && known.placing.next_role > Role::Stopped {
+            collector.add(Verb::Start, current, next, start, None);
         }
     }
 }
 
 /// Context for collecting the changes of one resource.
-struct Telling<'c> {
+struct ChangeCollector<'c> {
     changes: &'c mut Vec<Change>,
     resource: ResourceId,
     current: Option<NodeIndex>,
@@ -234,7 +234,7 @@ struct Telling<'c> {
     stop: Option<ActionId>,
 }
 
-impl Telling<'_> {
+impl ChangeCollector<'_> {
     fn add(
         &mut self,
         verb: Verb,
@@ -243,7 +243,7 @@ impl Telling<'_> {
         action: Option<ActionId>,
         source: Option<ActionId>,
     ) {
-        let &mut Telling { resource, role, next_role, .. } = self;
+        let &mut ChangeCollector { resource, role, next_role, .. } = self;
         self.changes.push(Change { resource, verb, from, to, action, source, role, next_role });
     }
 }

@@ -7,7 +7,7 @@ use hafen_operations::{
     Condition, Picture, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device, names,
     problems,
 };
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 
 use crate::message::utc;
 use crate::{Alert, Ledger, Severity, Status};
@@ -234,14 +234,14 @@ impl<'a> Scene<'a> {
         self.picture.fencings.iter().rev().find(|record| record.target == host && record.action != "on")
     }
 
-    fn instances(&self, name: &str) -> impl Iterator<Item = (&Whereabouts, &Condition)> {
+    fn instances(&self, name: &str) -> impl Iterator<Item = (&ResourceStatus, &Condition)> {
         let all = self.picture.resources.iter().zip(&self.picture.conditions);
         all.filter(move |(one, _)| one.is_primitive && one.name == name)
     }
 
     fn is_down(&self, name: &str) -> bool {
         // A stopped instance of a clone is not wrong in itself.
-        let cannot_start = |one: &Whereabouts| {
+        let cannot_start = |one: &ResourceStatus| {
             let is_wanted = one.hosts.is_empty() && one.marks.is_empty() && !one.is_orphan;
             is_wanted && self.picture.failures_of(one).any(|failure| failure.task == "start")
         };
@@ -279,7 +279,7 @@ impl<'a> Scene<'a> {
             details.push(format!("{}: {}", utc(record.began_ms), fencing_words(record).1));
             details.push(format!("Reason: {}", record.cause));
         }
-        let is_single = |one: &&Whereabouts| !is_fence_device(one) && !self.picture.is_in_clone(one);
+        let is_single = |one: &&ResourceStatus| !is_fence_device(one) && !self.picture.is_in_clone(one);
         // With two hosts, the survivor's own fence device has no host left to run on. That is not an outage.
         let idle = self.picture.idle().filter(|(one, _)| !is_fence_device(one));
         let mut down: BTreeSet<&String> = idle.map(|(one, _)| &one.id).collect();

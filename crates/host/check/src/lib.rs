@@ -20,7 +20,7 @@ pub mod warnings;
 use std::collections::BTreeMap;
 
 use hafen_analysis::explain::names;
-use hafen_analysis::{Extent, protection};
+use hafen_analysis::{GapSeverity, protection};
 use hafen_api::{FailedDevice, FenceCheck};
 use hafen_cib::Cib;
 use hafen_cib::views::Resource;
@@ -311,7 +311,7 @@ fn protected(situation: &CheckInput, lines: &mut CheckResults) {
         lines.ok(Topic::Protection, "fencing, monitoring and recovery are switched on");
     }
     for gap in gaps {
-        let level = if gap.extent == Extent::Off { Level::Error } else { Level::Warning };
+        let level = if gap.extent == GapSeverity::Off { Level::Error } else { Level::Warning };
         lines.add(Topic::Protection, level, gap.what, Hint { text: gap.fix, remedy: gap.remedy });
     }
     let mut ended = cib.clone();

@@ -5,7 +5,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_analysis::Idle;
+use hafen_analysis::UnplacedResource;
 use hafen_api::{NodeState, StatusReport};
 use hafen_cib::Cib;
 use hafen_client::Waiting;
@@ -309,7 +309,7 @@ impl Apply<'_> {
     }
 
     /// Returns the resources that could not run anywhere while `host` is away.
-    fn stranded_by(&self, host: &str) -> Result<Vec<Idle>, HostError> {
+    fn stranded_by(&self, host: &str) -> Result<Vec<UnplacedResource>, HostError> {
         let ((), preview) = cluster(self.host)?
             .forecast(|draft| draft.set_host_mode(&[host], HostMode::Standby))
             .map_err(refused)?;
@@ -317,14 +317,14 @@ impl Apply<'_> {
     }
 
     /// Waits until a host can leave without stopping any resource beyond those that the plan announced.
-    fn await_room(&self, host: &str, announced: &[Idle]) -> Result<(), HostError> {
+    fn await_room(&self, host: &str, announced: &[UnplacedResource]) -> Result<(), HostError> {
         let (_waiting, end) = (
             Waiting::new(format!("the other hosts to be ready for what {host} runs")),
             Instant::now() + READY_TIMEOUT,
         );
         loop {
             let mut stranded = self.stranded_by(host)?.into_iter();
-            let Some(Idle { resource, .. }) =
+            let Some(UnplacedResource { resource, .. }) =
                 stranded.find(|one| announced.iter().all(|known| known.resource != one.resource))
             else {
                 return Ok(());

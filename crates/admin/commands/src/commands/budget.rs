@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_analysis::budget::{Budget, Part, Path, Recovery};
+use hafen_analysis::budget::{Budget, RecoveryStep, RecoveryPath, Recovery};
 use hafen_api::ProtectionGap;
 use hafen_operations::{Cluster, shortening};
 use hafen_system::{Host, Paths};
@@ -36,8 +36,8 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &Connection) -> anyho
 }
 
 fn to_json(budgets: &[Budget], protection: &[ProtectionGap]) -> serde_json::Value {
-    let part = |part: &Part| json!({"what": part.what, "setting": part.setting, "duration_ms": part.duration_ms, "seen": part.seen});
-    let path = |path: &Path| {
+    let part = |part: &RecoveryStep| json!({"what": part.what, "setting": part.setting, "duration_ms": part.duration_ms, "seen": part.seen});
+    let path = |path: &RecoveryPath| {
         json!({"total_ms": path.total_ms, "parts": path.parts.iter().map(part).collect::<Vec<_>>(),
                "largest": path.largest().map(part)})
     };
@@ -79,7 +79,7 @@ fn render(budget: &Budget) -> String {
     text
 }
 
-fn render_part(part: &Part) -> String {
+fn render_part(part: &RecoveryStep) -> String {
     let how = if part.seen { "seen" } else { "allowed" };
     wrapped(
         &format!("    {}  ", Right(12).pad(span(part.duration_ms))),
@@ -90,23 +90,23 @@ fn render_part(part: &Part) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hafen_analysis::budget::PartKind;
+    use hafen_analysis::budget::RecoveryStepKind;
 
     #[test]
     fn the_largest_part_is_named_with_what_shortens_it() {
-        let part = |kind, what: &str, duration_ms, seen| Part {
+        let part = |kind, what: &str, duration_ms, seen| RecoveryStep {
             kind,
             what: what.into(),
             setting: format!("setting of {what}"),
             duration_ms,
             seen,
         };
-        let path = Path {
+        let path = RecoveryPath {
             total_ms: 63_000,
             parts: vec![
-                part(PartKind::Detection, "token", 1_000, false),
-                part(PartKind::Fencing, "ipmi2", 60_000, false),
-                part(PartKind::Start, "start of vm1", 2_000, true),
+                part(RecoveryStepKind::Detection, "token", 1_000, false),
+                part(RecoveryStepKind::Fencing, "ipmi2", 60_000, false),
+                part(RecoveryStepKind::Start, "start of vm1", 2_000, true),
             ],
         };
         let budget = Budget {

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use hafen_api::Edit;
-use hafen_cib::old_names::{Note, translate};
+use hafen_cib::old_names::{TranslationNote, translate};
 use hafen_cib::upgrade::{Loss, losses, upgrade};
 use hafen_cib::{Cib, Document, Patchset};
 use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
@@ -93,7 +93,7 @@ fn lost_by_loading(given: &Document, present: &str) -> Vec<Loss> {
 }
 
 /// Returns the parts that a schema upgrade would still drop after the translation, except those that an open note covers.
-fn left(after: &Cib, notes: &[Note]) -> Vec<Loss> {
+fn left(after: &Cib, notes: &[TranslationNote]) -> Vec<Loss> {
     let is_told = |loss: &Loss| notes.iter().any(|note| !note.done && note.id == loss.id);
     losses(after).into_iter().filter(|loss| !is_told(loss)).collect()
 }
@@ -178,7 +178,7 @@ fn parsed(xml: &str, name: &str) -> anyhow::Result<Cib> {
     Ok(Cib::parse(xml).map_err(|error| WrongInput(format!("{name}: {error}")))?)
 }
 
-fn tell_notes(notes: &[Note], left: &[Loss], dry_run: bool) {
+fn tell_notes(notes: &[TranslationNote], left: &[Loss], dry_run: bool) {
     notes.iter().for_each(|note| outln!("{note}"));
     left.iter().for_each(|loss| outln!("{loss}"));
     // A loss without a hint only follows from another loss, so it needs no fix of its own.

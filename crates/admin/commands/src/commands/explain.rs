@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hafen_analysis::explain::{Contribution, Counterfactual, Explanation, Part, Standing, explain};
+use hafen_analysis::explain::{Contribution, Counterfactual, Explanation, PrimitiveExplanation, HostScore, explain};
 use hafen_cib::Cib;
 use hafen_scheduler::{Change, score};
 use serde_json::{Value, json};
@@ -72,7 +72,7 @@ fn to_json(explanation: &Explanation, at: Option<u64>, now: u64) -> Value {
     })
 }
 
-fn part(part: &Part) -> Value {
+fn part(part: &PrimitiveExplanation) -> Value {
     json!({
         "resource": part.resource, "running_on": part.running_on, "role": part.role,
         "planned_on": part.planned_on, "planned_role": part.planned_role, "headline": part.headline,
@@ -80,7 +80,7 @@ fn part(part: &Part) -> Value {
     })
 }
 
-fn standing(standing: &Standing) -> Value {
+fn standing(standing: &HostScore) -> Value {
     let steps = |steps: &[Contribution]| steps.iter().map(contribution).collect::<Vec<_>>();
     json!({
         "host": standing.host, "runs_here": standing.runs_here, "chosen": standing.chosen,

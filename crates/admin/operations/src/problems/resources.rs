@@ -2,7 +2,7 @@
 
 use hafen_api::{NodeState, ResourceReport};
 use hafen_fix::{Fix, Hint};
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::Pause;
 
 use super::{Act, Problem, Urgency, explain, names};
@@ -21,7 +21,7 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
     }
     all.extend(picture.status.resources.iter().filter_map(paused));
     let held: Vec<String> = all.iter().flat_map(|problem| problem.holds_up.clone()).collect();
-    let idle: Vec<&Whereabouts> = picture
+    let idle: Vec<&ResourceStatus> = picture
         .idle()
         .map(|(resource, _)| resource)
         .filter(|resource| !held.contains(&resource.id))
@@ -84,7 +84,7 @@ fn nothing_may_run(picture: &Picture) -> bool {
 }
 
 /// Returns the problem of a resource that runs, or may run. `None` if the row of a lost node or of a recorded failure covers it.
-fn of_active(picture: &Picture, resource: &Whereabouts) -> Option<Problem> {
+fn of_active(picture: &Picture, resource: &ResourceStatus) -> Option<Problem> {
     let (id, name, hosts) = (&resource.id, &resource.name, names(&resource.hosts));
     let clean_up = Fix::CleanUp { resource: name.clone() };
     let (kind, cause, why, hint) = if resource.marks.contains(&"blocked") {

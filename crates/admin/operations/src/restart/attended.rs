@@ -8,7 +8,7 @@ use hafen_api::{ErrorCode, StatusReport};
 use hafen_cib::Cib;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_client::{Client, ClientError};
-use hafen_scheduler::{Action, ActionKind, Whereabouts, whereabouts};
+use hafen_scheduler::{Action, ActionKind, ResourceStatus, resource_statuses};
 
 use super::{is_active, subject};
 use crate::cluster::now;
@@ -213,7 +213,7 @@ impl Run<'_> {
     /// Restarts the instance of a clone on one host.
     fn by_ban(&mut self, host: &str) -> Result<(), Box<Unfinished>> {
         let name = &self.named.name;
-        let count = |all: &[Whereabouts], counts: &dyn Fn(&Whereabouts) -> usize| -> usize {
+        let count = |all: &[ResourceStatus], counts: &dyn Fn(&ResourceStatus) -> usize| -> usize {
             all.iter().filter(|part| part.is_primitive && belongs(all, part, name)).map(counts).sum()
         };
         let before = count(&self.named.all, &|part| part.hosts.len());
@@ -221,12 +221,12 @@ impl Run<'_> {
         let ban = Move::away(self.named, Some(host), &Wish::default())?;
         let banned = self.cluster.make_move(&ban).map_err(Cause::from);
         let stopped = banned.and_then(|()| {
-            let here = |part: &Whereabouts| part.hosts.iter().filter(|at| *at == host).count();
+            let here = |part: &ResourceStatus| part.hosts.iter().filter(|at| *at == host).count();
             self.until(|all| left(count(all, &here) == 0))
         });
         self.take_back(Stop::Ban(host.to_owned()), stopped)?;
         // The instance may have started on another host meanwhile.
-        let healthy = |part: &Whereabouts| if part.has_failed { 0 } else { part.hosts.len() };
+        let healthy = |part: &ResourceStatus| if part.has_failed { 0 } else { part.hosts.len() };
         self.until(|all| left(count(all, &healthy) >= before))?;
         Ok(())
     }
@@ -282,7 +282,7 @@ impl Run<'_> {
     }
 
     /// Waits until `left` returns no resources, and the cluster has settled.
-    fn until(&mut self, left: impl Fn(&[Whereabouts]) -> Vec<String>) -> Result<(), Cause> {
+    fn until(&mut self, left: impl Fn(&[ResourceStatus]) -> Vec<String>) -> Result<(), Cause> {
         let (mut is_connected, mut idle, mut heard) = (true, 0, Instant::now());
         loop {
             match self.look(&mut is_connected) {
@@ -320,19 +320,19 @@ impl Run<'_> {
     }
 
     /// Fetches the resources and the status, after reconnecting if necessary.
-    fn look(&mut self, is_connected: &mut bool) -> Result<(Vec<Whereabouts>, StatusReport), Failure> {
+    fn look(&mut self, is_connected: &mut bool) -> Result<(Vec<ResourceStatus>, StatusReport), Failure> {
         if !*is_connected {
             let client = self.attendant.connect()?;
             self.cluster.reconnect(client);
             *is_connected = true;
         }
         let cib = self.cluster.cib(true)?;
-        Ok((whereabouts(&cib, now()), self.cluster.running()?.status()?))
+        Ok((resource_statuses(&cib, now()), self.cluster.running()?.status()?))
     }
 }
 
 /// Returns the error for resources that have not reached the expected state, with the cluster's reasons.
-fn incomplete(remaining: &[String], all: &[Whereabouts], status: &StatusReport) -> Cause {
+fn incomplete(remaining: &[String], all: &[ResourceStatus], status: &StatusReport) -> Cause {
     let parts = all.iter().filter(|part| remaining.iter().any(|name| belongs(all, part, name)));
     let ids: BTreeSet<&str> = parts.flat_map(|part| [part.id.as_str(), part.history.as_str()]).collect();
     let reports = status.resources.iter().filter(|report| ids.contains(report.id.as_str()));
@@ -372,20 +372,20 @@ fn roles(cib: &Cib, name: &str) -> BTreeMap<String, String> {
 }
 
 /// Returns the active primitives that satisfy `counts`. Instances appear under the name of their clone.
-fn active(all: &[Whereabouts], counts: impl Fn(&Whereabouts) -> bool) -> BTreeSet<String> {
+fn active(all: &[ResourceStatus], counts: impl Fn(&ResourceStatus) -> bool) -> BTreeSet<String> {
     let active = all.iter().filter(|part| part.is_primitive && !part.hosts.is_empty() && counts(part));
     active.map(|part| shown(all, part).to_owned()).collect()
 }
 
 /// Whether a part is the resource with this name, or inside it.
-fn belongs(all: &[Whereabouts], part: &Whereabouts, name: &str) -> bool {
+fn belongs(all: &[ResourceStatus], part: &ResourceStatus, name: &str) -> bool {
     let mut outer = std::iter::successors(Some(part), |part| part.parent.and_then(|parent| all.get(parent)));
     outer.any(|part| part.id == name || part.name == name)
 }
 
 /// Returns the name of a part, or of the clone that contains it. The parts of a bundle keep their names, since they stop
 /// independently.
-fn shown<'a>(all: &'a [Whereabouts], part: &'a Whereabouts) -> &'a str {
+fn shown<'a>(all: &'a [ResourceStatus], part: &'a ResourceStatus) -> &'a str {
     let mut at = part;
     while let Some(parent) = at.parent.and_then(|parent| all.get(parent)) {
         at = parent;
@@ -398,7 +398,7 @@ fn shown<'a>(all: &'a [Whereabouts], part: &'a Whereabouts) -> &'a str {
 
 /// Returns the running resources that are planned to stop, in the order of the configuration.
 fn stopping(cib: &Cib, running: &BTreeSet<String>, own: &str) -> Vec<String> {
-    let all = whereabouts(cib, now());
+    let all = resource_statuses(cib, now());
     let plan = hafen_scheduler::schedule(cib, now());
     let stops: BTreeSet<&str> = plan.actions.iter().filter_map(stopped).collect();
     let mut names: Vec<String> = Vec::new();

@@ -2,12 +2,12 @@
 //! few minutes. The initiator removes it as soon as everything has stopped. If the initiator is gone by then, the resource starts
 //! when the constraint expires.
 
-use hafen_analysis::Effect;
+use hafen_analysis::ConsequenceKind;
 use hafen_analysis::{Consequence, Preview, preview};
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::date::parse;
-use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::{Leftover, LeftoverKind, Verb, Whereabouts};
+use hafen_scheduler::simulation::carried_out;
+use hafen_scheduler::{Leftover, LeftoverKind, Verb, ResourceStatus};
 use hafen_vm_config::format_until;
 
 use super::{is_active, subject};
@@ -45,7 +45,7 @@ impl Halt {
     }
 
     /// Whether the constraint still keeps the resource down although it could start again.
-    pub(crate) fn is_forgotten(&self, all: &[Whereabouts], now: u64) -> bool {
+    pub(crate) fn is_forgotten(&self, all: &[ResourceStatus], now: u64) -> bool {
         !self.is_over(now) && now + HALT_SECONDS >= self.end + FORGOTTEN_SECONDS && self.has_stopped(all)
     }
 
@@ -54,7 +54,7 @@ impl Halt {
     }
 
     /// Whether all parts of the resource have stopped.
-    pub(crate) fn has_stopped(&self, all: &[Whereabouts]) -> bool {
+    pub(crate) fn has_stopped(&self, all: &[ResourceStatus]) -> bool {
         all.iter().filter(|one| one.name == self.resource).all(|one| !is_active(all, &one.id))
     }
 
@@ -142,7 +142,7 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
             Some(start) if start.is_blocked => one.reason = start.reason,
             Some(start) => {
                 one.to = start.to;
-                one.effect = Effect::Resource(if one.to == one.from { Verb::Restart } else { Verb::Move });
+                one.effect = ConsequenceKind::Resource(if one.to == one.from { Verb::Restart } else { Verb::Move });
                 one.reason = None;
             }
             None => {}
@@ -231,7 +231,7 @@ mod tests {
     }
 
     fn running(cib: &Cib, now: u64) -> Vec<String> {
-        let all = hafen_scheduler::whereabouts(cib, now).into_iter();
+        let all = hafen_scheduler::resource_statuses(cib, now).into_iter();
         all.filter(|one| one.is_primitive && !one.hosts.is_empty()).map(|one| one.name).collect()
     }
 
@@ -261,7 +261,7 @@ mod tests {
         assert_eq!(running(&stopped, began), ["ping", "ping"]);
         let halts = halts(&stopped);
         let [halt] = halts.as_slice() else { panic!("{halts:?}") };
-        assert!(halt.has_stopped(&hafen_scheduler::whereabouts(&stopped, began)) && !halt.is_over(began));
+        assert!(halt.has_stopped(&hafen_scheduler::resource_statuses(&stopped, began)) && !halt.is_over(began));
         // A restart is a problem only if its initiator is gone.
         let problems = |now| {
             let picture = Picture::of(StatusReport::default(), &stopped, Vec::new(), now);

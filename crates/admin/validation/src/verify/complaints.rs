@@ -12,7 +12,7 @@ use hafen_cib::values::parse_boolean;
 use hafen_cib::xml::Element;
 use hafen_cib::{Cib, Document};
 use hafen_pacemaker_formats::{MonitorView, Sections};
-use hafen_scheduler::whereabouts;
+use hafen_scheduler::resource_statuses;
 
 /// An error or a warning of the scheduler.
 #[derive(Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Complaints {
 /// Returns the scheduler's complaints, and its messages about the state, which do not make the configuration invalid.
 pub(super) fn complaints(cib: &Cib) -> (Vec<Complaint>, Vec<String>) {
     let mut found = Complaints::default();
-    let all = whereabouts(cib, now());
+    let all = resource_statuses(cib, now());
     properties(cib, &mut found);
     nodes(cib, &mut found);
     let instances = resources::instances(cib, &all);

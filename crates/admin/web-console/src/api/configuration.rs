@@ -7,7 +7,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_agent_runner::{AgentClass, AgentName};
 use hafen_cib::Cib;
-use hafen_cib::catalogue::{self, Described};
+use hafen_cib::catalogue::{self, OptionMetadata};
 use hafen_cib::metadata::Parameter;
 use hafen_cib::options::{self, CLUSTER_OPTIONS, OWN_OPTIONS, OptionType};
 use hafen_cib::secrets::is_secret;
@@ -148,7 +148,7 @@ pub(crate) async fn complete(
     found.await.map(Json)
 }
 
-fn of_option(option: &Described) -> Field {
+fn of_option(option: &OptionMetadata) -> Field {
     Field {
         name: option.name.to_owned(),
         kind: option.values.word().to_owned(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use hafen_analysis::{Fate, ResourceForecast, forecast};
+use hafen_analysis::{ForecastOutcome, ResourceForecast, forecast};
 use hafen_api::{Advice, FenceCheck, LinkReport, Reply, Request};
 use hafen_operations::{Cluster, Drilled, Failure, Fence, fencing_words};
 use serde::{Deserialize, Serialize};
@@ -151,16 +151,16 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
 /// Converts a forecast for the API, without fence devices. Resources that cannot start anywhere come first.
 pub(crate) fn fates(mut fates: Vec<ResourceForecast>) -> Vec<FateView> {
     fates.retain(|one| one.class != "stonith");
-    fates.sort_by_key(|one| !matches!(one.fate, Fate::Nowhere { .. }));
+    fates.sort_by_key(|one| !matches!(one.fate, ForecastOutcome::Nowhere { .. }));
     fates
         .into_iter()
         .map(|one| {
             let (host, reasons) = match one.fate {
-                Fate::Starts { host } | Fate::Waits { host, .. } => (Some(host), Vec::new()),
-                Fate::GoesOnWithout { hosts } => {
+                ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => (Some(host), Vec::new()),
+                ForecastOutcome::GoesOnWithout { hosts } => {
                     (None, vec![format!("Its other instances keep running on {}", hosts.join(", "))])
                 }
-                Fate::Nowhere { reasons } => (None, reasons.iter().map(ToString::to_string).collect()),
+                ForecastOutcome::Nowhere { reasons } => (None, reasons.iter().map(ToString::to_string).collect()),
             };
             FateView { resource: one.resource, host, reasons }
         })

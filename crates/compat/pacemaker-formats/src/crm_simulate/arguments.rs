@@ -28,7 +28,7 @@ pub enum Format {
 
 /// A request for help or the version instead of a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Inquiry {
+pub enum InfoRequest {
     /// The help for a group of options, or the short help for `None`.
     Help(Option<HelpGroup>),
     Version,
@@ -55,7 +55,7 @@ pub enum HelpGroup {
 #[allow(clippy::struct_excessive_bools, reason = "independent switches of an existing tool")]
 pub struct Arguments {
     /// Help or version, which overrides all other options.
-    pub inquiry: Option<Inquiry>,
+    pub info_request: Option<InfoRequest>,
     /// The CIB to read.
     pub source: Source,
     /// Run the scheduler (`-R`, also implied by several other options).
@@ -258,7 +258,7 @@ impl Arguments {
         for (letter, value) in given.options {
             let name = all.clone().find(|option| option.letter == letter).map_or("", |option| option.name);
             arguments.take(name, value.unwrap_or_default())?;
-            if arguments.inquiry.is_some() {
+            if arguments.info_request.is_some() {
                 break;
             }
         }
@@ -278,9 +278,9 @@ impl Arguments {
 
     fn take(&mut self, name: &str, value: String) -> Result<(), UsageError> {
         match name {
-            "help" => self.inquiry = Some(Inquiry::Help(None)),
-            "help-all" => self.inquiry = Some(Inquiry::Help(Some(HelpGroup::All))),
-            "version" => self.inquiry = Some(Inquiry::Version),
+            "help" => self.info_request = Some(InfoRequest::Help(None)),
+            "help-all" => self.info_request = Some(InfoRequest::Help(Some(HelpGroup::All))),
+            "version" => self.info_request = Some(InfoRequest::Version),
             "output-as" => self.output_as = Some(value),
             "output-to" => self.output_to = Some(value),
             "live-check" => self.source = Source::Live,
@@ -292,7 +292,7 @@ impl Arguments {
             "save-input" => self.save_input = Some(value),
             "save-output" => self.save_output = Some(value),
             name => match name.strip_prefix("help-") {
-                Some(group) => self.inquiry = Some(Inquiry::Help(help_group(group))),
+                Some(group) => self.info_request = Some(InfoRequest::Help(help_group(group))),
                 None => return self.operation(name, value),
             },
         }
@@ -405,7 +405,7 @@ mod tests {
         ] {
             assert_eq!(parse(line).map(|_| ()), Err(message.to_owned()), "{line}");
         }
-        assert!(parse("-h -Z").expect("help comes first").inquiry.is_some());
+        assert!(parse("-h -Z").expect("help comes first").info_request.is_some());
         assert!(parse("-Z -h").is_err());
     }
 

@@ -1,8 +1,8 @@
 //! The main flow of `crm_simulate`, from the command line to the exit status.
 
 use hafen_cib::Cib;
-use hafen_scheduler::cluster::{Cluster, Run};
-use hafen_scheduler::playing::{self, Settings};
+use hafen_scheduler::cluster::{Cluster, SchedulerRun};
+use hafen_scheduler::simulation::{self, Settings};
 use hafen_scheduler::{Options, Plan, date, report};
 
 use super::arguments::{Arguments, Format, Source};
@@ -14,7 +14,7 @@ use super::reading::{accept, read};
 use super::{ReadError, Shell, exit, help};
 use crate::graph_xml;
 use crate::scores::{score_text, score_xml};
-use crate::status::{StatusOptions, Teller};
+use crate::status::{StatusOptions, StatusFormatter};
 use crate::transition::transition_summary;
 
 /// Runs the program and returns its exit status.
@@ -29,8 +29,8 @@ pub fn main<I: IntoIterator<Item = String>>(words: I, shell: &mut dyn Shell) -> 
     for remark in &arguments.remarks {
         shell.complain(remark);
     }
-    if let Some(inquiry) = arguments.inquiry {
-        shell.print(&help::answer(inquiry));
+    if let Some(info_request) = arguments.info_request {
+        shell.print(&help::answer(info_request));
         return exit::OK;
     }
     let Some(format) = arguments.format() else {
@@ -159,11 +159,11 @@ impl Flow<'_> {
     fn try_run(&mut self, cib: &mut Cib) -> Result<u8, u8> {
         let clock = self.shell.now();
         let now = now(self.arguments, cib, clock);
-        self.say_date(cib, now);
+        self.print_date(cib, now);
         let injecting = !self.arguments.injections.is_empty();
         let planned = {
-            let run = Run::of(cib, now, self.options);
-            self.say_status(run.cluster(), false);
+            let run = SchedulerRun::of(cib, now, self.options);
+            self.print_status(run.cluster(), false);
             if injecting {
                 Err(KnownAgents::of(&self.arguments.injections, run.cluster()))
             } else {
@@ -175,8 +175,8 @@ impl Flow<'_> {
             Ok(planned) => planned,
             Err(agents) => {
                 self.inject(&agents, cib, clock)?;
-                self.say_date(cib, now);
-                let run = Run::of(cib, now, self.options);
+                self.print_date(cib, now);
+                let run = SchedulerRun::of(cib, now, self.options);
                 self.save_input(cib)?;
                 self.plan(run, now)?
             }
@@ -188,9 +188,9 @@ impl Flow<'_> {
         let played = play(&plan, &settings, cib, self.out, &mut |line| shell.complain(line));
         drop(plan);
         if !self.is_silent() {
-            self.say_date(cib, now);
+            self.print_date(cib, now);
             self.out.spacer();
-            self.say_status(Run::of(cib, now, self.options).cluster(), true);
+            self.print_status(SchedulerRun::of(cib, now, self.options).cluster(), true);
         }
         Ok(if played { exit::OK } else { exit::ERROR })
     }
@@ -200,7 +200,7 @@ impl Flow<'_> {
         self.out.quiet || self.out.format == Format::None
     }
 
-    fn say_date(&mut self, cib: &Cib, now: u64) {
+    fn print_date(&mut self, cib: &Cib, now: u64) {
         if self.is_silent() {
             return;
         }
@@ -215,23 +215,23 @@ impl Flow<'_> {
         }
     }
 
-    fn say_status(&mut self, cluster: &Cluster<'_>, revised: bool) {
-        let Some(format) = self.told_format() else { return };
-        let tell = Teller { cluster };
+    fn print_status(&mut self, cluster: &Cluster<'_>, revised: bool) {
+        let Some(format) = self.status_format() else { return };
+        let formatter = StatusFormatter { cluster };
         if !revised {
-            self.out.raw(format_args!("{}", tell.status_preface()));
+            self.out.raw(format_args!("{}", formatter.status_preface()));
         }
-        let status = tell.status(StatusOptions {
+        let status = formatter.status(StatusOptions {
             format,
             revised,
             attributes: self.arguments.show_attributes,
             fail_counts: self.arguments.show_failcounts,
         });
-        self.say_section(&status);
+        self.print_section(&status);
     }
 
     /// Returns the format of the status and the transition summary, or `None` if they are not printed.
-    fn told_format(&self) -> Option<crate::Format> {
+    fn status_format(&self) -> Option<crate::Format> {
         match self.out.format {
             _ if self.is_silent() => None,
             Format::Text => Some(crate::Format::Text),
@@ -240,7 +240,7 @@ impl Flow<'_> {
         }
     }
 
-    fn say_section(&mut self, section: &str) {
+    fn print_section(&mut self, section: &str) {
         self.out.raw(format_args!("{section}"));
         self.out.elements(section);
     }
@@ -268,7 +268,7 @@ impl Flow<'_> {
     /// Runs the scheduler if that was requested, prints the results and writes the graphs.
     fn plan(
         &mut self,
-        mut run: Run<'_>,
+        mut run: SchedulerRun<'_>,
         now: u64,
     ) -> Result<Option<(Plan, std::collections::BTreeSet<String>)>, u8> {
         if !self.arguments.process {
@@ -280,7 +280,7 @@ impl Flow<'_> {
             // Use the format of Pacemaker's log lines, which scripts already skip.
             self.shell.complain(&format!("(crm_simulate) \twarning: {line}"));
         }
-        self.say_scores(cluster);
+        self.print_scores(cluster);
         if self.arguments.verbose > 0 {
             for warning in &plan.warnings {
                 self.shell.complain(&format!("warning: {warning}"));
@@ -295,15 +295,15 @@ impl Flow<'_> {
             let dot = to_dot(cluster, arguments.all_actions);
             self.write_or_fail(file, &dot)?;
         }
-        if let Some(format) = self.told_format() {
+        if let Some(format) = self.status_format() {
             self.out.spacer();
-            self.say_section(&transition_summary(cluster, format));
+            self.print_section(&transition_summary(cluster, format));
         }
-        let names = if arguments.simulate { playing::known_names(cluster) } else { Default::default() };
+        let names = if arguments.simulate { simulation::known_names(cluster) } else { Default::default() };
         Ok(Some((plan, names)))
     }
 
-    fn say_scores(&mut self, cluster: &Cluster<'_>) {
+    fn print_scores(&mut self, cluster: &Cluster<'_>) {
         let (scores, utilization) = (self.arguments.show_scores, self.arguments.show_utilization);
         let (title, element) = match (scores, utilization) {
             (false, false) => return,
@@ -342,7 +342,7 @@ fn seconds(now: u64) -> i64 {
 
 /// The output and the files of an in-memory run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outcome {
+pub struct RunOutput {
     pub status: u8,
     /// Standard output.
     pub text: String,
@@ -362,7 +362,7 @@ pub struct Outcome {
 const MEMORY_FILES: [&str; 4] = ["graph", "dot", "input", "output"];
 
 struct Memory<'a> {
-    outcome: &'a mut Outcome,
+    outcome: &'a mut RunOutput,
     now: u64,
 }
 
@@ -406,7 +406,7 @@ impl Shell for Memory<'_> {
 
 /// Runs on a CIB in memory, and returns the files in the outcome instead of writing them. `now` is in seconds since 1970.
 #[must_use]
-pub fn run(arguments: &Arguments, cib: &Cib, now: u64) -> Outcome {
+pub fn run(arguments: &Arguments, cib: &Cib, now: u64) -> RunOutput {
     let [graph, dot, input, output] = MEMORY_FILES.map(|name| Some(name.to_owned()));
     let arguments = Arguments {
         save_graph: graph,
@@ -419,10 +419,10 @@ pub fn run(arguments: &Arguments, cib: &Cib, now: u64) -> Outcome {
     let mut cib = cib.clone();
     let mut complaints = Vec::new();
     if let Err(status) = accept(&mut cib, &mut complaints) {
-        return Outcome { status, complaints, ..Outcome::default() };
+        return RunOutput { status, complaints, ..RunOutput::default() };
     }
     let mut out = Out::new(arguments.format().unwrap_or_default(), arguments.quiet, &arguments.request);
-    let mut outcome = Outcome { complaints, ..Outcome::default() };
+    let mut outcome = RunOutput { complaints, ..RunOutput::default() };
     let mut shell = Memory { outcome: &mut outcome, now };
     let status =
         Flow { arguments: &arguments, options: options(&arguments, false), shell: &mut shell, out: &mut out }

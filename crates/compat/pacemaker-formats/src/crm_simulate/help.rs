@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::arguments::{GROUPS, Group, HelpGroup, Inquiry};
+use super::arguments::{GROUPS, Group, HelpGroup, InfoRequest};
 use crate::command_line::{Operand, OptionSpec};
 
 /// The column at which an option's description begins.
@@ -30,10 +30,10 @@ Then see what the failed stop leads to:
 ";
 
 /// Returns the help or version text.
-pub(super) fn answer(inquiry: Inquiry) -> String {
-    let group = match inquiry {
-        Inquiry::Version => return version(),
-        Inquiry::Help(group) => group,
+pub(super) fn answer(info_request: InfoRequest) -> String {
+    let group = match info_request {
+        InfoRequest::Version => return version(),
+        InfoRequest::Help(group) => group,
     };
     let mut text = String::from(
         "Usage:\n  crm_simulate [OPTION…]\n\n\
@@ -89,12 +89,12 @@ mod tests {
 
     #[test]
     fn help_is_grouped() {
-        let short = answer(Inquiry::Help(None));
+        let short = answer(InfoRequest::Help(None));
         assert!(short.contains("  -h, --help ") && short.contains("  -$, --version"));
         assert!(!short.contains("--node-up"));
-        let all = answer(Inquiry::Help(Some(HelpGroup::All)));
+        let all = answer(InfoRequest::Help(Some(HelpGroup::All)));
         assert!(all.contains("  -u, --node-up=NODE               Pretend"));
-        let output = answer(Inquiry::Help(Some(HelpGroup::Output)));
+        let output = answer(InfoRequest::Help(Some(HelpGroup::Output)));
         assert!(output.contains("\n  --output-as=FORMAT               Print"));
         assert!(!output.contains("--help"));
     }

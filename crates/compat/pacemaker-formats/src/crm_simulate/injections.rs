@@ -2,10 +2,10 @@
 
 use hafen_cib::Cib;
 use hafen_scheduler::cluster::{Cluster, Variant};
-use hafen_scheduler::playing::{Agent, Outcome, Status, leading_number};
+use hafen_scheduler::simulation::{Agent, OperationResult, Status, leading_number};
 
 use super::out::Out;
-use super::playing::say_attribute;
+use super::playing::print_attribute;
 
 /// The synthetic events from the command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -124,7 +124,7 @@ impl KnownAgents {
 }
 
 /// An error that aborts the injection, with its exit status.
-pub(super) struct Refused {
+pub(super) struct InjectionError {
     pub(super) message: String,
     pub(super) status: u8,
 }
@@ -137,7 +137,7 @@ pub(super) fn inject(
     now: u64,
     out: &mut Out,
     complain: &mut dyn FnMut(&str),
-) -> Result<(), Refused> {
+) -> Result<(), InjectionError> {
     out.line(format_args!("Performing Requested Modifications:"));
     let named: Vec<(&str, &str)> = [("quorum", &injections.quorum), ("watchdog", &injections.watchdog)]
         .into_iter()
@@ -155,12 +155,12 @@ pub(super) fn inject(
     Ok(())
 }
 
-fn cluster_wide(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Result<(), Refused> {
+fn cluster_wide(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Result<(), InjectionError> {
     if let Some(quorum) = &injections.quorum {
         out.item(format_args!("Setting quorum: {quorum}"));
         if !matches!(quorum.as_str(), "0" | "1" | "true" | "false") {
             let message = format!("have-quorum=\"{quorum}\" is neither true nor false");
-            return Err(Refused { message, status: super::exit::CONFIG });
+            return Err(InjectionError { message, status: super::exit::CONFIG });
         }
         let cib = status.cib();
         let root = cib.root().node();
@@ -174,7 +174,7 @@ fn cluster_wide(injections: &Injections, status: &mut Status<'_>, out: &mut Out)
     Ok(())
 }
 
-fn nodes(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Result<(), Refused> {
+fn nodes(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Result<(), InjectionError> {
     let online = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
     let offline = [("in_ccm", "false"), ("crmd", "offline"), ("join", "down"), ("expected", "down")];
     let lost = [("in_ccm", "false")];
@@ -193,7 +193,7 @@ fn nodes(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Res
             }
             let state = status
                 .host(node, None)
-                .map_err(|unknown| Refused { message: unknown.0, status: super::exit::NO_SUCH_OBJECT })?;
+                .map_err(|unknown| InjectionError { message: unknown.0, status: super::exit::NO_SUCH_OBJECT })?;
             status.set_membership(state, values, "crm_simulate");
             if word == "Offline" {
                 status.forget(state);
@@ -229,7 +229,7 @@ fn operation(
     status: &mut Status<'_>,
     out: &mut Out,
     complain: &mut dyn FnMut(&str),
-) -> Result<(), Refused> {
+) -> Result<(), InjectionError> {
     out.item(format_args!("Injecting {text} into the configuration"));
     out.element("inject_spec", &[("spec", text)]);
     let mut wrong = |message: String| {
@@ -253,8 +253,8 @@ fn operation(
     };
     let state = status
         .host(specification.node, None)
-        .map_err(|unknown| Refused { message: unknown.0, status: super::exit::NO_SUCH_OBJECT })?;
-    let outcome = Outcome {
+        .map_err(|unknown| InjectionError { message: unknown.0, status: super::exit::NO_SUCH_OBJECT })?;
+    let outcome = OperationResult {
         task,
         interval_ms,
         rc: specification.rc,
@@ -266,7 +266,7 @@ fn operation(
     };
     for (name, value) in status.count_failure(state, resource, &outcome) {
         let id = status.cib().document().element(state).id().unwrap_or_default();
-        say_attribute(out, id, &name, &value);
+        print_attribute(out, id, &name, &value);
     }
     let agent = Agent {
         name: &agent.name,

@@ -9,8 +9,8 @@ mod out;
 mod playing;
 mod reading;
 
-pub use arguments::{Arguments, Format, HelpGroup, Inquiry, Source, UsageError};
-pub use flow::{Outcome, main, run};
+pub use arguments::{Arguments, Format, HelpGroup, InfoRequest, Source, UsageError};
+pub use flow::{RunOutput, main, run};
 pub use injections::Injections;
 
 /// Exit statuses of Pacemaker's tools.

@@ -1,7 +1,7 @@
 //! Prints the steps of a simulated transition.
 
 use hafen_cib::Cib;
-use hafen_scheduler::playing::{self, Event, Settings};
+use hafen_scheduler::simulation::{self, Event, Settings};
 use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::out::Out;
@@ -17,7 +17,7 @@ pub(super) fn play(
 ) -> bool {
     out.line(format_args!("Executing Cluster Transition:"));
     out.start("transition", &[]);
-    let is_done = playing::play(plan, settings, cib, &mut |event| say(event, out, complain));
+    let is_done = simulation::play(plan, settings, cib, &mut |event| print_event(event, out, complain));
     out.end();
     if !is_done {
         for message in ["Transition failed: terminated", "An invalid transition was produced"] {
@@ -28,16 +28,16 @@ pub(super) fn play(
     is_done
 }
 
-fn say(event: Event<'_>, out: &mut Out, complain: &mut dyn FnMut(&str)) {
+fn print_event(event: Event<'_>, out: &mut Out, complain: &mut dyn FnMut(&str)) {
     match event {
-        Event::Step(action) => say_step(action, out),
+        Event::Step(action) => print_step(action, out),
         Event::Operation { resource, task, host, interval_ms } => {
-            say_operation(out, resource, task, host, interval_ms);
+            print_operation(out, resource, task, host, interval_ms);
         }
         Event::Failure { action, rc } => {
             out.line(format_args!("Pretending action {action} failed with rc={rc}"));
         }
-        Event::Attribute { state, name, value } => say_attribute(out, state, name, value),
+        Event::Attribute { state, name, value } => print_attribute(out, state, name, value),
         Event::NoResult(text) => {
             let message = format!("Invalid failed operation '{text}' (result code must be integer)");
             complain(&message);
@@ -47,7 +47,7 @@ fn say(event: Event<'_>, out: &mut Out, complain: &mut dyn FnMut(&str)) {
     }
 }
 
-fn say_step(action: &Action, out: &mut Out) {
+fn print_step(action: &Action, out: &mut Out) {
     let node = action.node.as_ref();
     match &action.kind {
         ActionKind::Pseudo { operation_key, .. } => {
@@ -76,7 +76,7 @@ fn say_step(action: &Action, out: &mut Out) {
     }
 }
 
-fn say_operation(out: &mut Out, name: &str, task: &str, node: &str, interval_ms: u64) {
+fn print_operation(out: &mut Out, name: &str, task: &str, node: &str, interval_ms: u64) {
     if interval_ms == 0 {
         out.item(format_args!("Resource action: {name:<15} {task} on {node}"));
         out.element("rsc_action", &[("resource", name), ("op", task), ("node", node)]);
@@ -88,7 +88,7 @@ fn say_operation(out: &mut Out, name: &str, task: &str, node: &str, interval_ms:
 }
 
 /// Prints that a node attribute was set. `state` is the ID of the `node_state` element.
-pub(super) fn say_attribute(out: &mut Out, state: &str, name: &str, value: &str) {
+pub(super) fn print_attribute(out: &mut Out, state: &str, name: &str, value: &str) {
     out.item(format_args!("Injecting attribute {name}={value} into /node_state '{state}'"));
     out.element(
         "inject_attr",

@@ -1,7 +1,7 @@
 //! Reads the input CIB. Invalid input is rejected, and an older schema is upgraded.
 
 use hafen_cib::schema;
-use hafen_cib::upgrade::{self, Claim};
+use hafen_cib::upgrade::{self, DeclaredSchema};
 use hafen_cib::xml::Limits;
 use hafen_cib::{Cib, Document};
 
@@ -54,8 +54,8 @@ pub(super) fn accept(cib: &mut Cib, complaints: &mut Vec<String>) -> Result<(), 
     cib.status_or_new();
     let named = cib.root().attribute("validate-with").map(str::to_owned);
     match (upgrade::claim(cib), named) {
-        (Claim::Schema { .. }, _) => {}
-        (Claim::Unchecked, _) => {
+        (DeclaredSchema::Schema { .. }, _) => {}
+        (DeclaredSchema::Unchecked, _) => {
             complaints.push(
                 "Schema validation of configuration is disabled (support for validate-with set to \"none\" is \
                  deprecated and will be removed in a future release)"
@@ -63,8 +63,8 @@ pub(super) fn accept(cib: &mut Cib, complaints: &mut Vec<String>) -> Result<(), 
             );
             return Ok(());
         }
-        (Claim::Unknown, Some(named)) if named.is_empty() => return Ok(()),
-        (Claim::Unknown, named) => {
+        (DeclaredSchema::Unknown, Some(named)) if named.is_empty() => return Ok(()),
+        (DeclaredSchema::Unknown, named) => {
             complaints.push(match named {
                 Some(named) => format!("crm_simulate: validate-with=\"{named}\" names no known schema"),
                 None => {

@@ -4,7 +4,7 @@ use hafen_scheduler::cluster::NodeIndex;
 use hafen_scheduler::score;
 
 use super::monitor::named;
-use super::{Listing, Only, Teller};
+use super::{Listing, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
 /// The value of a ping attribute when all ping targets respond.
@@ -16,8 +16,8 @@ struct Attribute<'c> {
     expected: Option<Expected>,
 }
 
-impl Teller<'_, '_> {
-    pub(super) fn list_attributes(&self, out: &mut Listing, depth: usize, only: &Only, ids: bool) {
+impl StatusFormatter<'_, '_> {
+    pub(super) fn list_attributes(&self, out: &mut Listing, depth: usize, only: &StatusFilter, ids: bool) {
         let shown = self.shown_attributes(only);
         if !shown.is_empty() {
             out.gap();
@@ -41,7 +41,7 @@ impl Teller<'_, '_> {
     }
 
     /// Lists the node attributes as HTML, without a leading gap. Returns whether there are any.
-    pub(super) fn attributes_html(&self, out: &mut Listing, only: &Only, ids: bool) -> bool {
+    pub(super) fn attributes_html(&self, out: &mut Listing, only: &StatusFilter, ids: bool) -> bool {
         let shown = self.shown_attributes(only);
         out.title(0, "Node Attributes");
         let any = !shown.is_empty();
@@ -67,7 +67,7 @@ impl Teller<'_, '_> {
         any
     }
 
-    pub(super) fn attributes_xml(&self, xml: &mut XmlWriter, only: &Only) {
+    pub(super) fn attributes_xml(&self, xml: &mut XmlWriter, only: &StatusFilter) {
         let shown = self.shown_attributes(only);
         if shown.is_empty() {
             return;
@@ -90,7 +90,7 @@ impl Teller<'_, '_> {
         xml.close();
     }
 
-    fn shown_attributes(&self, only: &Only) -> Vec<(NodeIndex, Vec<Attribute<'_>>)> {
+    fn shown_attributes(&self, only: &StatusFilter) -> Vec<(NodeIndex, Vec<Attribute<'_>>)> {
         let mut shown = Vec::new();
         for node in
             self.listed_nodes().into_iter().filter(|node| self.cluster.node(*node).online && only.node(*node))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Variant};
 
-use super::{How, Listing, Teller};
+use super::{DisplayOptions, Listing, StatusFormatter};
 
 /// Primitives of one agent.
 #[derive(Default)]
@@ -14,7 +14,7 @@ struct Kind {
     active: BTreeMap<String, usize>,
 }
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     /// Adds a line for each agent and node. With `totals`, also shows the number of configured resources.
     pub(super) fn list_briefly(
         &self,
@@ -35,7 +35,7 @@ impl Teller<'_, '_> {
     }
 
     /// Lists a node's resources by agent. Resources that also run on another node get an extra line for that node.
-    pub(super) fn list_node_briefly(&self, out: &mut Listing, depth: usize, node: NodeIndex, how: How<'_>) {
+    pub(super) fn list_node_briefly(&self, out: &mut Listing, depth: usize, node: NodeIndex, how: DisplayOptions<'_>) {
         let running =
             self.cluster.node(node).running.iter().copied().filter(|resource| how.only.resource(*resource));
         for (agent, Kind { active, .. }) in self.kinds(running) {
@@ -65,13 +65,13 @@ impl Teller<'_, '_> {
     }
 
     /// Whether a group member is shown. A group that is a clone instance is shown with all its members.
-    pub(super) fn member_fits(&self, member: ResourceId, how: How<'_>) -> bool {
+    pub(super) fn member_fits(&self, member: ResourceId, how: DisplayOptions<'_>) -> bool {
         let group = self.cluster.rsc(member).parent.map(|group| self.cluster.rsc(group));
         group.is_some_and(|group| group.parent.is_some()) || self.fits(member, how)
     }
 
     /// Whether a resource passes the filter: it is selected, and runs on a selected node or not at all.
-    pub(super) fn fits(&self, resource: ResourceId, how: How<'_>) -> bool {
+    pub(super) fn fits(&self, resource: ResourceId, how: DisplayOptions<'_>) -> bool {
         if !how.only.resource(resource) {
             return false;
         }

@@ -2,10 +2,10 @@
 
 use hafen_scheduler::cluster::{Replica, ResourceId, container_of};
 
-use super::{How, Listing, Only, Teller};
+use super::{DisplayOptions, Listing, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     fn image_of(&self, bundle: ResourceId) -> &str {
         let image = self.cluster.rsc(bundle).element.children().find_map(|child| child.attribute("image"));
         image.unwrap_or_default()
@@ -13,7 +13,7 @@ impl Teller<'_, '_> {
 
     /// Returns the replicas to show, with their numbers. One of a replica's parts must be selected, and its container must run on
     /// a selected node or not at all.
-    fn shown_replicas(&self, bundle: ResourceId, only: &Only) -> Vec<(usize, &Replica)> {
+    fn shown_replicas(&self, bundle: ResourceId, only: &StatusFilter) -> Vec<(usize, &Replica)> {
         let is_shown = |(_, replica): &(usize, &Replica)| {
             let places = &self.cluster.rsc(replica.container).running_on;
             (places.is_empty() || places.iter().any(|node| only.node(*node)))
@@ -22,7 +22,7 @@ impl Teller<'_, '_> {
         self.cluster.rsc(bundle).replicas.iter().enumerate().filter(is_shown).collect()
     }
 
-    pub(super) fn show_bundle(&self, out: &mut Listing, depth: usize, bundle: ResourceId, how: How<'_>) {
+    pub(super) fn show_bundle(&self, out: &mut Listing, depth: usize, bundle: ResourceId, how: DisplayOptions<'_>) {
         let known = self.cluster.rsc(bundle);
         let (replicas, shown) = (&known.replicas, self.shown_replicas(bundle, how.only));
         if shown.is_empty() {
@@ -48,25 +48,25 @@ impl Teller<'_, '_> {
                 out.item(depth + 1, &format!("Replica[{number}]"));
             }
             for part in replica.parts().filter(|part| how.only.resource(*part)) {
-                self.show_primitive(out, depth + 2, part, How { detail: true, ..how });
+                self.show_primitive(out, depth + 2, part, DisplayOptions { detail: true, ..how });
             }
         }
     }
 
     /// Shows a replica in one line: the state of the contained resource, with the container's node.
-    fn show_replica(&self, out: &mut Listing, depth: usize, replica: &Replica, how: How<'_>) {
+    fn show_replica(&self, out: &mut Listing, depth: usize, replica: &Replica, how: DisplayOptions<'_>) {
         let container = replica.container;
-        let told = replica.inside.unwrap_or(container);
+        let shown_resource = replica.inside.unwrap_or(container);
         let mut words = self.cluster.rsc(replica.connection.unwrap_or(container)).id.clone();
         if let Some(address) = &replica.address {
             words.push_str(&format!(" ({address})"));
         }
-        words.push_str(&format!("\t({}):\t", self.cluster.agent_of(told)));
-        self.add_state(&mut words, told, &self.cluster.rsc(container).running_on, how);
-        out.spans(depth, &[(self.look(told), words)]);
+        words.push_str(&format!("\t({}):\t", self.cluster.agent_of(shown_resource)));
+        self.add_state(&mut words, shown_resource, &self.cluster.rsc(container).running_on, how);
+        out.spans(depth, &[(self.css_class(shown_resource), words)]);
     }
 
-    pub(super) fn bundle_xml(&self, xml: &mut XmlWriter, bundle: ResourceId, how: How<'_>) {
+    pub(super) fn bundle_xml(&self, xml: &mut XmlWriter, bundle: ResourceId, how: DisplayOptions<'_>) {
         let known = self.cluster.rsc(bundle);
         let shown = self.shown_replicas(bundle, how.only);
         if shown.is_empty() {

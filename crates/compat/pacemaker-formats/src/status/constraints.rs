@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use hafen_scheduler::cluster::{Colocation, ResourceId};
 use hafen_scheduler::score;
 
-use super::inquiry::Told;
-use super::{Listing, Teller};
+use super::query::QueryOutput;
+use super::{Listing, StatusFormatter};
 use crate::xml::XmlWriter;
 
 /// The direction in which colocations are followed.
@@ -26,9 +26,9 @@ struct Walk {
     all: bool,
 }
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     /// Lists a resource's constraints. The cluster's constraints must be unpacked, and its colocations ranked.
-    pub(super) fn constraints_told(&self, resource: ResourceId, all: bool) -> Told {
+    pub(super) fn constraints_output(&self, resource: ResourceId, all: bool) -> QueryOutput {
         let mut walk =
             Walk { out: Listing::default(), xml: XmlWriter::default(), seen: BTreeSet::new(), all };
         walk.xml.open("constraints");
@@ -39,7 +39,7 @@ impl Teller<'_, '_> {
         }
         // Top-level titles have no bullet.
         let lines = walk.out.text.lines().map(|line| line.strip_prefix("* ").unwrap_or(line));
-        Told { text: lines.map(|line| format!("{line}\n")).collect(), xml: walk.xml.finish() }
+        QueryOutput { text: lines.map(|line| format!("{line}\n")).collect(), xml: walk.xml.finish() }
     }
 
     fn add_locations(&self, walk: &mut Walk, depth: usize, resource: ResourceId) {

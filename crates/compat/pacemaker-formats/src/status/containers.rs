@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role, Variant};
 
-use super::{How, Listing, Only, Teller};
+use super::{DisplayOptions, Listing, StatusFilter, StatusFormatter};
 
-impl Teller<'_, '_> {
-    pub(super) fn show_group(&self, out: &mut Listing, depth: usize, group: ResourceId, how: How<'_>) {
+impl StatusFormatter<'_, '_> {
+    pub(super) fn show_group(&self, out: &mut Listing, depth: usize, group: ResourceId, how: DisplayOptions<'_>) {
         let known = self.cluster.rsc(group);
         let mut title = format!("Resource Group: {}", known.id);
         let shown = |member: &ResourceId| self.is_shown(*member) && self.member_fits(*member, how);
@@ -35,7 +35,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn add_marks(&self, title: &mut String, resource: ResourceId, mut marks: Vec<String>, how: How<'_>) {
+    fn add_marks(&self, title: &mut String, resource: ResourceId, mut marks: Vec<String>, how: DisplayOptions<'_>) {
         let known = self.cluster.rsc(resource);
         if self.is_disabled(resource) {
             marks.push("disabled".to_owned());
@@ -55,22 +55,22 @@ impl Teller<'_, '_> {
         }
     }
 
-    pub(super) fn show_clone(&self, out: &mut Listing, depth: usize, clone: ResourceId, how: How<'_>) {
+    pub(super) fn show_clone(&self, out: &mut Listing, depth: usize, clone: ResourceId, how: DisplayOptions<'_>) {
         self.show_clone_title(out, depth, clone, how);
         let known = self.cluster.rsc(clone);
         let mut promoted: Vec<NodeIndex> = Vec::new();
         let mut started: Vec<NodeIndex> = Vec::new();
         for instance in known.children.iter().filter(|instance| self.fits(**instance, how)) {
             let primitive = self.cluster.rsc(*instance).variant == Variant::Primitive;
-            let told = how.inactive || primitive || self.cluster.is_active(*instance, false);
+            let is_shown = how.inactive || primitive || self.cluster.is_active(*instance, false);
             if how.detail {
-                if told {
+                if is_shown {
                     self.show_instance(out, depth + 1, *instance, how);
                 }
                 continue;
             }
             match self.instance_view(clone, *instance) {
-                View::Alone if told => {
+                View::Alone if is_shown => {
                     self.show_instance(out, depth + 1, *instance, how);
                 }
                 View::Alone => {}
@@ -95,7 +95,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn show_clone_title(&self, out: &mut Listing, depth: usize, clone: ResourceId, how: How<'_>) {
+    fn show_clone_title(&self, out: &mut Listing, depth: usize, clone: ResourceId, how: DisplayOptions<'_>) {
         let known = self.cluster.rsc(clone);
         let of = known
             .element
@@ -159,7 +159,7 @@ impl Teller<'_, '_> {
         only
     }
 
-    fn show_instance(&self, out: &mut Listing, depth: usize, instance: ResourceId, how: How<'_>) {
+    fn show_instance(&self, out: &mut Listing, depth: usize, instance: ResourceId, how: DisplayOptions<'_>) {
         match self.cluster.rsc(instance).variant {
             Variant::Group => self.show_group(out, depth, instance, how),
             _ => self.show_primitive(out, depth, instance, how),
@@ -174,7 +174,7 @@ impl Teller<'_, '_> {
     }
 
     /// Lists the nodes where no instance runs, grouped by reason.
-    fn show_stopped(&self, out: &mut Listing, depth: usize, clone: ResourceId, disabled: bool, only: &Only) {
+    fn show_stopped(&self, out: &mut Listing, depth: usize, clone: ResourceId, disabled: bool, only: &StatusFilter) {
         let known = self.cluster.rsc(clone);
         let first = known.children.first().map_or("", |instance| self.cluster.shown_name(*instance));
         let mut runs = vec![false; self.cluster.nodes.len()];

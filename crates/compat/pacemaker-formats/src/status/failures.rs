@@ -7,7 +7,7 @@ use hafen_scheduler::date::{Fields, Seconds, readable};
 use hafen_scheduler::{execution_status, exit_status, score};
 
 use super::monitor::named;
-use super::{Listing, Only, Teller};
+use super::{Listing, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
@@ -15,18 +15,18 @@ const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// The failures of a resource on a node.
-struct Counted<'a> {
+struct FailCount<'a> {
     name: &'a str,
     threshold: i32,
     count: i32,
     last: Seconds,
 }
 
-impl<'a> Teller<'_, 'a> {
-    pub(super) fn list_failure_counts(&self, out: &mut Listing, depth: usize, only: &Only, ids: bool) {
+impl<'a> StatusFormatter<'_, 'a> {
+    pub(super) fn list_failure_counts(&self, out: &mut Listing, depth: usize, only: &StatusFilter, ids: bool) {
         for (node, failures) in self.failure_counts(only) {
             out.node_title(depth, &named(self.cluster.node(node), ids));
-            for Counted { name, threshold, count, last } in failures {
+            for FailCount { name, threshold, count, last } in failures {
                 let last = if last > 0 { format!(" last-failure='{}'", moment(last)) } else { String::new() };
                 let words = format!("{name}: migration-threshold={threshold} fail-count={count}{last}");
                 out.item(depth + 1, &words);
@@ -34,12 +34,12 @@ impl<'a> Teller<'_, 'a> {
         }
     }
 
-    pub(super) fn failure_counts_xml(&self, xml: &mut XmlWriter, only: &Only) {
+    pub(super) fn failure_counts_xml(&self, xml: &mut XmlWriter, only: &StatusFilter) {
         xml.open("node_history");
         for (node, failures) in self.failure_counts(only) {
             xml.open("node");
             xml.attribute("name", &self.cluster.node(node).uname);
-            for Counted { name, threshold, count, last } in failures {
+            for FailCount { name, threshold, count, last } in failures {
                 xml.open("resource_history");
                 xml.attribute("id", name);
                 xml.flag("orphan", false);
@@ -56,12 +56,12 @@ impl<'a> Teller<'_, 'a> {
     }
 
     /// Whether any selected node is online, so that it has a history to show.
-    pub(super) fn any_history(&self, only: &Only) -> bool {
+    pub(super) fn any_history(&self, only: &StatusFilter) -> bool {
         self.cluster.node_indices().any(|node| self.cluster.node(node).online && only.node(node))
     }
 
     /// Returns the failed resources of each node, in the order of the status section.
-    fn failure_counts(&self, only: &Only) -> Vec<(NodeIndex, Vec<Counted<'a>>)> {
+    fn failure_counts(&self, only: &StatusFilter) -> Vec<(NodeIndex, Vec<FailCount<'a>>)> {
         let states = self.cluster.document.root().child("status");
         let states = states.into_iter().flat_map(|status| status.children_named("node_state"));
         let mut counts = Vec::new();
@@ -94,9 +94,9 @@ impl<'a> Teller<'_, 'a> {
         })
     }
 
-    fn count_of(&self, resource: ResourceId, name: &'a str, node: NodeIndex) -> Option<Counted<'a>> {
+    fn count_of(&self, resource: ResourceId, name: &'a str, node: NodeIndex) -> Option<FailCount<'a>> {
         let recorded = self.cluster.recorded_failures(resource, node);
-        (recorded.count > 0).then(|| Counted {
+        (recorded.count > 0).then(|| FailCount {
             name,
             threshold: self.cluster.rsc(resource).migration_threshold,
             count: recorded.count,
@@ -105,7 +105,7 @@ impl<'a> Teller<'_, 'a> {
     }
 
     /// Returns the failed operations to show, each with the node that recorded it.
-    pub(super) fn shown_failures(&self, only: &Only) -> Vec<(NodeIndex, Element<'a>)> {
+    pub(super) fn shown_failures(&self, only: &StatusFilter) -> Vec<(NodeIndex, Element<'a>)> {
         let resource = |operation: Element<'_>| {
             let history = operation.parent().and_then(|history| history.attribute("id"));
             history.and_then(|name| self.in_history(name, NodeIndex(u32::MAX)))
@@ -117,7 +117,7 @@ impl<'a> Teller<'_, 'a> {
         self.cluster.failed_operations.iter().filter(shown).copied().collect()
     }
 
-    pub(super) fn list_failed_operations(&self, out: &mut Listing, depth: usize, only: &Only, detail: bool) {
+    pub(super) fn list_failed_operations(&self, out: &mut Listing, depth: usize, only: &StatusFilter, detail: bool) {
         for (node, operation) in self.shown_failures(only) {
             let node = &self.cluster.node(node).uname;
             let words =
@@ -126,7 +126,7 @@ impl<'a> Teller<'_, 'a> {
         }
     }
 
-    pub(super) fn failed_operations_xml(&self, xml: &mut XmlWriter, only: &Only) {
+    pub(super) fn failed_operations_xml(&self, xml: &mut XmlWriter, only: &StatusFilter) {
         xml.open("failures");
         for (node, operation) in &self.shown_failures(only) {
             failure_xml(xml, &self.cluster.node(*node).uname, *operation);

@@ -4,22 +4,22 @@ use hafen_scheduler::cluster::{NodeIndex, Record, ResourceId, sorted_as_listed};
 use hafen_scheduler::exit_status;
 
 use super::failures::moment;
-use super::{Listing, MonitorView, Only, Teller};
+use super::{Listing, MonitorView, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
 /// The result of a probe that found nothing running.
 const NOT_RUNNING: i32 = 7;
 
 /// The operation history of one resource on one node.
-struct Done<'a> {
+struct ResourceHistory<'a> {
     name: String,
     resource: Option<ResourceId>,
     records: Vec<Record<'a>>,
 }
 
-impl<'a> Teller<'_, 'a> {
+impl<'a> StatusFormatter<'_, 'a> {
     /// Returns the histories to show for each node, in the order of the status section.
-    fn operations(&self, only: &Only) -> Vec<(NodeIndex, Vec<Done<'a>>)> {
+    fn operations(&self, only: &StatusFilter) -> Vec<(NodeIndex, Vec<ResourceHistory<'a>>)> {
         let states = self.cluster.document.root().child("status");
         let states = states.into_iter().flat_map(|status| status.children_named("node_state"));
         let mut all = Vec::new();
@@ -37,14 +37,14 @@ impl<'a> Teller<'_, 'a> {
                 if only.resources.is_some() && !resource.is_some_and(|resource| only.resource(resource)) {
                     continue;
                 }
-                let told = |record: &Record<'_>| {
+                let is_shown = |record: &Record<'_>| {
                     record.task != "notify" && !(record.is_probe() && record.rc == NOT_RUNNING)
                 };
-                let records: Vec<_> = sorted_as_listed(history).into_iter().filter(told).collect();
+                let records: Vec<_> = sorted_as_listed(history).into_iter().filter(is_shown).collect();
                 if !records.is_empty() {
                     let name =
                         resource.map_or(known, |resource| self.cluster.shown_name(resource)).to_owned();
-                    done.push(Done { name, resource, records });
+                    done.push(ResourceHistory { name, resource, records });
                 }
             }
             if !done.is_empty() {
@@ -58,13 +58,13 @@ impl<'a> Teller<'_, 'a> {
         &self,
         out: &mut Listing,
         depth: usize,
-        only: &Only,
+        only: &StatusFilter,
         view: &MonitorView,
     ) -> bool {
         out.title(depth - 1, "Operations");
         for (node, done) in self.operations(only) {
             out.node_title(depth, &view.node_name(self.cluster.node(node)));
-            for Done { name, resource, records } in done {
+            for ResourceHistory { name, resource, records } in done {
                 let about = match resource {
                     Some(resource) => {
                         let recorded = self.cluster.recorded_failures(resource, node);
@@ -89,7 +89,7 @@ impl<'a> Teller<'_, 'a> {
         self.any_history(only)
     }
 
-    pub(super) fn operations_xml(&self, xml: &mut XmlWriter, only: &Only) {
+    pub(super) fn operations_xml(&self, xml: &mut XmlWriter, only: &StatusFilter) {
         if !self.any_history(only) {
             return;
         }
@@ -97,7 +97,7 @@ impl<'a> Teller<'_, 'a> {
         for (node, done) in self.operations(only) {
             xml.open("node");
             xml.attribute("name", &self.cluster.node(node).uname);
-            for Done { name, resource, records } in done {
+            for ResourceHistory { name, resource, records } in done {
                 xml.open("resource_history");
                 xml.attribute("id", &name);
                 match resource {

@@ -7,7 +7,7 @@ mod constraints;
 mod containers;
 mod failures;
 mod history;
-mod inquiry;
+mod query;
 mod monitor;
 mod nodes;
 mod primitive;
@@ -23,12 +23,12 @@ use hafen_scheduler::cluster::{Cluster, NodeIndex, ResourceId, Role, Variant};
 
 use crate::Format;
 
-pub use inquiry::{AgentCall, Inquiry, Told};
+pub use query::{AgentCall, ResourceQuery, QueryOutput};
 pub use monitor::{MonitorView, Sections};
 
 /// Formatter for the state of a cluster. Its methods are spread over this module's files.
 #[derive(Clone, Copy)]
-pub(crate) struct Teller<'c, 'a> {
+pub(crate) struct StatusFormatter<'c, 'a> {
     pub(crate) cluster: &'c Cluster<'a>,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct StatusOptions {
 
 /// Filter for the nodes and resources to show. `None` selects all.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Only {
+pub(super) struct StatusFilter {
     pub(super) nodes: Option<BTreeSet<NodeIndex>>,
     /// The selected resources, with their parents and members.
     pub(super) resources: Option<BTreeSet<ResourceId>>,
@@ -56,7 +56,7 @@ pub(super) struct Only {
     pub(super) unknown: BTreeSet<ResourceId>,
 }
 
-impl Only {
+impl StatusFilter {
     pub(super) fn node(&self, node: NodeIndex) -> bool {
         self.nodes.as_ref().is_none_or(|nodes| nodes.contains(&node))
     }
@@ -73,7 +73,7 @@ impl Only {
 /// How resources are shown.
 #[derive(Clone, Copy, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent switches")]
-pub(super) struct How<'h> {
+pub(super) struct DisplayOptions<'h> {
     /// Show pending operations.
     pub(super) pending: bool,
     /// Show inactive resources.
@@ -86,13 +86,13 @@ pub(super) struct How<'h> {
     pub(super) description: bool,
     /// Show the nodes where resources run.
     pub(super) placed: bool,
-    pub(super) only: &'h Only,
+    pub(super) only: &'h StatusFilter,
 }
 
-impl<'h> How<'h> {
+impl<'h> DisplayOptions<'h> {
     /// Returns the options that `crm_simulate` uses.
-    pub(super) fn simulated(pending: bool, only: &'h Only) -> How<'h> {
-        How { pending, inactive: true, detail: false, brief: false, description: false, placed: true, only }
+    pub(super) fn simulated(pending: bool, only: &'h StatusFilter) -> DisplayOptions<'h> {
+        DisplayOptions { pending, inactive: true, detail: false, brief: false, description: false, placed: true, only }
     }
 }
 
@@ -166,7 +166,7 @@ fn content(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-impl<'a> Teller<'_, 'a> {
+impl<'a> StatusFormatter<'_, 'a> {
     /// Returns the whole status section, as text or XML. Call it after the cluster is unpacked and before anything is planned.
     pub(crate) fn status(&self, options: StatusOptions) -> String {
         match options.format {
@@ -176,8 +176,8 @@ impl<'a> Teller<'_, 'a> {
     }
 
     fn status_text(&self, options: StatusOptions) -> String {
-        let only = Only::default();
-        let how = How::simulated(!options.revised, &only);
+        let only = StatusFilter::default();
+        let how = DisplayOptions::simulated(!options.revised, &only);
         let mut out = Listing::default();
         out.text.push_str(if options.revised {
             "Revised Cluster Status:\n"
@@ -221,7 +221,7 @@ impl<'a> Teller<'_, 'a> {
         !self.cluster.rsc(resource).orphan || self.cluster.is_active(resource, false)
     }
 
-    pub(super) fn show_resource(&self, out: &mut Listing, depth: usize, resource: ResourceId, how: How<'_>) {
+    pub(super) fn show_resource(&self, out: &mut Listing, depth: usize, resource: ResourceId, how: DisplayOptions<'_>) {
         match self.cluster.rsc(resource).variant {
             Variant::Primitive => self.show_primitive(out, depth, resource, how),
             Variant::Group => self.show_group(out, depth, resource, how),

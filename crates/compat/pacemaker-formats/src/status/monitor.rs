@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
 use hafen_scheduler::Options;
-use hafen_scheduler::cluster::{Node, NodeIndex, ResourceId, Run, Variant};
+use hafen_scheduler::cluster::{Node, NodeIndex, ResourceId, SchedulerRun, Variant};
 
 use super::nodes::kind;
 use super::rest::{bans_xml, list_bans};
-use super::{How, InstanceCounts, Listing, Only, Teller};
+use super::{DisplayOptions, InstanceCounts, Listing, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
 /// A set of sections of the output of `crm_mon`.
@@ -115,8 +115,8 @@ impl MonitorView {
         named(node, self.detail)
     }
 
-    fn how<'h>(&self, only: &'h Only) -> How<'h> {
-        How {
+    fn how<'h>(&self, only: &'h StatusFilter) -> DisplayOptions<'h> {
+        DisplayOptions {
             pending: true,
             inactive: self.inactive,
             detail: self.detail,
@@ -131,31 +131,31 @@ impl MonitorView {
     #[must_use]
     pub fn text(&self, cib: &Cib, now: u64, fencing: &str) -> String {
         let (run, counts) = unpacked(cib, now, self);
-        let tell = Teller { cluster: run.cluster() };
-        let only = tell.only(self);
+        let formatter = StatusFormatter { cluster: run.cluster() };
+        let only = formatter.only(self);
         let mut page = Page { text: String::new(), html: self.html };
-        page.section(|out| tell.list_summary(out, self, counts));
+        page.section(|out| formatter.list_summary(out, self, counts));
         if self.sections.has(Sections::OPTIONS) && self.html {
             page.section(|out| {
-                tell.list_options(out);
+                formatter.list_options(out);
                 true
             });
         }
-        if self.sections.has(Sections::MAINTENANCE) && tell.cluster.properties.maintenance && !self.html {
+        if self.sections.has(Sections::MAINTENANCE) && formatter.cluster.properties.maintenance && !self.html {
             page.text(
                 "              *** Resource management is DISABLED ***\n  The cluster will not attempt to start, \
                  stop or recover services\n",
             );
-        } else if self.sections.has(Sections::MAINTENANCE) && tell.cluster.properties.stop_all && !self.html {
+        } else if self.sections.has(Sections::MAINTENANCE) && formatter.cluster.properties.stop_all && !self.html {
             page.text("    *** Resource management is DISABLED ***\n  The cluster will keep all resources stopped\n");
         }
-        tell.add_text(&mut page, self, &only);
+        formatter.add_text(&mut page, self, &only);
         page.text(fencing);
         if self.sections.has(Sections::TICKETS) {
-            page.section(|out| tell.list_tickets(out, 1));
+            page.section(|out| formatter.list_tickets(out, 1));
         }
         if self.sections.has(Sections::BANS) {
-            let bans = tell.bans(&only, self);
+            let bans = formatter.bans(&only, self);
             page.section(|out| {
                 list_bans(out, 1, &bans);
                 !bans.is_empty()
@@ -168,18 +168,18 @@ impl MonitorView {
     #[must_use]
     pub fn xml(&self, cib: &Cib, now: u64, fencing: &str) -> String {
         let (run, counts) = unpacked(cib, now, self);
-        let tell = Teller { cluster: run.cluster() };
-        let only = tell.only(self);
+        let formatter = StatusFormatter { cluster: run.cluster() };
+        let only = formatter.only(self);
         let mut xml = XmlWriter::default();
-        tell.overview_xml(&mut xml, self, counts);
-        tell.add_xml(&mut xml, self, &only);
+        formatter.overview_xml(&mut xml, self, counts);
+        formatter.add_xml(&mut xml, self, &only);
         let mut text = xml.finish() + fencing;
         let mut xml = XmlWriter::default();
         if self.sections.has(Sections::TICKETS) {
-            tell.tickets_xml(&mut xml);
+            formatter.tickets_xml(&mut xml);
         }
         if self.sections.has(Sections::BANS) {
-            let bans = tell.bans(&only, self);
+            let bans = formatter.bans(&only, self);
             if !bans.is_empty() {
                 bans_xml(&mut xml, &bans);
             }
@@ -191,9 +191,9 @@ impl MonitorView {
 
 /// Unpacks the cluster and counts its instances. If bans are shown, constraints are applied only after the counting, as in
 /// Pacemaker. That matters because a lost ticket may block resources.
-fn unpacked<'a>(cib: &'a Cib, now: u64, view: &MonitorView) -> (Run<'a>, InstanceCounts) {
-    let mut run = Run::of(cib, now, view.options);
-    let counts = Teller { cluster: run.cluster() }.instance_counts();
+fn unpacked<'a>(cib: &'a Cib, now: u64, view: &MonitorView) -> (SchedulerRun<'a>, InstanceCounts) {
+    let mut run = SchedulerRun::of(cib, now, view.options);
+    let counts = StatusFormatter { cluster: run.cluster() }.instance_counts();
     if view.sections.has(Sections::BANS) {
         run.take_constraints();
         run.apply_tickets();
@@ -224,8 +224,8 @@ impl Page {
     }
 }
 
-impl Teller<'_, '_> {
-    fn only(&self, view: &MonitorView) -> Only {
+impl StatusFormatter<'_, '_> {
+    fn only(&self, view: &MonitorView) -> StatusFilter {
         let root = self.cluster.document.root();
         let tags = root.child("configuration").and_then(|all| all.child("tags"));
         let tagged = |tag: &str| -> BTreeSet<&str> {
@@ -268,7 +268,7 @@ impl Teller<'_, '_> {
         let is_unknown = |id: &ResourceId| view.unknown.contains(self.cluster.shown_name(*id));
         let unknown =
             self.cluster.resource_ids().filter(|id| !view.unknown.is_empty() && is_unknown(id)).collect();
-        Only { nodes, resources, named, unknown }
+        StatusFilter { nodes, resources, named, unknown }
     }
 
     /// Whether `id` is the first instance of a unique clone, which is selected by `name` without an instance number.
@@ -279,7 +279,7 @@ impl Teller<'_, '_> {
     }
 
     /// Whether a top-level resource is listed.
-    fn is_listed(&self, top: ResourceId, view: &MonitorView, inactive: bool, only: &Only) -> bool {
+    fn is_listed(&self, top: ResourceId, view: &MonitorView, inactive: bool, only: &StatusFilter) -> bool {
         let some = self.cluster.is_active(top, false);
         if self.cluster.rsc(top).orphan && !some
             || view.by_node && self.cluster.is_active(top, true)
@@ -287,11 +287,11 @@ impl Teller<'_, '_> {
         {
             return false;
         }
-        let here = || self.fits(top, How { inactive, ..view.how(only) });
+        let here = || self.fits(top, DisplayOptions { inactive, ..view.how(only) });
         if some { here() } else { inactive }
     }
 
-    fn add_text(&self, page: &mut Page, view: &MonitorView, only: &Only) {
+    fn add_text(&self, page: &mut Page, view: &MonitorView, only: &StatusFilter) {
         let has = |section| view.sections.has(section);
         if has(Sections::NODES) {
             page.section(|out| self.list_nodes_in(out, view, only));
@@ -328,7 +328,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn list_nodes_in(&self, out: &mut Listing, view: &MonitorView, only: &Only) -> bool {
+    fn list_nodes_in(&self, out: &mut Listing, view: &MonitorView, only: &StatusFilter) -> bool {
         out.title(0, "Node List");
         let nodes: Vec<_> = self.listed_nodes().into_iter().filter(|node| only.node(*node)).collect();
         if !view.by_node && !view.detail && !out.html {
@@ -355,8 +355,8 @@ impl Teller<'_, '_> {
         let mut name = view.node_name(node);
         if node.guest && view.detail {
             // Append the host that runs the guest. Its connection resource may run elsewhere.
-            let machine = self.cluster.machine_of(index);
-            let host = machine.and_then(|machine| self.cluster.rsc(machine).running_on.first());
+            let guest_resource = self.cluster.guest_resource_of(index);
+            let host = guest_resource.and_then(|guest_resource| self.cluster.rsc(guest_resource).running_on.first());
             name = format!("{name}@{}", host.map_or("", |host| &self.cluster.node(*host).uname));
         }
         if out.html {
@@ -385,9 +385,9 @@ impl Teller<'_, '_> {
         depth: usize,
         node: NodeIndex,
         view: &MonitorView,
-        only: &Only,
+        only: &StatusFilter,
     ) {
-        let how = How { placed: false, description: true, ..view.how(only) };
+        let how = DisplayOptions { placed: false, description: true, ..view.how(only) };
         if view.brief {
             self.list_node_briefly(out, depth, node, how);
             return;
@@ -397,7 +397,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn list_resources_in(&self, out: &mut Listing, view: &MonitorView, only: &Only) -> bool {
+    fn list_resources_in(&self, out: &mut Listing, view: &MonitorView, only: &StatusFilter) -> bool {
         let (title, none) = match (view.by_node, view.inactive) {
             (true, _) => ("Inactive Resources", "No inactive resources"),
             (false, true) => ("Full List of Resources", "No resources"),
@@ -423,12 +423,12 @@ impl Teller<'_, '_> {
         true
     }
 
-    fn add_xml(&self, xml: &mut XmlWriter, view: &MonitorView, only: &Only) {
+    fn add_xml(&self, xml: &mut XmlWriter, view: &MonitorView, only: &StatusFilter) {
         let has = |section| view.sections.has(section);
         let described = view.detail || view.description;
-        let how = How { inactive: true, description: described, ..view.how(only) };
+        let how = DisplayOptions { inactive: true, description: described, ..view.how(only) };
         if has(Sections::NODES) {
-            let running = view.by_node.then_some(How { description: true, ..how });
+            let running = view.by_node.then_some(DisplayOptions { description: true, ..how });
             xml.open("nodes");
             for node in self.listed_nodes().into_iter().filter(|node| only.node(*node)) {
                 self.node_xml(xml, node, running);
@@ -437,7 +437,7 @@ impl Teller<'_, '_> {
         }
         if has(Sections::RESOURCES) {
             // The list is opened even if the resource filter removes all its entries.
-            let any = Only { resources: None, ..only.clone() };
+            let any = StatusFilter { resources: None, ..only.clone() };
             if self.cluster.top.iter().any(|top| self.is_listed(*top, view, true, &any)) {
                 xml.open("resources");
                 for top in self.cluster.top.iter().filter(|top| self.is_listed(**top, view, true, only)) {

@@ -3,7 +3,7 @@
 use hafen_scheduler::cluster::{Node, NodeIndex, by_name};
 use hafen_scheduler::score::INFINITY;
 
-use super::{Listing, Only, Span, Teller};
+use super::{Listing, StatusFilter, Span, StatusFormatter};
 
 /// A node's health, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,7 +13,7 @@ pub(super) enum Health {
     Green,
 }
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     /// Nodes in the order in which they are listed.
     pub(super) fn listed_nodes(&self) -> Vec<NodeIndex> {
         let mut nodes: Vec<NodeIndex> =
@@ -24,7 +24,7 @@ impl Teller<'_, '_> {
         nodes
     }
 
-    pub(super) fn list_nodes(&self, out: &mut Listing, depth: usize, only: &Only) {
+    pub(super) fn list_nodes(&self, out: &mut Listing, depth: usize, only: &StatusFilter) {
         let mut online = Vec::new();
         let mut remote_online = Vec::new();
         let mut offline = Vec::new();

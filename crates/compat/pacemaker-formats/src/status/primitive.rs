@@ -2,17 +2,17 @@
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 
-use super::{How, Listing, Teller};
+use super::{DisplayOptions, Listing, StatusFormatter};
 
-impl Teller<'_, '_> {
-    pub(super) fn show_primitive(&self, out: &mut Listing, depth: usize, resource: ResourceId, how: How<'_>) {
+impl StatusFormatter<'_, '_> {
+    pub(super) fn show_primitive(&self, out: &mut Listing, depth: usize, resource: ResourceId, how: DisplayOptions<'_>) {
         if self.is_implied_connection(resource) && !how.detail {
             return;
         }
         let mut words = self.agent_words(resource);
         words.push_str(":\t");
         self.add_state(&mut words, resource, &self.cluster.rsc(resource).running_on, how);
-        out.spans(depth, &[(self.look(resource), words)]);
+        out.spans(depth, &[(self.css_class(resource), words)]);
     }
 
     /// Whether a resource is the connection to a guest node or bundle node. It is implied by the line of its VM or container.
@@ -21,7 +21,7 @@ impl Teller<'_, '_> {
         known.guest_of.is_some() || known.is_connection() && known.bundle.is_some()
     }
 
-    pub(super) fn look(&self, resource: ResourceId) -> &'static str {
+    pub(super) fn css_class(&self, resource: ResourceId) -> &'static str {
         let known = self.cluster.rsc(resource);
         if !known.managed {
             "rsc-managed"
@@ -46,7 +46,7 @@ impl Teller<'_, '_> {
         words: &mut String,
         resource: ResourceId,
         places: &[NodeIndex],
-        how: How<'_>,
+        how: DisplayOptions<'_>,
     ) {
         let known = self.cluster.rsc(resource);
         let role = self.cluster.shown_role(resource);
@@ -102,7 +102,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn marks(&self, resource: ResourceId, node: Option<NodeIndex>, how: How<'_>) -> Vec<&'static str> {
+    fn marks(&self, resource: ResourceId, node: Option<NodeIndex>, how: DisplayOptions<'_>) -> Vec<&'static str> {
         let known = self.cluster.rsc(resource);
         let mut marks = Vec::new();
         if let Some(node) = node {

@@ -3,9 +3,9 @@
 use hafen_scheduler::cluster::NodeIndex;
 use hafen_scheduler::exit_status;
 
-use super::Teller;
+use super::StatusFormatter;
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     /// Returns the result of a failed probe of the resource on `node`, or on any node for `None`.
     pub(super) fn probe_failure(&self, name: &str, node: Option<NodeIndex>) -> Option<&'static str> {
         let failed = self.cluster.failed_probes.get(name)?;

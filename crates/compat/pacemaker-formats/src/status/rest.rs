@@ -7,7 +7,7 @@ use hafen_scheduler::cluster::Role;
 use hafen_scheduler::score;
 
 use super::failures::moment;
-use super::{Listing, MonitorView, Only, Teller};
+use super::{Listing, MonitorView, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
 struct Ticket<'a> {
@@ -30,7 +30,7 @@ pub(super) struct Ban {
     promoted: bool,
 }
 
-impl<'a> Teller<'_, 'a> {
+impl<'a> StatusFormatter<'_, 'a> {
     fn shown_tickets(&self) -> Vec<Ticket<'a>> {
         let root = self.cluster.document.root();
         let states: Vec<Element<'a>> = root
@@ -106,7 +106,7 @@ impl<'a> Teller<'_, 'a> {
     }
 
     /// Returns the location constraints with negative scores, last first. The cluster's constraints must be unpacked.
-    pub(super) fn bans(&self, only: &Only, view: &MonitorView) -> Vec<Ban> {
+    pub(super) fn bans(&self, only: &StatusFilter, view: &MonitorView) -> Vec<Ban> {
         let mut bans = Vec::new();
         for location in self.cluster.locations.iter().rev() {
             let id = location.rule.as_ref().unwrap_or(&location.id);

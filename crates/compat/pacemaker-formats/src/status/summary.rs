@@ -3,14 +3,14 @@
 use hafen_scheduler::cluster::{NoQuorumPolicy, Node};
 
 use super::monitor::{MonitorView, Sections};
-use super::{InstanceCounts, Listing, Span, Teller};
+use super::{InstanceCounts, Listing, Span, StatusFormatter};
 use crate::xml::XmlWriter;
 
 fn bold(words: &str) -> Span {
     ("bold", words.to_owned())
 }
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     fn leader(&self) -> Option<&Node> {
         self.cluster.nodes.iter().find(|node| node.is_dc)
     }

@@ -2,9 +2,9 @@
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 
-use super::Teller;
+use super::StatusFormatter;
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     /// Like `wanted_role`, but a group or clone without `target-role` takes that of its first child.
     pub(super) fn configured_role(&self, resource: ResourceId) -> Option<Role> {
         self.target_role_text(resource).and_then(Role::parse)

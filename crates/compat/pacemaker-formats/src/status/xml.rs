@@ -3,15 +3,15 @@
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Variant};
 
 use super::nodes::Health;
-use super::{How, Only, StatusOptions, Teller};
+use super::{DisplayOptions, StatusFilter, StatusOptions, StatusFormatter};
 use crate::Format;
 use crate::xml::XmlWriter;
 
-impl Teller<'_, '_> {
+impl StatusFormatter<'_, '_> {
     pub(super) fn status_xml(&self, options: StatusOptions) -> String {
         debug_assert_eq!(options.format, Format::Xml);
-        let only = Only::default();
-        let how = How::simulated(!options.revised, &only);
+        let only = StatusFilter::default();
+        let how = DisplayOptions::simulated(!options.revised, &only);
         let mut xml = XmlWriter::default();
         xml.open(if options.revised { "revised_cluster_status" } else { "cluster_status" });
         xml.open("nodes");
@@ -40,7 +40,7 @@ impl Teller<'_, '_> {
     }
 
     /// Writes a node's element. With `running`, it contains the resources that run on the node.
-    pub(super) fn node_xml(&self, xml: &mut XmlWriter, index: NodeIndex, running: Option<How<'_>>) {
+    pub(super) fn node_xml(&self, xml: &mut XmlWriter, index: NodeIndex, running: Option<DisplayOptions<'_>>) {
         let node = self.cluster.node(index);
         xml.open("node");
         xml.attribute("name", &node.uname);
@@ -72,8 +72,8 @@ impl Teller<'_, '_> {
             "member"
         };
         xml.attribute("type", kind);
-        if let Some(machine) = self.cluster.machine_of(index) {
-            xml.attribute("id_as_resource", &self.cluster.rsc(machine).id);
+        if let Some(guest_resource) = self.cluster.guest_resource_of(index) {
+            xml.attribute("id_as_resource", &self.cluster.rsc(guest_resource).id);
         }
         if let Some(how) = running {
             for resource in node.running.iter().filter(|resource| how.only.resource(**resource)) {
@@ -83,7 +83,7 @@ impl Teller<'_, '_> {
         xml.close();
     }
 
-    pub(super) fn resource_xml(&self, xml: &mut XmlWriter, resource: ResourceId, how: How<'_>) {
+    pub(super) fn resource_xml(&self, xml: &mut XmlWriter, resource: ResourceId, how: DisplayOptions<'_>) {
         match self.cluster.rsc(resource).variant {
             Variant::Primitive => self.primitive_xml(xml, resource, how),
             Variant::Group => self.group_xml(xml, resource, how),
@@ -92,7 +92,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn primitive_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: How<'_>) {
+    fn primitive_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: DisplayOptions<'_>) {
         let resource = self.cluster.rsc(id);
         xml.open("resource");
         xml.attribute("id", self.cluster.shown_name(id));
@@ -127,7 +127,7 @@ impl Teller<'_, '_> {
         xml.close();
     }
 
-    fn description_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: How<'_>) {
+    fn description_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: DisplayOptions<'_>) {
         if let Some(description) =
             self.cluster.rsc(id).element.attribute("description").filter(|_| how.description)
         {
@@ -135,7 +135,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    fn group_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: How<'_>) {
+    fn group_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: DisplayOptions<'_>) {
         let group = self.cluster.rsc(id);
         xml.open("group");
         xml.attribute("id", &group.id);
@@ -152,7 +152,7 @@ impl Teller<'_, '_> {
         xml.close();
     }
 
-    fn clone_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: How<'_>) {
+    fn clone_xml(&self, xml: &mut XmlWriter, id: ResourceId, how: DisplayOptions<'_>) {
         let clone = self.cluster.rsc(id);
         xml.open("clone");
         xml.attribute("id", &clone.id);
@@ -167,13 +167,13 @@ impl Teller<'_, '_> {
             xml.attribute("target_role", wanted);
         }
         self.description_xml(xml, id, how);
-        let is_told = |instance: &ResourceId| {
+        let is_shown = |instance: &ResourceId| {
             how.inactive
                 || self.cluster.rsc(*instance).variant == Variant::Primitive
                 || self.cluster.is_active(*instance, false)
         };
         for instance in
-            clone.children.iter().filter(|instance| is_told(instance) && self.fits(**instance, how))
+            clone.children.iter().filter(|instance| is_shown(instance) && self.fits(**instance, how))
         {
             self.resource_xml(xml, *instance, how);
         }

@@ -3,7 +3,7 @@
 use hafen_cib::xpath::{XPath, XPathNode};
 use hafen_cib::{Cib, Document, Element};
 
-use super::super::options::Given;
+use super::super::options::ParsedArgs;
 use super::super::output::{CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::{access, call_failed, find_section, section};
@@ -13,7 +13,7 @@ fn no_such() -> Failed {
 }
 
 /// Prints the CIB, or the requested part of it.
-pub(super) fn query(given: &Given, source: &mut Source) -> Result<Printed, Failed> {
+pub(super) fn query(given: &ParsedArgs, source: &mut Source) -> Result<Printed, Failed> {
     let by_path = given.last(&['o', 'A']) == Some('A');
     let section = if given.last(&['o', 'A']) == Some('o') { section(given)? } else { None };
     let mut cib = source.cib(true)?;
@@ -37,7 +37,7 @@ pub(super) fn query(given: &Given, source: &mut Source) -> Result<Printed, Faile
 }
 
 /// Formats an element, without its children if `--no-children` is given.
-fn shown(element: Element<'_>, given: &Given) -> String {
+fn shown(element: Element<'_>, given: &ParsedArgs) -> String {
     if !given.has('n') {
         return element.to_xml() + "\n";
     }
@@ -49,7 +49,7 @@ fn shown(element: Element<'_>, given: &Given) -> String {
     alone.root().to_xml() + "\n"
 }
 
-fn found(cib: &Cib, given: &Given) -> Result<String, Failed> {
+fn found(cib: &Cib, given: &ParsedArgs) -> Result<String, Failed> {
     let path = given.value(&['A']).unwrap_or_default();
     let elements = match elements(cib, path) {
         Ok(elements) => elements,

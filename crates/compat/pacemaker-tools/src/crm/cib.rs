@@ -12,7 +12,7 @@ use super::commit;
 use super::script;
 use super::shell::{Mode, Outcome, Shell};
 use crate::crm_shadow;
-use crate::options::Given;
+use crate::options::ParsedArgs;
 use crate::output::{self, CrmExit, Failed};
 use crate::source::{self, Chosen};
 
@@ -26,7 +26,7 @@ const RESET: char = 'r';
 /// Runs a `crm_shadow` command. Its output is dropped, because its hints on the environment are meant for other shells.
 fn crm_shadow(shell: &Shell, letter: char, name: &str) -> Outcome {
     let options = vec![('b', None), ('f', None), (letter, Some(name.to_owned()))];
-    let done = crm_shadow::act(&Given { options, ..Given::default() });
+    let done = crm_shadow::act(&ParsedArgs { options, ..ParsedArgs::default() });
     done.map(|_| ()).map_err(|failed| shell.report_failure(&failed))
 }
 

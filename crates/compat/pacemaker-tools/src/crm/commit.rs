@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use hafen_analysis::{Preview, preview};
 use hafen_cib::checks::wrong_values;
-use hafen_cib::merge::{Conflict, Touch};
+use hafen_cib::merge::{Conflict, ObjectChange};
 use hafen_cib::{Cib, Document, Element, merge};
 use hafen_operations::{
     Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
@@ -137,11 +137,11 @@ fn conflict_error(conflicts: &[Conflict]) -> Failed {
     Failed { notes: notes.collect(), ..Failed::new(CrmExit::Old, text) }
 }
 
-fn done(touch: Touch) -> &'static str {
+fn done(touch: ObjectChange) -> &'static str {
     match touch {
-        Touch::Created => "created",
-        Touch::Changed => "changed",
-        Touch::Deleted => "deleted",
+        ObjectChange::Created => "created",
+        ObjectChange::Changed => "changed",
+        ObjectChange::Deleted => "deleted",
     }
 }
 

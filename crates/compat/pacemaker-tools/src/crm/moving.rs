@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use effect::{hosts_of, no_effect, not_moved};
 use hafen_analysis::explain::Explanation;
-use hafen_analysis::{Moving, Settling, has_arrived, leaves, settle};
+use hafen_analysis::{MoveRequest, MoveOutcome, has_arrived, leaves, settle};
 use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
@@ -191,13 +191,13 @@ fn once(shell: &Shell, wish: &Wish<'_>) -> Outcome {
     let id = &moving.resource;
     let expected = match settling {
         Err(unknown) => return shell.fail(&unknown.to_string()),
-        Ok(Settling::Stays(parts)) => parts,
-        Ok(Settling::NeverThere(why)) => {
+        Ok(MoveOutcome::Stays(parts)) => parts,
+        Ok(MoveOutcome::NeverThere(why)) => {
             let text =
                 format!("{}: it would not get to {host}, whatever prefers it there", not_moved(&cib, id));
             return refused(shell, &text, &why.to_text());
         }
-        Ok(Settling::Leaves(why)) => {
+        Ok(MoveOutcome::Leaves(why)) => {
             let text = format!(
                 "{}: it would {} at once. To keep it on {host} for two hours: `hafen crm resource move {id} {host} --until 2h`",
                 not_moved(&cib, id),
@@ -251,7 +251,7 @@ enum End {
 /// A move with `--once` in progress.
 struct Once<'s> {
     shell: &'s Shell,
-    moving: Moving,
+    moving: MoveRequest,
     /// The resources that must run on the target for the move to be complete.
     expected: BTreeSet<String>,
     source: Source,
@@ -264,7 +264,7 @@ impl Once<'_> {
         let interrupt = Interrupt::new();
         wish.make(self.shell, planned)?;
         let placed = Passing::new(self.moving.clone(), &self.present()?);
-        let Moving { resource: id, host, .. } = self.moving.clone();
+        let MoveRequest { resource: id, host, .. } = self.moving.clone();
         outln!("{} is placed for the move alone; {id} moves to {host} ...", self.names());
         let end = self.wait(&interrupt);
         let left = format!("{} stays: `hafen crm resource clear {id}` removes it", self.names());
@@ -276,7 +276,7 @@ impl Once<'_> {
                 let gone = if is_gone { "is removed" } else { "was changed by somebody else, and stays" };
                 self.shell.fail(&format!(
                     "{id} did not come to run on {host}{}; {} {gone}",
-                    self.whereabouts()?,
+                    self.resource_statuses()?,
                     self.names()
                 ))
             }
@@ -375,7 +375,7 @@ impl Once<'_> {
     /// Finishes a move after arrival. Checks again that the resource would stay, because the cluster may have changed since the
     /// first check.
     fn arrived(&mut self, placed: &Passing, interrupt: &Interrupt) -> Outcome {
-        let Moving { resource: id, host, .. } = self.moving.clone();
+        let MoveRequest { resource: id, host, .. } = self.moving.clone();
         let cib = self.present()?;
         if let Ok(Some(why)) = leaves(&cib, output::now(), &self.moving) {
             let text = format!(
@@ -395,7 +395,7 @@ impl Once<'_> {
             End::Elsewhere => self.shell.fail(&format!(
                 "{} is removed, and {id} left {host} again{}: `hafen explain {id}` says why",
                 self.names(),
-                self.whereabouts()?
+                self.resource_statuses()?
             )),
             End::Arrived | End::TooLong | End::Interrupted | End::Alone(_) => {
                 outln!("{id} runs on {host}; {} is removed.", self.names());
@@ -405,7 +405,7 @@ impl Once<'_> {
     }
 
     /// Returns the end of a sentence that gives the resource's location and the commands that show what happened.
-    fn whereabouts(&self) -> Result<String, ExitCode> {
+    fn resource_statuses(&self) -> Result<String, ExitCode> {
         let hosts = hosts_of(&present(self.shell)?, &self.moving.resource);
         let place = if hosts.is_empty() {
             "runs nowhere".to_owned()

@@ -1,7 +1,7 @@
 //! Commands that delete and rename configuration objects, and change the members of groups.
 
-use hafen_crm_language::{ChangeError, Place};
-use hafen_scheduler::whereabouts;
+use hafen_crm_language::{ChangeError, GroupPosition};
+use hafen_scheduler::resource_statuses;
 
 use super::shell::{Outcome, Shell};
 use crate::output;
@@ -63,7 +63,7 @@ fn running(shell: &Shell, ids: &[String]) -> Result<Vec<(String, Vec<String>)>, 
     }
     let cib = shell.read(true)?;
     let mut running: Vec<(String, Vec<String>)> = Vec::new();
-    let all = whereabouts(&cib, output::now());
+    let all = resource_statuses(&cib, output::now());
     for one in all.iter().filter(|one| one.is_primitive && !one.hosts.is_empty() && !one.is_unmanaged) {
         let mut at = Some(one);
         while let Some(resource) = at {
@@ -94,12 +94,12 @@ pub(super) fn modgroup(shell: &mut Shell, words: &[String]) -> Outcome {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let work = &mut shell.draft()?.work;
     let done: Result<(), ChangeError> = match words.as_slice() {
-        [group, "add", id] => hafen_crm_language::add_to_group(work, group, id, Place::Last),
+        [group, "add", id] => hafen_crm_language::add_to_group(work, group, id, GroupPosition::Last),
         [group, "add", id, "before", other] => {
-            hafen_crm_language::add_to_group(work, group, id, Place::Before(other))
+            hafen_crm_language::add_to_group(work, group, id, GroupPosition::Before(other))
         }
         [group, "add", id, "after", other] => {
-            hafen_crm_language::add_to_group(work, group, id, Place::After(other))
+            hafen_crm_language::add_to_group(work, group, id, GroupPosition::After(other))
         }
         [group, "remove", id] => hafen_crm_language::remove_from_group(work, group, id),
         _ => return shell.fail("it is `modgroup GROUP {add ID [{before | after} ID] | remove ID}`"),

@@ -1,6 +1,6 @@
 //! Commands of the level `configure` for single values, cluster options, agents' recommended timeouts and the schema.
 
-use hafen_cib::catalogue::{CLUSTER, Described};
+use hafen_cib::catalogue::{CLUSTER, OptionMetadata};
 use hafen_cib::metadata::AgentMetadata;
 use hafen_cib::values::{parse_boolean, parse_duration_ms};
 use hafen_cib::{Cib, Element, NodeId, SCHEMA};
@@ -40,7 +40,7 @@ pub(super) fn get_property(shell: &mut Shell, words: &[String]) -> Outcome {
         [name] => name.as_str(),
         _ => return shell.fail("`get-property` takes one name"),
     };
-    let known: Option<&Described> = CLUSTER.iter().find(|option| option.name == name);
+    let known: Option<&OptionMetadata> = CLUSTER.iter().find(|option| option.name == name);
     let default = known.and_then(|option| option.default);
     let value = configured(&shell.draft()?.work, name).or(default).map(str::to_owned);
     if as_truth {

@@ -3,7 +3,7 @@
 use hafen_cib::xml::{escaped_content, escaped_value};
 
 use super::{HTML_CGI, HTML_STYLE, HTML_TITLE};
-use crate::options::Given;
+use crate::options::ParsedArgs;
 
 /// Built-in stylesheet.
 const STYLE: &str = ".bold { font-weight: bold }\n.online { color: green }\n.offline { color: red }\n\
@@ -11,7 +11,7 @@ const STYLE: &str = ".bold { font-weight: bold }\n.online { color: green }\n.off
     .rsc-failed { color: red }\n.rsc-failure-ignored { color: DarkGreen }\n.rsc-managed { color: blue }\n\
     .rsc-multiple { color: orange }\n.rsc-ok { color: green }\n.warning { color: red; font-weight: bold }";
 
-pub(super) fn page(text: &str, given: &Given) -> String {
+pub(super) fn page(text: &str, given: &ParsedArgs) -> String {
     let mut page = String::new();
     if given.has(HTML_CGI) {
         page += "Content-Type: text/html\n\n";

@@ -2,7 +2,7 @@
 
 use hafen_pacemaker_formats::Sections;
 
-use crate::options::Given;
+use crate::options::ParsedArgs;
 use crate::output::Failed;
 
 /// Section names for `--include` and `--exclude`.
@@ -31,7 +31,7 @@ pub(super) struct Chosen {
     pub(super) every_fencing: bool,
 }
 
-pub(super) fn chosen(given: &Given, in_xml: bool, in_html: bool) -> Result<Chosen, Failed> {
+pub(super) fn chosen(given: &ParsedArgs, in_xml: bool, in_html: bool) -> Result<Chosen, Failed> {
     let all = if in_xml || in_html { Sections::ALL } else { Sections::ALL.without(Sections::OPTIONS) };
     let default = if in_xml { Sections::ALL } else { DEFAULT };
     let mut chosen = Chosen { sections: default, ban_prefix: String::new(), every_fencing: in_xml };

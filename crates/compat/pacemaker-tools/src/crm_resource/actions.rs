@@ -9,7 +9,7 @@ use hafen_cib::values::parse_duration_ms;
 use hafen_client::{Client, ClientError, Waiting};
 use hafen_operations::{Failure, Forget};
 
-use super::super::options::Given;
+use super::super::options::ParsedArgs;
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::{SPEC, Wanted};
@@ -68,13 +68,13 @@ pub(crate) fn clean_up(
 }
 
 /// Returns what the options ask to clear.
-pub(super) fn forgetting(command: char, given: &Given) -> Result<Forget, Failed> {
+pub(super) fn forgetting(command: char, given: &ParsedArgs) -> Result<Forget, Failed> {
     let host = given.value(&['N', 'H']).map(str::to_owned);
     Ok(Forget { host, failures: failures(command, given)?, alone: given.has('f') })
 }
 
 /// Returns the failures that the options select. `None` means the whole history.
-fn failures(command: char, given: &Given) -> Result<Option<FailuresOf>, Failed> {
+fn failures(command: char, given: &ParsedArgs) -> Result<Option<FailuresOf>, Failed> {
     let interval_ms = match given.value(&['I']) {
         Some(text) => {
             parse_duration_ms(text).ok_or_else(|| Failed::usage(format!("'{text}' is no interval")))?
@@ -103,7 +103,7 @@ fn add_check(printed: &mut Printed, wanted: &Wanted, cib: &Cib) {
 }
 
 /// Marks a resource as failed on a host.
-pub(super) fn fail(given: &Given, wanted: &Wanted, source: &mut Source) -> Result<Printed, Failed> {
+pub(super) fn fail(given: &ParsedArgs, wanted: &Wanted, source: &mut Source) -> Result<Printed, Failed> {
     connected(source)?;
     let name = given.value(&['r']).unwrap_or_default();
     let host = wanted.host.as_deref().unwrap_or_default();
@@ -121,7 +121,7 @@ pub(super) fn fail(given: &Given, wanted: &Wanted, source: &mut Source) -> Resul
 }
 
 /// Returns the value of `--timeout`, or the default.
-pub(super) fn limit(given: &Given) -> Result<Duration, Failed> {
+pub(super) fn limit(given: &ParsedArgs) -> Result<Duration, Failed> {
     match given.value(&['T']) {
         Some(text) => {
             let milliseconds = parse_duration_ms(text).filter(|milliseconds| *milliseconds > 0);

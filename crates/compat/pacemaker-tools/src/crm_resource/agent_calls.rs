@@ -10,7 +10,7 @@ use hafen_cib::{Cib, FEATURE_SET};
 use hafen_pacemaker_formats::AgentCall;
 use hafen_scheduler::{execution_status, exit_status};
 
-use super::super::options::{Given, OUTPUT_AS};
+use super::super::options::{ParsedArgs, OUTPUT_AS};
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::{crm_node, source};
 use super::actions::impossible;
@@ -67,7 +67,7 @@ impl<'a> Call<'a> {
         Self { task, is_forced: false, is_quiet: false, format, level, limit, overrides: &[] }
     }
 
-    pub(super) fn given(task: Task, given: &'a Given) -> Self {
+    pub(super) fn given(task: Task, given: &'a ParsedArgs) -> Self {
         Self {
             task,
             is_forced: given.has('f'),
@@ -123,7 +123,7 @@ fn is_active_elsewhere(wanted: &Wanted) -> bool {
 }
 
 /// Validates the parameters from `--option` with the agent named on the command line.
-pub(super) fn of_agent(given: &Given) -> Result<Printed, Failed> {
+pub(super) fn of_agent(given: &ParsedArgs) -> Result<Printed, Failed> {
     let value = |letter| given.value(&[letter]).unwrap_or_default();
     let pairs = given.options.iter().filter(|(letter, _)| *letter == PARAMETER);
     let pairs: Vec<String> = pairs.filter_map(|(_, value)| value.clone()).collect();

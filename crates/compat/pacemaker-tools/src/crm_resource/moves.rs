@@ -3,7 +3,7 @@
 use hafen_operations::{Move, Wish, clear_moves};
 use jiff::{Span, Timestamp, tz::TimeZone};
 
-use super::super::options::Given;
+use super::super::options::ParsedArgs;
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::{PROMOTED, SPEC, Wanted};
@@ -35,7 +35,7 @@ pub(crate) fn end_of(text: &str) -> Result<i64, Failed> {
 }
 
 /// Plans the constraints of a move or ban, given the resource's current location.
-fn planned(command: char, given: &Given, wanted: &Wanted) -> Result<Move, Failed> {
+fn planned(command: char, given: &ParsedArgs, wanted: &Wanted) -> Result<Move, Failed> {
     let is_forced = given.has('f');
     let wish = Wish {
         promoted: given.has(PROMOTED) || given.has('\u{1a}'),
@@ -58,7 +58,7 @@ pub(crate) fn move_text(planned: &Move) -> String {
 
 pub(super) fn make(
     command: char,
-    given: &Given,
+    given: &ParsedArgs,
     wanted: &Wanted,
     source: &mut Source,
 ) -> Result<Printed, Failed> {

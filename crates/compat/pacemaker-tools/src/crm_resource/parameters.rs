@@ -7,13 +7,13 @@ use hafen_operations::{
 };
 
 use super::super::crm_attribute::ambiguous;
-use super::super::options::Given;
+use super::super::options::ParsedArgs;
 use super::super::output::{CrmExit, Failed, Printed, now};
 use super::super::source::{NOT_VALID, Source};
 use super::{ELEMENT, RECURSIVE, SPEC, Wanted};
 
 /// Returns the value that the options select. `name` is the option that holds its name.
-pub(super) fn value<'a>(given: &'a Given, name: char) -> ResourceValue<'a> {
+pub(super) fn value<'a>(given: &'a ParsedArgs, name: char) -> ResourceValue<'a> {
     let of = match (given.has(ELEMENT), given.has('m'), given.has('z')) {
         (true, ..) => ValueOf::Element,
         (_, true, _) => ValueOf::Meta,
@@ -149,7 +149,7 @@ pub(crate) fn delete(value: &ResourceValue<'_>, source: &mut Source) -> Result<P
 }
 
 pub(super) fn delete_resource(
-    given: &Given,
+    given: &ParsedArgs,
     wanted: &Wanted,
     source: &mut Source,
 ) -> Result<Printed, Failed> {

@@ -5,10 +5,10 @@ use hafen_cib::Cib;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::xml::{Document, Element, NodeId};
 use hafen_operations::resource_element;
-use hafen_pacemaker_formats::Told;
-use hafen_scheduler::Whereabouts;
+use hafen_pacemaker_formats::QueryOutput;
+use hafen_scheduler::ResourceStatus;
 
-use super::super::options::Given;
+use super::super::options::ParsedArgs;
 use super::super::output::{CrmExit, Failed, Printed};
 use super::super::source::Source;
 use super::Wanted;
@@ -85,7 +85,7 @@ fn indented(xml: &str, width: usize) -> String {
     if text.is_empty() { elements } else { format!("{elements}{blank}{text}") }
 }
 
-fn configured(cib: &Cib, resource: &Whereabouts, expanded: bool) -> String {
+fn configured(cib: &Cib, resource: &ResourceStatus, expanded: bool) -> String {
     let Some(element) = resource_element(cib, &resource.name) else { return String::new() };
     let template = element.attribute("template").filter(|_| expanded);
     let template = template.and_then(|template| resource_element(cib, template));
@@ -150,7 +150,7 @@ fn add_operations(document: &mut Document, own: NodeId, inherited: Element<'_>) 
 }
 
 /// Converts a report to the tool's output.
-fn printed(told: Told) -> Printed {
+fn printed(told: QueryOutput) -> Printed {
     Printed { text: told.text, xml: indented(&told.xml, 2) }
 }
 
@@ -184,7 +184,7 @@ pub(super) fn pairs(words: &[String]) -> Result<Vec<(String, String)>, Failed> {
 }
 
 /// Prints the digests of a resource's parameters, with any overrides from the command line applied.
-pub(super) fn digests(given: &Given, wanted: &Wanted, cib: &Cib) -> Result<Printed, Failed> {
+pub(super) fn digests(given: &ParsedArgs, wanted: &Wanted, cib: &Cib) -> Result<Printed, Failed> {
     let node = wanted.host.as_deref().unwrap_or_default();
     let overrides = pairs(&given.words)?;
     let told = wanted.inquiry(cib).digests(&wanted.resource()?.id, node, &overrides);

@@ -4,7 +4,7 @@ use hafen_cib::values::parse_boolean;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_cib::{Cib, Element};
 use hafen_operations::resource_element;
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 
 use super::super::output::Printed;
 use super::Wanted;
@@ -51,8 +51,8 @@ pub(super) fn list(wanted: &Wanted, cib: &Cib) -> Printed {
 }
 
 fn marks(
-    resource: &Whereabouts,
-    parent: Option<&Whereabouts>,
+    resource: &ResourceStatus,
+    parent: Option<&ResourceStatus>,
     element: Option<Element<'_>>,
     cib: &Cib,
 ) -> u32 {

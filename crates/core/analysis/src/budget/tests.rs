@@ -41,7 +41,7 @@ fn the_longest_chain_is_the_time() {
     assert_eq!(longest.worst.total_ms, 1000 + 1200 + 4000 + 30_000 + 20_000 + 90_000);
     assert_eq!(longest.host, "host2");
     let largest = longest.expected.largest().expect("a part");
-    assert_eq!((largest.kind, largest.what.as_str()), (PartKind::Fencing, "pdu"));
+    assert_eq!((largest.kind, largest.what.as_str()), (RecoveryStepKind::Fencing, "pdu"));
     assert!(largest.setting.contains("pcmk_reboot_timeout of pdu"), "{largest:?}");
     assert_eq!(longest.worst.largest().expect("a part").what, "start of vm1");
     let alone = &budget.recoveries[2];
@@ -55,7 +55,7 @@ fn what_was_seen_counts_more_than_what_is_allowed() {
     let budget = of(SOURCE, &timings);
     let longest = budget.longest().expect("a recovery");
     assert_eq!(longest.expected.total_ms, 1000 + 1200 + 6000 + 1500 + 700);
-    assert!(longest.expected.parts.iter().any(|part| part.kind == PartKind::Fencing && part.seen));
+    assert!(longest.expected.parts.iter().any(|part| part.kind == RecoveryStepKind::Fencing && part.seen));
     assert_eq!(longest.worst.total_ms, 1000 + 1200 + 4000 + 30_000 + 20_000 + 90_000);
 }
 

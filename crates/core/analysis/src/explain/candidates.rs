@@ -135,7 +135,7 @@ pub(super) fn from_ledger(
             Reason::ColocatedWith { primary } if is_drbd(cluster, primary) => continue,
             Reason::Location => remove("location constraint"),
             Reason::PromotionScore if !entry.source.is_empty() => remove("location constraint"),
-            Reason::ColocatedWith { .. } | Reason::Wish { .. } => remove("colocation constraint"),
+            Reason::ColocatedWith { .. } | Reason::DependentPreference { .. } => remove("colocation constraint"),
             Reason::FailureThreshold | Reason::FailedOperation | Reason::FailedStop if !elsewhere => {
                 let resource = cluster.by_id.get(&entry.resource).map(|id| cluster.shared_name(*id));
                 Edit::Cleanup { resource: resource.unwrap_or_default(), host: entry.node.clone() }

@@ -8,7 +8,7 @@ use hafen_scheduler::date::Seconds;
 use hafen_scheduler::score::INFINITY;
 use hafen_scheduler::{Change, Entry, Measure, Reason};
 
-use super::{Unknown, unknown_host, unknown_resource};
+use super::{UnknownName, unknown_host, unknown_resource};
 use crate::view::ClusterView;
 
 /// A host, and whether a resource could be moved there.
@@ -29,7 +29,7 @@ pub struct Destination {
 /// # Errors
 ///
 /// The CIB has no such resource.
-pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destination>, Unknown> {
+pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destination>, UnknownName> {
     let seconds = Seconds::try_from(now).unwrap_or(Seconds::MAX);
     let mut cluster = ClusterView::unpack(cib, seconds, Options { explain: true, ..Options::default() });
     cluster.run.run_all();
@@ -40,14 +40,14 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
     let ledger = cluster.ledger();
     let mut found: Vec<Destination> = Vec::new();
     for (at, part) in parts.iter().enumerate() {
-        for standing in cluster.standings(*part, &ledger) {
+        for host_score in cluster.host_scores(*part, &ledger) {
             let is_banned =
-                standing.unavailable.is_some() || standing.score.is_some_and(|score| score <= -INFINITY);
-            let obstacles = if is_banned { cluster.obstacles(*part, &standing, &ledger) } else { Vec::new() };
-            let place = match found.iter_mut().find(|known| known.host == standing.host) {
+                host_score.unavailable.is_some() || host_score.score.is_some_and(|score| score <= -INFINITY);
+            let obstacles = if is_banned { cluster.obstacles(*part, &host_score, &ledger) } else { Vec::new() };
+            let place = match found.iter_mut().find(|known| known.host == host_score.host) {
                 Some(place) => place,
                 None => {
-                    let host = standing.host.clone();
+                    let host = host_score.host.clone();
                     found.push(Destination {
                         host,
                         runs_here: at == 0,
@@ -58,10 +58,10 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
                     place
                 }
             };
-            place.runs_here &= standing.runs_here;
-            let mut entries = ledger.of(&cluster.rsc(*part).id, &standing.host, Measure::Placement);
+            place.runs_here &= host_score.runs_here;
+            let mut entries = ledger.of(&cluster.rsc(*part).id, &host_score.host, Measure::Placement);
             place.is_barred_by_colocation |=
-                is_banned && standing.unavailable.is_none() && entries.any(is_colocation_ban);
+                is_banned && host_score.unavailable.is_none() && entries.any(is_colocation_ban);
             place.obstacles.extend(
                 obstacles.into_iter().filter(|new| !place.obstacles.contains(new)).collect::<Vec<_>>(),
             );
@@ -75,7 +75,7 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
 fn is_colocation_ban(entry: &Entry) -> bool {
     let (Change::Add(amount) | Change::Set(amount)) = entry.change;
     amount <= -INFINITY
-        && matches!(entry.reason, Reason::ColocatedWith { .. } | Reason::Wish { .. })
+        && matches!(entry.reason, Reason::ColocatedWith { .. } | Reason::DependentPreference { .. })
         && entry.source != "#group-members"
 }
 
@@ -91,7 +91,7 @@ pub fn turned_away(
     now: u64,
     resources: &[String],
     host: &str,
-) -> Result<Vec<Vec<String>>, Unknown> {
+) -> Result<Vec<Vec<String>>, UnknownName> {
     let seconds = Seconds::try_from(now).unwrap_or(Seconds::MAX);
     let mut cluster = ClusterView::unpack(cib, seconds, Options { explain: true, ..Options::default() });
     let roles: Vec<_> = cluster.resource_ids().map(|id| cluster.shown_role(id)).collect();
@@ -104,8 +104,8 @@ pub fn turned_away(
             return None;
         }
         let role = roles.get(part.at()).copied().unwrap_or_default();
-        let told = cluster.part(part, role, cluster.standings(part, &ledger), Some(node), &ledger);
-        Some(told.because.last().cloned().unwrap_or(told.headline))
+        let explanation = cluster.part(part, role, cluster.host_scores(part, &ledger), Some(node), &ledger);
+        Some(explanation.because.last().cloned().unwrap_or(explanation.headline))
     };
     let all = resources.iter().map(|resource| match cluster.parts_of(resource) {
         parts if parts.is_empty() => Err(unknown_resource(&cluster, resource)),

@@ -3,7 +3,7 @@
 use hafen_cib::{Cib, NodeId};
 use hafen_scheduler::cluster::base_name;
 
-use crate::lose::{Gone, remote, without_host};
+use crate::host_loss::{LossKind, remote, without_host};
 
 /// ID prefix of the elements that an edit adds to the CIB.
 const PREFIX: &str = "hafen-explain";
@@ -108,7 +108,7 @@ impl Edit {
     #[must_use]
     pub fn apply(&self, cib: &Cib) -> Option<Cib> {
         if let Edit::Lost { host } = self {
-            return without_host(cib, host, Gone::Fenced);
+            return without_host(cib, host, LossKind::Fenced);
         }
         if let Edit::All(edits) = self {
             return edits.iter().try_fold(cib.clone(), |cib, edit| edit.apply(&cib));
@@ -211,15 +211,15 @@ fn state_of(cib: &Cib, host: &str) -> Option<NodeId> {
 fn forget(cib: &mut Cib, host: &str, which: impl Fn(&str) -> bool) -> Option<()> {
     let configured = cib.configured_node(host).map(|node| node.element().node());
     let state = state_of(cib, host);
-    let mut doomed = Vec::new();
+    let mut to_remove = Vec::new();
     for owner in [configured, state].into_iter().flatten() {
         let element = cib.document().element(owner);
         let pairs = element.descendants().filter(|part| part.name() == "nvpair");
         let mine = pairs.filter(|pair| pair.attribute("name").is_some_and(&which));
-        doomed.extend(mine.map(|pair| pair.node()));
+        to_remove.extend(mine.map(|pair| pair.node()));
     }
     configured.or(state)?;
-    for pair in doomed {
+    for pair in to_remove {
         cib.document_mut().remove(pair);
     }
     Some(())
@@ -254,7 +254,7 @@ pub(crate) fn cleanup(cib: &mut Cib, resource: &str, host: &str) -> Option<()> {
         subject.is_some_and(|subject| base_name(subject) == base)
     })?;
     let state = cib.document().element(state_of(cib, host)?);
-    let mut doomed = Vec::new();
+    let mut to_remove = Vec::new();
     for history in state.descendants().filter(|part| part.name() == "lrm_resource") {
         if history.id().is_none_or(|id| base_name(id) != base) {
             continue;
@@ -268,12 +268,12 @@ pub(crate) fn cleanup(cib: &mut Cib, resource: &str, host: &str) -> Option<()> {
             operation.attribute("rc-code") == Some("0") && operation.attribute("operation") != Some("stop")
         });
         if ran {
-            doomed.extend(bad.into_iter().map(|operation| operation.node()));
+            to_remove.extend(bad.into_iter().map(|operation| operation.node()));
         } else {
-            doomed.push(history.node());
+            to_remove.push(history.node());
         }
     }
-    for part in doomed {
+    for part in to_remove {
         cib.document_mut().remove(part);
     }
     Some(())

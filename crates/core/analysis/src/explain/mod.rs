@@ -5,7 +5,7 @@ mod destinations;
 mod edit;
 mod nearest;
 mod remote;
-mod standing;
+mod host_scores;
 mod text;
 mod variations;
 mod verdict;
@@ -13,7 +13,7 @@ pub(crate) mod words;
 
 use hafen_cib::Cib;
 use hafen_scheduler::cluster::{ResourceId, Variant, base_name};
-use hafen_scheduler::corrections::{self, Correction, Effect};
+use hafen_scheduler::corrections::{self, Correction, CorrectionEffect};
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::{Change, Options};
 
@@ -41,7 +41,7 @@ pub struct Explanation {
     /// Cluster-wide conditions that affect the resource.
     pub notes: Vec<String>,
     /// The primitive itself, the members of a group, or the instances of a clone.
-    pub parts: Vec<Part>,
+    pub parts: Vec<PrimitiveExplanation>,
     /// Number of parts omitted because of [`PARTS_MAXIMUM`].
     pub parts_omitted: usize,
     /// The changes that would alter the decision. Each was simulated.
@@ -54,7 +54,7 @@ pub struct Explanation {
 
 /// The explanation for one primitive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct PrimitiveExplanation {
     /// The primitive's ID, including the instance number for a clone instance.
     pub resource: String,
     /// The hosts on which the primitive is active.
@@ -70,18 +70,18 @@ pub struct Part {
     /// Further details, one sentence each.
     pub because: Vec<String>,
     /// The scores on each host, best first.
-    pub hosts: Vec<Standing>,
+    pub hosts: Vec<HostScore>,
 }
 
-impl Part {
+impl PrimitiveExplanation {
     fn add_corrections(&mut self, corrections: &[Correction]) {
         for correction in corrections.iter().filter(|one| one.resource == base_name(&self.resource)) {
             let matters = match (correction.effect, &self.planned_on) {
-                (Effect::Wait, Some(host)) => {
+                (CorrectionEffect::Wait, Some(host)) => {
                     !self.running_on.contains(host) && correction.delays(&correction.resource, host)
                 }
-                (Effect::Wait, None) => self.running_on.is_empty(),
-                (Effect::Uncertain, _) => {
+                (CorrectionEffect::Wait, None) => self.running_on.is_empty(),
+                (CorrectionEffect::Uncertain, _) => {
                     self.headline = correction.sentence() + ".";
                     self.because.clear();
                     false
@@ -95,7 +95,7 @@ impl Part {
 
 /// A primitive's score and state on one host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct HostScore {
     pub host: String,
     /// Whether the primitive is active on the host.
     pub runs_here: bool,
@@ -129,7 +129,7 @@ pub struct Contribution {
 
 /// The error for a requested resource or host that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unknown {
+pub enum UnknownName {
     Resource {
         name: String,
         /// The most similar existing name, if one is close.
@@ -142,11 +142,11 @@ pub enum Unknown {
     },
 }
 
-impl std::fmt::Display for Unknown {
+impl std::fmt::Display for UnknownName {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (kind, name, nearest) = match self {
-            Unknown::Resource { name, nearest } => ("resource", name, nearest),
-            Unknown::Host { name, nearest } => ("host", name, nearest),
+            UnknownName::Resource { name, nearest } => ("resource", name, nearest),
+            UnknownName::Host { name, nearest } => ("host", name, nearest),
         };
         write!(formatter, "there is no {kind} {name}")?;
         match nearest {
@@ -156,7 +156,7 @@ impl std::fmt::Display for Unknown {
     }
 }
 
-impl std::error::Error for Unknown {}
+impl std::error::Error for UnknownName {}
 
 /// Explains the decision about a resource. With `host`, also explains why that host was or was not chosen. `now` is in seconds
 /// since 1970.
@@ -164,7 +164,7 @@ impl std::error::Error for Unknown {}
 /// # Errors
 ///
 /// The CIB has no such resource, or no such host.
-pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Result<Explanation, Unknown> {
+pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Result<Explanation, UnknownName> {
     let seconds = Seconds::try_from(now).unwrap_or(Seconds::MAX);
     let (corrections, cib) = (corrections::read(cib), &*corrections::applied(cib, seconds));
     let options = Options { explain: true, ..Options::default() };
@@ -200,7 +200,7 @@ pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Resul
     explanation.notes.extend(unconnected.iter().filter_map(|node| cluster.unconnected_note(*node, shown)));
     for &part in shown {
         explanation.notes.extend(cluster.failed_migration_note(part));
-        let hosts = cluster.standings(part, &ledger);
+        let hosts = cluster.host_scores(part, &ledger);
         let role = roles.get(part.at()).copied().unwrap_or_default();
         let mut part = cluster.part(part, role, hosts, asked_host, &ledger);
         part.add_corrections(&corrections);
@@ -218,14 +218,14 @@ pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Resul
     Ok(explanation)
 }
 
-fn unknown_resource(cluster: &ClusterView<'_>, name: &str) -> Unknown {
+fn unknown_resource(cluster: &ClusterView<'_>, name: &str) -> UnknownName {
     let known = cluster.resources.iter().flat_map(|known| [base_name(&known.id), known.id.as_str()]);
-    Unknown::Resource { name: name.to_owned(), nearest: nearest::nearest(name, known) }
+    UnknownName::Resource { name: name.to_owned(), nearest: nearest::nearest(name, known) }
 }
 
-fn unknown_host(cluster: &ClusterView<'_>, name: &str) -> Unknown {
+fn unknown_host(cluster: &ClusterView<'_>, name: &str) -> UnknownName {
     let nearest = nearest::nearest(name, cluster.nodes.iter().map(|node| node.uname.as_str()));
-    Unknown::Host { name: name.to_owned(), nearest }
+    UnknownName::Host { name: name.to_owned(), nearest }
 }
 
 impl ClusterView<'_> {

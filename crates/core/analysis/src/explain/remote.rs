@@ -9,13 +9,13 @@ impl ClusterView<'_> {
     pub(crate) fn remote_unavailable(&self, node: NodeIndex) -> Option<&'static str> {
         let known = self.node(node);
         let words = |remote, guest| Some(if known.guest { guest } else { remote });
-        let is_off = |machine: ResourceId| !self.rsc(machine).placing.next_role.is_active();
+        let is_off = |guest_resource: ResourceId| !self.rsc(guest_resource).placing.next_role.is_active();
         match () {
             () if known.unclean => words(
                 "the state of the remote node is unknown, so it must answer or be fenced first",
                 "the state of the guest node is unknown, so its machine must be stopped first",
             ),
-            () if !known.online && self.machine_of(node).is_some_and(is_off) => {
+            () if !known.online && self.guest_resource_of(node).is_some_and(is_off) => {
                 Some("the guest node is offline, because its machine does not run")
             }
             () if !known.online => words("the remote node is offline", "the guest node is offline"),

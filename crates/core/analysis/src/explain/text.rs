@@ -3,7 +3,7 @@
 use hafen_scheduler::Change;
 use hafen_scheduler::score;
 
-use super::{Contribution, Counterfactual, Explanation, Part, Standing};
+use super::{Contribution, Counterfactual, Explanation, PrimitiveExplanation, HostScore};
 
 /// The terminal width to which text is wrapped.
 const COLUMNS: usize = 80;
@@ -52,40 +52,40 @@ impl Explanation {
         }
     }
 
-    fn scores(&self, part: &Part) -> String {
+    fn scores(&self, part: &PrimitiveExplanation) -> String {
         let mut text = format!("\nScores of {}:\n", part.resource);
-        let asked = |standing: &&Standing| {
-            self.host.as_ref().is_none_or(|host| standing.host == *host || standing.chosen)
+        let asked = |host_score: &&HostScore| {
+            self.host.as_ref().is_none_or(|host| host_score.host == *host || host_score.chosen)
         };
-        let standings: Vec<&Standing> = part.hosts.iter().filter(asked).collect();
-        for standing in standings.iter().take(HOSTS_MAXIMUM) {
-            text += &row(standing);
+        let host_scores: Vec<&HostScore> = part.hosts.iter().filter(asked).collect();
+        for host_score in host_scores.iter().take(HOSTS_MAXIMUM) {
+            text += &row(host_score);
         }
-        if standings.len() > HOSTS_MAXIMUM {
-            text += &format!("  and {} more hosts\n", standings.len() - HOSTS_MAXIMUM);
+        if host_scores.len() > HOSTS_MAXIMUM {
+            text += &format!("  and {} more hosts\n", host_scores.len() - HOSTS_MAXIMUM);
         }
         text
     }
 }
 
-fn row(standing: &Standing) -> String {
-    let score = standing.score.map_or_else(|| "not allowed".to_owned(), score::text);
+fn row(host_score: &HostScore) -> String {
+    let score = host_score.score.map_or_else(|| "not allowed".to_owned(), score::text);
     let mut marks = Vec::new();
-    if standing.chosen {
+    if host_score.chosen {
         marks.push("chosen".to_owned());
     }
-    if standing.runs_here {
+    if host_score.runs_here {
         marks.push("runs here".to_owned());
     }
-    marks.extend(standing.unavailable.map(str::to_owned));
-    if let Some(promotion) = standing.promotion {
+    marks.extend(host_score.unavailable.map(str::to_owned));
+    if let Some(promotion) = host_score.promotion {
         marks.push(format!("for promotion {}", score::text(promotion)));
     }
-    let mut text = wrapped(&format!("  {:<20} {score:>11}  ", standing.host), &marks.join("; "));
-    text += &standing.contributions.iter().map(line).collect::<String>();
-    if !standing.promotion_contributions.is_empty() {
+    let mut text = wrapped(&format!("  {:<20} {score:>11}  ", host_score.host), &marks.join("; "));
+    text += &host_score.contributions.iter().map(line).collect::<String>();
+    if !host_score.promotion_contributions.is_empty() {
         text += "      for promotion:\n";
-        text += &standing.promotion_contributions.iter().map(line).collect::<String>();
+        text += &host_score.promotion_contributions.iter().map(line).collect::<String>();
     }
     text
 }

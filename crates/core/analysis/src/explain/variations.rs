@@ -31,25 +31,25 @@ pub struct Counterfactual {
 
 /// The result of the search.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct SearchResult {
     pub(super) counterfactuals: Vec<Counterfactual>,
     pub(super) runs: usize,
     pub(super) complete: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct PlannedHost {
     host: String,
     promoted: bool,
     waits: bool,
 }
 
 /// The planned hosts of primitives, by name. Instances of an anonymous clone share one entry.
-type Places = BTreeMap<String, Vec<Place>>;
+type PlannedHosts = BTreeMap<String, Vec<PlannedHost>>;
 
 impl ClusterView<'_> {
-    fn places(&self) -> Places {
-        let mut places = Places::new();
+    fn places(&self) -> PlannedHosts {
+        let mut places = PlannedHosts::new();
         for resource in self.resource_ids() {
             let known = self.rsc(resource);
             if known.variant != Variant::Primitive {
@@ -64,7 +64,7 @@ impl ClusterView<'_> {
                     action.task == Task::Start && action.node == Some(node) && !action.runnable
                 });
             let promoted = known.placing.next_role == Role::Promoted;
-            here.push(Place { host: self.node(node).uname.clone(), promoted, waits });
+            here.push(PlannedHost { host: self.node(node).uname.clone(), promoted, waits });
         }
         for here in places.values_mut() {
             here.sort();
@@ -75,32 +75,32 @@ impl ClusterView<'_> {
 
 /// The placement that results from an edit.
 #[derive(Clone, Debug)]
-struct Fate {
+struct EditOutcome {
     /// The placement of the requested resources.
-    places: Places,
+    places: PlannedHosts,
     /// The placement of other resources, if it differs from the current plan.
-    others: Places,
+    others: PlannedHosts,
 }
 
 /// Limit of side effects that are listed individually.
-const SIDE_EFFECTS_TOLD: usize = 3;
+const SIDE_EFFECTS_SHOWN: usize = 3;
 
 struct Search<'s> {
     cib: &'s Cib,
     now: Seconds,
     names: BTreeSet<String>,
-    base: Places,
+    base: PlannedHosts,
     /// The placement of all other resources in the current plan.
-    others: Places,
+    others: PlannedHosts,
     running: BTreeMap<String, BTreeSet<String>>,
-    tried: BTreeMap<Edit, Option<Fate>>,
-    found: Found,
+    tried: BTreeMap<Edit, Option<EditOutcome>>,
+    found: SearchResult,
     host: Option<String>,
 }
 
 impl Search<'_> {
     /// Returns the placement after an edit. Returns `None` if the edit does not apply, or if no scheduler runs are left.
-    fn fate(&mut self, edit: &Edit) -> Option<Fate> {
+    fn fate(&mut self, edit: &Edit) -> Option<EditOutcome> {
         if let Some(known) = self.tried.get(edit) {
             return known.clone();
         }
@@ -115,13 +115,13 @@ impl Search<'_> {
             let mut places = cluster.places();
             let mut others = split_off(&mut places, &self.names);
             others.retain(|name, then| self.others.get(name).is_some_and(|before| before != then));
-            Fate { places, others }
+            EditOutcome { places, others }
         });
         self.tried.insert(edit.clone(), fate.clone());
         fate
     }
 
-    fn places(&mut self, edit: &Edit) -> Option<Places> {
+    fn places(&mut self, edit: &Edit) -> Option<PlannedHosts> {
         self.fate(edit).map(|fate| fate.places)
     }
 
@@ -138,10 +138,10 @@ impl Search<'_> {
     }
 
     /// Whether the edit loses a host, and the only effect is that its clone instances are gone and not replaced.
-    fn goes_on_without(&self, edit: &Edit, places: &Places) -> bool {
+    fn goes_on_without(&self, edit: &Edit, places: &PlannedHosts) -> bool {
         let Edit::Lost { host } = edit else { return false };
         self.base.iter().all(|(name, before)| {
-            let left: Vec<&Place> = before.iter().filter(|place| place.host != *host).collect();
+            let left: Vec<&PlannedHost> = before.iter().filter(|place| place.host != *host).collect();
             (!left.is_empty() || before.is_empty())
                 && places.get(name).is_some_and(|then| then.iter().collect::<Vec<_>>() == left)
         })
@@ -149,7 +149,7 @@ impl Search<'_> {
 
     fn attempt(&mut self, edit: Edit) -> bool {
         let counts = self.changes(&edit);
-        if counts && let Some(Fate { places, others }) = self.fate(&edit) {
+        if counts && let Some(EditOutcome { places, others }) = self.fate(&edit) {
             let hosts: BTreeSet<&String> = places.values().flatten().map(|place| &place.host).collect();
             let counterfactual = Counterfactual {
                 condition: edit.words(),
@@ -189,7 +189,7 @@ impl Search<'_> {
     }
 
     /// Describes how a placement differs from the current plan, and counts the resources that differ.
-    fn outcome(&self, places: &Places) -> (String, usize) {
+    fn outcome(&self, places: &PlannedHosts) -> (String, usize) {
         let mut sentences: Vec<(String, Vec<String>)> = Vec::new();
         for (name, then) in places {
             let before = self.base.get(name).or_else(|| self.others.get(name));
@@ -208,21 +208,21 @@ impl Search<'_> {
         (text.collect::<Vec<_>>().join("; "), count)
     }
 
-    fn side_effects(&self, others: &Places) -> String {
-        let hosts = |places: &[Place]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
-        let moved = |(name, then): &(&String, &Vec<Place>)| {
+    fn side_effects(&self, others: &PlannedHosts) -> String {
+        let hosts = |places: &[PlannedHost]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
+        let moved = |(name, then): &(&String, &Vec<PlannedHost>)| {
             let before = hosts(self.others.get(*name).map_or(&[], Vec::as_slice));
             let runs = self.running.get(*name).is_some_and(|running| !running.is_empty());
             // Ignore a resource that only starts or stops waiting, and an inactive one that merely starts on another host.
             before != hosts(then) && (runs || before.is_empty() || then.is_empty())
         };
-        let moved: Vec<(&String, &Vec<Place>)> = others.iter().filter(moved).collect();
-        let told: Places = moved
+        let moved: Vec<(&String, &Vec<PlannedHost>)> = others.iter().filter(moved).collect();
+        let shown: PlannedHosts = moved
             .iter()
-            .take(SIDE_EFFECTS_TOLD)
+            .take(SIDE_EFFECTS_SHOWN)
             .map(|(name, then)| ((*name).clone(), (*then).clone()))
             .collect();
-        let (text, count) = self.outcome(&told);
+        let (text, count) = self.outcome(&shown);
         match moved.len().saturating_sub(count) {
             0 => text,
             1 => format!("{text}; one more would run elsewhere"),
@@ -230,9 +230,9 @@ impl Search<'_> {
         }
     }
 
-    fn difference(&self, name: &str, before: &[Place], then: &[Place]) -> String {
-        let hosts = |places: &[Place]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
-        let promoted = |places: &[Place]| {
+    fn difference(&self, name: &str, before: &[PlannedHost], then: &[PlannedHost]) -> String {
+        let hosts = |places: &[PlannedHost]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
+        let promoted = |places: &[PlannedHost]| {
             let those = places.iter().filter(|place| place.promoted);
             those.map(|place| place.host.clone()).collect::<Vec<_>>()
         };
@@ -287,7 +287,7 @@ impl Search<'_> {
 }
 
 /// Keeps the entries for `names` in `places`, and returns the others.
-fn split_off(places: &mut Places, names: &BTreeSet<String>) -> Places {
+fn split_off(places: &mut PlannedHosts, names: &BTreeSet<String>) -> PlannedHosts {
     let all = std::mem::take(places);
     let (asked, others) = all.into_iter().partition(|(name, _)| names.contains(name));
     *places = asked;
@@ -297,11 +297,11 @@ fn split_off(places: &mut Places, names: &BTreeSet<String>) -> Places {
     others
 }
 
-fn is_there(places: &Places, host: &str) -> bool {
+fn is_there(places: &PlannedHosts, host: &str) -> bool {
     places.values().flatten().any(|place| place.host == host && !place.waits)
 }
 
-fn all_wait(places: &Places) -> bool {
+fn all_wait(places: &PlannedHosts) -> bool {
     places.values().any(|places| !places.is_empty()) && places.values().flatten().all(|place| place.waits)
 }
 
@@ -313,7 +313,7 @@ pub(super) fn search(
     parts: &[ResourceId],
     host: Option<NodeIndex>,
     ledger: &Ledger,
-) -> Found {
+) -> SearchResult {
     let names: BTreeSet<String> = parts.iter().map(|part| cluster.shared_name(*part)).collect();
     let mut running: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for resource in cluster.resource_ids() {
@@ -334,7 +334,7 @@ pub(super) fn search(
         names,
         running,
         tried: BTreeMap::new(),
-        found: Found { complete: true, ..Found::default() },
+        found: SearchResult { complete: true, ..SearchResult::default() },
         host: host.map(|node| cluster.node(node).uname.clone()),
     };
     let mut general = general(cluster, parts);

@@ -10,11 +10,11 @@ use hafen_scheduler::cluster::{
 };
 use hafen_scheduler::score::INFINITY;
 
-use super::{Part, Standing, words};
+use super::{PrimitiveExplanation, HostScore, words};
 use crate::view::ClusterView;
 
 /// Limit of actions visited to find what an action waits for.
-const LOOKED_AT_MAXIMUM: usize = 500;
+const VISITED_MAXIMUM: usize = 500;
 /// Limit of awaited actions that are named.
 const WAITS_NAMED_MAXIMUM: usize = 4;
 
@@ -53,20 +53,20 @@ impl ClusterView<'_> {
         &self,
         resource: ResourceId,
         role: Role,
-        hosts: Vec<Standing>,
+        hosts: Vec<HostScore>,
         asked: Option<NodeIndex>,
         ledger: &Ledger,
-    ) -> Part {
+    ) -> PrimitiveExplanation {
         let known = self.rsc(resource);
         let planned = known.placing.assigned_to.filter(|_| known.placing.next_role.is_active());
         let (headline, mut because) = self.verdict(resource, role, planned, &hosts, ledger);
         if let Some(node) = asked.filter(|node| planned != Some(*node) && !known.left_alone) {
             let host = &self.node(node).uname;
-            let standing = hosts.iter().find(|standing| standing.host == *host);
-            let why = standing.map(|standing| self.obstacles(resource, standing, ledger)).unwrap_or_default();
-            because.extend(self.why_not(host, &why, standing, planned, &hosts));
+            let host_score = hosts.iter().find(|host_score| host_score.host == *host);
+            let why = host_score.map(|host_score| self.obstacles(resource, host_score, ledger)).unwrap_or_default();
+            because.extend(self.why_not(host, &why, host_score, planned, &hosts));
         }
-        Part {
+        PrimitiveExplanation {
             resource: known.id.clone(),
             running_on: known.running_on.iter().map(|node| self.node(*node).uname.clone()).collect(),
             role: words::role(role),
@@ -82,16 +82,16 @@ impl ClusterView<'_> {
         &self,
         host: &str,
         why: &[String],
-        standing: Option<&Standing>,
+        host_score: Option<&HostScore>,
         planned: Option<NodeIndex>,
-        hosts: &[Standing],
+        hosts: &[HostScore],
     ) -> Option<String> {
         if !why.is_empty() {
             return Some(format!("It may not run on {host}: {}.", why.join("; ")));
         }
         let planned = &self.node(planned?).uname;
-        let there = standing?.score?;
-        let here = hosts.iter().find(|standing| standing.host == *planned)?.score?;
+        let there = host_score?.score?;
+        let here = hosts.iter().find(|host_score| host_score.host == *planned)?.score?;
         let text = |score: i32| hafen_scheduler::score::text(score);
         Some(if here > there {
             format!(
@@ -117,7 +117,7 @@ impl ClusterView<'_> {
         resource: ResourceId,
         role: Role,
         planned: Option<NodeIndex>,
-        hosts: &[Standing],
+        hosts: &[HostScore],
         ledger: &Ledger,
     ) -> (String, Vec<String>) {
         let known = self.rsc(resource);
@@ -182,7 +182,7 @@ impl ClusterView<'_> {
     fn stays_stopped(
         &self,
         resource: ResourceId,
-        hosts: &[Standing],
+        hosts: &[HostScore],
         ledger: &Ledger,
     ) -> (String, Vec<String>) {
         let known = self.rsc(resource);
@@ -198,7 +198,7 @@ impl ClusterView<'_> {
             return idle("Everything is configured to be stopped (stop-all-resources=true).");
         }
         let failures: Vec<_> =
-            hosts.iter().filter_map(|standing| self.banned_by_failure(resource, standing, ledger)).collect();
+            hosts.iter().filter_map(|host_score| self.banned_by_failure(resource, host_score, ledger)).collect();
         let cleanup = format!(
             "When that is mended, run `hafen crm resource cleanup {}`.",
             base_name(&known.history_id)
@@ -212,17 +212,17 @@ impl ClusterView<'_> {
         let mut by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut order: Vec<String> = Vec::new();
         let mut open = Vec::new();
-        for standing in hosts {
-            let causes = self.obstacles(resource, standing, ledger);
+        for host_score in hosts {
+            let causes = self.obstacles(resource, host_score, ledger);
             if causes.is_empty() {
-                open.push(standing.host.clone());
+                open.push(host_score.host.clone());
                 continue;
             }
             let cause = causes.join("; ");
             if !order.contains(&cause) {
                 order.push(cause.clone());
             }
-            by_cause.entry(cause).or_default().push(standing.host.clone());
+            by_cause.entry(cause).or_default().push(host_score.host.clone());
         }
         let mut because: Vec<String> = order
             .iter()
@@ -267,7 +267,7 @@ impl ClusterView<'_> {
         resource: ResourceId,
         role: Role,
         node: NodeIndex,
-        hosts: &[Standing],
+        hosts: &[HostScore],
     ) -> (String, Vec<String>) {
         let known = self.rsc(resource);
         let (id, host) = (&known.id, &self.node(node).uname);
@@ -306,7 +306,7 @@ impl ClusterView<'_> {
             let because = vec!["Parameters changed that its agent can take in while it runs.".to_owned()];
             return (format!("{id} runs on {host}, and is reloaded."), because);
         }
-        let here = hosts.iter().find(|standing| role == Role::Unpromoted && standing.host == *host);
+        let here = hosts.iter().find(|host_score| role == Role::Unpromoted && host_score.host == *host);
         if let Some(because) = here.and_then(|here| self.why_none_is_promoted(resource, here)) {
             return (format!("{id} runs unpromoted on {host}."), because);
         }
@@ -354,7 +354,7 @@ impl ClusterView<'_> {
     }
 
     /// Explains why an instance stays unpromoted, if no instance of its clone is promoted.
-    fn why_none_is_promoted(&self, resource: ResourceId, here: &Standing) -> Option<Vec<String>> {
+    fn why_none_is_promoted(&self, resource: ResourceId, here: &HostScore) -> Option<Vec<String>> {
         let family = self.family(self.clone_of(resource)?);
         if family.iter().any(|one| self.rsc(*one).placing.next_role == Role::Promoted)
             || self.target_role(resource) == Some(Role::Unpromoted)
@@ -474,7 +474,7 @@ impl ClusterView<'_> {
                 let name = self.step_name(*first);
                 if counts && known.task != Task::Monitor && !found.contains(&name) {
                     found.push(name);
-                } else if seen.len() < LOOKED_AT_MAXIMUM {
+                } else if seen.len() < VISITED_MAXIMUM {
                     open.push_back(*first);
                 }
             }

@@ -57,12 +57,12 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
         Reason::ColocatedWith { primary } => {
             format!("{} draws it to {}", constraint("colocation"), place(primary))
         }
-        Reason::Wish { of } if source == "#group-members" => format!("group: {of} runs with it"),
-        Reason::Wish { of } => {
+        Reason::DependentPreference { of } if source == "#group-members" => format!("group: {of} runs with it"),
+        Reason::DependentPreference { of } => {
             let how = if away { "would rather not have it here" } else { "would like to run here with it" };
             format!("{}: {of} {how}", constraint("colocation"))
         }
-        Reason::WishesCut => "what others wish would have driven it away: not counted".to_owned(),
+        Reason::PreferencesCapped => "what others wish would have driven it away: not counted".to_owned(),
         Reason::Capacity => "not enough capacity is left there (utilization)".to_owned(),
         Reason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one".to_owned(),
         Reason::NodeClosed => "the host can run nothing, or the clone is kept from it".to_owned(),

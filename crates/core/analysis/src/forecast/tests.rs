@@ -35,7 +35,7 @@ fn of(cib: &Cib, hosts: &[&str]) -> Forecast {
     forecast(cib, 1_700_000_000, &hosts)
 }
 
-fn fate<'f>(forecast: &'f Forecast, resource: &str) -> &'f Fate {
+fn fate<'f>(forecast: &'f Forecast, resource: &str) -> &'f ForecastOutcome {
     let found = forecast.resources.iter().find(|entry| entry.resource == resource);
     &found.unwrap_or_else(|| panic!("{resource} in {forecast:#?}")).fate
 }
@@ -51,22 +51,22 @@ fn what_a_lost_host_ran_starts_elsewhere() {
     assert_eq!(forecast.resources.len(), 1, "the others stay: {forecast:#?}");
     assert!(forecast.resources[0].lost && forecast.resources[0].from == "host2");
     assert!(
-        matches!(fate(&forecast, "vm2"), Fate::Starts { host } if host == "host3"),
+        matches!(fate(&forecast, "vm2"), ForecastOutcome::Starts { host } if host == "host3"),
         "the emptier one: {forecast:#?}"
     );
     let both = of(&cib, &["host2", "host3"]);
-    assert_eq!(fate(&both, "vm3"), &Fate::Starts { host: "host1".into() });
+    assert_eq!(fate(&both, "vm3"), &ForecastOutcome::Starts { host: "host1".into() });
     assert_eq!(of(&cib, &[]).resources, Vec::new(), "nothing is lost, nothing changes");
 }
 
 #[test]
-fn what_can_run_nowhere_says_why() {
+fn a_resource_that_can_run_nowhere_has_a_reason() {
     let constraints = r#"<rsc_location id="not-on-1" rsc="vm1" node="host1" score="-INFINITY"/>
 <rsc_colocation id="apart" rsc="vm1" with-rsc="vm2" score="-INFINITY"/>"#;
     let cib =
         cluster(&(dummy("vm2") + &dummy("vm1")), constraints, "", &[("vm1", "host2"), ("vm2", "host3")]);
     let forecast = of(&cib, &["host2"]);
-    let Fate::Nowhere { reasons } = fate(&forecast, "vm1") else { panic!("{forecast:#?}") };
+    let ForecastOutcome::Nowhere { reasons } = fate(&forecast, "vm1") else { panic!("{forecast:#?}") };
     let why = |host: &str| {
         reasons
             .iter()
@@ -100,7 +100,7 @@ fn capacity_and_standby_are_causes() {
         }
     }
     let forecast = of(&cib, &["host2"]);
-    let Fate::Nowhere { reasons } = fate(&forecast, "vm2") else { panic!("{forecast:#?}") };
+    let ForecastOutcome::Nowhere { reasons } = fate(&forecast, "vm2") else { panic!("{forecast:#?}") };
     let words: Vec<&str> = reasons.iter().map(|reason| reason.reason.as_str()).collect();
     assert_eq!(words, ["not enough capacity left", "the host is offline", "the host is in standby"]);
 }
@@ -113,7 +113,7 @@ fn clones_go_on_and_without_quorum_everything_waits() {
     let forecast = of(&cib, &["host2"]);
     assert_eq!(
         fate(&forecast, "web"),
-        &Fate::GoesOnWithout { hosts: vec!["host1".into(), "host3".into()] },
+        &ForecastOutcome::GoesOnWithout { hosts: vec!["host1".into(), "host3".into()] },
         "{forecast:#?}"
     );
     let root = cib.root().node();
@@ -122,7 +122,7 @@ fn clones_go_on_and_without_quorum_everything_waits() {
     let forecast = of(&cib, &["host2"]);
     assert!(!forecast.have_quorum);
     assert!(
-        matches!(fate(&forecast, "vm1"), Fate::Waits { reason, .. } if reason.contains("quorum")),
+        matches!(fate(&forecast, "vm1"), ForecastOutcome::Waits { reason, .. } if reason.contains("quorum")),
         "{forecast:#?}"
     );
 }

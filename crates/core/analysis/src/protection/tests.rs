@@ -28,24 +28,24 @@ fn a_healthy_cluster_has_no_gap() {
 }
 
 #[test]
-fn properties_that_switch_protection_off_are_told_with_their_fix() {
+fn properties_that_disable_protection_are_reported_with_a_fix() {
     /// Properties, the expected severity, and substrings of the problem and the fix.
-    type Case = (&'static [(&'static str, &'static str)], Extent, &'static str, &'static str);
+    type Case = (&'static [(&'static str, &'static str)], GapSeverity, &'static str, &'static str);
     let cases: [Case; 7] = [
-        (&[("maintenance-mode", "true")], Extent::Off, "maintenance mode is on", "maintenance-mode=false"),
-        (&[("stop-all-resources", "yes")], Extent::Off, "stop-all-resources", "stop-all-resources=false"),
-        (&[("stonith-enabled", "off")], Extent::Off, "fencing is off", "stonith-enabled=true"),
+        (&[("maintenance-mode", "true")], GapSeverity::Off, "maintenance mode is on", "maintenance-mode=false"),
+        (&[("stop-all-resources", "yes")], GapSeverity::Off, "stop-all-resources", "stop-all-resources=false"),
+        (&[("stonith-enabled", "off")], GapSeverity::Off, "fencing is off", "stonith-enabled=true"),
         (
             &[("no-quorum-policy", "ignore")],
-            Extent::Weak,
+            GapSeverity::Weak,
             "no-quorum-policy is ignore",
             "no-quorum-policy=stop",
         ),
-        (&[("startup-fencing", "false")], Extent::Weak, "startup-fencing is false", "startup-fencing=true"),
-        (&[("enable-startup-probes", "false")], Extent::Weak, "a second time", "enable-startup-probes=true"),
+        (&[("startup-fencing", "false")], GapSeverity::Weak, "startup-fencing is false", "startup-fencing=true"),
+        (&[("enable-startup-probes", "false")], GapSeverity::Weak, "a second time", "enable-startup-probes=true"),
         (
             &[("no-quorum-policy", "ignore"), ("stonith-enabled", "false")],
-            Extent::Off,
+            GapSeverity::Off,
             "all run everything",
             "no-quorum-policy=stop",
         ),
@@ -78,14 +78,14 @@ fn a_device_that_is_stopped_or_fails_fences_nobody() {
     let mut cib = with(&[]);
     set_meta(&mut cib, "power", "target-role", "Stopped");
     let gaps = protection(&cib, NOW);
-    assert!(gaps.len() == 1 && gaps[0].extent == Extent::Off, "{gaps:#?}");
+    assert!(gaps.len() == 1 && gaps[0].extent == GapSeverity::Off, "{gaps:#?}");
     assert!(gaps[0].what.starts_with("the fence device power is stopped: what host1, host2 and host3 run"));
     assert!(gaps[0].fix.contains("hafen crm resource start power"), "{gaps:#?}");
 
     let failed = r#"<lrm_resources><lrm_resource id="power" class="stonith" type="fence_x"><lrm_rsc_op id="power_last_failure_0" operation_key="power_start_0" operation="start" call-id="9" rc-code="1" op-status="2" interval="0" transition-key="1:1:0:0a0a0a0a-0000-4000-8000-000000000000"/></lrm_resource>"#;
     let xml = with(&[]).to_xml().replace("<lrm_resources>", failed);
     let gaps = protection(&Cib::parse(&xml).expect("a CIB"), NOW);
-    assert!(gaps.len() == 1 && gaps[0].extent == Extent::Off, "{gaps:#?}");
+    assert!(gaps.len() == 1 && gaps[0].extent == GapSeverity::Off, "{gaps:#?}");
     assert!(gaps[0].what.starts_with("the fence device power fails (start on host"), "{gaps:#?}");
     assert!(gaps[0].what.contains("Timed out") && gaps[0].fix.contains("hafen fence drill"), "{gaps:#?}");
 }
@@ -96,7 +96,7 @@ fn a_stopped_device_beside_one_that_works_is_a_lesser_gap() {
     let mut cib = cluster(spare, "", "", &[]);
     set_meta(&mut cib, "spare", "target-role", "Stopped");
     let gaps = protection(&cib, NOW);
-    assert!(gaps.len() == 1 && gaps[0].extent == Extent::Part, "{gaps:#?}");
+    assert!(gaps.len() == 1 && gaps[0].extent == GapSeverity::Part, "{gaps:#?}");
     assert!(gaps[0].what.contains("spare is stopped"), "{gaps:#?}");
 }
 
@@ -126,9 +126,9 @@ fn a_single_host_or_resource_ranks_lower_than_the_cluster() {
     set_meta(&mut cib, "vm1", "is-managed", "false");
     set_attribute(&mut cib, "host2", "maintenance", "true");
     let gaps = protection(&cib, NOW);
-    let told: Vec<(Extent, bool)> =
+    let reported: Vec<(GapSeverity, bool)> =
         gaps.iter().map(|gap| (gap.extent, gap.what.contains("stays down"))).collect();
-    assert_eq!(told, [(Extent::Weak, false), (Extent::Part, true), (Extent::Part, true)], "{gaps:#?}");
+    assert_eq!(reported, [(GapSeverity::Weak, false), (GapSeverity::Part, true), (GapSeverity::Part, true)], "{gaps:#?}");
     assert!(gaps[1].what.starts_with("host2 is in maintenance"), "{gaps:#?}");
     assert!(gaps[2].what.starts_with("vm1 is not managed"), "{gaps:#?}");
     assert!(gaps[2].fix.contains("hafen crm resource manage vm1"), "{gaps:#?}");
@@ -147,5 +147,5 @@ fn when_all_hosts_are_in_standby_nothing_can_run() {
     set_attribute(&mut cib, "host3", "standby", "on");
     let gaps = protection(&cib, NOW);
     assert!(gaps.len() == 1 && gaps[0].what.contains("host1, host2 and host3"), "{gaps:#?}");
-    assert!(gaps[0].extent == Extent::Off && gaps[0].fix.contains("hafen node online host1"), "{gaps:#?}");
+    assert!(gaps[0].extent == GapSeverity::Off && gaps[0].fix.contains("hafen node online host1"), "{gaps:#?}");
 }

@@ -5,8 +5,8 @@ const NOW: u64 = 1_700_000_000;
 const PREFER: &str =
     r#"<rsc_location id="cli-prefer-vm1" rsc="vm1" role="Started" node="host2" score="INFINITY"/>"#;
 
-fn moving(resource: &str) -> Moving {
-    Moving {
+fn moving(resource: &str) -> MoveRequest {
+    MoveRequest {
         resource: resource.to_owned(),
         host: "host2".to_owned(),
         promoted: false,
@@ -14,16 +14,16 @@ fn moving(resource: &str) -> Moving {
     }
 }
 
-fn of(constraints: &str, running: &[(&str, &str)]) -> Settling {
+fn of(constraints: &str, running: &[(&str, &str)]) -> MoveOutcome {
     let resources = dummy("vm1") + &dummy("vm2") + &dummy("vm3");
     settle(&cluster(&resources, constraints, "", running), NOW, &moving("vm1")).expect("it exists")
 }
 
 const RUNNING: [(&str, &str); 3] = [("vm1", "host1"), ("vm2", "host2"), ("vm3", "host3")];
 
-fn stays(settling: &Settling, parts: &[&str]) {
+fn stays(settling: &MoveOutcome, parts: &[&str]) {
     let parts = parts.iter().map(|part| (*part).to_owned()).collect();
-    assert_eq!(*settling, Settling::Stays(parts));
+    assert_eq!(*settling, MoveOutcome::Stays(parts));
 }
 
 fn location(id: &str, host: &str, score: &str) -> String {
@@ -35,7 +35,7 @@ fn stickiness_lets_it_stay_and_a_stronger_preference_does_not() {
     stays(&of(PREFER, &RUNNING), &["vm1"]);
     // The stickiness is 100.
     stays(&of(&(location("home", "host1", "99") + PREFER), &RUNNING), &["vm1"]);
-    let Settling::Leaves(why) = of(&(location("home", "host1", "150") + PREFER), &RUNNING) else {
+    let MoveOutcome::Leaves(why) = of(&(location("home", "host1", "150") + PREFER), &RUNNING) else {
         panic!("150 is more than 100")
     };
     assert_eq!(why.parts.len(), 1, "{why:#?}");
@@ -48,9 +48,9 @@ fn stickiness_lets_it_stay_and_a_stronger_preference_does_not() {
 }
 
 #[test]
-fn what_never_gets_there_says_why() {
+fn a_move_that_never_arrives_has_a_reason() {
     let banned = location("never", "host2", "-INFINITY");
-    let Settling::NeverThere(why) = of(&(banned + PREFER), &RUNNING) else { panic!("it is banned") };
+    let MoveOutcome::NeverThere(why) = of(&(banned + PREFER), &RUNNING) else { panic!("it is banned") };
     assert_eq!(why.host.as_deref(), Some("host2"));
     assert!(why.to_text().contains("never"), "{}", why.to_text());
     let stopped = dummy("vm1").replace(
@@ -59,7 +59,7 @@ fn what_never_gets_there_says_why() {
     );
     let cib = cluster(&stopped, PREFER, "", &[]);
     let settled = settle(&cib, NOW, &moving("vm1")).expect("it exists");
-    assert!(matches!(settled, Settling::NeverThere(_)), "{settled:?}");
+    assert!(matches!(settled, MoveOutcome::NeverThere(_)), "{settled:?}");
 }
 
 #[test]
@@ -72,13 +72,13 @@ fn a_colocation_that_calls_it_back_is_named() {
     let bond = r#"<rsc_colocation id="bond" rsc="vm1" with-rsc="vm3" score="500"/>"#;
     let running = [("vm1", "host3"), ("vm2", "host2"), ("vm3", "host3")];
     let pinned = r#"<rsc_location id="pin" rsc="vm3" node="host3" score="INFINITY"/>"#;
-    let Settling::Leaves(why) = of(&format!("{bond}{pinned}{PREFER}"), &running) else {
+    let MoveOutcome::Leaves(why) = of(&format!("{bond}{pinned}{PREFER}"), &running) else {
         panic!("500 is more than the stickiness")
     };
     assert!(why.to_text().contains("colocation bond"), "{}", why.to_text());
 }
 
-fn group(constraints: &str) -> Settling {
+fn group(constraints: &str) -> MoveOutcome {
     let group = format!("<group id=\"g\">{}{}</group>", dummy("vm1"), dummy("vm2"));
     let prefer = PREFER.replace("vm1", "g");
     let cib = cluster(&group, &(constraints.to_owned() + &prefer), "", &[("vm1", "host1"), ("vm2", "host1")]);
@@ -91,9 +91,9 @@ fn a_group_moves_whole_or_not_at_all() {
     // Each of the two members has a stickiness of 100.
     stays(&group(&location("home", "host1", "150").replace("vm1", "g")), &["vm1", "vm2"]);
     let home = location("home", "host1", "250").replace("vm1", "g");
-    assert!(matches!(group(&home), Settling::Leaves(_)), "{:?}", group(&home));
+    assert!(matches!(group(&home), MoveOutcome::Leaves(_)), "{:?}", group(&home));
     let half = location("half", "host2", "-INFINITY").replace("vm1", "vm2");
-    let Settling::NeverThere(why) = group(&half) else { panic!("vm2 may not run there") };
+    let MoveOutcome::NeverThere(why) = group(&half) else { panic!("vm2 may not run there") };
     assert!(why.to_text().contains("half"), "{}", why.to_text());
 }
 
@@ -107,7 +107,7 @@ fn a_date_that_ends_the_constraint_counts_as_it_stands_now() {
         )
     };
     stays(&of(&end("2023-11-15"), &RUNNING), &["vm1"]);
-    assert!(matches!(of(&end("2023-11-14"), &RUNNING), Settling::NeverThere(_)));
+    assert!(matches!(of(&end("2023-11-14"), &RUNNING), MoveOutcome::NeverThere(_)));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn arriving_is_seen_in_the_status() {
 }
 
 /// A promotable clone, whose instance on the first of the hosts is promoted.
-fn promotable(scores: [&str; 2], constraint: &str) -> Settling {
+fn promotable(scores: [&str; 2], constraint: &str) -> MoveOutcome {
     let clone = format!(
         r#"<clone id="ms"><meta_attributes id="msm"><nvpair id="msp" name="promotable" value="true"/></meta_attributes>{}</clone>"#,
         dummy("vm1")
@@ -149,7 +149,7 @@ fn promotable(scores: [&str; 2], constraint: &str) -> Settling {
     }
     let cib = Cib::parse(&xml).expect("a CIB");
     let constraints = vec!["cli-prefer-ms".to_owned()];
-    let moving = Moving { resource: "ms".to_owned(), host: "host2".to_owned(), promoted: true, constraints };
+    let moving = MoveRequest { resource: "ms".to_owned(), host: "host2".to_owned(), promoted: true, constraints };
     settle(&cib, NOW, &moving).expect("it exists")
 }
 
@@ -159,7 +159,7 @@ fn a_promotion_moves_and_goes_back_to_the_better_instance() {
         r#"<rsc_location id="cli-prefer-ms" rsc="ms" role="Promoted" node="host2" score="INFINITY"/>"#;
     stays(&promotable(["5", "10"], prefer), &["vm1"]);
     let back = promotable(["1000", "5"], prefer);
-    assert!(matches!(back, Settling::Leaves(_)), "{back:#?}");
+    assert!(matches!(back, MoveOutcome::Leaves(_)), "{back:#?}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use hafen_cib::Cib;
 const NOW: u64 = 1_700_000_000;
 
 /// Returns a CIB with the hosts a, b and c, each with 8 GiB and 8 CPUs. A VM is given as its name, GiB, CPUs and current host.
-fn cluster(strategy: &str, machines: &[(&str, u32, u32, &str)], constraints: &str) -> Cib {
+fn cluster(strategy: &str, vms: &[(&str, u32, u32, &str)], constraints: &str) -> Cib {
     let sizes = |id: &str, gib: u32, cpus: u32| {
         let mib = gib * 1024;
         format!(
@@ -16,12 +16,12 @@ fn cluster(strategy: &str, machines: &[(&str, u32, u32, &str)], constraints: &st
     };
     let (mut nodes, mut resources, mut status) = (String::new(), String::new(), String::new());
     let agent = "class='ocf' provider='hafen' type='libvirt'";
-    for (name, gib, cpus, _) in machines {
+    for (name, gib, cpus, _) in vms {
         resources += &format!("<primitive id='{name}' {agent}>{}</primitive>", sizes(name, *gib, *cpus));
     }
     for host in ["a", "b", "c"] {
         nodes += &format!("<node id='{host}' uname='{host}'>{}</node>", sizes(host, 8, 8));
-        let history = machines.iter().map(|(name, _, _, place)| {
+        let history = vms.iter().map(|(name, _, _, place)| {
             let (task, rc) = if *place == host { ("start", 0) } else { ("monitor", 7) };
             format!(
                 "<lrm_resource id='{name}' {agent}><lrm_rsc_op id='{name}_last_0' operation_key='{name}_{task}_0' operation='{task}' call-id='1' \
@@ -51,14 +51,14 @@ fn cluster(strategy: &str, machines: &[(&str, u32, u32, &str)], constraints: &st
 
 fn problems(cib: &Cib, hosts_lost: usize) -> Vec<String> {
     let capacity = Capacity::of(cib, NOW);
-    let told = |lost: &Vec<String>| {
+    let describe = |lost: &Vec<String>| {
         Some(format!(
             "{}: {}",
             capacity.shortfall(lost)?,
             Vec::from_iter(capacity.advice(lost).into_iter().map(|hint| hint.text)).join("; ")
         ))
     };
-    capacity.cases(hosts_lost).expect("few").iter().filter_map(told).collect()
+    capacity.cases(hosts_lost).expect("few").iter().filter_map(describe).collect()
 }
 
 const ROOMY: [(&str, u32, u32, &str); 3] = [("web", 4, 1, "a"), ("db", 4, 1, "b"), ("mail", 2, 1, "c")];
@@ -97,7 +97,7 @@ fn cpus_and_constraints_count() {
 }
 
 #[test]
-fn a_cluster_that_ignores_sizes_is_told_of_the_host_that_it_would_overload() {
+fn an_overloaded_host_is_reported_if_the_cluster_ignores_sizes() {
     let found =
         problems(&cluster("default", &[("web", 6, 1, "a"), ("db", 6, 1, "b"), ("mail", 1, 1, "c")], ""), 1);
     assert!(

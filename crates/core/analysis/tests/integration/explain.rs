@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use hafen_analysis::explain::{Edit, Explanation, RUNS_MAXIMUM, Unknown, explain};
+use hafen_analysis::explain::{Edit, Explanation, RUNS_MAXIMUM, UnknownName, explain};
 use hafen_cib::Cib;
 
 const NOW: u64 = 1_700_000_000;
@@ -63,8 +63,8 @@ fn hold_true(name: &str, cib: &Cib, explanation: &Explanation) {
     for counterfactual in &explanation.counterfactuals {
         let changed = counterfactual.edit.apply(cib).expect("a change");
         let then = explain(&changed, NOW, subject, None).expect("an answer");
-        let said: BTreeSet<String> = counterfactual.hosts.iter().cloned().collect();
-        assert_eq!(places(&then), said, "{name}: {counterfactual:?}");
+        let predicted: BTreeSet<String> = counterfactual.hosts.iter().cloned().collect();
+        assert_eq!(places(&then), predicted, "{name}: {counterfactual:?}");
         let before: Vec<_> =
             explanation.parts.iter().map(|part| (&part.planned_on, part.planned_role)).collect();
         let after: Vec<_> = then.parts.iter().map(|part| (&part.planned_on, part.planned_role)).collect();
@@ -95,17 +95,17 @@ fn a_bound_of_stickiness_is_exact() {
 #[test]
 fn the_contributions_add_up() {
     let explanation = explain(&cib("promotable"), NOW, "c", None).expect("an answer");
-    for standing in explanation.parts.iter().flat_map(|part| &part.hosts) {
-        let sum = standing.contributions.iter().fold(0, |score, step| step.change.apply(score));
-        assert_eq!(standing.score.unwrap_or(sum), sum, "{standing:?}");
+    for host_score in explanation.parts.iter().flat_map(|part| &part.hosts) {
+        let sum = host_score.contributions.iter().fold(0, |score, step| step.change.apply(score));
+        assert_eq!(host_score.score.unwrap_or(sum), sum, "{host_score:?}");
     }
 }
 
 #[test]
-fn what_does_not_exist_is_told_with_the_nearest_name() {
+fn an_unknown_name_is_reported_with_the_nearest_one() {
     let cib = cib("stickiness");
     let unknown = explain(&cib, NOW, "vmm1", None).expect_err("no such resource");
-    assert_eq!(unknown, Unknown::Resource { name: "vmm1".into(), nearest: Some("vm1".into()) });
+    assert_eq!(unknown, UnknownName::Resource { name: "vmm1".into(), nearest: Some("vm1".into()) });
     let unknown = explain(&cib, NOW, "vm1", Some("hots3")).expect_err("no such host");
     assert_eq!(unknown.to_string(), "there is no host hots3; did you mean host3?");
     assert_eq!(

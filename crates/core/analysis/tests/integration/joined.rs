@@ -3,9 +3,9 @@
 use hafen_analysis::budget::{Timings, budget};
 use hafen_analysis::capacity::Capacity;
 use hafen_analysis::explain::explain;
-use hafen_analysis::{Fate, forecast, planned_on_return, preview, protection};
+use hafen_analysis::{ForecastOutcome, forecast, planned_on_return, preview, protection};
 use hafen_cib::Cib;
-use hafen_scheduler::cluster::Run;
+use hafen_scheduler::cluster::SchedulerRun;
 use hafen_scheduler::{Action, Options, Verb, schedule};
 
 const NOW: u64 = 1_700_000_000;
@@ -25,9 +25,9 @@ fn started(id: &str, agent: &str) -> String {
     )
 }
 
-fn state(id: &str, name: &str, said: &str, histories: &str) -> String {
+fn state(id: &str, name: &str, attributes: &str, histories: &str) -> String {
     format!(
-        r#"<node_state id="{id}" uname="{name}" {said}><lrm id="{id}"><lrm_resources>{histories}</lrm_resources></lrm></node_state>"#
+        r#"<node_state id="{id}" uname="{name}" {attributes}><lrm id="{id}"><lrm_resources>{histories}</lrm_resources></lrm></node_state>"#
     )
 }
 
@@ -112,7 +112,7 @@ impl Cluster {
     }
 
     /// Returns the forecast for `resource` if the node `lost` fails, or `None` if it is not affected.
-    fn fate(&self, lost: &str, resource: &str) -> Option<Fate> {
+    fn fate(&self, lost: &str, resource: &str) -> Option<ForecastOutcome> {
         let all = forecast(&self.cib(), NOW, &[lost.to_owned()]).resources;
         all.into_iter().find(|one| one.resource == resource).map(|one| one.fate)
     }
@@ -131,14 +131,14 @@ fn has(text: &str, part: &str) {
 }
 
 #[test]
-fn explain_tells_what_the_loss_of_a_remote_node_would_do() {
+fn explain_shows_the_effect_of_losing_a_remote_node() {
     let text = Cluster::new().explained("web");
     has(&text, "web runs on far");
     has(&text, "if far were lost and fenced");
 }
 
 #[test]
-fn explain_says_that_a_remote_node_is_offline_or_doubted() {
+fn explain_reports_an_offline_or_unknown_remote_node() {
     let offline = Cluster { far: "offline", ..Cluster::new() };
     has(&offline.explained("web"), "The remote node far is offline. Nothing starts there until it answers.");
     let doubted = Cluster { far: "doubted", ..Cluster::new() };
@@ -146,7 +146,7 @@ fn explain_says_that_a_remote_node_is_offline_or_doubted() {
 }
 
 #[test]
-fn explain_says_that_the_machine_of_a_guest_node_does_not_run() {
+fn explain_reports_that_the_vm_of_a_guest_node_is_not_running() {
     let text = Cluster { vm_runs: false, ..Cluster::new() }.explained("app");
     has(&text, "On inner: the guest node is offline, because its machine does not run.");
     has(&text, "if inner were online");
@@ -154,21 +154,21 @@ fn explain_says_that_the_machine_of_a_guest_node_does_not_run() {
 
 #[test]
 fn what_runs_on_a_guest_node_goes_down_with_its_host() {
-    assert_eq!(Cluster::new().fate("b", "app"), Some(Fate::Starts { host: "inner".into() }));
+    assert_eq!(Cluster::new().fate("b", "app"), Some(ForecastOutcome::Starts { host: "inner".into() }));
     let tied = Cluster { constraints: VM_ONLY_ON_B, ..Cluster::new() };
-    assert!(matches!(tied.fate("b", "app"), Some(Fate::Nowhere { .. })), "{:?}", tied.fate("b", "app"));
+    assert!(matches!(tied.fate("b", "app"), Some(ForecastOutcome::Nowhere { .. })), "{:?}", tied.fate("b", "app"));
     assert_eq!(Cluster::new().fate("a", "app"), None);
 }
 
 #[test]
 fn what_runs_on_a_remote_node_outlives_the_host_that_is_connected_to_it() {
     assert_eq!(Cluster::new().fate("a", "web"), None);
-    assert!(matches!(Cluster::new().fate("a", "far"), Some(Fate::Starts { .. })));
+    assert!(matches!(Cluster::new().fate("a", "far"), Some(ForecastOutcome::Starts { .. })));
 }
 
 #[test]
 fn a_lost_remote_node_takes_nothing_back() {
-    let Some(Fate::Nowhere { reasons }) = Cluster::new().fate("far", "web") else {
+    let Some(ForecastOutcome::Nowhere { reasons }) = Cluster::new().fate("far", "web") else {
         panic!("web has a place")
     };
     let reasons: Vec<String> = reasons.iter().map(ToString::to_string).collect();
@@ -203,7 +203,7 @@ fn a_budget_has_what_runs_on_guest_nodes_and_nothing_of_offline_nodes() {
 }
 
 #[test]
-fn a_budget_for_a_node_begins_with_its_fencing_or_the_stop_of_its_machine() {
+fn a_budget_for_a_node_begins_with_its_fencing_or_the_stop_of_its_vm() {
     let steps = |node: &str, resource: &str| {
         // Here web may also run on a host. The other node is offline, or each start would wait for a probe there.
         let far = if node == "far" { "online" } else { "offline" };
@@ -229,15 +229,15 @@ fn a_budget_for_a_node_begins_with_its_fencing_or_the_stop_of_its_machine() {
 }
 
 #[test]
-fn a_preview_tells_what_stops_with_the_machine_of_a_guest_node() {
+fn a_preview_lists_what_stops_with_the_vm_of_a_guest_node() {
     let before = Cluster::new().cib();
     let stopped = before.to_xml().replace(r#"value="Started""#, r#"value="Stopped""#);
-    let told = preview(&before, &Cib::parse(&stopped).expect("a CIB"), NOW);
-    assert!(told.consequences.iter().any(|one| one.is(Verb::Stop) && one.subject == "app"), "{told:?}");
-    assert!(told.idle.iter().all(|idle| idle.resource != "inner"), "{told:?}");
+    let previewed = preview(&before, &Cib::parse(&stopped).expect("a CIB"), NOW);
+    assert!(previewed.consequences.iter().any(|one| one.is(Verb::Stop) && one.subject == "app"), "{previewed:?}");
+    assert!(previewed.idle.iter().all(|idle| idle.resource != "inner"), "{previewed:?}");
     let why = explain(&Cib::parse(&stopped).expect("a CIB"), NOW, "app", None).expect("an answer");
     has(&why.parts[0].because.concat(), "The start of app on inner waits for the start of vm.");
-    assert!(!told.is_last_host && told.gaps.is_empty(), "{told:?}");
+    assert!(!previewed.is_last_host && previewed.gaps.is_empty(), "{previewed:?}");
 }
 
 #[test]
@@ -301,7 +301,7 @@ fn a_remote_node_cannot_replace_its_built_in_attributes() {
         [("#kind", "cluster", "remote"), ("#uname", "a", "far"), ("#id", "1", "far"), ("rack", "7", "7")]
     {
         let cib = with_transient("far", name, claimed);
-        let run = Run::of(&cib, NOW, Options::default());
+        let run = SchedulerRun::of(&cib, NOW, Options::default());
         let cluster = run.cluster();
         let far = cluster.node_indices().map(|at| cluster.node(at)).find(|node| node.uname == "far");
         assert_eq!(far.expect("a node").attributes.get(name).map(String::as_str), Some(expected), "{name}");

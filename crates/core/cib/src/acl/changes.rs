@@ -15,7 +15,7 @@ const DEFINITION_FOR_AGENTS: &str = "CRM_meta_definition";
 /// A change that the ACLs deny.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{user} may not {act} {place}")]
-pub struct Denied {
+pub struct AclDenial {
     pub user: String,
     /// Such as `create`, `change`, `delete` or `reorder`.
     pub act: &'static str,
@@ -25,7 +25,7 @@ pub struct Denied {
     what: String,
 }
 
-impl Denied {
+impl AclDenial {
     /// Returns the denial as a message without XML terms.
     #[must_use]
     pub fn summary(&self) -> String {
@@ -72,7 +72,7 @@ const COUNTED: [&str; 9] = [
 /// # Errors
 ///
 /// Names the first element whose change is denied.
-pub fn allowed(before: &Cib, after: &Cib, user: &User) -> Result<(), Denied> {
+pub fn allowed(before: &Cib, after: &Cib, user: &User) -> Result<(), AclDenial> {
     let permissions = Permissions::of(before.document(), user);
     let check = Check {
         before: permissions.on(before.document()),
@@ -136,13 +136,13 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
-    fn denied(&self, act: &'static str, element: Element<'_>) -> Denied {
-        Denied { user: self.user.to_owned(), act, place: element.place(), what: described(act, element) }
+    fn denied(&self, act: &'static str, element: Element<'_>) -> AclDenial {
+        AclDenial { user: self.user.to_owned(), act, place: element.place(), what: described(act, element) }
     }
 
     /// Checks the changes to an element and its descendants, and returns whether there are any. The parser bounds the recursion
     /// depth.
-    fn compare(&self, old: Element<'_>, new: Element<'_>) -> Result<bool, Denied> {
+    fn compare(&self, old: Element<'_>, new: Element<'_>) -> Result<bool, AclDenial> {
         let mut changed = !same_content(old, new);
         let parent_writable = self.before.right(old).write && self.after.right(new).write;
         if changed && !parent_writable {
@@ -178,7 +178,7 @@ impl Check<'_> {
 
     /// Checks a new subtree. Each element must be writable, or be scaffolding: an ancestor of a writable element that has only an
     /// ID.
-    fn created(&self, element: Element<'_>) -> Result<(), Denied> {
+    fn created(&self, element: Element<'_>) -> Result<(), AclDenial> {
         let mut scaffolding = BTreeSet::new();
         for new in std::iter::once(element).chain(element.descendants()) {
             if self.after.right(new).write {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::upgrade::{Claim, claim};
+use crate::upgrade::{DeclaredSchema, claim};
 use crate::xml::{Element, NodeId};
 use crate::{Cib, free_id};
 
@@ -115,7 +115,7 @@ impl Grantee {
         let plain =
             self.name.replace(|sign: char| !sign.is_ascii_alphanumeric() && !"-_.".contains(sign), "_");
         // With the bare name as ID, no resource could use that ID. Schemas before 3.8 require the bare name.
-        let is_old = matches!(claim(cib), Claim::Schema { major, minor } if (major, minor) < (3, 8));
+        let is_old = matches!(claim(cib), DeclaredSchema::Schema { major, minor } if (major, minor) < (3, 8));
         let id = free_id(cib.document(), &if is_old { plain } else { format!("account-{plain}") });
         let section = cib.section_or_new("acls");
         let entry = cib.document_mut().append_new(section, self.kind()).with("id", &id);

@@ -129,8 +129,8 @@ fn devices(checker: &mut Checker<'_>) {
     // Problems of a device with a single target are reported by the device checks.
     let is_shared = |device: &FencingDevice<'_>| device.listed_targets().is_none_or(|names| names.len() > 1);
     let shared: Vec<_> = devices.into_iter().filter(is_shared).collect();
-    let is_told = |uname: &str| !shared.iter().any(|device| device.may_target(uname));
-    let alone = cib.configured_nodes().filter(|node| !is_told(node.uname()) && !cib.others_can_fence(*node));
+    let has_no_shared_device = |uname: &str| !shared.iter().any(|device| device.may_target(uname));
+    let alone = cib.configured_nodes().filter(|node| !has_no_shared_device(node.uname()) && !cib.others_can_fence(*node));
     let alone: Vec<&str> = alone.map(|node| node.uname()).collect();
     if let (true, false, Some(resources)) = (several_hosts, alone.is_empty(), cib.resources()) {
         checker.unsafe_(

@@ -189,12 +189,12 @@ fn names_of_replicas(checker: &mut Checker<'_>, bundle: Element<'_>) {
 }
 
 fn network(checker: &mut Checker<'_>, bundle: Element<'_>) {
-    let said = |name| bundle.child("network").and_then(|network| network.attribute(name));
-    let (problem, hint) = match said("ip-range-start") {
+    let network_attribute = |name| bundle.child("network").and_then(|network| network.attribute(name));
+    let (problem, hint) = match network_attribute("ip-range-start") {
         Some(first) if first.trim().parse::<std::net::IpAddr>().is_err() => {
             (format!("its replicas get no addresses, since `{first}` is none"), "correct `ip-range-start`")
         }
-        None if bundle.child("primitive").is_some() && said("control-port").is_none() => (
+        None if bundle.child("primitive").is_some() && network_attribute("control-port").is_none() => (
             "it has a primitive and no network, so it is ignored".to_owned(),
             "add `network control-port=3121`, or an `ip-range-start`",
         ),

@@ -322,7 +322,7 @@ fn two_hosts_do_not_shoot_each_other() {
 }
 
 #[test]
-fn names_of_old_are_told_with_what_translates_them() {
+fn deprecated_names_are_reported_with_the_translate_command() {
     let clvmd = r#"<resources><primitive id="a" class="ocf" provider="lvm2" type="clvmd"/></resources>"#;
     expect(clvmd, 3, &["`a` has the agent ocf:lvm2:clvmd", "ocf:heartbeat:lvmlockd today", "use_lvmlockd"]);
     let parameter = r#"<resources><primitive id="vm1" class="ocf" provider="heartbeat" type="Xen"><instance_attributes id="i">
@@ -338,7 +338,7 @@ fn expect_none(configuration: &str, text: &str) {
 }
 
 #[test]
-fn a_value_that_an_option_does_not_take_is_told_with_those_that_it_does() {
+fn an_invalid_option_value_is_reported_with_the_valid_ones() {
     let wrong = |name: &str, value: &str| {
         let configuration = with_properties(&[(name, value)], HOSTS);
         let source = format!("<cib><configuration>{configuration}</configuration></cib>");

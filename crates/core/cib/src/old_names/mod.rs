@@ -6,13 +6,13 @@ mod translator;
 use std::fmt;
 
 use crate::cib::Cib;
-pub use table::Renamed;
+pub use table::RenamedParameter;
 use table::{AGENTS, Change};
 use translator::Translator;
 
 /// A deprecated name that was translated, or that needs manual work.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Note {
+pub struct TranslationNote {
     /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
     /// The ID of the element.
@@ -27,7 +27,7 @@ pub struct Note {
     pub why: String,
 }
 
-impl fmt::Display for Note {
+impl fmt::Display for TranslationNote {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.line > 0 {
             write!(formatter, "line {}: ", self.line)?;
@@ -43,7 +43,7 @@ impl fmt::Display for Note {
 
 /// Returns the CIB with current names, and a note for each deprecated name, in source order. IDs, and names that are not in the
 /// table, are kept. Translating again changes nothing.
-pub fn translate(cib: &Cib) -> (Cib, Vec<Note>) {
+pub fn translate(cib: &Cib) -> (Cib, Vec<TranslationNote>) {
     let mut translator = Translator { cib: cib.clone(), notes: Vec::new() };
     translator.agents();
     translator.parameters();
@@ -60,7 +60,7 @@ pub fn is_old(agent: &str) -> bool {
 }
 
 /// Returns the automatic replacement of a deprecated agent, with its renamed parameters, or `None` if there is none.
-pub fn exchanged(agent: &str) -> Option<(&'static str, &'static [Renamed])> {
+pub fn exchanged(agent: &str) -> Option<(&'static str, &'static [RenamedParameter])> {
     AGENTS.iter().find(|entry| entry.old == agent).and_then(|entry| match &entry.change {
         Change::Exchange(exchange) => Some((entry.today, exchange.renamed)),
         Change::ByHand(_) => None,

@@ -19,7 +19,7 @@ pub(super) enum Change {
 /// The rules for replacing an agent automatically.
 pub(super) struct Exchange {
     pub why: &'static str,
-    pub renamed: &'static [Renamed],
+    pub renamed: &'static [RenamedParameter],
     /// Parameters that must be set.
     pub needed: &'static [&'static str],
     /// Parameters that the current agent lacks or interprets differently.
@@ -42,7 +42,7 @@ pub(super) enum Condition {
 }
 
 /// A renamed parameter.
-pub struct Renamed {
+pub struct RenamedParameter {
     pub old: &'static str,
     /// The current name.
     pub today: &'static str,
@@ -50,8 +50,8 @@ pub struct Renamed {
     pub value: fn(&str) -> Option<String>,
 }
 
-const fn renamed(old: &'static str, today: &'static str) -> Renamed {
-    Renamed { old, today, value: |value| Some(value.to_owned()) }
+const fn renamed(old: &'static str, today: &'static str) -> RenamedParameter {
+    RenamedParameter { old, today, value: |value| Some(value.to_owned()) }
 }
 
 /// Converts a netmask to a prefix length: 255.255.255.0 becomes 24.
@@ -134,7 +134,7 @@ pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
         change: Change::Exchange(Exchange {
             renamed: &[
                 renamed("volgrpname", "vgname"),
-                Renamed { old: "exclusive", today: "vg_access_mode", value: locked },
+                RenamedParameter { old: "exclusive", today: "vg_access_mode", value: locked },
             ],
             needed: &["volgrpname"],
             strange: &[],
@@ -167,8 +167,8 @@ pub(super) const AGENTS: &[Agent] = &[
         change: Change::Exchange(Exchange {
             why: "it manages the same address, by iproute2",
             renamed: &[
-                Renamed { old: "netmask", today: "cidr_netmask", value: bits },
-                Renamed { old: "cidr_netmask", today: "cidr_netmask", value: bits },
+                RenamedParameter { old: "netmask", today: "cidr_netmask", value: bits },
+                RenamedParameter { old: "cidr_netmask", today: "cidr_netmask", value: bits },
                 renamed("ARP_INTERVAL_MS", "arp_interval"),
                 renamed("ARP_REPEAT", "arp_count"),
                 renamed("ARP_BACKGROUND", "arp_bg"),

@@ -13,7 +13,7 @@ fn cib(configuration: &str) -> Cib {
 }
 
 /// Returns the translated configuration after `<nodes/>`, and the notes. Asserts that a second translation changes nothing.
-fn translated(configuration: &str) -> (String, Vec<Note>) {
+fn translated(configuration: &str) -> (String, Vec<TranslationNote>) {
     let before = cib(configuration);
     assert_eq!(validate(&before), Vec::new());
     let (after, notes) = translate(&before);
@@ -292,9 +292,9 @@ fn properties_find_their_places() {
         <nodes/><resources/><constraints/></configuration><status/></cib>"#;
     let before = Cib::parse(source).expect("a CIB");
     let (mut after, notes) = translate(&before);
-    let told: Vec<(&str, bool)> = notes.iter().map(|note| (note.id.as_str(), note.done)).collect();
+    let reported: Vec<(&str, bool)> = notes.iter().map(|note| (note.id.as_str(), note.done)).collect();
     let done = [("a", true), ("b", true), ("c", true), ("d", true), ("f", false), ("g", false)];
-    assert_eq!(told, done);
+    assert_eq!(reported, done);
     let text = after.configuration().expect("one").to_xml_compact();
     assert!(text.starts_with(
         r#"<configuration><crm_config><cluster_property_set id="p"><nvpair id="c" name="stonith-enabled" value="false"/><nvpair id="e" name="no-quorum-policy" value="stop"/><nvpair id="f" "#

@@ -1,6 +1,6 @@
 //! Applies the table of deprecated names to a CIB, and records a note for each name found.
 
-use super::Note;
+use super::TranslationNote;
 use super::table::{
     AGENTS, Agent, CLUSTER_VOLUMES, CLVM, Change, Condition, DLM, Exchange, META, OCFS2, is_needless,
 };
@@ -12,7 +12,7 @@ use crate::xml::{Element, NodeId};
 
 pub(super) struct Translator {
     pub cib: Cib,
-    pub notes: Vec<Note>,
+    pub notes: Vec<TranslationNote>,
 }
 
 /// Returns `CLASS:PROVIDER:TYPE` or `CLASS:TYPE` of a primitive or template that names its own agent.
@@ -79,7 +79,7 @@ impl Translator {
         let element = self.element(node);
         let (line, id) = (element.line(), element.id().unwrap_or_default().to_owned());
         let (done, why) = (why.is_ok(), why.unwrap_or_else(|why| why).to_owned());
-        self.notes.push(Note { line, id, was, today: today.to_owned(), done, why });
+        self.notes.push(TranslationNote { line, id, was, today: today.to_owned(), done, why });
     }
 
     pub(super) fn agents(&mut self) {

@@ -12,7 +12,7 @@ use crate::xml::{Document, Element, NodeId};
 
 /// The changes found, grouped in the order in which the patchset lists them.
 #[derive(Default)]
-struct Found {
+struct ChangeGroups {
     deletions: Vec<(String, Option<usize>)>,
     modifications: Vec<(String, u32, u32)>,
     placements: Vec<Placement>,
@@ -37,7 +37,7 @@ pub(super) fn diff(old: &Cib, new: &Cib) -> Patchset {
         patchset.document.append_copy(change, new.root());
         return patchset;
     }
-    let mut found = Found::default();
+    let mut found = ChangeGroups::default();
     let mut open = vec![(old_root, new_root, "/cib".to_string())];
     while let Some((old_node, new_node, path)) = open.pop() {
         if !attributes(&old, old_node).eq(attributes(&new, new_node)) {
@@ -87,14 +87,14 @@ struct Level<'a> {
 
 /// The positions of the old and the new children with one name.
 #[derive(Default)]
-struct Namesakes {
+struct SameNamePositions {
     old: Vec<usize>,
     new: Vec<usize>,
 }
 
 impl<'a> Level<'a> {
     /// Records the differences among the children, and returns the matched pairs that differ, each with its path.
-    fn diff(&self, old_node: u32, new_node: u32, found: &mut Found) -> Vec<(u32, u32, String)> {
+    fn diff(&self, old_node: u32, new_node: u32, found: &mut ChangeGroups) -> Vec<(u32, u32, String)> {
         let old: Vec<u32> = self.old.child_nodes(old_node).collect();
         let new: Vec<u32> = self.new.child_nodes(new_node).collect();
         let groups = self.groups(&old, &new);
@@ -119,8 +119,8 @@ impl<'a> Level<'a> {
         deeper
     }
 
-    fn groups(&self, old: &[u32], new: &[u32]) -> BTreeMap<&'a str, Namesakes> {
-        let mut groups: BTreeMap<&str, Namesakes> = BTreeMap::new();
+    fn groups(&self, old: &[u32], new: &[u32]) -> BTreeMap<&'a str, SameNamePositions> {
+        let mut groups: BTreeMap<&str, SameNamePositions> = BTreeMap::new();
         for (place, node) in old.iter().enumerate() {
             groups.entry(key(self.old, *node)).or_default().old.push(place);
         }
@@ -131,7 +131,7 @@ impl<'a> Level<'a> {
     }
 
     /// Returns, for each new child, the position of the matching old child, if any.
-    fn pairs(&self, old: &[u32], new: &[u32], groups: &BTreeMap<&str, Namesakes>) -> Vec<Option<usize>> {
+    fn pairs(&self, old: &[u32], new: &[u32], groups: &BTreeMap<&str, SameNamePositions>) -> Vec<Option<usize>> {
         let mut pairs = vec![None; new.len()];
         let equal = |(a, b): (&usize, &usize)| self.old.hash(old[*a]) == self.new.hash(new[*b]);
         let all_equal = |a: &[usize], b: &[usize]| a.len() == b.len() && a.iter().zip(b).all(equal);
@@ -177,7 +177,7 @@ impl<'a> Level<'a> {
     }
 
     /// Returns the path of each old child. A path stays valid when later siblings are deleted.
-    fn steps(&self, old: &[u32], groups: &BTreeMap<&str, Namesakes>) -> Vec<String> {
+    fn steps(&self, old: &[u32], groups: &BTreeMap<&str, SameNamePositions>) -> Vec<String> {
         let mut paths = vec![String::new(); old.len()];
         for group in groups.values() {
             let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
@@ -214,7 +214,7 @@ impl<'a> Level<'a> {
         pairs: &mut [Option<usize>],
         kept: &mut [bool],
         steps: &[String],
-        found: &mut Found,
+        found: &mut ChangeGroups,
     ) {
         let mut passed: Vec<bool> = kept.iter().map(|kept| !kept).collect();
         let mut next = 0;
@@ -267,7 +267,7 @@ fn id(document: &Document, node: u32) -> Option<&str> {
     }
 }
 
-fn write(patchset: &mut Patchset, old: &Document, new: &Document, found: Found) {
+fn write(patchset: &mut Patchset, old: &Document, new: &Document, found: ChangeGroups) {
     for (path, position) in found.deletions {
         patchset.push("delete", &path, position);
     }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::cib::Cib;
-use crate::upgrade::{Claim, claim, upgrade};
+use crate::upgrade::{DeclaredSchema, claim, upgrade};
 use crate::xml::Element;
 use types::Type;
 
@@ -28,7 +28,7 @@ pub const FAULTS_MAXIMUM: usize = 20;
 
 /// A violation of the schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fault {
+pub struct SchemaViolation {
     /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
     /// The ID of the element or of its nearest ancestor with an ID. Empty if there is none.
@@ -36,7 +36,7 @@ pub struct Fault {
     pub problem: String,
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for SchemaViolation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.line > 0 {
             write!(formatter, "line {}: ", self.line)?;
@@ -87,10 +87,10 @@ struct Child {
 
 /// Validates a CIB against the schema in `validate-with`, or against the current schema if that names no known one. Returns the
 /// faults in source order. The status section is not checked.
-pub fn validate(cib: &Cib) -> Vec<Fault> {
+pub fn validate(cib: &Cib) -> Vec<SchemaViolation> {
     let version = match claim(cib) {
-        Claim::Schema { major, minor } => version(major, minor),
-        Claim::Unchecked | Claim::Unknown => Version::MAX - 1,
+        DeclaredSchema::Schema { major, minor } => version(major, minor),
+        DeclaredSchema::Unchecked | DeclaredSchema::Unknown => Version::MAX - 1,
     };
     let mut validator =
         Validator { version, faults: Vec::new(), ids: BTreeMap::new(), references: Vec::new() };
@@ -102,7 +102,7 @@ pub fn validate(cib: &Cib) -> Vec<Fault> {
 
 /// Validates a CIB against its declared schema. If it is valid, upgrades it to the current schema and validates it again. Returns
 /// the faults.
-pub fn validate_and_upgrade(cib: &mut Cib) -> Vec<Fault> {
+pub fn validate_and_upgrade(cib: &mut Cib) -> Vec<SchemaViolation> {
     let faults = validate(cib);
     if faults.is_empty() && upgrade(cib) { validate(cib) } else { faults }
 }
@@ -112,7 +112,7 @@ type Open<'a> = (Element<'a>, &'static Kind, Version);
 
 struct Validator<'a> {
     version: Version,
-    faults: Vec<Fault>,
+    faults: Vec<SchemaViolation>,
     ids: BTreeMap<&'a str, Element<'a>>,
     references: Vec<(Element<'a>, &'static str, &'a str)>,
 }
@@ -123,7 +123,7 @@ impl<'a> Validator<'a> {
             let with_id =
                 std::iter::successors(Some(element), |element| element.parent()).find_map(Element::id);
             let id = with_id.unwrap_or_default().to_owned();
-            self.faults.push(Fault {
+            self.faults.push(SchemaViolation {
                 line: element.line(),
                 id,
                 problem: format!("{} {problem}", named(element)),

@@ -28,7 +28,7 @@ const LAST_MINORS: [SchemaVersion; 4] = [(1, 3), (2, 10), (3, 10), (4, 0)];
 
 /// The schema that a CIB declares in `validate-with`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Claim {
+pub enum DeclaredSchema {
     /// A known schema.
     Schema { major: u32, minor: u32 },
     /// Validation is switched off (`validate-with="none"`).
@@ -38,13 +38,13 @@ pub enum Claim {
 }
 
 /// Returns the schema that a CIB declares.
-pub fn claim(cib: &Cib) -> Claim {
+pub fn claim(cib: &Cib) -> DeclaredSchema {
     match cib.root().attribute("validate-with") {
-        Some("none") => Claim::Unchecked,
+        Some("none") => DeclaredSchema::Unchecked,
         Some(text) => {
-            known_version(text).map_or(Claim::Unknown, |(major, minor)| Claim::Schema { major, minor })
+            known_version(text).map_or(DeclaredSchema::Unknown, |(major, minor)| DeclaredSchema::Schema { major, minor })
         }
-        None => Claim::Unknown,
+        None => DeclaredSchema::Unknown,
     }
 }
 
@@ -72,7 +72,7 @@ pub fn losses(cib: &Cib) -> Vec<Loss> {
 
 /// Upgrades a CIB and returns the losses, or `None` if it does not declare an older schema.
 fn carry_out(cib: &mut Cib) -> Option<Vec<Loss>> {
-    let Claim::Schema { major, minor } = claim(cib) else { return None };
+    let DeclaredSchema::Schema { major, minor } = claim(cib) else { return None };
     if format!("pacemaker-{major}.{minor}") == SCHEMA {
         return None;
     }

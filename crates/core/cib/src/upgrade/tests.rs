@@ -18,21 +18,21 @@ const AGENT: &str = r#"class="lsb" type="x""#;
 #[test]
 fn claims_are_read() {
     for (text, claim) in [
-        ("pacemaker-3.10", Claim::Schema { major: 3, minor: 10 }),
-        ("pacemaker-4.0", Claim::Schema { major: 4, minor: 0 }),
-        ("none", Claim::Unchecked),
-        ("pacemaker-3.11", Claim::Unknown),
-        ("pacemaker-4.1", Claim::Unknown),
-        ("pacemaker-1.1", Claim::Unknown),
-        ("pacemaker-1.02", Claim::Unknown),
-        ("pacemaker-next", Claim::Unknown),
-        ("", Claim::Unknown),
+        ("pacemaker-3.10", DeclaredSchema::Schema { major: 3, minor: 10 }),
+        ("pacemaker-4.0", DeclaredSchema::Schema { major: 4, minor: 0 }),
+        ("none", DeclaredSchema::Unchecked),
+        ("pacemaker-3.11", DeclaredSchema::Unknown),
+        ("pacemaker-4.1", DeclaredSchema::Unknown),
+        ("pacemaker-1.1", DeclaredSchema::Unknown),
+        ("pacemaker-1.02", DeclaredSchema::Unknown),
+        ("pacemaker-next", DeclaredSchema::Unknown),
+        ("", DeclaredSchema::Unknown),
     ] {
         let mut cib = Cib::new();
         let root = cib.root().node();
         cib.document_mut().set_attribute(root, "validate-with", text);
         assert_eq!(super::claim(&cib), claim, "{text}");
-        assert_eq!(upgrade(&mut cib), claim == Claim::Schema { major: 3, minor: 10 });
+        assert_eq!(upgrade(&mut cib), claim == DeclaredSchema::Schema { major: 3, minor: 10 });
     }
 }
 
@@ -123,8 +123,8 @@ fn lost(schema: &str, [options, resources, constraints]: [&str; 3]) -> Vec<Strin
     );
     let cib = Cib::parse(&source).expect("a CIB");
     assert_eq!(validate(&cib), Vec::new());
-    let told = losses(&cib).into_iter().map(|loss| loss.to_string());
-    told.map(|told| told.replace("the upgrade to pacemaker-4.0 drops ", "")).collect()
+    let reported = losses(&cib).into_iter().map(|loss| loss.to_string());
+    reported.map(|reported| reported.replace("the upgrade to pacemaker-4.0 drops ", "")).collect()
 }
 
 #[test]
@@ -170,8 +170,8 @@ fn dropped_options_are_named_where_they_had_an_effect() {
         pair("i", "restart-type", "restart")
     );
     let constraints = r#"<rsc_colocation id="k" rsc="p" with-rsc="q" score-attribute="x"/>"#;
-    let told = lost("pacemaker-2.0", [&options, &resources, constraints]);
-    let heads: Vec<&str> = told.iter().filter_map(|line| line.split(": ").nth(1)).collect();
+    let reported = lost("pacemaker-2.0", [&options, &resources, constraints]);
+    let heads: Vec<&str> = reported.iter().filter_map(|line| line.split(": ").nth(1)).collect();
     assert_eq!(
         heads,
         [
@@ -182,6 +182,6 @@ fn dropped_options_are_named_where_they_had_an_effect() {
             "`score-attribute` of <rsc_colocation id=\"k\">"
         ]
     );
-    assert!(told.iter().all(|line| line.contains("To keep its effect, ")), "{told:?}");
+    assert!(reported.iter().all(|line| line.contains("To keep its effect, ")), "{reported:?}");
     assert_eq!(lost("pacemaker-4.0", ["", "", ""]), Vec::<String>::new());
 }

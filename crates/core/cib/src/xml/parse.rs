@@ -9,7 +9,7 @@ use super::document::Document;
 use super::error::{ParseError, ParseErrorKind};
 use super::limits::Limits;
 use super::names::Symbol;
-use super::scan::{Fault, IN_VALUE, fault, limit, name_end, reference, skip_blank, syntax};
+use super::scan::{ScanError, IN_VALUE, fault, limit, name_end, reference, skip_blank, syntax};
 
 /// Typical bytes of source per node and per attribute in the status of a large cluster.
 const BYTES_PER_NODE: usize = 128;
@@ -36,7 +36,7 @@ pub(super) fn parse(source: &str, limits: &Limits) -> Result<Document, ParseErro
     } else {
         Parser::new(body, limits).run()
     };
-    result.map_err(|Fault { offset, kind }| ParseError::at(body.as_bytes(), offset, kind))
+    result.map_err(|ScanError { offset, kind }| ParseError::at(body.as_bytes(), offset, kind))
 }
 
 /// An open element.
@@ -97,7 +97,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn run(mut self) -> Result<Document, Fault> {
+    fn run(mut self) -> Result<Document, ScanError> {
         let mut reader = Reader::from_str(self.source);
         let config = reader.config_mut();
         config.check_end_names = false;
@@ -115,7 +115,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn event(&mut self, event: &Event<'_>, start: usize, end: usize) -> Result<(), Fault> {
+    fn event(&mut self, event: &Event<'_>, start: usize, end: usize) -> Result<(), ScanError> {
         if matches!(event, Event::Text(_) | Event::GeneralRef(_)) {
             self.text_start.get_or_insert(start);
             return Ok(());
@@ -140,7 +140,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn finish(mut self, end: usize) -> Result<Document, Fault> {
+    fn finish(mut self, end: usize) -> Result<Document, ScanError> {
         if let Some(text_start) = self.text_start.take() {
             self.text(text_start, end)?;
         }
@@ -166,7 +166,7 @@ impl<'a> Parser<'a> {
         self.line
     }
 
-    fn add(&mut self, kind: Kind, offset: usize, text: Span) -> Result<u32, Fault> {
+    fn add(&mut self, kind: Kind, offset: usize, text: Span) -> Result<u32, ScanError> {
         if self.document.nodes.len() > self.limits.nodes {
             return limit(offset, "nodes", self.limits.nodes);
         }
@@ -178,7 +178,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a start tag. `end` is the offset of its `>` or `/>`.
-    fn start_tag(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn start_tag(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         if self.open.len() >= self.limits.depth {
             return limit(start, "depth", self.limits.depth);
         }
@@ -213,7 +213,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses an end tag.
-    fn end_tag(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn end_tag(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         let found = self.source[start + 2..end - 1].trim_end_matches(|c: char| c.is_ascii_whitespace());
         let Some(open) = self.open.last() else {
             return syntax(start, &format!("`</{found}>` closes no element"));
@@ -227,7 +227,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn name(&mut self, start: usize, end: usize) -> Result<Symbol, Fault> {
+    fn name(&mut self, start: usize, end: usize) -> Result<Symbol, ScanError> {
         let text = &self.source[start..end];
         if let Some(symbol) = self.document.names.find(text) {
             return Ok(symbol);
@@ -245,7 +245,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses the attributes between the name and the end of a start tag.
-    fn attributes(&mut self, node: u32, mut at: usize, end: usize) -> Result<(), Fault> {
+    fn attributes(&mut self, node: u32, mut at: usize, end: usize) -> Result<(), ScanError> {
         let bytes = self.source.as_bytes();
         let mut last = NONE;
         let mut before = self.document.node(node).name;
@@ -281,7 +281,7 @@ impl<'a> Parser<'a> {
 
     /// Parses the attribute name at an offset, and returns it with its end offset. First tries the name that last followed
     /// `before`.
-    fn attribute_name(&mut self, before: Symbol, at: usize, end: usize) -> Result<(Symbol, usize), Fault> {
+    fn attribute_name(&mut self, before: Symbol, at: usize, end: usize) -> Result<(Symbol, usize), ScanError> {
         if let Some(Some(guess)) = self.followers.get(before.0 as usize) {
             let text = self.document.names.text(*guess).as_bytes();
             let rest = &self.source.as_bytes()[at..end];
@@ -299,7 +299,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a quoted value. Returns its span in the buffer, and the offset after the closing quote.
-    fn value(&mut self, quote: usize, end: usize) -> Result<(Span, usize), Fault> {
+    fn value(&mut self, quote: usize, end: usize) -> Result<(Span, usize), ScanError> {
         let bytes = self.source.as_bytes();
         let mark = match bytes.get(quote..end).and_then(<[u8]>::first) {
             Some(mark @ (b'"' | b'\'')) => *mark,
@@ -325,7 +325,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Appends a source range to the buffer, with references resolved and line ends normalized.
-    fn decode(&mut self, start: usize, end: usize, is_value: bool) -> Result<Span, Fault> {
+    fn decode(&mut self, start: usize, end: usize, is_value: bool) -> Result<Span, ScanError> {
         let text = &mut self.document.text;
         let from = text.len();
         let mut at = start;
@@ -353,7 +353,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a run of text, up to the next markup.
-    fn text(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn text(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         let source = self.source;
         let raw = &source[start..end];
         if raw.bytes().all(is_blank) {
@@ -373,7 +373,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn blank(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn blank(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         let Some(open) = self.open.last().copied() else { return Ok(()) };
         let line = self.line_at(start);
         let has_return = memchr::memchr(b'\r', &self.source.as_bytes()[start..end]).is_some();
@@ -406,7 +406,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn cdata(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn cdata(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         if self.open.is_empty() {
             return fault(start, ParseErrorKind::OutsideRoot);
         }
@@ -425,7 +425,7 @@ impl<'a> Parser<'a> {
         Span::new(start, self.document.text.len())
     }
 
-    fn comment(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn comment(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         let (from, to) = (start + "<!--".len(), end - "-->".len());
         let text = &self.source[from..to];
         if let Some(found) = text.find("--") {
@@ -438,7 +438,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn instruction(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn instruction(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         let (from, to) = (start + "<?".len(), end - "?>".len());
         let name_end = name_end(self.source, from, to);
         let target = &self.source[from..name_end];
@@ -449,7 +449,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn declaration(&mut self, start: usize, end: usize) -> Result<(), Fault> {
+    fn declaration(&mut self, start: usize, end: usize) -> Result<(), ScanError> {
         if start != 0 {
             return syntax(start, "the XML declaration must be the first thing of the source");
         }

@@ -4,20 +4,20 @@ use super::chars::{is_allowed, is_blank, is_name};
 use super::error::ParseErrorKind;
 
 /// An error and its offset in the source.
-pub(super) struct Fault {
+pub(super) struct ScanError {
     pub(super) offset: usize,
     pub(super) kind: ParseErrorKind,
 }
 
-pub(super) fn fault<T>(offset: usize, kind: ParseErrorKind) -> Result<T, Fault> {
-    Err(Fault { offset, kind })
+pub(super) fn fault<T>(offset: usize, kind: ParseErrorKind) -> Result<T, ScanError> {
+    Err(ScanError { offset, kind })
 }
 
-pub(super) fn syntax<T>(offset: usize, what: &str) -> Result<T, Fault> {
+pub(super) fn syntax<T>(offset: usize, what: &str) -> Result<T, ScanError> {
     fault(offset, ParseErrorKind::Syntax(what.to_string()))
 }
 
-pub(super) fn limit<T>(offset: usize, limit: &'static str, maximum: usize) -> Result<T, Fault> {
+pub(super) fn limit<T>(offset: usize, limit: &'static str, maximum: usize) -> Result<T, ScanError> {
     fault(offset, ParseErrorKind::Limit { limit, maximum })
 }
 
@@ -47,7 +47,7 @@ pub(super) fn name_end(source: &str, start: usize, end: usize) -> usize {
 }
 
 /// Decodes the reference at the start of `rest`. Returns its character and its length.
-pub(super) fn reference(rest: &str, offset: usize) -> Result<(char, usize), Fault> {
+pub(super) fn reference(rest: &str, offset: usize) -> Result<(char, usize), ScanError> {
     const LENGTH_MAXIMUM_BYTES: usize = 64;
     let window = &rest.as_bytes()[..rest.len().min(LENGTH_MAXIMUM_BYTES)];
     let Some(semicolon) = memchr::memchr(b';', window) else {

@@ -12,9 +12,9 @@ use crate::xml::Document;
 /// Limit of the nodes visited in one evaluation: a hundred times the size of a large CIB.
 const WORK_MAXIMUM: u64 = 50_000_000;
 
-type Evaluated<'a> = Result<XPathValue<'a>, XPathErrorKind>;
+type EvaluationResult<'a> = Result<XPathValue<'a>, XPathErrorKind>;
 
-pub(super) fn evaluate<'a>(expression: &Expression, document: &'a Document) -> Evaluated<'a> {
+pub(super) fn evaluate<'a>(expression: &Expression, document: &'a Document) -> EvaluationResult<'a> {
     let evaluation = Evaluation { document, order: OnceCell::new(), work: Cell::new(0) };
     let context = Context { node: XPathNode::Root(document), position: 1, size: 1 };
     evaluation.value(expression, context)
@@ -36,7 +36,7 @@ pub(super) struct Evaluation<'a> {
 }
 
 impl<'a> Evaluation<'a> {
-    pub(super) fn value(&self, expression: &Expression, context: Context<'a>) -> Evaluated<'a> {
+    pub(super) fn value(&self, expression: &Expression, context: Context<'a>) -> EvaluationResult<'a> {
         Ok(match expression {
             Expression::Literal(text) => XPathValue::Text(text.clone()),
             Expression::Number(number) => XPathValue::Number(*number),
@@ -71,7 +71,7 @@ impl<'a> Evaluation<'a> {
         left: &Expression,
         right: &Expression,
         context: Context<'a>,
-    ) -> Evaluated<'a> {
+    ) -> EvaluationResult<'a> {
         let number = |test: fn(f64, f64) -> f64| {
             let (left, right) = (self.value(left, context)?, self.value(right, context)?);
             Ok(XPathValue::Number(test(left.number(), right.number())))

@@ -10,7 +10,7 @@ use hafen_cib::metadata::AgentMetadata;
 use hafen_cib::{Cib, Element};
 
 use crate::grammar::WORDS;
-use crate::text::{self, Span, Word};
+use crate::text::{self, Span, Token};
 
 /// Source of the available agents and their metadata.
 pub trait Catalogue {
@@ -40,11 +40,11 @@ pub struct Completion {
 pub const CANDIDATES_MAXIMUM: usize = 10_000;
 
 /// The context of the cursor, and the candidates found so far.
-pub(super) struct Place<'p> {
+pub(super) struct CompletionContext<'p> {
     pub(super) cib: &'p Cib,
     pub(super) catalogue: &'p dyn Catalogue,
     /// The words of the statement before the one at the cursor.
-    pub(super) words: &'p [Word],
+    pub(super) words: &'p [Token],
     /// The part of the current word that is already typed.
     pub(super) part: &'p str,
     found: Vec<Candidate>,
@@ -76,13 +76,13 @@ pub fn complete(text: &str, cib: &Cib, catalogue: &dyn Catalogue) -> Completion 
         return Completion { span, candidates: Vec::new() };
     }
     let before = text.get(start..span.start).unwrap_or("");
-    let mut place = Place { cib, catalogue, words, part: written, found: Vec::new(), before };
+    let mut context = CompletionContext { cib, catalogue, words, part: written, found: Vec::new(), before };
     match words.first() {
-        None => place.offer(WORDS.iter().map(|word| (word.word.to_string(), word.help.to_string()))),
-        Some(word) if !word.quoted => objects::statement(&mut place, &word.text),
+        None => context.offer(WORDS.iter().map(|word| (word.word.to_string(), word.help.to_string()))),
+        Some(word) if !word.quoted => objects::statement(&mut context, &word.text),
         Some(_) => {}
     }
-    Completion { span, candidates: place.found }
+    Completion { span, candidates: context.found }
 }
 
 /// Whether the statement whose last word ends at byte `end` continues to the end of the text.
@@ -102,7 +102,7 @@ fn is_comment(text: &str, end: usize) -> bool {
     rest.rsplit('\n').next().is_some_and(|line| line.trim_start().starts_with('#'))
 }
 
-impl<'p> Place<'p> {
+impl<'p> CompletionContext<'p> {
     /// Offers words, and checks each one for syntax errors.
     pub(super) fn offer(&mut self, words: impl IntoIterator<Item = (String, String)>) {
         for (text, about) in words {
@@ -168,7 +168,7 @@ impl<'p> Place<'p> {
     }
 
     /// Returns the word `count` positions before the one at the cursor.
-    pub(super) fn back(&self, count: usize) -> Option<&'p Word> {
+    pub(super) fn back(&self, count: usize) -> Option<&'p Token> {
         self.words.len().checked_sub(count).and_then(|at| self.words.get(at))
     }
 
@@ -185,10 +185,10 @@ impl<'p> Place<'p> {
 
 /// Adds the default class and provider to an agent name: `Xen` and `ocf:Xen` become `ocf:heartbeat:Xen`.
 #[must_use]
-pub fn full_agent(said: &str) -> String {
-    match said.split(':').collect::<Vec<_>>().as_slice() {
+pub fn full_agent(typed: &str) -> String {
+    match typed.split(':').collect::<Vec<_>>().as_slice() {
         [kind] | ["ocf", kind] => format!("ocf:heartbeat:{kind}"),
-        _ => said.to_string(),
+        _ => typed.to_string(),
     }
 }
 

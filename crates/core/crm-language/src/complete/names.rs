@@ -1,10 +1,10 @@
 //! Completion of attribute names and values.
 
 use hafen_cib::Element;
-use hafen_cib::catalogue::{CLUSTER, Described, FENCING, PRIMITIVE, Values};
+use hafen_cib::catalogue::{CLUSTER, OptionMetadata, FENCING, PRIMITIVE, ValueType};
 use hafen_cib::metadata::{AgentMetadata, Parameter};
 
-use super::Place;
+use super::CompletionContext;
 
 /// Meta attributes of clones.
 const CLONE: &[(&str, &str)] = &[
@@ -22,57 +22,57 @@ const CLONE: &[(&str, &str)] = &[
 const BOOLEAN: &[&str] = &["true", "false"];
 
 /// Offers `NAME=` for each name not used from word `since` on, or `NAME=VALUE` once the name is typed.
-pub(super) fn described(place: &mut Place<'_>, since: usize, table: &[Described]) {
-    let values = |found: &Described| -> Vec<String> {
-        let words = if found.values == Values::Boolean { BOOLEAN } else { found.values.choices() };
+pub(super) fn described(context: &mut CompletionContext<'_>, since: usize, table: &[OptionMetadata]) {
+    let values = |found: &OptionMetadata| -> Vec<String> {
+        let words = if found.values == ValueType::Boolean { BOOLEAN } else { found.values.choices() };
         words.iter().map(|word| word.to_string()).collect()
     };
     let usable = table.iter().filter(|found| !found.generated && !found.deprecated);
     for found in usable {
         let default = found.default.map(|value| format!(" (default {value})")).unwrap_or_default();
-        named(place, since, found.name, &format!("{}{default}", found.about), &values(found));
+        named(context, since, found.name, &format!("{}{default}", found.about), &values(found));
     }
 }
 
 /// Offers `NAME=`, or its known values once the name is typed.
-pub(super) fn named(place: &mut Place<'_>, since: usize, name: &str, about: &str, values: &[String]) {
-    if place.given_since(since, name) {
+pub(super) fn named(context: &mut CompletionContext<'_>, since: usize, name: &str, about: &str, values: &[String]) {
+    if context.given_since(since, name) {
         return;
     }
-    if place.part.strip_prefix(name).is_some_and(|rest| rest.starts_with('=')) {
+    if context.part.strip_prefix(name).is_some_and(|rest| rest.starts_with('=')) {
         let all = values.iter().map(|value| (format!("{name}={value}"), about.to_string()));
-        place.offer(all.collect::<Vec<_>>());
+        context.offer(all.collect::<Vec<_>>());
     } else {
-        place.offer([(format!("{name}="), about.to_string())]);
+        context.offer([(format!("{name}="), about.to_string())]);
     }
 }
 
 /// Offers only complete pairs. For names whose values the parser validates.
-pub(super) fn pairs(place: &mut Place<'_>, name: &str, values: &[&str], about: &str) {
-    if !place.given_since(1, name) {
-        place.offer(values.iter().map(|value| (format!("{name}={value}"), about.to_string())));
+pub(super) fn pairs(context: &mut CompletionContext<'_>, name: &str, values: &[&str], about: &str) {
+    if !context.given_since(1, name) {
+        context.offer(values.iter().map(|value| (format!("{name}={value}"), about.to_string())));
     }
 }
 
-pub(super) fn cluster(place: &mut Place<'_>) {
-    described(place, 1, CLUSTER);
+pub(super) fn cluster(context: &mut CompletionContext<'_>) {
+    described(context, 1, CLUSTER);
 }
 
-pub(super) fn meta(place: &mut Place<'_>, since: usize, of_clone: bool) {
+pub(super) fn meta(context: &mut CompletionContext<'_>, since: usize, of_clone: bool) {
     if of_clone {
         for (name, about) in CLONE {
             let yes_or_no = !name.contains("-m");
             let values: &[&str] = if yes_or_no { BOOLEAN } else { &[] };
             let values: Vec<String> = values.iter().map(|value| value.to_string()).collect();
-            named(place, since, name, about, &values);
+            named(context, since, name, about, &values);
         }
     }
-    described(place, since, PRIMITIVE);
+    described(context, since, PRIMITIVE);
 }
 
 /// Offers the parameters of an agent, required ones first.
-pub(super) fn parameters(place: &mut Place<'_>, since: usize, agent: &str) {
-    if let Some(metadata) = place.catalogue.metadata(agent) {
+pub(super) fn parameters(context: &mut CompletionContext<'_>, since: usize, agent: &str) {
+    if let Some(metadata) = context.catalogue.metadata(agent) {
         let (required, others): (Vec<&Parameter>, Vec<&Parameter>) =
             metadata.parameters.iter().partition(|parameter| parameter.required);
         for parameter in required.into_iter().chain(others) {
@@ -86,18 +86,18 @@ pub(super) fn parameters(place: &mut Place<'_>, since: usize, agent: &str) {
             } else if let Some(default) = parameter.default.as_ref().filter(|default| !default.is_empty()) {
                 about += &format!(" (default {default})");
             }
-            named(place, since, &parameter.name, &about, &values);
+            named(context, since, &parameter.name, &about, &values);
         }
     }
     if agent.starts_with("stonith:") {
-        described(place, since, FENCING);
+        described(context, since, FENCING);
     }
 }
 
 /// Offers an agent's actions with their suggested timeouts, or the usual actions if its metadata is unknown.
-pub(super) fn actions(place: &mut Place<'_>, agent: &str) {
-    let Some(metadata) = place.catalogue.metadata(agent) else {
-        place.keywords(crate::grammar::OPERATIONS, "an action");
+pub(super) fn actions(context: &mut CompletionContext<'_>, agent: &str) {
+    let Some(metadata) = context.catalogue.metadata(agent) else {
+        context.keywords(crate::grammar::OPERATIONS, "an action");
         return;
     };
     let own = metadata
@@ -108,12 +108,12 @@ pub(super) fn actions(place: &mut Place<'_>, agent: &str) {
         Some(timeout) => format!("the agent suggests a timeout of {}s", timeout / 1000),
         None => "an action of the agent".to_string(),
     };
-    place.offer(own.map(|action| (action.name.clone(), about(action.timeout_ms))).collect::<Vec<_>>());
+    context.offer(own.map(|action| (action.name.clone(), about(action.timeout_ms))).collect::<Vec<_>>());
 }
 
 /// Offers the attributes of an operation, with values for those that have few.
-pub(super) fn operation(place: &mut Place<'_>, since: usize, metadata: Option<&AgentMetadata>) {
-    let action = place.words.get(since).and_then(|word| metadata?.action(&word.text));
+pub(super) fn operation(context: &mut CompletionContext<'_>, since: usize, metadata: Option<&AgentMetadata>) {
+    let action = context.words.get(since).and_then(|word| metadata?.action(&word.text));
     let seconds = |time: Option<u64>| time.map(|time| format!("{}s", time / 1000));
     for name in crate::grammar::OPERATION_ATTRIBUTES {
         let values: Vec<String> = match *name {
@@ -129,13 +129,13 @@ pub(super) fn operation(place: &mut Place<'_>, since: usize, metadata: Option<&A
             "timeout" => seconds(action.and_then(|action| action.timeout_ms)).into_iter().collect(),
             _ => Vec::new(),
         };
-        named(place, since, name, "an attribute of the operation", &values);
+        named(context, since, name, "an attribute of the operation", &values);
     }
 }
 
 /// Offers the names that the configuration already uses in the `list` children of `holder` elements.
-pub(super) fn used(place: &mut Place<'_>, since: usize, holder: &str, list: &str) {
-    let holders = place.cib.configuration().into_iter().flat_map(Element::descendants);
+pub(super) fn used(context: &mut CompletionContext<'_>, since: usize, holder: &str, list: &str) {
+    let holders = context.cib.configuration().into_iter().flat_map(Element::descendants);
     let mut names: Vec<&str> = holders
         .filter(|found| found.name() == holder)
         .flat_map(|found| found.children_named(list))
@@ -145,6 +145,6 @@ pub(super) fn used(place: &mut Place<'_>, since: usize, holder: &str, list: &str
     names.sort_unstable();
     names.dedup();
     for name in names {
-        named(place, since, name, "used in this configuration", &[]);
+        named(context, since, name, "used in this configuration", &[]);
     }
 }

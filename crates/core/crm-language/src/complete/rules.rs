@@ -1,6 +1,6 @@
 //! Completion inside rule expressions.
 
-use super::Place;
+use super::CompletionContext;
 use super::objects::nodes;
 use crate::grammar::{COMPARISONS, DATE_OPERATIONS, DATE_PARTS, ROLES};
 use crate::parse::score_word;
@@ -17,39 +17,39 @@ const BUILT_IN: &[(&str, &str)] = &[
 ];
 
 /// Offers candidates inside the rule whose keyword is at index `start`. Returns `false` if the rule may end at the cursor.
-pub(super) fn rule(place: &mut Place<'_>, start: usize) -> bool {
-    let words: Vec<&str> = place.words.iter().skip(start + 1).map(|word| word.text.as_str()).collect();
+pub(super) fn rule(context: &mut CompletionContext<'_>, start: usize) -> bool {
+    let words: Vec<&str> = context.words.iter().skip(start + 1).map(|word| word.text.as_str()).collect();
     let head = words.iter().take_while(|word| word.starts_with('$') || score_word(word).is_some()).count();
     let mut rest = words.get(head..).unwrap_or(&[]);
-    let mut joint = None;
+    let mut boolean_op = None;
     loop {
         let (used, finished) = expression(rest);
         match rest.get(used) {
             Some(word) if finished && ["and", "or"].contains(word) => {
-                joint = Some(*word);
+                boolean_op = Some(*word);
                 rest = rest.get(used + 1..).unwrap_or(&[]);
             }
             Some(_) => return false,
             None if finished => {
-                let joints: &[&str] = joint.as_ref().map_or(&["and", "or"][..], std::slice::from_ref);
-                place.keywords(joints, "another expression");
-                date_parts(place, rest);
+                let boolean_ops: &[&str] = boolean_op.as_ref().map_or(&["and", "or"][..], std::slice::from_ref);
+                context.keywords(boolean_ops, "another expression");
+                date_parts(context, rest);
                 return false;
             }
             None => break,
         }
     }
-    if rest.is_empty() && joint.is_none() {
+    if rest.is_empty() && boolean_op.is_none() {
         if head == 0 {
             let roles =
                 ROLES.iter().take(4).map(|role| (format!("$role={role}"), "of which role".to_string()));
-            place.offer(roles.collect::<Vec<_>>());
+            context.offer(roles.collect::<Vec<_>>());
         }
         if !words.iter().any(|word| score_word(word).is_some()) {
-            place.keywords(&["inf:", "-inf:", "100:"], "the score where the rule holds");
+            context.keywords(&["inf:", "-inf:", "100:"], "the score where the rule holds");
         }
     }
-    within(place, rest);
+    within(context, rest);
     true
 }
 
@@ -76,31 +76,31 @@ fn expression(words: &[&str]) -> (usize, bool) {
     (needed.min(words.len()), words.len() >= needed)
 }
 
-fn within(place: &mut Place<'_>, words: &[&str]) {
+fn within(context: &mut CompletionContext<'_>, words: &[&str]) {
     match words {
         [] => {
-            place.keywords(&["defined", "not_defined"], "whether a host has an attribute");
-            place.keywords(&["date"], "what time it is");
-            place.offer(BUILT_IN.iter().map(|(name, about)| (name.to_string(), about.to_string())));
+            context.keywords(&["defined", "not_defined"], "whether a host has an attribute");
+            context.keywords(&["date"], "what time it is");
+            context.offer(BUILT_IN.iter().map(|(name, about)| (name.to_string(), about.to_string())));
         }
-        ["date"] => place.keywords(DATE_OPERATIONS, "a comparison of dates"),
-        ["date", ..] => date_parts(place, words),
+        ["date"] => context.keywords(DATE_OPERATIONS, "a comparison of dates"),
+        ["date", ..] => date_parts(context, words),
         ["defined" | "not_defined"] => {}
         [_] => {
-            place.keywords(COMPARISONS, "a comparison");
-            place.keywords(
+            context.keywords(COMPARISONS, "a comparison");
+            context.keywords(
                 &["number:lt", "number:gt", "version:lt", "version:gt"],
                 "a comparison of this type",
             );
         }
-        ["#uname", _] => nodes(place, "", |_| true),
-        ["#kind", _] => place.keywords(&["cluster", "remote", "container"], "what a host is"),
-        ["#is_dc", _] => place.keywords(&["true", "false"], "whether it coordinates"),
+        ["#uname", _] => nodes(context, "", |_| true),
+        ["#kind", _] => context.keywords(&["cluster", "remote", "container"], "what a host is"),
+        ["#is_dc", _] => context.keywords(&["true", "false"], "whether it coordinates"),
         _ => {}
     }
 }
 
-fn date_parts(place: &mut Place<'_>, words: &[&str]) {
+fn date_parts(context: &mut CompletionContext<'_>, words: &[&str]) {
     let [first, kind, ..] = words else { return };
     if *first != "date" || ["lt", "gt"].contains(kind) {
         return;
@@ -109,11 +109,11 @@ fn date_parts(place: &mut Place<'_>, words: &[&str]) {
     if kind.starts_with("in") {
         let ends: Vec<&str> =
             ["start=", "end="].into_iter().filter(|end| !given(end.trim_end_matches('='))).collect();
-        place.keywords(&ends, "an end of the range");
+        context.keywords(&ends, "an end of the range");
     }
     let parts = DATE_PARTS
         .iter()
         .filter(|part| !given(part))
         .map(|part| (format!("{part}="), "a part of the date".to_string()));
-    place.offer(parts.collect::<Vec<_>>());
+    context.offer(parts.collect::<Vec<_>>());
 }

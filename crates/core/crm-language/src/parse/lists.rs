@@ -4,7 +4,7 @@ use super::rules::{rule, score_word};
 use super::{Body, Cursor, Parsed, is_id};
 use crate::draft::{Draft, Id};
 use crate::statement::Kind;
-use crate::text::{Span, Word};
+use crate::text::{Span, Token};
 
 /// Returns the element name of the list that a section keyword begins.
 pub(crate) fn tag(section: &str) -> &'static str {
@@ -70,7 +70,7 @@ pub(crate) fn pairs(cursor: &mut Cursor<'_>, list: &mut Draft, stop: &[&str]) ->
 }
 
 /// `name=value`, `$id:name=value`, `$name=value`, `@id` or `@id:name`.
-fn pair(word: &Word) -> Option<Draft> {
+fn pair(word: &Token) -> Option<Draft> {
     if let Some(reference) = word.text.strip_prefix('@').filter(|_| word.equals.is_none()) {
         let (id, name) = reference.split_once(':').map_or((reference, None), |(id, name)| (id, Some(name)));
         let mut draft = Draft::new("nvpair", Id::None, word.span).with("id-ref", id);

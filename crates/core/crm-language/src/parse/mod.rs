@@ -20,7 +20,7 @@ use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::draft::Draft;
 use crate::grammar::{self, WORDS};
 use crate::statement::{Kind, Reference, Statement};
-use crate::text::{self, Line, Span, TEXT_BYTES_MAXIMUM, Word};
+use crate::text::{self, Line, Span, TEXT_BYTES_MAXIMUM, Token};
 
 /// Marks a parse failure. Its diagnostic is already recorded.
 pub(crate) struct Failed;
@@ -29,7 +29,7 @@ type Parsed<T> = Result<T, Failed>;
 
 /// The words of one statement, read from left to right.
 pub(crate) struct Cursor<'p> {
-    words: &'p [Word],
+    words: &'p [Token],
     at: usize,
     end: Span,
     problems: &'p mut Vec<Diagnostic>,
@@ -89,10 +89,10 @@ fn statement(line: &Line, problems: &mut Vec<Diagnostic>) -> Option<Statement> {
     draft.comments.clone_from(&line.comments);
     if cursor.at < cursor.words.len() {
         let span = cursor.span();
-        let said = cursor.peek().map(|word| word.text.clone()).unwrap_or_default();
+        let typed = cursor.peek().map(|word| word.text.clone()).unwrap_or_default();
         let known = word.sections.iter().copied();
         let problem =
-            Diagnostic::new(span, format!("`{said}` does not belong here")).near(&said, known.clone());
+            Diagnostic::new(span, format!("`{typed}` does not belong here")).near(&typed, known.clone());
         cursor.problems.push(problem.expected(known));
         return None;
     }
@@ -149,11 +149,11 @@ fn xml(cursor: &mut Cursor<'_>) -> Parsed<Body> {
 }
 
 impl<'p> Cursor<'p> {
-    pub(crate) fn peek(&self) -> Option<&'p Word> {
+    pub(crate) fn peek(&self) -> Option<&'p Token> {
         self.words.get(self.at)
     }
 
-    pub(crate) fn next(&mut self) -> Option<&'p Word> {
+    pub(crate) fn next(&mut self) -> Option<&'p Token> {
         let word = self.words.get(self.at)?;
         self.at += 1;
         Some(word)
@@ -187,16 +187,16 @@ impl<'p> Cursor<'p> {
         message: impl Into<String>,
         expected: &[&str],
     ) -> Parsed<T> {
-        let said = self.words.iter().find(|word| word.span == span).map_or("", |word| word.text.as_str());
+        let typed = self.words.iter().find(|word| word.span == span).map_or("", |word| word.text.as_str());
         let problem = Diagnostic::new(span, message)
             .expected(expected.iter().copied())
-            .near(said, expected.iter().copied());
+            .near(typed, expected.iter().copied());
         self.problems.push(problem);
         Err(Failed)
     }
 
     /// Consumes a required word. `what` describes it in the error message.
-    pub(crate) fn need(&mut self, what: &str) -> Parsed<&'p Word> {
+    pub(crate) fn need(&mut self, what: &str) -> Parsed<&'p Token> {
         match self.next() {
             Some(word) => Ok(word),
             None => self.fail(format!("{what} is missing"), &[what]),

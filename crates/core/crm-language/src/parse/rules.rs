@@ -61,17 +61,17 @@ pub(crate) fn rule(cursor: &mut Cursor<'_>) -> Parsed<Draft> {
 }
 
 fn expressions(cursor: &mut Cursor<'_>, rule: &mut Draft) -> Parsed<()> {
-    let mut joint: Option<&str> = None;
+    let mut boolean_op: Option<&str> = None;
     loop {
         rule.children.push(expression(cursor)?);
         let Some(word) = cursor.peek().filter(|word| word.is("and") || word.is("or")) else { break };
-        if joint.is_some_and(|joint| joint != word.text) {
-            return cursor.fail("`and` and `or` cannot be mixed in one rule", &[joint.unwrap_or("and")]);
+        if boolean_op.is_some_and(|boolean_op| boolean_op != word.text) {
+            return cursor.fail("`and` and `or` cannot be mixed in one rule", &[boolean_op.unwrap_or("and")]);
         }
-        joint = Some(&word.text);
+        boolean_op = Some(&word.text);
         cursor.at += 1;
     }
-    if joint == Some("or") {
+    if boolean_op == Some("or") {
         rule.set("boolean-op", "or");
     }
     Ok(())

@@ -70,7 +70,7 @@ impl Run {
     }
 }
 
-struct Reading {
+struct SetParser {
     suffix: Suffix,
     sets: Vec<Draft>,
     members: Vec<Member>,
@@ -86,7 +86,7 @@ pub(crate) const SET: &str = "_rsc_set_";
 pub(crate) fn sets(cursor: &mut Cursor<'_>, suffix: Suffix, end: &str) -> Parsed<Sets> {
     let plain = !cursor.take(SET);
     let mut reading =
-        Reading { suffix, sets: Vec::new(), members: Vec::new(), plain, open: None, run: Run::default() };
+        SetParser { suffix, sets: Vec::new(), members: Vec::new(), plain, open: None, run: Run::default() };
     while let Some(word) = cursor.peek().filter(|word| !word.is(end)) {
         if let Some((name, value)) = word.pair() {
             let value = value.trim_end_matches([')', ']']);
@@ -117,7 +117,7 @@ fn closing(bracket: char) -> &'static str {
     if bracket == '(' { ")" } else { "]" }
 }
 
-impl Reading {
+impl SetParser {
     /// Applies `sequential` or `require-all` to the current run.
     fn attribute(&mut self, cursor: &mut Cursor<'_>, name: &str, value: &str) -> Parsed<()> {
         let Some(value) = hafen_cib::values::parse_boolean(value) else {

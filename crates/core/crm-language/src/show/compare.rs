@@ -105,9 +105,9 @@ fn same_levels(draft: &Draft, object: &Object<'_>, context: &Context) -> bool {
     let theirs =
         object.elements.iter().map(|level| level.attributes().filter(|(name, _)| *name != "id").collect());
     let mut theirs: Vec<Vec<(&str, &str)>> = theirs.collect();
-    for said in [&mut ours, &mut theirs] {
-        said.iter_mut().for_each(|pairs| pairs.sort_unstable());
-        said.sort_unstable();
+    for side in [&mut ours, &mut theirs] {
+        side.iter_mut().for_each(|pairs| pairs.sort_unstable());
+        side.sort_unstable();
     }
     ours == theirs
 }

@@ -7,13 +7,13 @@ use hafen_cib::Cib;
 use super::{Context, Filter, Object, objects, show};
 
 /// A formatted statement. `name` has the leading words that identify its object.
-struct Told {
+struct FormattedStatement {
     name: String,
     comments: Vec<String>,
     lines: Vec<String>,
 }
 
-impl Told {
+impl FormattedStatement {
     /// Returns all lines, comments first. Used for a new or deleted object.
     fn all(&self) -> impl Iterator<Item = &String> {
         self.comments.iter().chain(&self.lines)
@@ -30,9 +30,9 @@ impl Told {
 /// line names the object that they belong to.
 #[must_use]
 pub fn difference(before: &Cib, after: &Cib) -> String {
-    let told = |cib: &Cib| statements(&show(cib, &Filter::default()));
-    let (before, after) = (told(before), told(after));
-    let find = |all: &'_ [Told], name: &str| all.iter().position(|one| one.name == name);
+    let formatted = |cib: &Cib| statements(&show(cib, &Filter::default()));
+    let (before, after) = (formatted(before), formatted(after));
+    let find = |all: &'_ [FormattedStatement], name: &str| all.iter().position(|one| one.name == name);
     let mut text = String::new();
     for new in &after {
         match find(&before, &new.name).and_then(|at| before.get(at)) {
@@ -59,14 +59,14 @@ pub struct Changes {
 /// Compares two configurations object by object.
 #[must_use]
 pub fn changes(before: &Cib, after: &Cib) -> Changes {
-    let told = |cib: &Cib| -> BTreeMap<(&'static str, String), String> {
+    let formatted = |cib: &Cib| -> BTreeMap<(&'static str, String), String> {
         let context = Context::of(cib);
         let text = |object: &Object<'_>| {
             object.comments().join("\n") + "\n" + &object.text(&context, &Filter::default())
         };
         objects(cib).iter().map(|object| ((object.word, object.id.clone()), text(object))).collect()
     };
-    let (before, after) = (told(before), told(after));
+    let (before, after) = (formatted(before), formatted(after));
     let changed = after.iter().filter(|(name, text)| before.get(*name) != Some(*text));
     let deleted = before.keys().filter(|name| !after.contains_key(*name));
     Changes { changed: changed.map(|((_, id), _)| id.clone()).collect(), deleted: deleted.cloned().collect() }
@@ -100,8 +100,8 @@ fn changed(text: &mut String, old: &[String], new: &[String]) {
 }
 
 /// Splits a text into statements. A `\` at the end of a line continues the statement.
-fn statements(text: &str) -> Vec<Told> {
-    let mut found: Vec<Told> = Vec::new();
+fn statements(text: &str) -> Vec<FormattedStatement> {
+    let mut found: Vec<FormattedStatement> = Vec::new();
     let mut goes_on = false;
     let mut comments = Vec::new();
     for line in text.lines() {
@@ -111,12 +111,12 @@ fn statements(text: &str) -> Vec<Told> {
         }
         let written = line.strip_suffix('\\').map_or(line, str::trim_end).replace('\t', "  ");
         match found.last_mut().filter(|_| goes_on) {
-            Some(told) => told.lines.push(written),
+            Some(formatted) => formatted.lines.push(written),
             None => {
                 // The ID of an `xml` statement is its third word.
                 let count = if written.starts_with("xml ") { 3 } else { 2 };
                 let name = written.split_whitespace().take(count).collect::<Vec<_>>().join(" ");
-                found.push(Told { name, comments: std::mem::take(&mut comments), lines: vec![written] });
+                found.push(FormattedStatement { name, comments: std::mem::take(&mut comments), lines: vec![written] });
             }
         }
         goes_on = line.ends_with('\\');
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_and_what_went_is_told_by_lines() {
+    fn additions_and_removals_are_shown_by_line() {
         let before = cib("primitive a Dummy params fake=1 op monitor interval=10s\nprimitive b Dummy\n\
             primitive c Dummy\ngroup g b c\nproperty batch-limit=3\n");
         let after = cib("primitive a Dummy params fake=1 op monitor interval=20s\nprimitive b Dummy\n\

@@ -96,18 +96,18 @@ impl Filter {
     }
 
     /// Resolves the terms against a CIB.
-    pub(crate) fn over<'f>(&'f self, cib: &'f Cib) -> Chosen<'f> {
+    pub(crate) fn over<'f>(&'f self, cib: &'f Cib) -> ResolvedFilter<'f> {
         let ready = |all: &'f Vec<Term>| all.iter().map(|term| term.over(cib)).collect();
-        Chosen { terms: self.terms.iter().map(ready).collect() }
+        ResolvedFilter { terms: self.terms.iter().map(ready).collect() }
     }
 }
 
 /// A filter's terms, resolved against one CIB.
-pub(crate) struct Chosen<'f> {
-    terms: Vec<Vec<Ready<'f>>>,
+pub(crate) struct ResolvedFilter<'f> {
+    terms: Vec<Vec<ResolvedTerm<'f>>>,
 }
 
-enum Ready<'f> {
+enum ResolvedTerm<'f> {
     Type(&'f str),
     /// Objects whose names match.
     Pattern(&'f str),
@@ -118,38 +118,38 @@ enum Ready<'f> {
 }
 
 impl Term {
-    fn over<'f>(&'f self, cib: &'f Cib) -> Ready<'f> {
+    fn over<'f>(&'f self, cib: &'f Cib) -> ResolvedTerm<'f> {
         match self {
-            Term::Id(pattern) if is_pattern(pattern) => Ready::Pattern(pattern),
-            Term::Id(id) => Ready::Ids([id.as_str()].into()),
-            Term::Type(word) => Ready::Type(word),
+            Term::Id(pattern) if is_pattern(pattern) => ResolvedTerm::Pattern(pattern),
+            Term::Id(id) => ResolvedTerm::Ids([id.as_str()].into()),
+            Term::Type(word) => ResolvedTerm::Type(word),
             Term::Tag(tag) => {
                 let tags = cib.section("tags").into_iter().flat_map(Element::children);
                 let tag = tags.filter(|found| found.id() == Some(tag)).take(1);
-                Ready::Ids(tag.flat_map(Element::children).filter_map(Element::id).collect())
+                ResolvedTerm::Ids(tag.flat_map(Element::children).filter_map(Element::id).collect())
             }
             Term::Related(what) => {
                 let mut wanted = agent_resources(what, cib);
                 wanted.insert(what);
-                Ready::Related(wanted)
+                ResolvedTerm::Related(wanted)
             }
         }
     }
 }
 
-impl Chosen<'_> {
+impl ResolvedFilter<'_> {
     pub(crate) fn lets(&self, object: &Object<'_>) -> bool {
         self.terms.is_empty() || self.terms.iter().any(|all| all.iter().all(|term| term.lets(object)))
     }
 }
 
-impl Ready<'_> {
+impl ResolvedTerm<'_> {
     fn lets(&self, object: &Object<'_>) -> bool {
         match self {
-            Ready::Type(word) => object.word == *word,
-            Ready::Pattern(pattern) => matches(pattern, &object.id),
-            Ready::Ids(ids) => ids.contains(object.id.as_str()),
-            Ready::Related(wanted) => related(object, &|id| wanted.contains(id)),
+            ResolvedTerm::Type(word) => object.word == *word,
+            ResolvedTerm::Pattern(pattern) => matches(pattern, &object.id),
+            ResolvedTerm::Ids(ids) => ids.contains(object.id.as_str()),
+            ResolvedTerm::Related(wanted) => related(object, &|id| wanted.contains(id)),
         }
     }
 }

@@ -22,7 +22,7 @@ impl Pairs<'_> {
 }
 
 #[derive(Serialize)]
-struct Shown<'c> {
+struct JsonOutput<'c> {
     schema: &'c str,
     objects: Vec<Entry<'c>>,
 }
@@ -88,7 +88,7 @@ pub fn show_json(cib: &Cib, filter: &Filter) -> String {
         text: entry(object),
     });
     let shown =
-        Shown { schema: cib.root().attribute("validate-with").unwrap_or(""), objects: objects.collect() };
+        JsonOutput { schema: cib.root().attribute("validate-with").unwrap_or(""), objects: objects.collect() };
     // The data has only strings, lists and maps, so serialization cannot fail.
     serde_json::to_string_pretty(&shown).map(|json| json + "\n").unwrap_or_default()
 }
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_texts_of_all_objects_are_what_show_tells() {
+    fn the_texts_of_all_objects_match_show() {
         for filter in [&[][..], &["type:primitive"], &["a", "l"], &["obscure:pass*"]] {
             let (json, text) = shown(filter);
             let objects = json["objects"].as_array().expect("a list");
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_program_looks_for_has_a_place_of_its_own() {
+    fn common_values_have_their_own_fields() {
         let (json, _) = shown(&[]);
         let object = |id: &str| {
             let objects = json["objects"].as_array().expect("a list");

@@ -93,9 +93,9 @@ pub(crate) fn rule(rule: Element<'_>) -> String {
         (Some(text), _) => words.push(format!("{}:", score(text))),
         (None, Some(attribute)) => words.push(format!("{attribute}:")),
     }
-    let joint = format!(" {} ", rule.attribute("boolean-op").unwrap_or("and"));
+    let boolean_op = format!(" {} ", rule.attribute("boolean-op").unwrap_or("and"));
     let expressions: Vec<String> = rule.children().map(expression).collect();
-    words.push(expressions.join(&joint));
+    words.push(expressions.join(&boolean_op));
     words.join(" ")
 }
 

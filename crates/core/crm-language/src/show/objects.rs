@@ -15,7 +15,7 @@ const NEXT: &str = " \\\n\t";
 /// Formats the object's statement. It may omit details of the object, which the caller checks.
 pub(crate) fn text(object: &Object<'_>, context: &Context, filter: &Filter) -> String {
     let Some(element) = object.elements.first().copied() else { return String::new() };
-    let shower = Shower { context, filter };
+    let shower = ObjectFormatter { context, filter };
     match object.word {
         "node" => shower.node(element),
         "primitive" | "rsc_template" => shower.primitive(element, object.word),
@@ -34,7 +34,7 @@ pub(crate) fn text(object: &Object<'_>, context: &Context, filter: &Filter) -> S
     }
 }
 
-struct Shower<'s> {
+struct ObjectFormatter<'s> {
     context: &'s Context,
     filter: &'s Filter,
 }
@@ -59,7 +59,7 @@ fn pairs(element: Element<'_>, except: &[&str]) -> Vec<String> {
         .collect()
 }
 
-impl Shower<'_> {
+impl ObjectFormatter<'_> {
     /// `WORD LIST`.
     fn list(&self, word: &str, list: Element<'_>) -> String {
         let mut all = vec![word.to_string()];

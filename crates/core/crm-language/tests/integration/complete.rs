@@ -200,8 +200,8 @@ fn no_candidate_makes_a_mistake() {
                         _ => "",
                     };
                     let whole = format!("{}{}{tail}", &before[..start], candidate.text);
-                    let told = mistakes_at(&cib, &whole, start, start + candidate.text.len());
-                    assert!(told.is_empty(), "seed {seed}: {whole}\n{told:?}");
+                    let errors = mistakes_at(&cib, &whole, start, start + candidate.text.len());
+                    assert!(errors.is_empty(), "seed {seed}: {whole}\n{errors:?}");
                     tried += 1;
                 }
             }

@@ -15,15 +15,15 @@ fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
 }
 
-fn compare(seed: u64, text: &str, oracle: &Oracle, told: &str) -> Result<(), String> {
+fn compare(seed: u64, text: &str, oracle: &Oracle, errors: &str) -> Result<(), String> {
     let xml = oracle.read(&format!("{seed}.xml")).ok_or("crmsh wrote nothing")?;
     let document = Document::parse(&xml).map_err(|error| error.to_string())?;
     let configuration = Cib::from_document(document).map_err(|error| error.to_string())?;
     let theirs = sorted(configuration.configuration().expect("a configuration"));
     let cib = match make(EMPTY, text) {
-        Ok(cib) if told.is_empty() => cib,
-        Ok(_) => return Err(format!("taken, but crmsh refuses it:\n{told}")),
-        Err(_) if !told.is_empty() => return Ok(()),
+        Ok(cib) if errors.is_empty() => cib,
+        Ok(_) => return Err(format!("taken, but crmsh refuses it:\n{errors}")),
+        Err(_) if !errors.is_empty() => return Ok(()),
         Err(why) => return Err(format!("refused, but crmsh takes it:\n{why}")),
     };
     let ours = sorted(cib.configuration().expect("a configuration"));
@@ -49,14 +49,14 @@ fn batch(oracle: &Oracle, seeds: std::ops::Range<u64>, failures: &mut Vec<String
     oracle.write("cib.xml", EMPTY);
     oracle.write("script", &script);
     let (_, out, err) = oracle.run("crm -F -f script", 300);
-    let told = complaints(&out, &err);
-    let mut rest = told.as_str();
+    let errors = complaints(&out, &err);
+    let mut rest = errors.as_str();
     for (seed, text) in &texts {
         let mark = format!("mark-{seed} ");
         let (before, after) = rest.split_once(&mark).unwrap_or((rest, ""));
         let refused: Vec<&str> = before.lines().filter(|line| is_refusal(line)).collect();
-        if let Err(told) = compare(*seed, text, oracle, &refused.join("\n")) {
-            failures.push(format!("== seed {seed}: {told}"));
+        if let Err(errors) = compare(*seed, text, oracle, &refused.join("\n")) {
+            failures.push(format!("== seed {seed}: {errors}"));
         }
         rest = after;
     }

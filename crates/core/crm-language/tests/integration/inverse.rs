@@ -9,12 +9,12 @@ const CONFIGURATIONS: u64 = 1500;
 
 fn there_and_back(seed: u64) -> Result<(), String> {
     let text = generate::text(seed, Dialect::Whole);
-    let first = make(EMPTY, &text).map_err(|told| format!("{told}\n{text}"))?;
-    let said = shown(&first);
-    let second = make(EMPTY, &said).map_err(|told| format!("{told}\n{said}"))?;
+    let first = make(EMPTY, &text).map_err(|errors| format!("{errors}\n{text}"))?;
+    let printed = shown(&first);
+    let second = make(EMPTY, &printed).map_err(|errors| format!("{errors}\n{printed}"))?;
     let again = shown(&second);
-    if again != said {
-        return Err(difference("the text", ["first", "again"], &said, &again));
+    if again != printed {
+        return Err(difference("the text", ["first", "again"], &printed, &again));
     }
     let [one, other] = [&first, &second].map(|cib| shape(cib).join("\n"));
     if one != other {
@@ -27,8 +27,8 @@ fn there_and_back(seed: u64) -> Result<(), String> {
 fn what_is_shown_makes_the_same() {
     let mut failures = Vec::new();
     for seed in 0..CONFIGURATIONS {
-        if let Err(told) = there_and_back(seed) {
-            failures.push(format!("== seed {seed}: {told}"));
+        if let Err(errors) = there_and_back(seed) {
+            failures.push(format!("== seed {seed}: {errors}"));
         }
     }
     let total = failures.len();

@@ -4,7 +4,7 @@ use crate::common::shape::shape;
 use hafen_cib::Cib;
 use hafen_crm_language::{Filter, Mode, apply, parse, show, wrong_encoding};
 
-fn told(text: &str) -> String {
+fn errors(text: &str) -> String {
     match parse(text) {
         Ok(statements) => match apply(&mut Cib::new(), &statements, Mode::Update) {
             Ok(()) => "nothing".to_string(),
@@ -15,7 +15,7 @@ fn told(text: &str) -> String {
 }
 
 #[test]
-fn every_mistake_is_told_at_once_with_its_place() {
+fn all_errors_are_reported_at_once_with_their_positions() {
     let text = "primitve vm1 Dummy\nprimitive vm2 ocf:pacemaker:Dummy \\\n  params fake=1 \\\n  opp monitor interval=10s\n\
                 order o1 Mandatroy: vm1 vm2\nlocation l1 vm1 rule 100: #uname equals node1\n";
     let expected = "\
@@ -43,13 +43,13 @@ vms.crm:6:34: error: `equals` is not a comparison
   |                                  ^^^^^^
   = expected lt, gt, lte, gte, eq, ne
 ";
-    assert_eq!(told(text), expected);
+    assert_eq!(errors(text), expected);
 }
 
 #[test]
-fn what_does_not_exist_is_told_and_nothing_is_applied() {
+fn a_missing_object_is_reported_and_nothing_is_applied() {
     let text = "primitive vm1 Dummy\ncolocation c1 inf: vm1 vm2\nclone c vn1\nprimitive vm3 @tpl\nacl_target joe admin\n";
-    let told = told(text);
+    let errors = errors(text);
     for line in [
         "2:24: error: there is no resource `vm2`",
         "3:9: error: there is no resource `vn1`",
@@ -57,7 +57,7 @@ fn what_does_not_exist_is_told_and_nothing_is_applied() {
         "there is no role `admin`",
         "did you mean `vm1`?",
     ] {
-        assert!(told.contains(line), "{line}\n{told}");
+        assert!(errors.contains(line), "{line}\n{errors}");
     }
     let mut cib = Cib::new();
     let before = cib.to_xml();
@@ -76,21 +76,21 @@ vms.crm:2:26: error: there is no list and no rule `comon`
   |                          ^^^^^^^^^^^^^
   = did you mean `common`?
 ";
-    assert_eq!(told(text), expected);
+    assert_eq!(errors(text), expected);
 }
 
 #[test]
-fn a_wrong_encoding_and_a_cut_text_are_told() {
-    let told = wrong_encoding("vms.crm", b"node n1\nnode \xe4\n").expect("it is wrong");
-    assert_eq!(told, "vms.crm:2: error: the text is not UTF-8 (byte 0xe4, 13 bytes from the start)\n");
+fn a_wrong_encoding_and_a_truncated_text_are_reported() {
+    let errors = wrong_encoding("vms.crm", b"node n1\nnode \xe4\n").expect("it is wrong");
+    assert_eq!(errors, "vms.crm:2: error: the text is not UTF-8 (byte 0xe4, 13 bytes from the start)\n");
     assert!(
         wrong_encoding("x", "ä".as_bytes().split_at(1).0).expect("cut").contains("ends within a character")
     );
     assert!(
-        self::told("primitive vm1 Dummy params fake=\"a b")
+        self::errors("primitive vm1 Dummy params fake=\"a b")
             .contains("1:28: error: the quote \" is not closed")
     );
-    assert!(self::told("primitive vm1 Dummy \\").contains("nothing"));
+    assert!(self::errors("primitive vm1 Dummy \\").contains("nothing"));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn the_file_of_the_book() {
 /// Checks that the CIB's text, applied to an empty CIB, creates the same objects.
 fn round_trip(cib: &Cib) -> Result<(), String> {
     let text = show(cib, &Filter::default());
-    let tell = |problems: Vec<hafen_crm_language::Diagnostic>| {
+    let render_errors = |problems: Vec<hafen_crm_language::Diagnostic>| {
         problems.iter().take(3).map(|problem| problem.render("shown", &text)).collect::<String>()
     };
     let mut again = Cib::new();
@@ -113,8 +113,8 @@ fn round_trip(cib: &Cib) -> Result<(), String> {
         let root = again.root().node();
         again.document_mut().set_attribute(root, "validate-with", schema);
     }
-    let statements = parse(&text).map_err(tell)?;
-    apply(&mut again, &statements, Mode::Update).map_err(tell)?;
+    let statements = parse(&text).map_err(render_errors)?;
+    apply(&mut again, &statements, Mode::Update).map_err(render_errors)?;
     let (mut before, after) = (shape(cib), shape(&again));
     // If the schema supports the current role names, legacy names are converted to them.
     let schema = cib.root().attribute("validate-with").unwrap_or_default();
@@ -137,17 +137,17 @@ fn given_cibs_come_back_from_their_text() {
     let Some(cases) = hafen_test_support::require_scheduler_cases() else { return };
     let folder = std::fs::read_dir(cases.join("xml")).expect("cases");
     let mut fine = 0;
-    let mut told = String::new();
+    let mut errors = String::new();
     for entry in folder.flatten() {
         let Ok(source) = std::fs::read_to_string(entry.path()) else { continue };
         let Ok(cib) = Cib::parse(&source) else { continue };
         match round_trip(&cib) {
             Ok(()) => fine += 1,
-            Err(why) => told += &format!("== {}: {why}\n", entry.file_name().to_string_lossy()),
+            Err(why) => errors += &format!("== {}: {why}\n", entry.file_name().to_string_lossy()),
         }
     }
-    println!("{fine} come back\n{told}");
-    assert!(fine >= ROUND_TRIPS_MINIMUM, "{told}\nonly {fine} come back");
+    println!("{fine} come back\n{errors}");
+    assert!(fine >= ROUND_TRIPS_MINIMUM, "{errors}\nonly {fine} come back");
 }
 
 /// `ms` and `master` are the syntax from before Pacemaker 2. Current crmsh has no such keyword, and Pacemaker warns about the old

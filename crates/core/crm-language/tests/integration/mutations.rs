@@ -1,6 +1,6 @@
 //! Tests that randomly mutated configurations cause at most an error message, never a panic.
 
-use crate::common::dice::Dice;
+use crate::common::rng::Rng;
 use crate::common::generate::{self, Dialect};
 use hafen_crm_language::fuzzing::run;
 
@@ -35,40 +35,40 @@ const PIECES: [&str; 24] = [
     "999999999999999999999",
 ];
 
-fn mutate(dice: &mut Dice, text: &mut Vec<u8>) {
-    let at = dice.below(text.len());
-    let end = (at + 1 + dice.below(12)).min(text.len());
-    match dice.below(6) {
+fn mutate(rng: &mut Rng, text: &mut Vec<u8>) {
+    let at = rng.below(text.len());
+    let end = (at + 1 + rng.below(12)).min(text.len());
+    match rng.below(6) {
         0 => drop(text.drain(at..end)),
         1 => {
             let piece = text[at..end].to_vec();
             let _ = text.splice(at..at, piece).count();
         }
         2 => {
-            let other = dice.below(text.len());
+            let other = rng.below(text.len());
             text.swap(at, other);
         }
         3 => text.truncate(at.max(1)),
         4 => {
-            let piece = dice.pick(&PIECES).as_bytes().to_vec();
+            let piece = rng.pick(&PIECES).as_bytes().to_vec();
             let _ = text.splice(at..at, piece).count();
         }
-        _ => text[at] = u8::try_from(dice.below(256)).unwrap_or(0),
+        _ => text[at] = u8::try_from(rng.below(256)).unwrap_or(0),
     }
 }
 
 #[test]
 fn texts_that_are_nearly_right_break_nothing() {
     for seed in 0..TEXTS {
-        let mut dice = Dice::new(seed);
+        let mut rng = Rng::new(seed);
         let whole = generate::text(seed % 97, Dialect::Whole);
         // Use only a few statements, so that the parser reaches most mutations.
         let mut lines: Vec<&str> = whole.split_inclusive('\n').collect();
-        let skip = dice.below(lines.len());
+        let skip = rng.below(lines.len());
         let mut text: Vec<u8> = lines.drain(skip..).take(6).collect::<String>().into_bytes();
-        for _ in 0..1 + dice.below(5) {
+        for _ in 0..1 + rng.below(5) {
             if !text.is_empty() {
-                mutate(&mut dice, &mut text);
+                mutate(&mut rng, &mut text);
             }
         }
         let shown = String::from_utf8_lossy(&text).into_owned();

@@ -32,11 +32,11 @@ fn before(case: &Path) -> String {
 fn ours(case: &Path) -> Result<(String, String, String), String> {
     let text = read(case, "text").expect("a text");
     let mut cib = Cib::parse(&before(case)).expect("a CIB");
-    let tell = |problems: Vec<hafen_crm_language::Diagnostic>| {
+    let render_errors = |problems: Vec<hafen_crm_language::Diagnostic>| {
         problems.iter().map(|problem| problem.render("text", &text)).collect::<String>()
     };
-    let statements = parse(&text).map_err(tell)?;
-    apply(&mut cib, &statements, Mode::Update).map_err(tell)?;
+    let statements = parse(&text).map_err(render_errors)?;
+    apply(&mut cib, &statements, Mode::Update).map_err(render_errors)?;
     let configuration = cib.configuration().expect("a configuration");
     let filter = Filter::default().hiding("passw*");
     Ok((canonical(configuration), show(&cib, &filter), configuration.to_xml()))
@@ -65,7 +65,7 @@ fn compare(case: &Path) -> Result<(), String> {
     let refused = read(case, "refused").is_some() && read(case, "ours.after.xml").is_none();
     match ours(case) {
         Err(_) if refused || read(case, "ours.refused").is_some() => Ok(()),
-        Err(told) => Err(format!("refused, but crmsh takes it:\n{told}")),
+        Err(errors) => Err(format!("refused, but crmsh takes it:\n{errors}")),
         Ok((_, shown, _)) if refused => Err(format!("taken, but crmsh refuses it:\n{shown}")),
         Ok((after, shown, _)) => {
             let xml = expected_of("after.xml").unwrap_or_default();
@@ -97,8 +97,8 @@ fn the_same_text_makes_what_crmsh_makes() {
             continue;
         }
         count += 1;
-        if let Err(told) = compare(&case) {
-            failures.push(format!("== {name}: {told}"));
+        if let Err(errors) = compare(&case) {
+            failures.push(format!("== {name}: {errors}"));
         }
     }
     let total = failures.len();

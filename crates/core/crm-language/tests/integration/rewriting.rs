@@ -1,6 +1,6 @@
 //! Tests that an edited or filtered text replaces the objects that were shown, and that comments stay with their statements.
 
-use crate::common::{EMPTY, make, tell};
+use crate::common::{EMPTY, make, render_problems};
 use hafen_cib::Cib;
 use hafen_crm_language::{
     Filter, Mode, RewriteError, apply, loose_comment, merge_comments, parse, rewrite, show, show_xml,
@@ -24,10 +24,10 @@ fn all(cib: &Cib) -> String {
 fn edited(cib: &mut Cib, words: &[&str], change: impl Fn(&str) -> String) -> Result<Vec<String>, String> {
     let filter = Filter::parse(words.iter().copied()).expect("a filter");
     let text = change(&show(cib, &filter));
-    let statements = parse(&text).map_err(|problems| tell(&text, &problems))?;
+    let statements = parse(&text).map_err(|problems| render_problems(&text, &problems))?;
     match rewrite(cib, &filter, &statements, false) {
         Ok(done) => Ok(done.gone),
-        Err(RewriteError::Text(problems)) => Err(tell(&text, &problems)),
+        Err(RewriteError::Text(problems)) => Err(render_problems(&text, &problems)),
         Err(RewriteError::Change(error)) => Err(error.to_string()),
     }
 }
@@ -62,7 +62,7 @@ fn a_commented_out_statement_stays_one_comment() {
 }
 
 #[test]
-fn an_update_has_the_comments_that_it_says() {
+fn an_update_sets_the_comments_of_its_text() {
     let mut cib = book();
     let text =
         "primitive a ocf:pacemaker:Dummy\nproperty batch-limit=4\n# new\nclone cl c\n# x\nmonitor c 10s\n";
@@ -134,8 +134,8 @@ fn another_name_in_the_edited_text_is_a_new_name_of_the_same_object() {
     edited(&mut cib, &["cl"], |text| text.replace("clone cl", "clone all")).expect("taken");
     assert!(all(&cib).contains("location l all 100: n1"), "{}", all(&cib));
     let before = all(&cib);
-    let told = edited(&mut cib, &["g"], |text| text.replace("g a b", "g a nothing")).expect_err("refused");
-    assert!(told.contains("there is no resource `nothing`"), "{told}");
+    let errors = edited(&mut cib, &["g"], |text| text.replace("g a b", "g a nothing")).expect_err("refused");
+    assert!(errors.contains("there is no resource `nothing`"), "{errors}");
     assert_eq!(all(&cib), before);
 }
 

@@ -9,7 +9,7 @@ use crate::score::INFINITY;
 /// Summary of a clone's instances. Each flag is set if it holds for at least one instance.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
-pub(super) struct Doing {
+pub(super) struct InstanceSummary {
     active: bool,
     starting: bool,
     stopping: bool,
@@ -24,40 +24,40 @@ impl<'a> Cluster<'a> {
         for instance in self.rsc(clone).children.clone() {
             self.create_resource_actions(instance);
         }
-        let doing = self.doing(&self.family(clone));
-        let changes = self.create_start_and_stop(clone, doing);
+        let summary = self.summary(&self.family(clone));
+        let changes = self.create_start_and_stop(clone, summary);
         self.create_notification_pseudo_actions(clone, changes);
         if self.in_promotable(clone) {
-            let promote = self.clone_pseudo_action(clone, Task::Promote, !doing.promoting);
-            let promoted = self.last_pseudo_action(clone, Task::Promoted, !doing.promoting);
+            let promote = self.clone_pseudo_action(clone, Task::Promote, !summary.promoting);
+            let promoted = self.last_pseudo_action(clone, Task::Promoted, !summary.promoting);
             self.create_notification_pseudo_actions(clone, [(Task::Promote, promote, promoted)]);
-            let demote = self.clone_pseudo_action(clone, Task::Demote, !doing.demoting);
-            let demoted = self.last_pseudo_action(clone, Task::Demoted, !doing.demoting);
+            let demote = self.clone_pseudo_action(clone, Task::Demote, !summary.demoting);
+            let demoted = self.last_pseudo_action(clone, Task::Demoted, !summary.demoting);
             self.create_notification_pseudo_actions(clone, [(Task::Demote, demote, demoted)]);
         }
         self.order_notification_pseudo_actions(clone);
     }
 
-    pub(super) fn doing(&self, parts: &[ResourceId]) -> Doing {
-        let mut doing = Doing::default();
+    pub(super) fn summary(&self, parts: &[ResourceId]) -> InstanceSummary {
+        let mut summary = InstanceSummary::default();
         for &part in parts.iter().filter(|part| self.rsc(**part).children.is_empty()) {
-            self.look_at(part, &mut doing);
+            self.add_to_summary(part, &mut summary);
         }
-        doing
+        summary
     }
 
     /// Creates the start and stop pseudo-actions of a clone or bundle. Returns each task with its begin and end action.
     pub(super) fn create_start_and_stop(
         &mut self,
         whole: ResourceId,
-        doing: Doing,
+        summary: InstanceSummary,
     ) -> [(Task, ActionId, ActionId); 2] {
-        let start = self.clone_pseudo_action(whole, Task::Start, !doing.starting);
-        let started = self.last_pseudo_action(whole, Task::Running, !doing.starting);
-        self.set_runnable(started, doing.active || doing.starting);
-        let stop = self.clone_pseudo_action(whole, Task::Stop, !doing.stopping);
-        let stopped = self.last_pseudo_action(whole, Task::Stopped, !doing.stopping);
-        if !doing.restarting {
+        let start = self.clone_pseudo_action(whole, Task::Start, !summary.starting);
+        let started = self.last_pseudo_action(whole, Task::Running, !summary.starting);
+        self.set_runnable(started, summary.active || summary.starting);
+        let stop = self.clone_pseudo_action(whole, Task::Stop, !summary.stopping);
+        let stopped = self.last_pseudo_action(whole, Task::Stopped, !summary.stopping);
+        if !summary.restarting {
             self.make_migratable(stop);
         }
         [(Task::Start, start, started), (Task::Stop, stop, stopped)]
@@ -74,8 +74,8 @@ impl<'a> Cluster<'a> {
         action
     }
 
-    fn look_at(&self, member: ResourceId, doing: &mut Doing) {
-        doing.active |= !self.rsc(member).running_on.is_empty();
+    fn add_to_summary(&self, member: ResourceId, summary: &mut InstanceSummary) {
+        summary.active |= !self.rsc(member).running_on.is_empty();
         let (mut starting, mut stopping) = (false, false);
         for &action in self.rsc(member).actions.iter() {
             let action = self.act(action);
@@ -86,14 +86,14 @@ impl<'a> Cluster<'a> {
                 Task::Start => starting |= action.runnable,
                 // A stop implied by fencing counts too.
                 Task::Stop => stopping |= action.runnable || action.pseudo,
-                Task::Promote => doing.promoting = true,
-                Task::Demote => doing.demoting = true,
+                Task::Promote => summary.promoting = true,
+                Task::Demote => summary.demoting = true,
                 _ => {}
             }
         }
-        doing.starting |= starting;
-        doing.stopping |= stopping;
-        doing.restarting |= starting && stopping;
+        summary.starting |= starting;
+        summary.stopping |= stopping;
+        summary.restarting |= starting && stopping;
     }
 
     pub(super) fn create_clone_orders(&mut self, clone: ResourceId) {

@@ -143,8 +143,8 @@ impl<'a> Cluster<'a> {
     /// Whether a node can be fenced. That needs quorum, unless quorum is ignored or the node is in this partition. A guest node
     /// is fenced by stopping its VM or container, so each host of that must be online or fenceable.
     pub(crate) fn can_fence(&self, node: NodeIndex) -> bool {
-        if let Some(machine) = self.machine_of(node) {
-            let mut hosts = self.rsc(machine).running_on.iter();
+        if let Some(guest_resource) = self.guest_resource_of(node) {
+            let mut hosts = self.rsc(guest_resource).running_on.iter();
             return hosts.all(|&host| self.node(host).online || self.can_fence_by_device(host));
         }
         self.can_fence_by_device(node)

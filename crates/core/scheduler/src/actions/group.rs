@@ -8,7 +8,7 @@ use crate::order::relation::{
 
 /// A member's position in its group.
 #[derive(Clone, Copy)]
-struct Place {
+struct MemberPosition {
     group: ResourceId,
     member: ResourceId,
     previous: Option<ResourceId>,
@@ -45,7 +45,7 @@ impl<'a> Cluster<'a> {
         let (mut previous, mut last_active) = (None, None);
         for member in self.rsc(group).children.clone() {
             self.create_primitive_orders(member);
-            let place = Place { group, member, previous, ordered, promotable };
+            let place = MemberPosition { group, member, previous, ordered, promotable };
             self.order_member_in_group(place);
             self.order_after_previous(place);
             if !self.rsc(member).running_on.is_empty() {
@@ -63,8 +63,8 @@ impl<'a> Cluster<'a> {
     }
 
     /// Orders a member's actions between the group's pseudo-actions.
-    fn order_member_in_group(&mut self, place: Place) {
-        let Place { group, member, .. } = place;
+    fn order_member_in_group(&mut self, place: MemberPosition) {
+        let MemberPosition { group, member, .. } = place;
         // The first member stops last, which completes the group's stop.
         let last_to_stop = place.ordered && place.previous.is_none();
         let down =
@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Orders a member relative to its predecessor, if the group is ordered.
-    fn order_after_previous(&mut self, place: Place) {
+    fn order_after_previous(&mut self, place: MemberPosition) {
         let (true, Some(previous)) = (place.ordered, place.previous) else { return };
         let member = place.member;
         let needs = FIRST_IMPLIES_THEN | UNRUNNABLE_FIRST_BLOCKS;

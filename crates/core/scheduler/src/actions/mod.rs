@@ -32,9 +32,9 @@ use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, Requires, Resou
 
 /// A result of the `actions` phase. Any module can read it, but only this one can write it.
 #[derive(Clone, Debug, Default)]
-pub struct Sealed<T>(T);
+pub struct PhaseOutput<T>(T);
 
-impl<T> Deref for Sealed<T> {
+impl<T> Deref for PhaseOutput<T> {
     type Target = T;
 
     #[inline]
@@ -59,7 +59,7 @@ pub(crate) struct Catalogue {
     stale_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
 }
 
-/// A step that may become part of the plan. Dereferences to its `Outlook`.
+/// A step that may become part of the plan. Dereferences to its `ActionFlags`.
 #[derive(Clone, Debug)]
 pub struct Action {
     pub(crate) key: Key,
@@ -78,14 +78,14 @@ pub struct Action {
     pub(crate) target_rc: Option<u8>,
     /// The notification variables for clone instances, named without the prefix `CRM_meta_notify_`.
     pub(crate) notify: Option<Rc<Values>>,
-    outlook: outlook::Sealed,
+    outlook: outlook::ProtectedFlags,
 }
 
 impl Deref for Action {
-    type Target = Outlook;
+    type Target = ActionFlags;
 
     #[inline]
-    fn deref(&self) -> &Outlook {
+    fn deref(&self) -> &ActionFlags {
         &self.outlook
     }
 }
@@ -352,7 +352,7 @@ impl<'a> Cluster<'a> {
 
 pub(crate) use attributes::Shared;
 pub use digests::{hashed_fewer, parameters_digest};
-pub use outlook::Outlook;
+pub use outlook::ActionFlags;
 pub use reason::{DEFAULT_STOP_REASON, Flag, Reason};
 pub(crate) use settings::Settings;
 pub use task::Task;

@@ -11,19 +11,19 @@ use crate::score::INFINITY;
 /// The tasks that cause notifications, in the order in which those are created.
 const CHANGES: [Task; 4] = [Task::Start, Task::Stop, Task::Promote, Task::Demote];
 
-/// The pseudo-actions of one pre- or post-notification: `told` comes before the instances are notified, and `heard` after all of
+/// The pseudo-actions of one pre- or post-notification: `notify` comes before the instances are notified, and `heard` after all of
 /// them are.
 #[derive(Clone, Copy)]
-struct Announcement {
+struct NotifyActions {
     phase: &'static str,
     change: Task,
-    told: ActionId,
+    notify: ActionId,
     heard: ActionId,
 }
 
 /// The planned changes and current roles of a clone's instances, each with its node, as notifications report them.
 #[derive(Default)]
-struct Census {
+struct NotifyData {
     start: Vec<(ResourceId, NodeIndex)>,
     stop: Vec<(ResourceId, NodeIndex)>,
     promote: Vec<(ResourceId, NodeIndex)>,
@@ -34,7 +34,7 @@ struct Census {
     inactive: Vec<ResourceId>,
 }
 
-impl Census {
+impl NotifyData {
     fn doing(&self, change: Task) -> &[(ResourceId, NodeIndex)] {
         match change {
             Task::Start => &self.start,
@@ -58,23 +58,23 @@ impl<'a> Cluster<'a> {
         }
         for (change, begin, end) in changes {
             let pre = self.announce(clone, "pre", change, begin);
-            self.order_actions(pre.told, pre.heard, ORDERED);
+            self.order_actions(pre.notify, pre.heard, ORDERED);
             self.order_actions(pre.heard, begin, ORDERED);
             let post = self.announce_after(clone, change, end);
-            self.order_actions(pre.heard, post.told, ORDERED);
+            self.order_actions(pre.heard, post.notify, ORDERED);
         }
     }
 
     /// Creates the post-notification pseudo-actions of a change. They are required whenever `end` is.
-    fn announce_after(&mut self, resource: ResourceId, change: Task, end: ActionId) -> Announcement {
+    fn announce_after(&mut self, resource: ResourceId, change: Task, end: ActionId) -> NotifyActions {
         let post = self.announce(resource, "post", change, end);
         let runnable = self.act(end).runnable;
-        for pseudo_action in [post.told, post.heard] {
+        for pseudo_action in [post.notify, post.heard] {
             self.act_mut(pseudo_action).priority = INFINITY;
             self.set_runnable(pseudo_action, runnable);
         }
-        self.order_actions(end, post.told, FIRST_IMPLIES_THEN);
-        self.order_actions(post.told, post.heard, FIRST_IMPLIES_THEN);
+        self.order_actions(end, post.notify, FIRST_IMPLIES_THEN);
+        self.order_actions(post.notify, post.heard, FIRST_IMPLIES_THEN);
         post
     }
 
@@ -84,7 +84,7 @@ impl<'a> Cluster<'a> {
         phase: &'static str,
         change: Task,
         about: ActionId,
-    ) -> Announcement {
+    ) -> NotifyActions {
         let confirmed = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
         let (task, optional) = (self.act(about).task, self.act(about).optional);
         let mut pseudo_action = |kind: Task, key_phase: &'static str| {
@@ -101,22 +101,22 @@ impl<'a> Cluster<'a> {
             self.act_mut(pseudo_action).meta.extend(words.map(|(name, word)| (name.to_owned(), word)));
             pseudo_action
         };
-        let told = pseudo_action(Task::Notify, phase);
+        let notify = pseudo_action(Task::Notify, phase);
         let heard = pseudo_action(Task::Notified, confirmed);
-        Announcement { phase, change, told, heard }
+        NotifyActions { phase, change, notify, heard }
     }
 
     /// Finds the existing notification pseudo-actions of a clone for a phase and a change.
-    fn announcement(&self, clone: ResourceId, phase: &'static str, change: Task) -> Option<Announcement> {
+    fn notify_actions(&self, clone: ResourceId, phase: &'static str, change: Task) -> Option<NotifyActions> {
         let about = if phase == "pre" { change } else { change.end() };
         let confirmed = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
         let find = |kind: Task, phase: &'static str| {
             self.actions_of(clone, kind, 0).find(|action| self.act(*action).key == Key::Notify(phase, about))
         };
-        Some(Announcement {
+        Some(NotifyActions {
             phase,
             change,
-            told: find(Task::Notify, phase)?,
+            notify: find(Task::Notify, phase)?,
             heard: find(Task::Notified, confirmed)?,
         })
     }
@@ -134,10 +134,10 @@ impl<'a> Cluster<'a> {
             (Task::Demote, Task::Start),
             (Task::Demote, Task::Stop),
         ] {
-            let after = self.announcement(clone, "post", earlier);
-            let before = self.announcement(clone, "pre", later);
+            let after = self.notify_actions(clone, "post", earlier);
+            let before = self.notify_actions(clone, "pre", later);
             if let (Some(after), Some(before)) = (after, before) {
-                self.order_actions(after.heard, before.told, ORDERED);
+                self.order_actions(after.heard, before.notify, ORDERED);
             }
         }
     }
@@ -151,14 +151,14 @@ impl<'a> Cluster<'a> {
             ("stop_resource".to_owned(), self.rsc(resource).id.clone()),
             ("stop_uname".to_owned(), self.node(node).uname.clone()),
         ]));
-        let census = Census::default();
+        let notify_data = NotifyData::default();
         if self.rsc(resource).bundle.is_some() {
             self.inform_changes(resource, &environment);
         }
         let top = self.top_of(resource);
         for member in self.family(top) {
             if self.rsc(member).variant == Variant::Primitive {
-                self.notify_member(member, None, post, &census, &environment);
+                self.notify_member(member, None, post, &notify_data, &environment);
             }
         }
     }
@@ -188,48 +188,48 @@ impl<'a> Cluster<'a> {
             .into_iter()
             .filter(|member| self.rsc(*member).variant == Variant::Primitive)
             .collect();
-        let census = self.census(&members);
+        let notify_data = self.notify_data(&members);
         let mut environment: Option<Rc<Values>> = None;
         for change in CHANGES {
-            let pre = self.announcement(clone, "pre", change);
-            let Some(post) = self.announcement(clone, "post", change) else { continue };
-            if !census.doing(change).is_empty() {
+            let pre = self.notify_actions(clone, "pre", change);
+            let Some(post) = self.notify_actions(clone, "post", change) else { continue };
+            if !notify_data.doing(change).is_empty() {
                 for pseudo_action in pre.iter().chain([&post]) {
-                    self.require(pseudo_action.told);
+                    self.require(pseudo_action.notify);
                     self.require(pseudo_action.heard);
                 }
             }
             let needed =
-                pre.iter().chain([&post]).any(|pseudo_action| !self.act(pseudo_action.told).optional);
+                pre.iter().chain([&post]).any(|pseudo_action| !self.act(pseudo_action.notify).optional);
             if !needed {
                 continue;
             }
             let environment = match &environment {
                 Some(known) => Rc::clone(known),
-                None => Rc::clone(environment.insert(Rc::new(self.environment(clone, &census)))),
+                None => Rc::clone(environment.insert(Rc::new(self.environment(clone, &notify_data)))),
             };
             for &member in &members {
                 self.inform_changes(member, &environment);
-                self.notify_member(member, pre, post, &census, &environment);
+                self.notify_member(member, pre, post, &notify_data, &environment);
             }
         }
     }
 
     /// Collects the current roles and planned changes of the instances.
-    fn census(&self, members: &[ResourceId]) -> Census {
-        let mut census = Census::default();
+    fn notify_data(&self, members: &[ResourceId]) -> NotifyData {
+        let mut notify_data = NotifyData::default();
         for &member in members {
             let known = self.rsc(member);
             match (known.role, known.running_on.first()) {
                 (Role::Started | Role::Unpromoted | Role::Promoted, Some(&node)) => {
-                    census.active.push((member, node));
+                    notify_data.active.push((member, node));
                     match known.role {
-                        Role::Promoted => census.promoted.push((member, node)),
-                        Role::Unpromoted => census.unpromoted.push((member, node)),
+                        Role::Promoted => notify_data.promoted.push((member, node)),
+                        Role::Unpromoted => notify_data.unpromoted.push((member, node)),
                         _ => {}
                     }
                 }
-                _ => census.inactive.push(member),
+                _ => notify_data.inactive.push(member),
             }
             for &action in known.actions.iter() {
                 let action = self.act(action);
@@ -239,28 +239,28 @@ impl<'a> Cluster<'a> {
                     continue;
                 }
                 match action.task {
-                    Task::Start => census.start.push((member, node)),
-                    Task::Stop => census.stop.push((member, node)),
-                    Task::Promote => census.promote.push((member, node)),
-                    Task::Demote => census.demote.push((member, node)),
+                    Task::Start => notify_data.start.push((member, node)),
+                    Task::Stop => notify_data.stop.push((member, node)),
+                    Task::Promote => notify_data.promote.push((member, node)),
+                    Task::Demote => notify_data.demote.push((member, node)),
                     _ => {}
                 }
             }
         }
-        census
+        notify_data
     }
 
     /// Formats the census as notification variables.
-    fn environment(&self, clone: ResourceId, census: &Census) -> Values {
+    fn environment(&self, clone: ResourceId, notify_data: &NotifyData) -> Values {
         let mut environment = Values::new();
         for (names, list) in [
-            (&["start"][..], &census.start),
-            (&["stop"], &census.stop),
-            (&["promote"], &census.promote),
-            (&["demote"], &census.demote),
-            (&["active"], &census.active),
-            (&["promoted", "master"], &census.promoted),
-            (&["unpromoted", "slave"], &census.unpromoted),
+            (&["start"][..], &notify_data.start),
+            (&["stop"], &notify_data.stop),
+            (&["promote"], &notify_data.promote),
+            (&["demote"], &notify_data.demote),
+            (&["active"], &notify_data.active),
+            (&["promoted", "master"], &notify_data.promoted),
+            (&["unpromoted", "slave"], &notify_data.unpromoted),
         ] {
             let mut list: Vec<(&str, &str)> = list
                 .iter()
@@ -274,7 +274,7 @@ impl<'a> Cluster<'a> {
             }
         }
         let mut inactive: Vec<&str> =
-            census.inactive.iter().map(|member| self.rsc(*member).id.as_str()).collect();
+            notify_data.inactive.iter().map(|member| self.rsc(*member).id.as_str()).collect();
         inactive.sort_unstable();
         environment.insert("inactive_resource".into(), joined(inactive.into_iter()));
         let allowed = &self.rsc(clone).placing.allowed;
@@ -311,13 +311,13 @@ impl<'a> Cluster<'a> {
     fn notify_member(
         &mut self,
         member: ResourceId,
-        pre: Option<Announcement>,
-        post: Announcement,
-        census: &Census,
+        pre: Option<NotifyActions>,
+        post: NotifyActions,
+        notify_data: &NotifyData,
         environment: &Rc<Values>,
     ) {
         let change = post.change;
-        if change != Task::Stop && census.doing(change).is_empty() {
+        if change != Task::Stop && notify_data.doing(change).is_empty() {
             return;
         }
         let newest = |cluster: &Self, task: Task| cluster.actions_of(member, task, 0).last();
@@ -333,10 +333,10 @@ impl<'a> Cluster<'a> {
                     continue;
                 }
                 if let Some(pre) = pre {
-                    self.tell(member, node, pre, environment);
+                    self.notify_instance(member, node, pre, environment);
                 }
                 if change == Task::Demote || stays {
-                    self.tell_after(member, node, post, environment);
+                    self.notify_after(member, node, post, environment);
                 }
             }
         } else if self.rsc(member).placing.next_role > Role::Stopped
@@ -351,52 +351,52 @@ impl<'a> Cluster<'a> {
             if let Some(pre) = pre
                 && (change != Task::Start || !starts)
             {
-                self.tell(member, node, pre, environment);
+                self.notify_instance(member, node, pre, environment);
             }
-            self.tell_after(member, node, post, environment);
+            self.notify_after(member, node, post, environment);
         }
     }
 
-    fn tell(
+    fn notify_instance(
         &mut self,
         member: ResourceId,
         node: NodeIndex,
-        announcement: Announcement,
+        notify_actions: NotifyActions,
         environment: &Rc<Values>,
     ) -> Option<ActionId> {
-        let pseudo_action = self.act(announcement.told);
+        let pseudo_action = self.act(notify_actions.notify);
         if !self.node(node).online || !pseudo_action.runnable || pseudo_action.optional {
             return None;
         }
         let words = pseudo_action.meta.clone();
-        let key = Key::Notify(announcement.phase, announcement.change);
-        let told = self.action_for(Some(member), Task::Notify, 0, key, Some(node), false);
-        let known = self.act_mut(told);
+        let key = Key::Notify(notify_actions.phase, notify_actions.change);
+        let notify = self.action_for(Some(member), Task::Notify, 0, key, Some(node), false);
+        let known = self.act_mut(notify);
         for (name, word) in words {
             known.meta.entry(name).or_insert(word);
         }
         known.notify = Some(Rc::clone(environment));
-        self.order_actions(announcement.told, told, ORDERED);
-        self.order_actions(told, announcement.heard, ORDERED);
-        Some(told)
+        self.order_actions(notify_actions.notify, notify, ORDERED);
+        self.order_actions(notify, notify_actions.heard, ORDERED);
+        Some(notify)
     }
 
     /// Creates an instance's post-notification, and makes its recurring operations wait until all instances are notified.
-    fn tell_after(
+    fn notify_after(
         &mut self,
         member: ResourceId,
         node: NodeIndex,
-        announcement: Announcement,
+        notify_actions: NotifyActions,
         environment: &Rc<Values>,
     ) {
-        if let Some(told) = self.tell(member, node, announcement, environment) {
-            self.act_mut(told).priority = INFINITY;
+        if let Some(notify) = self.notify_instance(member, node, notify_actions, environment) {
+            self.act_mut(notify).priority = INFINITY;
         }
         for at in 0..self.rsc(member).actions.len() {
             let action = self.rsc(member).actions[at];
             let known = self.act(action);
             if known.interval_ms > 0 && known.task != Task::Cancel {
-                self.order_actions(announcement.heard, action, ORDERED);
+                self.order_actions(notify_actions.heard, action, ORDERED);
             }
         }
     }

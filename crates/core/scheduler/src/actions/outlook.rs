@@ -9,7 +9,7 @@ use crate::model::{ActionId, Cluster};
 /// The flags that decide whether and how an action is executed.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of an action")]
-pub struct Outlook {
+pub struct ActionFlags {
     /// Whether this is a pseudo-action, which executes nothing and only serves ordering.
     pub pseudo: bool,
     pub runnable: bool,
@@ -21,27 +21,27 @@ pub struct Outlook {
     pub reason: Option<Reason>,
 }
 
-/// An `Outlook` that only this file can write.
+/// An `ActionFlags` that only this file can write.
 #[derive(Clone, Debug)]
-pub(super) struct Sealed(Outlook);
+pub(super) struct ProtectedFlags(ActionFlags);
 
-impl Deref for Sealed {
-    type Target = Outlook;
+impl Deref for ProtectedFlags {
+    type Target = ActionFlags;
 
     #[inline]
-    fn deref(&self) -> &Outlook {
+    fn deref(&self) -> &ActionFlags {
         &self.0
     }
 }
 
 /// Returns the flags of a new action, which is runnable.
-pub(super) fn begin(optional: bool) -> Sealed {
-    Sealed(Outlook { pseudo: false, runnable: true, optional, shown: false, migratable: false, reason: None })
+pub(super) fn begin(optional: bool) -> ProtectedFlags {
+    ProtectedFlags(ActionFlags { pseudo: false, runnable: true, optional, shown: false, migratable: false, reason: None })
 }
 
 impl Cluster<'_> {
     #[inline]
-    fn outlook_mut(&mut self, action: ActionId) -> &mut Outlook {
+    fn outlook_mut(&mut self, action: ActionId) -> &mut ActionFlags {
         &mut self.act_mut(action).outlook.0
     }
 

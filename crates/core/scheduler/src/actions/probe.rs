@@ -119,7 +119,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Whether a resource needs a probe on a node.
-    fn is_looked_for(&self, resource: ResourceId, node: NodeIndex, probing: &Probing) -> bool {
+    fn may_probe(&self, resource: ResourceId, node: NodeIndex, probing: &Probing) -> bool {
         let (known, place) = (self.rsc(resource), self.node(node));
         if known.orphan
             || known.known_on.contains(&node)
@@ -143,11 +143,11 @@ impl<'a> Cluster<'a> {
     /// Returns whether the node is a guest node that is stopped or about to stop, and therefore is not probed. Orders the
     /// resource's start after the probe or stop of the guest's VM or container.
     fn waits_for_guest(&mut self, resource: ResourceId, node: NodeIndex) -> bool {
-        let Some(machine) = self.machine_of(node) else { return false };
-        let (known, start) = (self.rsc(machine), (self.top_of(resource), Task::Start));
+        let Some(guest_resource) = self.guest_resource_of(node) else { return false };
+        let (known, start) = (self.rsc(guest_resource), (self.top_of(resource), Task::Start));
         if known.role == Role::Stopped {
             if known.placing.assigned_to.is_some_and(|host| !known.known_on.contains(&host)) {
-                self.order_tasks((machine, Task::Monitor), start, relation::ORDERED);
+                self.order_tasks((guest_resource, Task::Monitor), start, relation::ORDERED);
             }
             return true;
         }
@@ -160,7 +160,7 @@ impl<'a> Cluster<'a> {
             || known.placing.next_role == Role::Stopped
             || moves;
         if stops {
-            self.order_tasks((machine, Task::Stop), start, relation::ORDERED);
+            self.order_tasks((guest_resource, Task::Stop), start, relation::ORDERED);
         }
         stops
     }
@@ -171,7 +171,7 @@ impl<'a> Cluster<'a> {
         node: NodeIndex,
         probing: &Probing,
     ) -> Option<ActionId> {
-        if !self.is_looked_for(resource, node, probing) {
+        if !self.may_probe(resource, node, probing) {
             return None;
         }
         if self.node(node).link.is_managed {

@@ -46,9 +46,9 @@ impl Cluster<'_> {
                 let known = self.act(*other);
                 match known.resource {
                     Some(resource) => {
-                        format!("{what} {} {}", self.rsc(resource).id, self.told_task(*other))
+                        format!("{what} {} {}", self.rsc(resource).id, self.displayed_task(*other))
                     }
-                    None => format!("{what} {}", self.told_task(*other)),
+                    None => format!("{what} {}", self.displayed_task(*other)),
                 }
             }
             Reason::Colocation(resource) => format!("colocation with {}", self.rsc(*resource).id),
@@ -56,7 +56,7 @@ impl Cluster<'_> {
     }
 
     /// Returns the name of an action's task, or the action's key if the task alone does not identify it.
-    fn told_task(&self, action: ActionId) -> String {
+    fn displayed_task(&self, action: ActionId) -> String {
         match self.act(action).task {
             Task::LoadStopped | Task::OneOrMore => self.key_of(action),
             task => self.task_name(task).to_owned(),

@@ -7,14 +7,14 @@ use crate::order::relation::{FIRST_IMPLIES_THEN, ORDERED, UNRUNNABLE_FIRST_BLOCK
 impl Cluster<'_> {
     /// Creates the pseudo-action after which a guest node is known to be off.
     pub(super) fn fencing_of_guest(&mut self, guest: NodeIndex) -> Option<ActionId> {
-        let machine = self.machine_of(guest)?;
-        let comes_back = self.first_action(machine, Task::Start, None).is_some();
+        let guest_resource = self.guest_resource_of(guest)?;
+        let comes_back = self.first_action(guest_resource, Task::Start, None).is_some();
         let fencing = self.fence_action(guest, if comes_back { "reboot" } else { "off" });
         self.require(fencing);
         self.make_pseudo(fencing);
         self.set_runnable(fencing, true);
         self.give_reason(fencing, "guest is unclean", false);
-        let Some(stop) = self.first_action(machine, Task::Stop, None) else {
+        let Some(stop) = self.first_action(guest_resource, Task::Stop, None) else {
             // The VM or container is already known to be stopped.
             let connection = self.node(guest).link.connection;
             if let Some(stop) =

@@ -46,8 +46,8 @@ impl Cluster<'_> {
         self.placing_mut(bundle).assigning = true;
         self.show_scores(bundle, "pcmk__bundle_assign");
         let mut containers: Vec<ResourceId> = self.instances(bundle).collect();
-        let mut wishes = BTreeMap::new();
-        containers.sort_by(|left, right| self.compare_instances(*left, *right, &mut wishes));
+        let mut preferences = BTreeMap::new();
+        containers.sort_by(|left, right| self.compare_instances(*left, *right, &mut preferences));
         self.assign_instances(bundle, &containers, depth);
         let replicas = self.rsc(bundle).replicas.clone();
         for replica in &replicas {

@@ -8,7 +8,7 @@ use crate::model::{Cluster, NodeIndex, ResourceId, Weight};
 use crate::score::INFINITY;
 
 use super::lists::Side;
-use super::wishes::{Asking, Via, scaled};
+use super::preferences::{MergeOptions, Via, scaled};
 
 /// State of the assignment of a clone's instances.
 struct Distribution {
@@ -176,8 +176,8 @@ impl<'a> Cluster<'a> {
 
     fn sort_instances(&mut self, clone: ResourceId) {
         let mut instances = self.rsc(clone).children.clone();
-        let mut wishes = BTreeMap::new();
-        instances.sort_by(|left, right| self.compare_instances(*left, *right, &mut wishes));
+        let mut preferences = BTreeMap::new();
+        instances.sort_by(|left, right| self.compare_instances(*left, *right, &mut preferences));
         self.reorder_instances(clone, instances);
     }
 
@@ -186,7 +186,7 @@ impl<'a> Cluster<'a> {
         &mut self,
         left: ResourceId,
         right: ResourceId,
-        wishes: &mut BTreeMap<ResourceId, i32>,
+        preferences: &mut BTreeMap<ResourceId, i32>,
     ) -> Ordering {
         let runs = |instance: ResourceId| self.rsc(instance).running_on.len();
         let (left_runs, right_runs) = (runs(left), runs(right));
@@ -215,9 +215,9 @@ impl<'a> Cluster<'a> {
         if order.is_ne() {
             return order;
         }
-        let left_wish = self.wishes_for_instance(left, left_node, wishes);
-        let right_wish = self.wishes_for_instance(right, right_node, wishes);
-        right_wish.cmp(&left_wish).then(self.rsc(left).instance.cmp(&self.rsc(right).instance))
+        let left_preference = self.preferences_for_instance(left, left_node, preferences);
+        let right_preference = self.preferences_for_instance(right, right_node, preferences);
+        right_preference.cmp(&left_preference).then(self.rsc(left).instance.cmp(&self.rsc(right).instance))
     }
 
     /// Returns an instance's priority, or its promotion priority if the clone is promotable.
@@ -228,21 +228,21 @@ impl<'a> Cluster<'a> {
 
     /// Returns the combined score that the resources colocated with an instance have for its current node. `known` caches the
     /// results.
-    fn wishes_for_instance(
+    fn preferences_for_instance(
         &mut self,
         instance: ResourceId,
         node: NodeIndex,
         known: &mut BTreeMap<ResourceId, i32>,
     ) -> i32 {
-        if let Some(&wish) = known.get(&instance) {
-            return wish;
+        if let Some(&preference) = known.get(&instance) {
+            return preference;
         }
         let mut work = vec![Weight::default(); self.nodes.len()];
         work[node.at()] = Weight { score: self.node(node).score, present: true, ..Weight::default() };
         for &at in self.this_with(instance).iter() {
             let via = Via { colocation: at, factor: scaled(1.0, self.colocations[at].score) };
-            let asking = Asking { owner: None, side: Side::Primary, cautious: false, nonnegative: false };
-            self.ask(self.colocations[at].primary, via, asking, &mut work);
+            let merge_options = MergeOptions { owner: None, side: Side::Primary, cautious: false, nonnegative: false };
+            self.ask(self.colocations[at].primary, via, merge_options, &mut work);
         }
         for &at in self.with_this(instance).iter() {
             let colocation = &self.colocations[at];
@@ -250,8 +250,8 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             let via = Via { colocation: at, factor: scaled(1.0, colocation.score) };
-            let asking = Asking { owner: None, side: Side::Primary, cautious: false, nonnegative: true };
-            self.ask(colocation.dependent, via, asking, &mut work);
+            let merge_options = MergeOptions { owner: None, side: Side::Primary, cautious: false, nonnegative: true };
+            self.ask(colocation.dependent, via, merge_options, &mut work);
         }
         known.insert(instance, work[node.at()].score);
         work[node.at()].score

@@ -12,7 +12,7 @@ mod remote;
 mod scores;
 mod tickets;
 mod utilization;
-mod wishes;
+mod preferences;
 
 use crate::ledger::{Cause, Change, Journal};
 use crate::model::{
@@ -28,9 +28,9 @@ pub(crate) const DEPTH_LIMIT: usize = 800;
 
 /// A result of the `assign` phase. Any module can read it, but only this one can write it.
 #[derive(Clone, Debug, Default)]
-pub struct Sealed<T>(T);
+pub struct PhaseOutput<T>(T);
 
-impl<T> std::ops::Deref for Sealed<T> {
+impl<T> std::ops::Deref for PhaseOutput<T> {
     type Target = T;
 
     #[inline]
@@ -40,8 +40,8 @@ impl<T> std::ops::Deref for Sealed<T> {
 }
 
 /// Returns the initial state of the assignment.
-pub(crate) fn begin(options: Options) -> Sealed<Assignment> {
-    Sealed(Assignment {
+pub(crate) fn begin(options: Options) -> PhaseOutput<Assignment> {
+    PhaseOutput(Assignment {
         journal: Journal::new(options.explain),
         want_scores: options.scores,
         want_utilization: options.utilization,
@@ -50,8 +50,8 @@ pub(crate) fn begin(options: Options) -> Sealed<Assignment> {
 }
 
 /// Returns the usage of a node that has all of its capacity left.
-pub(crate) fn unused(utilization: Amounts) -> Sealed<Usage> {
-    Sealed(Usage { utilization, ..Usage::default() })
+pub(crate) fn unused(utilization: Amounts) -> PhaseOutput<Usage> {
+    PhaseOutput(Usage { utilization, ..Usage::default() })
 }
 
 impl<'a> Cluster<'a> {
@@ -64,7 +64,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the initial assignment state and scores of a new resource.
-    pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &Facts<'a>) -> Sealed<Placing> {
+    pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &Facts<'a>) -> PhaseOutput<Placing> {
         let mut allowed = vec![Weight::default(); self.nodes.len()];
         let symmetric = self.properties.symmetric;
         // The connection to a guest node is allowed wherever its VM or container is.
@@ -78,7 +78,7 @@ impl<'a> Cluster<'a> {
             }
         }
         let (next_role, promotion_index) = (Role::Unknown, -INFINITY);
-        Sealed(Placing { allowed, next_role, provisional: true, promotion_index, ..Placing::default() })
+        PhaseOutput(Placing { allowed, next_role, provisional: true, promotion_index, ..Placing::default() })
     }
 
     /// Sets a resource's next role. The `input` phase also calls this, for the configuration and for failures.

@@ -10,7 +10,7 @@ use crate::score::{self, INFINITY};
 use crate::score_rows::ScoreRow;
 
 use super::lists::Side;
-use super::wishes::{Asking, Via, scaled};
+use super::preferences::{MergeOptions, Via, scaled};
 
 impl<'a> Cluster<'a> {
     /// Returns the promotion score that agents set for an instance on a node.
@@ -205,8 +205,8 @@ impl<'a> Cluster<'a> {
         }
         self.placing_mut(clone).merged = false;
         let mut sorted = instances;
-        let mut wishes = BTreeMap::new();
-        sorted.sort_by(|left, right| self.compare_promotable(*left, *right, &mut wishes));
+        let mut preferences = BTreeMap::new();
+        sorted.sort_by(|left, right| self.compare_promotable(*left, *right, &mut preferences));
         self.reorder_instances(clone, sorted);
     }
 
@@ -216,12 +216,12 @@ impl<'a> Cluster<'a> {
             if colocation.primary_role != Some(Role::Promoted) || !self.has_influence(at) {
                 continue;
             }
-            let asking =
-                Asking { owner: Some(clone), side: Side::Primary, cautious: true, nonnegative: true };
+            let merge_options =
+                MergeOptions { owner: Some(clone), side: Side::Primary, cautious: true, nonnegative: true };
             let via = Via { colocation: at, factor: scaled(1.0, colocation.score) };
             let dependent = colocation.dependent;
             let mut work = self.rsc(clone).placing.allowed.clone();
-            self.ask(dependent, via, asking, &mut work);
+            self.ask(dependent, via, merge_options, &mut work);
             self.placing_mut(clone).allowed = work;
         }
     }
@@ -241,13 +241,13 @@ impl<'a> Cluster<'a> {
         &mut self,
         left: ResourceId,
         right: ResourceId,
-        wishes: &mut BTreeMap<ResourceId, i32>,
+        preferences: &mut BTreeMap<ResourceId, i32>,
     ) -> Ordering {
         let index = |instance: ResourceId| self.rsc(instance).placing.promotion_index;
         let order = index(right)
             .cmp(&index(left))
             .then_with(|| self.state_of(right, true).cmp(&self.state_of(left, true)));
-        if order.is_ne() { order } else { self.compare_instances(left, right, wishes) }
+        if order.is_ne() { order } else { self.compare_instances(left, right, preferences) }
     }
 
     /// Returns the node on which an instance would be promoted, or `None` if it is not eligible.

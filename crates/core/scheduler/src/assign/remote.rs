@@ -62,8 +62,8 @@ impl Cluster<'_> {
     }
 
     /// Returns the guest node that a VM or container provides.
-    pub(crate) fn guest_in(&self, machine: ResourceId) -> Option<NodeIndex> {
-        self.rsc(machine).fillers.iter().find_map(|filler| self.rsc(*filler).connects)
+    pub(crate) fn guest_in(&self, guest_resource: ResourceId) -> Option<NodeIndex> {
+        self.rsc(guest_resource).fillers.iter().find_map(|filler| self.rsc(*filler).connects)
     }
 
     /// Assigns the connections before all other resources, because they decide which remote nodes are available.

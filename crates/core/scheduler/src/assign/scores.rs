@@ -99,13 +99,13 @@ impl<'a> Cluster<'a> {
         }
         for member in self.family(resource) {
             for node in self.node_indices() {
-                let (has, told) = (
+                let (has, replayed) = (
                     self.rsc(member).placing.allowed[node.at()].score,
                     self.assignment.0.journal.replay(member, node, Measure::Placement),
                 );
-                if has != told {
+                if has != replayed {
                     let text =
-                        format!("{} on {}: {has}, not {told}", self.rsc(member).id, self.node(node).uname);
+                        format!("{} on {}: {has}, not {replayed}", self.rsc(member).id, self.node(node).uname);
                     self.assignment.0.journal.contradictions.push(text);
                 }
             }

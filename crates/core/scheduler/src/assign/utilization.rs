@@ -206,7 +206,7 @@ impl<'a> Cluster<'a> {
         #[allow(clippy::type_complexity, reason = "a key to sort by, and what is sorted")]
         let mut keyed: Vec<(Reverse<(i32, i32, Vec<i32>)>, ResourceId)> = Vec::new();
         for resource in self.top.clone() {
-            let table = self.scores_with_wishes(resource, Side::Dependent);
+            let table = self.scores_with_preferences(resource, Side::Dependent);
             let score = |node: NodeIndex| {
                 let weight = table[node.at()];
                 if weight.present { weight.score } else { -INFINITY }

@@ -131,7 +131,7 @@ fn weakest_link(actions: &[Action], done: &BTreeSet<u32>) -> Option<(usize, usiz
 ///
 /// Without quorum, stops run anyway. Lost hosts cannot be fenced then, and the other partition may fence this one before the
 /// awaited action happens.
-pub(crate) fn leave_out_what_waits_in_vain(plan: &mut Plan) {
+pub(crate) fn prune_unrunnable(plan: &mut Plan) {
     let mut gone: BTreeSet<u32> = plan.outside.drain(..).map(|action| action.id).collect();
     if gone.is_empty() {
         return;

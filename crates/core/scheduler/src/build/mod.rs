@@ -6,9 +6,9 @@ mod probes;
 mod seen;
 mod select;
 
-pub(crate) use cycles::{break_cycles, leave_out_what_waits_in_vain, migrations_on_cycles};
+pub(crate) use cycles::{break_cycles, prune_unrunnable, migrations_on_cycles};
 pub(crate) use probes::await_own_probes_alone;
-pub(crate) use seen::Seen;
+pub(crate) use seen::FlagChanges;
 
 use crate::actions::Shared;
 use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, ResourceId, Task, Variant};

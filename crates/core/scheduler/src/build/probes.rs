@@ -17,7 +17,7 @@ pub(crate) fn await_own_probes_alone(plan: &mut Plan) {
     if probes.is_empty() {
         return;
     }
-    let handed_on = behind_joints(&plan.actions, &probes);
+    let handed_on = probes_behind_pseudo_stops(&plan.actions, &probes);
     for action in plan.actions.iter_mut() {
         action.inputs.extend(handed_on.get(&action.id).into_iter().flatten());
         if is_stop(action) {
@@ -31,30 +31,30 @@ pub(crate) fn await_own_probes_alone(plan: &mut Plan) {
 
 /// Returns, by action ID, the probes that each action inherits from a group's or clone's stop pseudo-action before it. The
 /// members must wait for these themselves, because only they have a host.
-fn behind_joints(actions: &[Action], probes: &BTreeMap<u32, Arc<NodeRef>>) -> BTreeMap<u32, BTreeSet<u32>> {
-    let is_joint = |action: &Action| is_stop(action) && action.node.is_none();
-    let joints: BTreeSet<u32> =
-        actions.iter().filter(|action| is_joint(action)).map(|action| action.id).collect();
+fn probes_behind_pseudo_stops(actions: &[Action], probes: &BTreeMap<u32, Arc<NodeRef>>) -> BTreeMap<u32, BTreeSet<u32>> {
+    let is_pseudo_stop = |action: &Action| is_stop(action) && action.node.is_none();
+    let pseudo_stops: BTreeSet<u32> =
+        actions.iter().filter(|action| is_pseudo_stop(action)).map(|action| action.id).collect();
     let mut followers: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for action in actions {
-        for input in action.inputs.iter().filter(|input| joints.contains(input)) {
+        for input in action.inputs.iter().filter(|input| pseudo_stops.contains(input)) {
             followers.entry(*input).or_default().push(action.id);
         }
     }
     let mut handed_on: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
-    for joint in actions.iter().filter(|action| is_joint(action)) {
+    for pseudo_stop in actions.iter().filter(|action| is_pseudo_stop(action)) {
         let awaited: Vec<u32> =
-            joint.inputs.iter().copied().filter(|input| probes.contains_key(input)).collect();
+            pseudo_stop.inputs.iter().copied().filter(|input| probes.contains_key(input)).collect();
         if awaited.is_empty() {
             continue;
         }
         let mut seen = BTreeSet::new();
-        let mut open = vec![joint.id];
+        let mut open = vec![pseudo_stop.id];
         while let Some(id) = open.pop() {
             let new = followers.get(&id).into_iter().flatten().filter(|follower| seen.insert(**follower));
             open.extend(new);
         }
-        for follower in seen.difference(&joints) {
+        for follower in seen.difference(&pseudo_stops) {
             handed_on.entry(*follower).or_default().extend(&awaited);
         }
     }

@@ -18,7 +18,7 @@ struct Before {
 
 /// The flag changes made while the graph was built.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct FlagChanges {
     /// The turn of each resource, by resource index.
     turns: Vec<usize>,
     before: BTreeMap<ActionId, Before>,

@@ -99,8 +99,8 @@ impl<'a> Cluster<'a> {
         if known.connects.is_some_and(|node| !self.node(node).left_alone) {
             return None;
         }
-        if let Some(machine) = &known.guest_of {
-            return Some(LeftAlone::Guest(machine.clone()));
+        if let Some(guest_resource) = &known.guest_of {
+            return Some(LeftAlone::Guest(guest_resource.clone()));
         }
         if known.is_connection() {
             return Some(LeftAlone::Connection);
@@ -129,8 +129,8 @@ impl<'a> Cluster<'a> {
         }
         for top in self.top.clone() {
             let instances = self.rsc(top).clone.as_ref().map_or(1, |options| options.max);
-            let wish = self.family(top).into_iter().find_map(|part| self.remote_wish(part, instances));
-            if let Some(node) = wish {
+            let preference = self.family(top).into_iter().find_map(|part| self.preferred_remote_node(part, instances));
+            if let Some(node) = preference {
                 self.leave_alone(top, LeftAlone::WantedOn(self.node(node).uname.clone()));
             }
         }
@@ -157,7 +157,7 @@ impl<'a> Cluster<'a> {
 
     /// Returns the best unjoined node that a resource's constraints prefer to all other nodes. `None` if there are fewer such
     /// nodes than `instances`.
-    fn remote_wish(&self, resource: ResourceId, instances: i32) -> Option<NodeIndex> {
+    fn preferred_remote_node(&self, resource: ResourceId, instances: i32) -> Option<NodeIndex> {
         let mut scores: BTreeMap<NodeIndex, i32> = BTreeMap::new();
         for location in self.rsc(resource).locations.iter().map(|at| &self.locations[*at]) {
             if location.role != Some(Role::Promoted) && !location.health {
@@ -221,8 +221,8 @@ impl<'a> Cluster<'a> {
     fn reason_left_alone(&self, why: &LeftAlone) -> String {
         match why {
             LeftAlone::Connection => format!("the node has not joined. {JOIN}"),
-            LeftAlone::Guest(machine) => {
-                format!("it is the guest node of {machine}, and has not joined. {JOIN}")
+            LeftAlone::Guest(guest_resource) => {
+                format!("it is the guest node of {guest_resource}, and has not joined. {JOIN}")
             }
             LeftAlone::MayRunOn(name) => format!("it may run on the {}", self.remote_node(name)),
             LeftAlone::WantedOn(name) => {

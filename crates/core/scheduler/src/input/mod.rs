@@ -30,7 +30,7 @@ use hafen_cib::Cib;
 
 use crate::actions::{self, Catalogue};
 use crate::assign;
-use crate::build::Seen;
+use crate::build::FlagChanges;
 use crate::date::Seconds;
 use crate::model::{Cluster, Facts, Input, NodeFacts, NodeIndex, Requires, ResourceId};
 use crate::order::Relations;
@@ -41,9 +41,9 @@ use rules::NextChange;
 
 /// Wrapper for this phase's results. Any module can read them, but only this one can write them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sealed<T>(T);
+pub(crate) struct PhaseOutput<T>(T);
 
-impl<T> std::ops::Deref for Sealed<T> {
+impl<T> std::ops::Deref for PhaseOutput<T> {
     type Target = T;
 
     #[inline]
@@ -69,15 +69,15 @@ impl<'a> Cluster<'a> {
 /// Reads the CIB, except for its constraints.
 pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     let mut cluster = Cluster {
-        input: Sealed(unread(cib, now, options)),
+        input: PhaseOutput(unread(cib, now, options)),
         assignment: assign::begin(options),
         nodes: Vec::new(),
         resources: Vec::new(),
-        actions: actions::Sealed::default(),
+        actions: actions::PhaseOutput::default(),
         catalogue: Catalogue::default(),
         relations: Relations::default(),
         warnings: Vec::new(),
-        seen: Seen::default(),
+        seen: FlagChanges::default(),
     };
     cluster.find_unfencing();
     cluster.unpack_nodes();

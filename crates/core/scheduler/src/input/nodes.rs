@@ -3,7 +3,7 @@
 use hafen_cib::xml::Element;
 
 use super::rules::RuleInput;
-use super::{Sealed, nvpairs};
+use super::{PhaseOutput, nvpairs};
 use crate::assign;
 use crate::model::{Cluster, Node, NodeFacts, NodeIndex};
 use crate::names::by_name;
@@ -79,7 +79,7 @@ impl<'a> Cluster<'a> {
             );
         }
         let usage = assign::unused(nvpairs::amounts(amounts, [element, None]));
-        self.nodes.push(Node { facts: Sealed(node), usage });
+        self.nodes.push(Node { facts: PhaseOutput(node), usage });
     }
 
     /// Reads membership and transient attributes from the status section.

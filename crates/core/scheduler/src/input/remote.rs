@@ -21,8 +21,8 @@ const FAILURE_TIMEOUT_SECONDS: i64 = 60;
 
 /// Whether a primitive or an `lrm_resource` uses the agent `ocf:pacemaker:remote`.
 pub(crate) fn is_connection(element: Element<'_>, template: Option<Element<'_>>) -> bool {
-    let said = |name| element.attribute(name).or_else(|| template.and_then(|known| known.attribute(name)));
-    said("type") == Some("remote") && said("provider") == Some("pacemaker") && said("class") == Some("ocf")
+    let declared = |name| element.attribute(name).or_else(|| template.and_then(|known| known.attribute(name)));
+    declared("type") == Some("remote") && declared("provider") == Some("pacemaker") && declared("class") == Some("ocf")
 }
 
 /// Creates an OCF primitive that has no XML of its own. `element` is the element that implies it.
@@ -126,17 +126,17 @@ impl<'a> Cluster<'a> {
         let (decides_all, of_bundles) = (self.decides_remote, self.nodes_of_bundles());
         self.input.0.decides_remote |= !managed.is_empty() || !of_bundles.is_empty();
         for node in self.nodes_mut().filter(|node| node.remote) {
-            let said = managed.get(node.uname.as_str());
-            (node.link.is_managed, node.link.is_doubted) = (said.is_some(), said == Some(&DOUBTED));
-            node.left_alone = !decides_all && said.is_none() && !of_bundles.contains(&node.uname);
+            let declared = managed.get(node.uname.as_str());
+            (node.link.is_managed, node.link.is_doubted) = (declared.is_some(), declared == Some(&DOUBTED));
+            node.left_alone = !decides_all && declared.is_none() && !of_bundles.contains(&node.uname);
             (node.unclean, node.unseen) = (false, false);
         }
     }
 
     /// Adds a connection resource for each VM with a `remote-node` meta attribute. The connection has the guest node's name.
     pub(super) fn add_guest_connections(&mut self) {
-        for machine in self.resource_ids() {
-            let known = self.rsc(machine);
+        for guest_resource in self.resource_ids() {
+            let known = self.rsc(guest_resource);
             let name = known.meta.get("remote-node").filter(|_| known.variant == Variant::Primitive);
             let Some(name) = name.filter(|name| !name.is_empty() && !self.by_id.contains_key(*name)) else {
                 continue;
@@ -295,7 +295,7 @@ impl<'a> Cluster<'a> {
 
     /// Returns the VM or container resource of a guest node.
     #[must_use]
-    pub fn machine_of(&self, node: NodeIndex) -> Option<ResourceId> {
+    pub fn guest_resource_of(&self, node: NodeIndex) -> Option<ResourceId> {
         self.rsc(self.node(node).link.connection?).container
     }
 
@@ -314,7 +314,7 @@ impl<'a> Cluster<'a> {
 
     /// Returns a guest node's host: the current one if `now`, otherwise the assigned one.
     pub fn host_of(&self, guest: NodeIndex, now: bool) -> Option<NodeIndex> {
-        let machine = self.machine_of(guest)?;
-        if now { self.current_node(machine) } else { self.rsc(machine).placing.assigned_to }
+        let guest_resource = self.guest_resource_of(guest)?;
+        if now { self.current_node(guest_resource) } else { self.rsc(guest_resource).placing.assigned_to }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_cib::xml::Element;
 
-use super::Sealed;
+use super::PhaseOutput;
 use super::blank::blank;
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
@@ -140,10 +140,10 @@ impl<'a> Cluster<'a> {
         self.input.0.by_id.insert(resource.id.clone(), handle);
         let placing = self.first_placing(handle, &resource);
         self.resources.push(Resource {
-            facts: Sealed(resource),
+            facts: PhaseOutput(resource),
             placing,
-            actions: actions::Sealed::default(),
-            reload: actions::Sealed::default(),
+            actions: actions::PhaseOutput::default(),
+            reload: actions::PhaseOutput::default(),
         });
         handle
     }

@@ -24,10 +24,10 @@ impl Cluster<'_> {
         if self.node(index).left_alone {
             return;
         }
-        if let Some(machine) = self.machine_of(index) {
-            if !self.rsc(machine).failed && self.rsc(machine).managed {
+        if let Some(guest_resource) = self.guest_resource_of(index) {
+            if !self.rsc(guest_resource).failed && self.rsc(guest_resource).managed {
                 self.node_mut(index).link.needs_reset = true;
-                self.mark_failed(machine);
+                self.mark_failed(guest_resource);
             }
             return;
         }

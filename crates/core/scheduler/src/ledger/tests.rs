@@ -17,10 +17,10 @@ fn contradictions(source: &str) -> Vec<String> {
     for resource in cluster.resource_ids() {
         for node in cluster.node_indices() {
             let has = cluster.rsc(resource).placing.allowed[node.at()].score;
-            let told = cluster.assignment.journal.replay(resource, node, Measure::Placement);
-            if has != told {
+            let replayed = cluster.assignment.journal.replay(resource, node, Measure::Placement);
+            if has != replayed {
                 let id = &cluster.rsc(resource).id;
-                found.push(format!("at the end {id}: {has}, not {told}"));
+                found.push(format!("at the end {id}: {has}, not {replayed}"));
             }
         }
     }
@@ -48,13 +48,13 @@ fn check(folder: &Path, depth: usize) -> usize {
 }
 
 #[test]
-fn the_ledger_tells_the_scores_of_our_cases() {
+fn the_ledger_reproduces_the_scores_of_our_cases() {
     let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
     assert!(check(&cases, 1) > 20);
 }
 
 #[test]
-fn the_ledger_tells_the_scores_of_pacemakers_cases() {
+fn the_ledger_reproduces_the_scores_of_pacemakers_cases() {
     let Some(cases) = hafen_test_support::require_scheduler_cases() else { return };
     assert!(check(&cases.join("xml"), 0) > 600);
 }
@@ -80,8 +80,8 @@ fn entries_name_their_cause() {
             .map(|entry| (entry.source.clone(), entry.change, entry.reason.clone()))
             .collect()
     };
-    let wish = Reason::Wish { of: "vm".to_owned() };
-    assert_eq!(of("disk", "b"), [("vm-disk".to_owned(), Change::Add(30), wish)]);
+    let preference = Reason::DependentPreference { of: "vm".to_owned() };
+    assert_eq!(of("disk", "b"), [("vm-disk".to_owned(), Change::Add(30), preference)]);
     let with_disk = Reason::ColocatedWith { primary: "disk".to_owned() };
     assert_eq!(of("vm", "a"), [("vm-disk".to_owned(), Change::Add(-1_000_000), with_disk)]);
     assert_eq!(ledger.score("vm", "b", Measure::Placement), 30);

@@ -10,8 +10,8 @@ use crate::{assign, input};
 /// A host, remote node or guest node. Dereferences to its [`NodeFacts`].
 #[derive(Clone, Debug)]
 pub struct Node {
-    pub(crate) facts: input::Sealed<NodeFacts>,
-    pub usage: assign::Sealed<Usage>,
+    pub(crate) facts: input::PhaseOutput<NodeFacts>,
+    pub usage: assign::PhaseOutput<Usage>,
 }
 
 impl Deref for Node {

@@ -12,10 +12,10 @@ use crate::{actions, assign, input};
 /// A primitive, group, clone or bundle, or a part of one. Dereferences to its [`Facts`].
 #[derive(Clone, Debug)]
 pub struct Resource<'a> {
-    pub(crate) facts: input::Sealed<Facts<'a>>,
-    pub placing: assign::Sealed<Placing>,
-    pub actions: actions::Sealed<Vec<ActionId>>,
-    pub(crate) reload: actions::Sealed<bool>,
+    pub(crate) facts: input::PhaseOutput<Facts<'a>>,
+    pub placing: assign::PhaseOutput<Placing>,
+    pub actions: actions::PhaseOutput<Vec<ActionId>>,
+    pub(crate) reload: actions::PhaseOutput<bool>,
 }
 
 impl<'a> Deref for Resource<'a> {

@@ -60,8 +60,8 @@ impl Cluster<'_> {
                 open.push(action);
                 // Update this action before the next part is blocked. Its successors are updated in their own turn.
                 let mark = self.relations.worklist.mark();
-                self.look_again_at(action);
-                self.look_now(mark);
+                self.revisit(action);
+                self.visit_now(mark);
             }
         }
     }

@@ -141,12 +141,12 @@ impl Cluster<'_> {
             other.key == *key && (*key != Key::Operation || other.task == end)
         };
         let find = |key: Key| resource.actions.iter().rev().copied().find(|action| fits(&key, action));
-        let told = Key::Notify("confirmed-post", end);
+        let confirmed = Key::Notify("confirmed-post", end);
         // Only a bundle's clone sends notifications, so a bundle with its own `notify` keeps the opening pseudo-action.
         if resource.variant == Variant::Bundle && resource.notify {
             return first;
         }
         let of_outermost = resource.notify && resource.parent.is_none();
-        of_outermost.then(|| find(told)).flatten().or_else(|| find(Key::Operation)).unwrap_or(first)
+        of_outermost.then(|| find(confirmed)).flatten().or_else(|| find(Key::Operation)).unwrap_or(first)
     }
 }

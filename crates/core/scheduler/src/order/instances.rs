@@ -60,15 +60,15 @@ impl Cluster<'_> {
             };
             if self.relate(first_part, then_part, kind) {
                 changed = Changed { first: true, then: true };
-                self.look_again_at(then_part);
+                self.revisit(then_part);
             }
             let flags = self.flags_of(first_part, None);
             let part = self.update_ordered(first_part, then_part, node, flags, kind);
             if part.then {
-                self.look_again_after(then_part);
+                self.revisit_successors(then_part);
             }
             if part.first {
-                self.look_again_after(first_part);
+                self.revisit_successors(first_part);
             }
             changed.merge(part);
         }

@@ -80,8 +80,8 @@ impl Cluster<'_> {
             changed.merge(part_changed);
             if part_changed.then {
                 let mark = self.relations.worklist.mark();
-                self.look_again_after(part);
-                self.look_now(mark);
+                self.revisit_successors(part);
+                self.visit_now(mark);
             }
         }
         changed
@@ -108,7 +108,7 @@ impl Cluster<'_> {
         let mark = self.relations.worklist.mark();
         let changed = self.update_alone(first, part, flags, kind);
         if changed.then {
-            self.look_now(mark);
+            self.visit_now(mark);
         }
         changed
     }
@@ -161,10 +161,10 @@ impl Cluster<'_> {
         }
         let changed = Changed { first: first_was != self.state(first), then: then_was != self.state(then) };
         if changed.then {
-            self.look_again_at(then);
+            self.revisit(then);
         }
         if changed.first {
-            self.look_again_at(first);
+            self.revisit(first);
         }
         changed
     }

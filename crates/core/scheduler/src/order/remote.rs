@@ -40,7 +40,7 @@ impl Cluster<'_> {
                 }
             }
             match self.rsc(connection).container {
-                Some(machine) => self.order_on_guest(action, node, connection, machine),
+                Some(guest_resource) => self.order_on_guest(action, node, connection, guest_resource),
                 None => self.order_on_remote_node(action, node, connection),
             }
         }
@@ -68,15 +68,15 @@ impl Cluster<'_> {
         action: ActionId,
         guest: NodeIndex,
         connection: ResourceId,
-        machine: ResourceId,
+        guest_resource: ResourceId,
     ) {
-        let has_failed = self.rsc(machine).failed;
+        let has_failed = self.rsc(guest_resource).failed;
         if has_failed {
             self.mark_unclean(guest, "container failed");
         }
         match self.kind_of_use(action) {
             Task::Start | Task::Promote => {
-                self.after_start_of(machine, action, FIRST_IMPLIES_THEN);
+                self.after_start_of(guest_resource, action, FIRST_IMPLIES_THEN);
                 self.after_start_of(connection, action, 0);
             }
             // Stopping the VM implies these.
@@ -158,7 +158,7 @@ impl Cluster<'_> {
             return;
         }
         for then in (0..u32::try_from(self.actions.len()).unwrap_or(u32::MAX)).map(ActionId) {
-            let Some(guest) = self.act(then).resource.and_then(|machine| self.guest_in(machine)) else {
+            let Some(guest) = self.act(then).resource.and_then(|guest_resource| self.guest_in(guest_resource)) else {
                 continue;
             };
             for at in 0..self.before(then).len() {

@@ -42,7 +42,7 @@ impl Cluster<'_> {
             }
             // Other actions are updated in their own turn.
             if task == Task::Start {
-                self.look_again_at(action);
+                self.revisit(action);
             }
         }
     }

@@ -36,12 +36,12 @@ impl Changed {
 struct Visit {
     action: ActionId,
     /// Set if this resumes an interrupted visit.
-    rest: Option<Rest>,
+    rest: Option<VisitProgress>,
 }
 
 /// Saved progress of a visit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Rest {
+struct VisitProgress {
     /// Number of relations to predecessors that remain to be applied.
     relations: usize,
     changed: bool,
@@ -122,7 +122,7 @@ impl Cluster<'_> {
     }
 
     /// Like `work_off`, but from within another visit.
-    pub(super) fn look_now(&mut self, mark: usize) {
+    pub(super) fn visit_now(&mut self, mark: usize) {
         if self.relations.worklist.nesting < NESTING_LIMIT {
             self.relations.worklist.nesting += 1;
             self.work_off(mark);
@@ -130,18 +130,18 @@ impl Cluster<'_> {
         }
     }
 
-    pub(super) fn look_again_at(&mut self, action: ActionId) {
+    pub(super) fn revisit(&mut self, action: ActionId) {
         self.relations.worklist.push(action);
     }
 
-    pub(super) fn look_again_after(&mut self, action: ActionId) {
+    pub(super) fn revisit_successors(&mut self, action: ActionId) {
         for at in 0..self.after(action).len() {
             let after = self.after(action)[at].0;
             self.relations.worklist.push(after);
         }
     }
 
-    fn begin_visit(&mut self, then: ActionId) -> Rest {
+    fn begin_visit(&mut self, then: ActionId) -> VisitProgress {
         let known = self.act(then);
         let (was_runnable, was_optional) = (known.runnable, known.optional);
         if self.links(then).needs_some {
@@ -154,10 +154,10 @@ impl Cluster<'_> {
         // Update a pseudo-action from its members.
         self.flags_of(then, None);
         let relations = self.before(then).len();
-        Rest { relations, changed: false, was_runnable, was_optional }
+        VisitProgress { relations, changed: false, was_runnable, was_optional }
     }
 
-    fn update_action(&mut self, then: ActionId, rest: Rest) {
+    fn update_action(&mut self, then: ActionId, rest: VisitProgress) {
         let mut rest = rest;
         let counts = self.links(then).needs_some;
         // Newest first, as everywhere in this module.
@@ -176,8 +176,8 @@ impl Cluster<'_> {
                 if !counts {
                     self.relations.worklist.open.push(Visit { action: then, rest: Some(rest) });
                 }
-                self.look_again_at(first);
-                self.look_again_after(first);
+                self.revisit(first);
+                self.revisit_successors(first);
                 if !counts {
                     return;
                 }
@@ -191,8 +191,8 @@ impl Cluster<'_> {
             if rest.was_runnable && !known.runnable {
                 self.block_colocation_dependents(then);
             }
-            self.look_again_after(then);
-            self.look_again_at(then);
+            self.revisit_successors(then);
+            self.revisit(then);
         }
     }
 

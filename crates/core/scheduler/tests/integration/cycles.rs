@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_analysis::preview;
 use hafen_cib::Cib;
-use hafen_scheduler::playing::carried_out;
+use hafen_scheduler::simulation::carried_out;
 use hafen_scheduler::{Action, ActionKind, Plan, schedule};
 
 const NOW: u64 = 1_700_000_000;

@@ -52,7 +52,7 @@ fn failed_before(time: u64, key: &str) -> String {
 }
 
 #[test]
-fn a_failure_of_an_earlier_migration_says_nothing_of_this_one() {
+fn a_failure_of_an_earlier_migration_does_not_affect_this_one() {
     let here = "7:0:00000001-0000-4000-8000-000000000005";
     // The earlier migration was planned by the same coordinator, or by another one.
     for key in ["3:0:00000001-0000-4000-8000-000000000005", "90:0:00000002-0000-4000-8000-000000000001"] {

@@ -123,12 +123,12 @@ fn no_plan_touches_what_may_run_on_a_remote_node() {
         .map(|entry| entry.expect("an entry").path())
         .collect();
     entries.sort();
-    let (mut wrong, mut looked_at) = (Vec::new(), 0);
+    let (mut wrong, mut inspected) = (Vec::new(), 0);
     for entry in entries {
         let cib = Cib::parse(&std::fs::read_to_string(&entry).expect("a CIB")).expect("a CIB");
         let mut held = maybe_there(&cib);
         held.extend(remote_names(&cib));
-        looked_at += usize::from(!held.is_empty() || !nodes_of_bundles(&cib).is_empty());
+        inspected += usize::from(!held.is_empty() || !nodes_of_bundles(&cib).is_empty());
         let plan = schedule(&cib, NOW);
         wrong.extend(
             started_outside(&cib, &plan).map(|id| format!("{}: {id} leaves its bundle", entry.display())),
@@ -139,19 +139,19 @@ fn no_plan_touches_what_may_run_on_a_remote_node() {
             wrong.push(format!("{}: {bad:?}", entry.file_stem().expect("a name").to_string_lossy()));
         }
     }
-    assert!(looked_at > 50, "there are such cases: {looked_at}");
+    assert!(inspected > 50, "there are such cases: {inspected}");
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
-fn each_thing_that_is_left_alone_is_told_in_a_sentence() {
+fn each_object_that_is_left_alone_is_reported() {
     for (name, ids) in
         [("remote-node", vec!["far", "web"]), ("guest-node", vec!["guest1", "web"]), ("bundle", vec![])]
     {
         let lines = left_alone(&case(name), NOW);
-        let told: Vec<&str> =
+        let reported: Vec<&str> =
             lines.iter().filter_map(|line| line.split_once(" is left alone")).map(|two| two.0).collect();
-        assert_eq!(told.into_iter().collect::<BTreeSet<_>>(), ids.into_iter().collect(), "{name}: {lines:?}");
+        assert_eq!(reported.into_iter().collect::<BTreeSet<_>>(), ids.into_iter().collect(), "{name}: {lines:?}");
     }
     assert_eq!(left_alone(&case("clone-everywhere"), NOW), Vec::<String>::new());
 }
@@ -239,10 +239,10 @@ fn an_explanation_names_the_remote_node_and_no_way_to_a_second_start() {
         ("guest-node", "web", "web is left alone: it may run on the guest node guest1."),
     ] {
         for host in [None, Some("berlin")] {
-            let told = explain(&case(name), NOW, resource, host).expect("an answer");
-            assert_eq!(told.parts[0].headline, text, "{name}");
-            assert!(told.parts[0].because.is_empty() && told.counterfactuals.is_empty(), "{told:?}");
-            assert!(told.complete);
+            let reported = explain(&case(name), NOW, resource, host).expect("an answer");
+            assert_eq!(reported.parts[0].headline, text, "{name}");
+            assert!(reported.parts[0].because.is_empty() && reported.counterfactuals.is_empty(), "{reported:?}");
+            assert!(reported.complete);
         }
     }
 }

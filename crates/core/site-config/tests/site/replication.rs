@@ -1,8 +1,8 @@
 //! A SAN of two hosts, and pools with DRBD and OCFS2.
 
 use hafen_analysis::preview;
-use hafen_scheduler::playing::carried_out;
-use hafen_scheduler::whereabouts;
+use hafen_scheduler::simulation::carried_out;
+use hafen_scheduler::resource_statuses;
 use hafen_site_config::drbd::{self, Replica};
 use hafen_site_config::facts::{Content, Disk};
 use hafen_site_config::{Stage, pools, san, troubles};
@@ -152,7 +152,7 @@ fn the_other_hosts_wait_for_the_san_and_are_not_restarted_when_it_moves() {
         cib
     };
     let is_logged_in = |cib: &Cib| {
-        whereabouts(cib, NOW).iter().any(|one| one.id.starts_with("initiator") && !one.hosts.is_empty())
+        resource_statuses(cib, NOW).iter().any(|one| one.id.starts_with("initiator") && !one.hosts.is_empty())
     };
     let unpromoted = carried_out(&cib, NOW, 9);
     assert!(!is_logged_in(&unpromoted));

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use hafen_cib::upgrade::{Claim, claim};
+use hafen_cib::upgrade::{DeclaredSchema, claim};
 use hafen_cib::{Cib, schema};
 use hafen_differential::oracle::Oracle;
 use hafen_differential::tree::Tree;
@@ -193,7 +193,7 @@ fn cibs() -> Vec<(PathBuf, Tree)> {
 
 fn accepts(source: &str) -> bool {
     let follows = |cib: Cib| {
-        let claims = matches!(claim(&cib), Claim::Schema { .. });
+        let claims = matches!(claim(&cib), DeclaredSchema::Schema { .. });
         claims && cib.configuration().is_some() && schema::validate(&cib).is_empty()
     };
     Cib::parse(source).is_ok_and(follows)

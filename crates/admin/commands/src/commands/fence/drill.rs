@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hafen_analysis::{Fate, Forecast, ResourceForecast, forecast};
+use hafen_analysis::{ForecastOutcome, Forecast, ResourceForecast, forecast};
 use hafen_api::FenceCheck;
 use hafen_cib::Cib;
 use hafen_operations::Drilled;
@@ -115,15 +115,15 @@ fn render_forecast(host: &str, forecast: &Forecast) -> String {
 
 fn fate(one: &ResourceForecast) -> String {
     let what = match &one.fate {
-        Fate::Starts { host } if one.lost => format!("dies, and starts again on {host}"),
-        Fate::Starts { host } => format!("moves from {} to {host}, to make room", one.from),
-        Fate::Waits { host, reason } => format!("dies; would start on {host}, but waits: {reason}"),
-        Fate::GoesOnWithout { hosts } if hosts.is_empty() => "loses its instance here".to_owned(),
-        Fate::GoesOnWithout { hosts } => {
+        ForecastOutcome::Starts { host } if one.lost => format!("dies, and starts again on {host}"),
+        ForecastOutcome::Starts { host } => format!("moves from {} to {host}, to make room", one.from),
+        ForecastOutcome::Waits { host, reason } => format!("dies; would start on {host}, but waits: {reason}"),
+        ForecastOutcome::GoesOnWithout { hosts } if hosts.is_empty() => "loses its instance here".to_owned(),
+        ForecastOutcome::GoesOnWithout { hosts } => {
             format!("loses its instance here, and goes on on {}", hosts.join(", "))
         }
-        Fate::Nowhere { reasons } => {
-            let reason = |one: &hafen_analysis::Hindrance| match &one.host {
+        ForecastOutcome::Nowhere { reasons } => {
+            let reason = |one: &hafen_analysis::Blocker| match &one.host {
                 Some(host) => format!("{host}: {}", one.reason),
                 None => one.reason.clone(),
             };
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn the_forecast_tells_machine_by_machine() {
-        let one = |resource: &str, fate: Fate| ResourceForecast {
+        let one = |resource: &str, fate: ForecastOutcome| ResourceForecast {
             resource: resource.into(),
             class: "ocf".into(),
             agent_type: "qemu".into(),
@@ -181,13 +181,13 @@ mod tests {
             lost: true,
             fate,
         };
-        let hindrance = hafen_analysis::Hindrance { host: None, source: None, reason: "no room".into() };
+        let hindrance = hafen_analysis::Blocker { host: None, source: None, reason: "no room".into() };
         let forecast = Forecast {
             lost_hosts: vec!["host2".into()],
             have_quorum: true,
             resources: vec![
-                one("vm1", Fate::Starts { host: "host1".into() }),
-                one("vm2", Fate::Nowhere { reasons: vec![hindrance] }),
+                one("vm1", ForecastOutcome::Starts { host: "host1".into() }),
+                one("vm2", ForecastOutcome::Nowhere { reasons: vec![hindrance] }),
             ],
             ..Forecast::default()
         };

@@ -9,7 +9,7 @@ use hafen_cib::Cib;
 use hafen_cib::values::{Score, parse_boolean};
 use hafen_cib::views::{NO_RULES, Resource};
 use hafen_cib::xml::Element;
-use hafen_scheduler::Whereabouts;
+use hafen_scheduler::ResourceStatus;
 
 use super::Complaints;
 
@@ -38,7 +38,7 @@ pub(super) struct Instance<'a> {
 }
 
 /// Returns all instances in configuration order, parents before their children.
-pub(super) fn instances<'a>(cib: &'a Cib, all: &[Whereabouts]) -> Vec<Instance<'a>> {
+pub(super) fn instances<'a>(cib: &'a Cib, all: &[ResourceStatus]) -> Vec<Instance<'a>> {
     let mut found = Vec::new();
     let tops: BTreeMap<&str, usize> = all
         .iter()
@@ -63,7 +63,7 @@ pub(super) fn instances<'a>(cib: &'a Cib, all: &[Whereabouts]) -> Vec<Instance<'
     found
 }
 
-fn instance<'a>(cib: &'a Cib, at: &Whereabouts) -> Option<Instance<'a>> {
+fn instance<'a>(cib: &'a Cib, at: &ResourceStatus) -> Option<Instance<'a>> {
     // A node may have the same id.
     let named = cib.document().all_by_id(&at.name);
     let resource = named.into_iter().find_map(|element| Resource::new(cib, element))?;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use hafen_cib::{Cib, Element, merge};
 use hafen_crm_language::show_object;
-use hafen_scheduler::whereabouts;
+use hafen_scheduler::resource_statuses;
 
 /// Returns the differences, one per line, or an empty string. `then` and `now` are the times of the two CIBs.
 pub(super) fn difference(before: &Cib, then: u64, after: &Cib, now: u64) -> String {
@@ -29,9 +29,9 @@ fn configuration(before: &Cib, after: &Cib) -> String {
         if old == new {
             // The crm language cannot express this difference.
             let what = match touch {
-                merge::Touch::Created => "is new",
-                merge::Touch::Changed => "is another",
-                merge::Touch::Deleted => "is gone",
+                merge::ObjectChange::Created => "is new",
+                merge::ObjectChange::Changed => "is another",
+                merge::ObjectChange::Deleted => "is gone",
             };
             let _ = writeln!(text, "  {} {} {what}", object.element, object.id);
             continue;
@@ -96,7 +96,7 @@ fn attributes(cib: &Cib) -> BTreeMap<String, String> {
 /// Returns the hosts of each running primitive. The instances of an anonymous clone share one entry.
 fn places(cib: &Cib, now: u64) -> BTreeMap<String, String> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for one in whereabouts(cib, now).into_iter().filter(|one| one.is_primitive && !one.hosts.is_empty()) {
+    for one in resource_statuses(cib, now).into_iter().filter(|one| one.is_primitive && !one.hosts.is_empty()) {
         let name = if one.is_unique { one.id } else { one.name };
         let mark = if one.promoted { " (promoted)" } else { "" };
         found.entry(name).or_default().extend(one.hosts.into_iter().map(|host| host + mark));

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use hafen_api::{Event, EventKind};
 use hafen_cib::Cib;
-use hafen_scheduler::{Whereabouts, whereabouts};
+use hafen_scheduler::{ResourceStatus, resource_statuses};
 
 use crate::crm_node::own_host;
 use crate::output::{self, CrmExit, Failed};
@@ -69,7 +69,7 @@ impl Past {
                 silent = status.hosts.into_iter().map(|host| host.name).collect();
                 let xml = client.cib(false).map_err(|error| failed(&error))?;
                 parts = Cib::parse(&xml)
-                    .map(|cib| parts_of(&whereabouts(&cib, output::now())))
+                    .map(|cib| parts_of(&resource_statuses(&cib, output::now())))
                     .unwrap_or_default();
             }
             let socket = client.path().to_owned();
@@ -114,7 +114,7 @@ pub(super) fn time_of(xml: &str) -> Option<u64> {
     Cib::parse(xml).ok()?.root().attribute("execution-date")?.trim().parse().ok()
 }
 
-fn parts_of(all: &[Whereabouts]) -> BTreeMap<String, Vec<String>> {
+fn parts_of(all: &[ResourceStatus]) -> BTreeMap<String, Vec<String>> {
     let mut parts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for one in all {
         let mut at = Some(one);

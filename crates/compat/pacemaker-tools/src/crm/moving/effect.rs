@@ -1,22 +1,22 @@
 //! Finds the hosts of a resource, and explains why a move would have no effect.
 
-use hafen_analysis::{Moving, Settling, settle};
+use hafen_analysis::{MoveRequest, MoveOutcome, settle};
 use hafen_cib::Cib;
-use hafen_scheduler::whereabouts;
+use hafen_scheduler::resource_statuses;
 
 use super::present;
 use crate::crm::shell::Shell;
 use crate::output;
 
 /// Returns the reason why a move has no effect now, if so. `with` is the CIB with the move's constraints added.
-pub(super) fn no_effect(shell: &Shell, with: &Cib, moving: &Moving) -> Option<String> {
+pub(super) fn no_effect(shell: &Shell, with: &Cib, moving: &MoveRequest) -> Option<String> {
     let cib = present(shell).ok()?;
-    let Moving { resource: id, host, promoted, .. } = moving;
+    let MoveRequest { resource: id, host, promoted, .. } = moving;
     if !promoted && hosts_of(&cib, id) == [host.as_str()] {
         return Some(format!("{id} runs on {host} already"));
     }
     match settle(with, output::now(), moving) {
-        Ok(Settling::NeverThere(why)) => {
+        Ok(MoveOutcome::NeverThere(why)) => {
             let why = why.to_text();
             Some(format!("{}, because it cannot run on {host}:\n{}", not_moved(&cib, id), why.trim_end()))
         }
@@ -34,7 +34,7 @@ pub(super) fn not_moved(cib: &Cib, id: &str) -> String {
 
 /// Returns the hosts that run a resource or any of its members.
 pub(super) fn hosts_of(cib: &Cib, id: &str) -> Vec<String> {
-    let all = whereabouts(cib, output::now());
+    let all = resource_statuses(cib, output::now());
     let mut hosts: Vec<String> = Vec::new();
     for part in all.iter().filter(|part| part.is_primitive) {
         let mut at = Some(part);

@@ -1,11 +1,11 @@
 //! Generates random configurations in the crm language.
 
-use super::dice::Dice;
+use super::rng::Rng;
 
 /// A configuration being generated. It tracks the existing objects, so that later statements can refer to them.
 pub struct Generator {
     dialect: Dialect,
-    pub(super) dice: Dice,
+    pub(super) rng: Rng,
     pub(super) statements: Vec<Vec<String>>,
     pub(super) nodes: Vec<String>,
     pub(super) templates: Vec<String>,
@@ -41,7 +41,7 @@ impl Generator {
     pub fn new(seed: u64, dialect: Dialect) -> Generator {
         Generator {
             dialect,
-            dice: Dice::new(seed),
+            rng: Rng::new(seed),
             statements: Vec::new(),
             nodes: Vec::new(),
             templates: Vec::new(),
@@ -56,23 +56,23 @@ impl Generator {
     }
 
     fn configuration(&mut self) {
-        for _ in 0..2 + self.dice.below(3) {
+        for _ in 0..2 + self.rng.below(3) {
             self.node();
         }
-        for _ in 0..self.dice.below(3) {
+        for _ in 0..self.rng.below(3) {
             self.template();
         }
-        for _ in 0..3 + self.dice.below(8) {
+        for _ in 0..3 + self.rng.below(8) {
             self.primitive();
         }
-        for _ in 0..self.dice.below(3) {
+        for _ in 0..self.rng.below(3) {
             self.device();
         }
-        for _ in 0..self.dice.below(5) {
+        for _ in 0..self.rng.below(5) {
             self.parent();
         }
-        for _ in 0..self.dice.below(8) {
-            match self.dice.below(6) {
+        for _ in 0..self.rng.below(8) {
+            match self.rng.below(6) {
                 0 | 1 => self.location(),
                 2 => self.colocation(),
                 3 => self.order(),
@@ -80,8 +80,8 @@ impl Generator {
                 _ => self.tag(),
             }
         }
-        for _ in 0..self.dice.below(5) {
-            match self.dice.below(6) {
+        for _ in 0..self.rng.below(5) {
+            match self.rng.below(6) {
                 0 => self.access(),
                 1 => self.alert(),
                 2 => self.monitor(),
@@ -90,10 +90,10 @@ impl Generator {
                 _ => self.options(),
             }
         }
-        if self.dice.chance(50) {
+        if self.rng.chance(50) {
             self.options();
         }
-        if self.dice.chance(40) {
+        if self.rng.chance(40) {
             self.topology();
         }
     }
@@ -102,18 +102,18 @@ impl Generator {
     pub fn write(&mut self) -> String {
         let mut text = String::new();
         for words in std::mem::take(&mut self.statements) {
-            if self.dice.chance(5) {
+            if self.rng.chance(5) {
                 text += self
-                    .dice
+                    .rng
                     .pick(&["# a comment: primitive x y\n", "#primitive x Dummy \\\n\tparams y=1\n"]);
             }
-            if self.dice.chance(5) {
+            if self.rng.chance(5) {
                 text += "\n";
             }
-            let style = self.dice.below(3);
+            let style = self.rng.below(3);
             for (at, word) in words.iter().enumerate() {
                 if at > 0 {
-                    let next = style == 1 && self.dice.chance(15) || style == 2 && is_section(word);
+                    let next = style == 1 && self.rng.chance(15) || style == 2 && is_section(word);
                     text += if next { " \\\n\t" } else { " " };
                 }
                 text += word;
@@ -126,17 +126,17 @@ impl Generator {
     /// Randomly decides whether to use a form that crmsh rejects or interprets differently. Always `false` for
     /// [`Dialect::Common`].
     pub(super) fn own(&mut self, percent: usize) -> bool {
-        self.dialect == Dialect::Whole && self.dice.chance(percent)
+        self.dialect == Dialect::Whole && self.rng.chance(percent)
     }
 
-    pub(super) fn say(&mut self, words: Vec<String>) {
+    pub(super) fn add_statement(&mut self, words: Vec<String>) {
         self.statements.push(words);
     }
 
     /// Returns a new, unique name.
     pub(super) fn name(&mut self, head: &str) -> String {
         self.number += 1;
-        let form = self.dice.below(12);
+        let form = self.rng.below(12);
         match form {
             0 => format!("{head}-{}", self.number),
             1 => format!("{head}_{}.x", self.number),
@@ -147,7 +147,7 @@ impl Generator {
 
     /// Picks a random resource.
     pub(super) fn resource(&mut self) -> String {
-        let at = self.dice.below(self.resources.len());
+        let at = self.rng.below(self.resources.len());
         self.resources[at].clone()
     }
 
@@ -156,13 +156,13 @@ impl Generator {
         let mut all = self.resources.clone();
         let mut some = Vec::new();
         while some.len() < count && !all.is_empty() {
-            some.push(all.swap_remove(self.dice.below(all.len())));
+            some.push(all.swap_remove(self.rng.below(all.len())));
         }
         some
     }
 
     pub(super) fn node_name(&mut self) -> String {
-        let at = self.dice.below(self.nodes.len());
+        let at = self.rng.below(self.nodes.len());
         self.nodes[at].clone()
     }
 
@@ -187,16 +187,16 @@ impl Generator {
             "v_1-2",
         ];
         // crmsh writes non-ASCII letters as numeric character references, including the ampersand.
-        let value = if self.own(10) { "naïve" } else { self.dice.pick(&VALUES) };
+        let value = if self.own(10) { "naïve" } else { self.rng.pick(&VALUES) };
         let plain = value.chars().all(|char| char.is_ascii_alphanumeric() || "._-/=;,%".contains(char));
-        if plain && self.dice.chance(80) { value.to_string() } else { format!("\"{value}\"") }
+        if plain && self.rng.chance(80) { value.to_string() } else { format!("\"{value}\"") }
     }
 
     /// Returns `NAME=VALUE` pairs for a random, non-empty subset of `names`.
     pub(super) fn pairs(&mut self, names: &[&str]) -> Vec<String> {
-        let mut some = self.dice.some(names, 40);
+        let mut some = self.rng.some(names, 40);
         if some.is_empty() {
-            some.push(self.dice.pick(names));
+            some.push(self.rng.pick(names));
         }
         some.into_iter().map(|name| format!("{name}={}", self.value())).collect()
     }
@@ -204,10 +204,10 @@ impl Generator {
     /// Returns the head of an attribute list: an id, a score and a rule, each optional.
     pub(super) fn list_head(&mut self, id: &str) -> Vec<String> {
         let mut words = Vec::new();
-        if self.dice.chance(8) {
+        if self.rng.chance(8) {
             words.push(format!("$id={}", self.name(id)));
         }
-        if self.dice.chance(6) {
+        if self.rng.chance(6) {
             // crmsh does not expand `inf` in this position.
             let score = self.score();
             words.push(if score.ends_with("inf") && !self.own(100) {
@@ -216,7 +216,7 @@ impl Generator {
                 format!("{score}:")
             });
         }
-        if self.dice.chance(10) {
+        if self.rng.chance(10) {
             words.extend(self.rule());
         }
         words
@@ -232,8 +232,8 @@ impl Generator {
             "x-y",
         ];
         let mut words = self.list_head("meta");
-        if self.dice.chance(25) {
-            let role = self.dice.pick(&["Started", "Stopped"]);
+        if self.rng.chance(25) {
+            let role = self.rng.pick(&["Started", "Stopped"]);
             words.push(format!("target-role={role}"));
         }
         words.extend(self.pairs(&NAMES));
@@ -247,9 +247,9 @@ impl Generator {
     }
 
     pub(super) fn utilization(&mut self) -> Vec<String> {
-        let names = self.dice.some(&["cpu", "memory", "hv_memory"], 60);
+        let names = self.rng.some(&["cpu", "memory", "hv_memory"], 60);
         let mut words: Vec<String> =
-            names.into_iter().map(|name| format!("{name}={}", self.dice.below(4096))).collect();
+            names.into_iter().map(|name| format!("{name}={}", self.rng.below(4096))).collect();
         if words.is_empty() {
             words.push("cpu=1".to_string());
         }
@@ -258,25 +258,25 @@ impl Generator {
 
     pub(super) fn score(&mut self) -> String {
         const SCORES: [&str; 8] = ["inf", "-inf", "INFINITY", "-INFINITY", "100", "0", "-5", "1000000"];
-        self.dice.pick(&SCORES).to_string()
+        self.rng.pick(&SCORES).to_string()
     }
 
     /// `rule [$role=ROLE] [SCORE:] EXPRESSION [and|or EXPRESSION ...]`.
     pub(super) fn rule(&mut self) -> Vec<String> {
         let mut words = vec!["rule".to_string()];
-        if self.dice.chance(8) {
+        if self.rng.chance(8) {
             words.push(format!("$id={}", self.name("rule")));
         }
-        if self.dice.chance(70) {
+        if self.rng.chance(70) {
             let score = self.score();
             words.push(format!("{score}:"));
-        } else if self.dice.chance(10) {
+        } else if self.rng.chance(10) {
             words.push("pingd:".to_string());
         }
-        let joint = self.dice.pick(&["and", "or"]).to_string();
-        for at in 0..1 + self.dice.below(3) {
+        let boolean_op = self.rng.pick(&["and", "or"]).to_string();
+        for at in 0..1 + self.rng.below(3) {
             if at > 0 {
-                words.push(joint.clone());
+                words.push(boolean_op.clone());
             }
             words.extend(self.expression());
         }
@@ -285,8 +285,8 @@ impl Generator {
 
     fn expression(&mut self) -> Vec<String> {
         let node = self.node_name();
-        let number = self.dice.below(100);
-        let said = match self.dice.below(12) {
+        let number = self.rng.below(100);
+        let expression_text = match self.rng.below(12) {
             0 | 1 => format!("#uname eq {node}"),
             2 => format!("#uname ne {node}"),
             3 => "defined pingd".to_string(),
@@ -302,7 +302,7 @@ impl Generator {
         // A quoted value with a space is one word.
         let mut words: Vec<String> = Vec::new();
         let mut open = false;
-        for word in said.split(' ') {
+        for word in expression_text.split(' ') {
             match words.last_mut() {
                 Some(last) if open => *last += &format!(" {word}"),
                 _ => words.push(word.to_string()),

@@ -1,7 +1,7 @@
 //! Helpers shared by the tests of the crm language.
 #![allow(unreachable_pub, reason = "a test binary")]
 
-pub mod dice;
+pub mod rng;
 pub mod generate;
 pub mod objects;
 pub mod oracle;
@@ -16,15 +16,15 @@ pub const EMPTY: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemake
   <configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"#;
 
 /// Renders all diagnostics with their source locations.
-pub fn tell(text: &str, problems: &[Diagnostic]) -> String {
+pub fn render_problems(text: &str, problems: &[Diagnostic]) -> String {
     problems.iter().map(|problem| problem.render("text", text)).collect()
 }
 
 /// Applies a text to the CIB whose XML is `before`.
 pub fn make(before: &str, text: &str) -> Result<Cib, String> {
     let mut cib = Cib::parse(before).map_err(|error| error.to_string())?;
-    let statements = parse(text).map_err(|problems| tell(text, &problems))?;
-    apply(&mut cib, &statements, Mode::Update).map_err(|problems| tell(text, &problems))?;
+    let statements = parse(text).map_err(|problems| render_problems(text, &problems))?;
+    apply(&mut cib, &statements, Mode::Update).map_err(|problems| render_problems(text, &problems))?;
     Ok(cib)
 }
 

@@ -41,6 +41,6 @@ impl Oracle {
 
 /// Returns crmsh's error lines, without colour codes.
 pub fn complaints(out: &str, err: &str) -> String {
-    let told: Vec<&str> = out.lines().chain(err.lines()).filter(|line| line.contains("ERROR")).collect();
-    told.join("\n").replace("\u{1b}[31m", "").replace("\u{1b}[0m", "")
+    let errors: Vec<&str> = out.lines().chain(err.lines()).filter(|line| line.contains("ERROR")).collect();
+    errors.join("\n").replace("\u{1b}[31m", "").replace("\u{1b}[0m", "")
 }

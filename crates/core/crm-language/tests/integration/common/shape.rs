@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use hafen_cib::{Cib, Element};
 
 /// Maps an id to the position of its element: the top-level object's id and the index within it. Used to compare `id-ref` values.
-type Places<'c> = BTreeMap<&'c str, String>;
+type PositionsById<'c> = BTreeMap<&'c str, String>;
 
 /// Returns the objects of all sections as sorted texts, without the ids inside them.
 pub fn shape(cib: &Cib) -> Vec<String> {
     let objects = || cib.configuration().into_iter().flat_map(Element::children).flat_map(Element::children);
-    let mut places = Places::new();
+    let mut places = PositionsById::new();
     for object in objects() {
         let above = object.id().unwrap_or("");
         for (at, element) in ordered(object).into_iter().enumerate() {
@@ -43,7 +43,7 @@ fn ordered(element: Element<'_>) -> Vec<Element<'_>> {
     std::iter::once(element).chain(children(element).flat_map(ordered)).collect()
 }
 
-fn write(element: Element<'_>, top: bool, places: &Places<'_>, into: &mut String) {
+fn write(element: Element<'_>, top: bool, places: &PositionsById<'_>, into: &mut String) {
     let keeps_id = top
         || is_member(&element)
         || matches!(element.name(), "resource_ref" | "obj_ref" | "role" | "role_ref");

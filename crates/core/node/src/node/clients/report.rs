@@ -1,6 +1,6 @@
 //! Builds the status report for clients.
 
-use hafen_analysis::{Extent, Gap, protection};
+use hafen_analysis::{GapSeverity, Gap, protection};
 use hafen_api::{
     Absence, Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel,
     ProtectionGap, ResourceReport, ResourceState, StatusReport,
@@ -410,9 +410,9 @@ fn absence(state: &HostState) -> Option<Absence> {
 /// Converts a protection gap to the type for clients.
 fn to_report(gap: Gap) -> ProtectionGap {
     let extent = match gap.extent {
-        Extent::Part => GapExtent::Part,
-        Extent::Weak => GapExtent::Weak,
-        Extent::Off => GapExtent::Off,
+        GapSeverity::Part => GapExtent::Part,
+        GapSeverity::Weak => GapExtent::Weak,
+        GapSeverity::Off => GapExtent::Off,
     };
     ProtectionGap { extent, what: gap.what, fix: gap.fix, remedy: gap.remedy, host: None }
 }

@@ -11,7 +11,7 @@ use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
-use hafen_scheduler::corrections::{Correction, Effect};
+use hafen_scheduler::corrections::{Correction, CorrectionEffect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
 use hafen_operation_name::OperationName;
 
@@ -222,7 +222,7 @@ impl Node {
         paused.map(|(_, broken)| {
             let (vm, target) = (&broken.failure.order.resource, target_name(broken));
             let text = format!("waits for the next try of its failed migration to {target}");
-            Correction { host: Some(target.to_owned()), ..Correction::new(vm, Effect::Wait, text) }
+            Correction { host: Some(target.to_owned()), ..Correction::new(vm, CorrectionEffect::Wait, text) }
         })
     }
 
@@ -249,7 +249,7 @@ impl Node {
                 let is_allowed = order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "restart");
                 let is_stuck = broken.next.is_none() || broken.trouble.is_some();
                 let restarts = (leaves || is_allowed) && is_stuck;
-                if restarts { Effect::NoMigration } else { Effect::Unmanaged }.apply(cib, &order.resource);
+                if restarts { CorrectionEffect::NoMigration } else { CorrectionEffect::Unmanaged }.apply(cib, &order.resource);
                 let seconds = broken.next.is_none().then(|| self.retry_in_ms(broken).div_ceil(1000));
                 retry_seconds = seconds.into_iter().chain(retry_seconds).min();
             }

@@ -7,7 +7,7 @@ use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 use hafen_scheduler::score::{self, INFINITY};
 use hafen_scheduler::{Entry, Ledger, Measure, Reason, execution_status, exit_status};
 
-use super::{Contribution, Standing, words};
+use super::{Contribution, HostScore, words};
 use crate::view::ClusterView;
 
 /// A failed operation from the history.
@@ -62,7 +62,7 @@ impl ClusterView<'_> {
     }
 
     /// Returns a primitive's scores on all hosts, best first. Hosts that are unavailable or not allowed come last.
-    pub(super) fn standings(&self, resource: ResourceId, ledger: &Ledger) -> Vec<Standing> {
+    pub(super) fn host_scores(&self, resource: ResourceId, ledger: &Ledger) -> Vec<HostScore> {
         let known = self.rsc(resource);
         let counted = ledger.decision(&known.id).map_or(ledger.entries.len(), |decision| decision.entries);
         let entries: Vec<&Entry> = ledger.entries[..counted.min(ledger.entries.len())]
@@ -75,25 +75,25 @@ impl ClusterView<'_> {
             .iter()
             .filter(|entry| entry.measure == Measure::Promotion && entry.resource == known.id)
             .collect();
-        let mut standings: Vec<Standing> = self
+        let mut host_scores: Vec<HostScore> = self
             .node_indices()
             .filter(|node| !self.node(*node).ping)
-            .map(|node| self.standing(resource, node, &entries, &promotion))
+            .map(|node| self.host_score(resource, node, &entries, &promotion))
             .collect();
-        standings.sort_by_key(|standing| {
-            let score = standing.score.unwrap_or(-INFINITY);
-            (!standing.chosen, standing.unavailable.is_some(), standing.score.is_none(), -score)
+        host_scores.sort_by_key(|host_score| {
+            let score = host_score.score.unwrap_or(-INFINITY);
+            (!host_score.chosen, host_score.unavailable.is_some(), host_score.score.is_none(), -score)
         });
-        standings
+        host_scores
     }
 
-    fn standing(
+    fn host_score(
         &self,
         resource: ResourceId,
         node: NodeIndex,
         entries: &[&Entry],
         promotion: &[&Entry],
-    ) -> Standing {
+    ) -> HostScore {
         let known = self.rsc(resource);
         let host = &self.node(node).uname;
         let of = |entries: &[&Entry], measure: Measure| {
@@ -106,7 +106,7 @@ impl ClusterView<'_> {
                     after,
                     source: entry.source.clone(),
                     rule: entry.rule.clone(),
-                    reason: self.told(resource, node, entry, false),
+                    reason: self.entry_reason(resource, node, entry, false),
                 }
             })
             .collect::<Vec<_>>()
@@ -115,7 +115,7 @@ impl ClusterView<'_> {
         let promotion_contributions = of(promotion, Measure::Promotion);
         let score = contributions.last().map_or(0, |last| last.after);
         let promotable = self.is_promotable_part(resource) && !promotion_contributions.is_empty();
-        Standing {
+        HostScore {
             host: host.clone(),
             runs_here: known.running_on.contains(&node),
             chosen: known.placing.assigned_to == Some(node) && known.placing.next_role.is_active(),
@@ -128,7 +128,7 @@ impl ClusterView<'_> {
     }
 
     /// Describes why a score changed, with the numbers behind it. With `ban`, the text completes "it may not run there: ...".
-    fn told(&self, resource: ResourceId, node: NodeIndex, entry: &Entry, ban: bool) -> String {
+    fn entry_reason(&self, resource: ResourceId, node: NodeIndex, entry: &Entry, ban: bool) -> String {
         let figures = match entry.reason {
             _ if ban && is_failure(&entry.reason) => self
                 .failure_on_record(resource, node)
@@ -217,12 +217,12 @@ impl ClusterView<'_> {
     pub(super) fn banned_by_failure(
         &self,
         resource: ResourceId,
-        standing: &Standing,
+        host_score: &HostScore,
         ledger: &Ledger,
     ) -> Option<FailureOnRecord<'_>> {
-        let mut entries = ledger.of(&self.rsc(resource).id, &standing.host, Measure::Placement);
-        let is_banned = standing.unavailable.is_none() && entries.any(|entry| is_failure(&entry.reason));
-        let node = self.node_by_name(&standing.host).filter(|_| is_banned)?;
+        let mut entries = ledger.of(&self.rsc(resource).id, &host_score.host, Measure::Placement);
+        let is_banned = host_score.unavailable.is_none() && entries.any(|entry| is_failure(&entry.reason));
+        let node = self.node_by_name(&host_score.host).filter(|_| is_banned)?;
         self.failure_on_record(resource, node)
     }
 
@@ -253,15 +253,15 @@ impl ClusterView<'_> {
     pub(super) fn obstacles(
         &self,
         resource: ResourceId,
-        standing: &Standing,
+        host_score: &HostScore,
         ledger: &Ledger,
     ) -> Vec<String> {
         /// Limit of causes listed for a host.
         const CAUSES_MAXIMUM: usize = 3;
-        if let Some(why) = standing.unavailable {
+        if let Some(why) = host_score.unavailable {
             return vec![why.to_owned()];
         }
-        let Some(score) = standing.score else {
+        let Some(score) = host_score.score else {
             let why = match self.properties.symmetric {
                 true => "a bundle's primitive runs only in its own container, and nothing else runs there",
                 false => "no location constraint allows it there (symmetric-cluster=false)",
@@ -272,7 +272,7 @@ impl ClusterView<'_> {
             return Vec::new();
         }
         let id = &self.rsc(resource).id;
-        let entries = ledger.of(id, &standing.host, Measure::Placement);
+        let entries = ledger.of(id, &host_score.host, Measure::Placement);
         let amount = |entry: &Entry| match entry.change {
             hafen_scheduler::Change::Add(amount) | hafen_scheduler::Change::Set(amount) => amount,
         };
@@ -280,8 +280,8 @@ impl ClusterView<'_> {
         let bans = negative.iter().any(|entry| amount(entry) <= -INFINITY);
         let mut causes: Vec<String> = Vec::new();
         for entry in negative.into_iter().filter(|entry| !bans || amount(entry) <= -INFINITY) {
-            let Some(node) = self.node_by_name(&standing.host) else { continue };
-            let cause = self.told(resource, node, entry, true);
+            let Some(node) = self.node_by_name(&host_score.host) else { continue };
+            let cause = self.entry_reason(resource, node, entry, true);
             if !causes.contains(&cause) && causes.len() < CAUSES_MAXIMUM {
                 causes.push(cause);
             }

@@ -34,7 +34,7 @@ pub(crate) fn guests_on(cib: &Cib, host: &str) -> Vec<String> {
 }
 
 /// Returns the ID of a guest node's VM or bundle container.
-fn machine_of(cib: &Cib, name: &str) -> Option<String> {
+fn guest_resource_of(cib: &Cib, name: &str) -> Option<String> {
     let has_it = |replica: &Replica| replica.inside.as_ref().is_some_and(|inside| inside.node == name);
     let container = || replicas(cib).into_iter().find(has_it).map(|replica| replica.container);
     connections(cib).remove(name).map_or_else(container, |connection| connection.machine)
@@ -57,7 +57,7 @@ fn end_doubt(cib: &mut Cib, name: &str) {
 
 /// Simulates that a node is powered off. A remote node stays off, while a guest node's VM may start again.
 pub(super) fn switch_off(cib: &mut Cib, name: &str) {
-    let machine = machine_of(cib, name);
+    let machine = guest_resource_of(cib, name);
     let mut void: Vec<NodeId> = Vec::new();
     for state in cib.node_states() {
         if state.attribute("uname") == Some(name) {
@@ -96,7 +96,7 @@ pub(crate) fn without_offline_remotes(cib: &Cib) -> Cib {
 
 /// Lets the cluster reconnect to a node: cleans up its connection and VM, and sets `target-role=Started`.
 pub(crate) fn bring_back(cib: &mut Cib, name: &str) {
-    let machine = machine_of(cib, name);
+    let machine = guest_resource_of(cib, name);
     let hosts: BTreeSet<String> =
         cib.node_states().filter_map(|state| Some(state.attribute("uname")?.to_owned())).collect();
     for resource in std::iter::once(name).chain(machine.as_deref()) {

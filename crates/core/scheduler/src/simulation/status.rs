@@ -30,7 +30,7 @@ pub struct Agent<'a> {
 
 /// The result of a simulated operation.
 #[derive(Clone, Debug)]
-pub struct Outcome<'a> {
+pub struct OperationResult<'a> {
     pub task: &'a str,
     /// Milliseconds; 0 for an operation that runs once.
     pub interval_ms: u64,
@@ -48,7 +48,7 @@ pub struct Outcome<'a> {
     pub parameters: Option<&'a Attributes>,
 }
 
-impl Outcome<'_> {
+impl OperationResult<'_> {
     fn failed(&self) -> bool {
         self.rc != self.target_rc
     }
@@ -71,7 +71,7 @@ pub struct Status<'a> {
 
 /// Error message for a host that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unknown(pub String);
+pub struct UnknownHost(pub String);
 
 impl<'a> Status<'a> {
     /// `now` is the simulated time, in seconds since 1970.
@@ -100,7 +100,7 @@ impl<'a> Status<'a> {
     /// # Errors
     ///
     /// There is no such host.
-    pub fn host(&mut self, name: &str, id: Option<&str>) -> Result<NodeId, Unknown> {
+    pub fn host(&mut self, name: &str, id: Option<&str>) -> Result<NodeId, UnknownHost> {
         if let Some(host) = self.hosts.get(name) {
             return Ok(host.state);
         }
@@ -112,7 +112,7 @@ impl<'a> Status<'a> {
                 let id = id
                     .map(str::to_owned)
                     .or_else(|| self.configured_id(name))
-                    .ok_or_else(|| Unknown(format!("There is no node {name}")))?;
+                    .ok_or_else(|| UnknownHost(format!("There is no node {name}")))?;
                 self.host_by_id(name, &id)
             }
         };
@@ -159,7 +159,7 @@ impl<'a> Status<'a> {
     /// # Errors
     ///
     /// There is no such host.
-    pub fn fenced(&mut self, name: &str, id: Option<&str>) -> Result<(), Unknown> {
+    pub fn fenced(&mut self, name: &str, id: Option<&str>) -> Result<(), UnknownHost> {
         let state = self.host(name, id)?;
         let down = [("in_ccm", "false"), ("crmd", "offline"), ("join", "down"), ("expected", "down")];
         self.set_membership(state, &down, "simulate_fencing_action");
@@ -242,7 +242,7 @@ impl<'a> Status<'a> {
     }
 
     /// Writes an operation's result into a history.
-    pub fn record(&mut self, host: &str, history: NodeId, name: &str, outcome: &Outcome<'_>) {
+    pub fn record(&mut self, host: &str, history: NodeId, name: &str, outcome: &OperationResult<'_>) {
         let element = self.document().element(history);
         let calls =
             element.children_named("lrm_rsc_op").filter_map(|op| op.attribute("call-id")?.parse().ok());
@@ -262,7 +262,7 @@ impl<'a> Status<'a> {
         }
     }
 
-    fn write(&mut self, entry: NodeId, host: &str, name: &str, call: i64, outcome: &Outcome<'_>) {
+    fn write(&mut self, entry: NodeId, host: &str, name: &str, call: i64, outcome: &OperationResult<'_>) {
         let now = self.now.to_string();
         let task = recorded_task(outcome);
         let transition = format!("{call}:{TRANSITION}:{}:{DRIVER}", outcome.target_rc);
@@ -305,7 +305,7 @@ impl<'a> Status<'a> {
         &mut self,
         state: NodeId,
         resource: &str,
-        outcome: &Outcome<'_>,
+        outcome: &OperationResult<'_>,
     ) -> Vec<(String, String)> {
         if outcome.rc == 0 || outcome.rc == 7 && outcome.interval_ms == 0 {
             return Vec::new();
@@ -424,7 +424,7 @@ impl<'a> Status<'a> {
 }
 
 /// The task under which history knows an operation: a reload counts as a start with new parameters.
-fn recorded_task<'a>(outcome: &Outcome<'a>) -> &'a str {
+fn recorded_task<'a>(outcome: &OperationResult<'a>) -> &'a str {
     match outcome.task {
         "reload" | "reload-agent" => "start",
         task => task,
@@ -432,7 +432,7 @@ fn recorded_task<'a>(outcome: &Outcome<'a>) -> &'a str {
 }
 
 /// The ids of the entries that an operation's result goes to.
-fn entries(name: &str, outcome: &Outcome<'_>) -> Vec<String> {
+fn entries(name: &str, outcome: &OperationResult<'_>) -> Vec<String> {
     if outcome.task == "notify" {
         let (when, task) = outcome.notification.unwrap_or(("", ""));
         return vec![format!("{name}_{when}_notify_{task}_0")];

@@ -4,13 +4,13 @@ use rand::{Rng as _, SeedableRng as _};
 use rand_pcg::Pcg64Mcg;
 
 /// A seeded random number generator.
-pub struct Dice {
+pub struct Rng {
     source: Pcg64Mcg,
 }
 
-impl Dice {
-    pub fn new(seed: u64) -> Dice {
-        Dice { source: Pcg64Mcg::seed_from_u64(seed) }
+impl Rng {
+    pub fn new(seed: u64) -> Rng {
+        Rng { source: Pcg64Mcg::seed_from_u64(seed) }
     }
 
     /// Returns a number in `0..end`, or 0 if `end` is 0.

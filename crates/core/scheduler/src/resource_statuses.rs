@@ -9,7 +9,7 @@ use crate::run::{self, Options};
 
 /// The state of a resource or of one clone instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Whereabouts {
+pub struct ResourceStatus {
     /// The ID, with the instance number for a clone instance.
     pub id: String,
     /// The configured ID.
@@ -48,13 +48,13 @@ pub struct Whereabouts {
 
 /// All resources, outer ones before inner ones.
 #[must_use]
-pub fn whereabouts(cib: &Cib, now: u64) -> Vec<Whereabouts> {
-    whereabouts_with(cib, now, Options::default())
+pub fn resource_statuses(cib: &Cib, now: u64) -> Vec<ResourceStatus> {
+    resource_statuses_with(cib, now, Options::default())
 }
 
-/// As [`whereabouts`], for a run with these options.
+/// As [`resource_statuses`], for a run with these options.
 #[must_use]
-pub fn whereabouts_with(cib: &Cib, now: u64, options: Options) -> Vec<Whereabouts> {
+pub fn resource_statuses_with(cib: &Cib, now: u64, options: Options) -> Vec<ResourceStatus> {
     let now: Seconds = i64::try_from(now).unwrap_or(i64::MAX);
     let cluster = run::unpack(cib, now, options);
     // A bundle is reported like a clone whose children are all the parts of its replicas.
@@ -73,7 +73,7 @@ pub fn whereabouts_with(cib: &Cib, now: u64, options: Options) -> Vec<Whereabout
     let position = |wanted: ResourceId| order.iter().position(|&id| id == wanted);
     let of = |&id: &ResourceId| {
         let resource = cluster.rsc(id);
-        Whereabouts {
+        ResourceStatus {
             id: resource.id.clone(),
             name: match &resource.guest_of {
                 Some(_) => resource.id.clone(),

@@ -1,5 +1,5 @@
 //! Merges the location preferences of a resource into the scores of the resources that it is colocated with. Identifiers call
-//! such a preference a `wish`.
+//! such a preference a `preference`.
 
 use crate::ledger::{Cause, Change};
 use crate::model::{Cluster, Node, NodeIndex, ResourceId, Variant, Weight};
@@ -20,7 +20,7 @@ const CUT: i32 = -100 * INFINITY;
 
 /// Options for merging preferences into a score table.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asking {
+pub(crate) struct MergeOptions {
     /// The resource that gets the scores; `None` for a table that is only used for comparison.
     pub(crate) owner: Option<ResourceId>,
     /// The direction in which colocations are followed.
@@ -52,7 +52,7 @@ impl<'a> Cluster<'a> {
         }
         let dependent = self.colocations[at].dependent;
         let via = Via { colocation: at, factor: scaled(1.0, self.colocations[at].score) };
-        let asking = Asking {
+        let merge_options = MergeOptions {
             owner: Some(primary),
             side: Side::Primary,
             cautious: true,
@@ -60,14 +60,14 @@ impl<'a> Cluster<'a> {
         };
         let mut work = self.assignment.0.spare_tables.pop().unwrap_or_default();
         work.clone_from(&self.rsc(primary).placing.allowed);
-        self.ask(dependent, via, asking, &mut work);
+        self.ask(dependent, via, merge_options, &mut work);
         let before = std::mem::replace(&mut self.placing_mut(primary).allowed, work);
         self.assignment.0.spare_tables.push(before);
     }
 
     /// Returns a resource's scores, merged with the preferences of the resources that it is colocated with.
-    pub(crate) fn scores_with_wishes(&mut self, resource: ResourceId, side: Side) -> Vec<Weight> {
-        let asking = Asking { owner: None, side, cautious: false, nonnegative: false };
+    pub(crate) fn scores_with_preferences(&mut self, resource: ResourceId, side: Side) -> Vec<Weight> {
+        let merge_options = MergeOptions { owner: None, side, cautious: false, nonnegative: false };
         let mut source = resource;
         while self.rsc(source).variant == Variant::Group
             && let Some(&end) = match side {
@@ -82,23 +82,23 @@ impl<'a> Cluster<'a> {
         if self.any_available(&work) {
             self.placing_mut(source).merged = true;
             let mut steps = 0;
-            self.ask_further(source, 1.0, asking, &mut work, 0, &mut steps);
+            self.ask_further(source, 1.0, merge_options, &mut work, 0, &mut steps);
             self.placing_mut(source).merged = false;
         }
         work
     }
 
     /// Adds the preferences of `source`, and of the resources colocated with it, to the table `work`.
-    pub(crate) fn ask(&mut self, source: ResourceId, via: Via, asking: Asking, work: &mut Vec<Weight>) {
+    pub(crate) fn ask(&mut self, source: ResourceId, via: Via, merge_options: MergeOptions, work: &mut Vec<Weight>) {
         let mut steps = 0;
-        self.ask_at(source, via, asking, work, 0, &mut steps);
+        self.ask_at(source, via, merge_options, work, 0, &mut steps);
     }
 
     fn ask_at(
         &mut self,
         source: ResourceId,
         via: Via,
-        asking: Asking,
+        merge_options: MergeOptions,
         work: &mut Vec<Weight>,
         depth: usize,
         steps: &mut usize,
@@ -110,23 +110,23 @@ impl<'a> Cluster<'a> {
         self.placing_mut(source).merged = true;
         if self.rsc(source).variant == Variant::Group {
             if let Some(&first) = self.rsc(source).children.first() {
-                self.ask_at(first, via, asking, work, depth + 1, steps);
+                self.ask_at(first, via, merge_options, work, depth + 1, steps);
             }
         } else {
-            let saved = asking.cautious.then(|| (self.spare_table(work), self.assignment.0.journal.mark()));
-            self.add_matching(work, source, via, asking);
+            let saved = merge_options.cautious.then(|| (self.spare_table(work), self.assignment.0.journal.mark()));
+            self.add_matching(work, source, via, merge_options);
             if self.any_available(work) {
-                let further = Asking { cautious: true, ..asking };
+                let further = MergeOptions { cautious: true, ..merge_options };
                 self.ask_further(source, via.factor, further, work, depth, steps);
-                self.open_cut_nodes(work, asking);
+                self.open_cut_nodes(work, merge_options);
                 self.assignment.0.spare_tables.extend(saved.map(|(table, _)| table));
             } else if let Some((table, mark)) = saved {
                 self.assignment.0.spare_tables.push(std::mem::replace(work, table));
-                if let Some(owner) = asking.owner {
+                if let Some(owner) = merge_options.owner {
                     self.assignment.0.journal.revert(mark, owner);
                 }
             } else {
-                self.open_cut_nodes(work, asking);
+                self.open_cut_nodes(work, merge_options);
             }
         }
         self.placing_mut(source).merged = false;
@@ -144,30 +144,30 @@ impl<'a> Cluster<'a> {
         &mut self,
         source: ResourceId,
         factor: f32,
-        asking: Asking,
+        merge_options: MergeOptions,
         work: &mut Vec<Weight>,
         depth: usize,
         steps: &mut usize,
     ) {
-        let asking = Asking { cautious: true, ..asking };
-        let list = match asking.side {
+        let merge_options = MergeOptions { cautious: true, ..merge_options };
+        let list = match merge_options.side {
             Side::Dependent => self.this_with(source),
             Side::Primary => self.with_this(source),
         };
         for &at in list.iter() {
-            let other = match asking.side {
+            let other = match merge_options.side {
                 Side::Dependent => self.colocations[at].primary,
                 Side::Primary if self.has_influence(at) => self.colocations[at].dependent,
                 Side::Primary => continue,
             };
             let via = Via { colocation: at, factor: scaled(factor, self.colocations[at].score) };
-            self.ask_at(other, via, asking, work, depth + 1, steps);
+            self.ask_at(other, via, merge_options, work, depth + 1, steps);
         }
     }
 
     /// Replaces the `CUT` marker with a score of 1.
-    fn open_cut_nodes(&mut self, work: &mut [Weight], asking: Asking) {
-        if !asking.nonnegative {
+    fn open_cut_nodes(&mut self, work: &mut [Weight], merge_options: MergeOptions) {
+        if !merge_options.nonnegative {
             return;
         }
         for node in self.node_indices() {
@@ -175,21 +175,21 @@ impl<'a> Cluster<'a> {
             if weight.score == CUT {
                 self.assignment.0.journal.write(
                     &mut weight.score,
-                    asking.owner,
+                    merge_options.owner,
                     node,
                     Change::Set(1),
-                    Cause::WishesCut,
+                    Cause::PreferencesCapped,
                 );
             }
         }
     }
 
-    fn add_matching(&mut self, work: &mut [Weight], source: ResourceId, via: Via, asking: Asking) {
-        let cause = Cause::Wish { colocation: via.colocation, of: source };
+    fn add_matching(&mut self, work: &mut [Weight], source: ResourceId, via: Via, merge_options: MergeOptions) {
+        let cause = Cause::DependentPreference { colocation: via.colocation, of: source };
         let only_place = via.factor < 0.0 && self.has_one_place(self.colocations[via.colocation].dependent);
         let influence = self.has_influence(via.colocation);
         let stickiness = self.rsc(self.colocations[via.colocation].primary).stickiness;
-        let particular = self.particular_wishes(source, via.colocation, asking.owner);
+        let particular = self.particular_preferences(source, via.colocation, merge_options.owner);
         // Most colocations are mandatory, and pass on the whole score.
         let whole = (via.factor - 1.0).abs() < f32::EPSILON;
         let table = &self.resources[source.0 as usize].placing.allowed;
@@ -197,22 +197,22 @@ impl<'a> Cluster<'a> {
             if !weight.present || weight.score == CUT {
                 continue;
             }
-            let wish = match &particular {
-                None => own_wish(own, node),
-                Some(wishes) => wishes[at as usize],
+            let preference = match &particular {
+                None => own_preference(own, node),
+                Some(preferences) => preferences[at as usize],
             };
             // In an anti-colocation, the dependent's negative score for a node does not attract the primary to that node. The
             // exception is a dependent with only one allowed node, if the score outweighs the primary's stickiness.
-            let moves = only_place && influence && stickiness < -wish;
-            if via.factor < 0.0 && wish < 0 && !moves {
+            let moves = only_place && influence && stickiness < -preference;
+            if via.factor < 0.0 && preference < 0 && !moves {
                 continue;
             }
-            let change = if whole { wish } else { rounded(via.factor, wish) };
+            let change = if whole { preference } else { rounded(via.factor, preference) };
             if change == 0 {
                 continue;
             }
             let sum = score::add(change, weight.score);
-            if asking.nonnegative && sum < 0 {
+            if merge_options.nonnegative && sum < 0 {
                 if weight.score > 0 {
                     weight.score = CUT;
                     continue;
@@ -222,12 +222,12 @@ impl<'a> Cluster<'a> {
                 }
             }
             let change = Change::Add(change);
-            self.assignment.0.journal.write(&mut weight.score, asking.owner, NodeIndex(at), change, cause);
+            self.assignment.0.journal.write(&mut weight.score, merge_options.owner, NodeIndex(at), change, cause);
         }
     }
 
     /// Returns the preference of `source` for each node, or `None` if these are simply its own scores.
-    fn particular_wishes(
+    fn particular_preferences(
         &self,
         source: ResourceId,
         at: usize,
@@ -245,7 +245,7 @@ impl<'a> Cluster<'a> {
             return None;
         }
         let table = adjusted.as_ref().unwrap_or(&self.rsc(source).placing.allowed);
-        let own = |node: NodeIndex| own_wish(&table[node.at()], self.node(node));
+        let own = |node: NodeIndex| own_preference(&table[node.at()], self.node(node));
         // Among nodes that the colocation treats as the same, the best score counts.
         let best = |node: NodeIndex| {
             let alike =
@@ -292,7 +292,7 @@ impl<'a> Cluster<'a> {
 
 /// Returns a resource's score for a node, or minus infinity if the node is unavailable or not in the table.
 #[inline]
-fn own_wish(weight: &Weight, node: &Node) -> i32 {
+fn own_preference(weight: &Weight, node: &Node) -> i32 {
     if weight.present && node.available() { weight.score } else { -INFINITY }
 }
 
@@ -302,10 +302,10 @@ fn own_wish(weight: &Weight, node: &Node) -> i32 {
     clippy::cast_possible_truncation,
     reason = "scores are below 2^24, and Pacemaker rounds the same way"
 )]
-fn rounded(factor: f32, wish: i32) -> i32 {
-    let exact = factor * wish as f32;
+fn rounded(factor: f32, preference: i32) -> i32 {
+    let exact = factor * preference as f32;
     let change = if exact < 0.0 { exact - 0.5 } else { exact + 0.5 } as i32;
-    if change != 0 || wish == 0 || factor == 0.0 {
+    if change != 0 || preference == 0 || factor == 0.0 {
         change
     } else if factor > 0.0 {
         1
@@ -319,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn small_wishes_stay_something() {
+    fn small_preferences_are_not_rounded_to_zero() {
         assert_eq!(rounded(scaled(1.0, 100), 200), 1);
         assert_eq!(rounded(scaled(1.0, 100), -200), 1);
         assert_eq!(rounded(scaled(1.0, -100), 200), -1);

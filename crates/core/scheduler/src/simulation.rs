@@ -11,7 +11,7 @@ use crate::plan::{Action, ActionKind, FenceAction, NodeRef, Plan, ResourceRef};
 use crate::run::{self, Options};
 use crate::sequence::Sequence;
 
-pub use status::{Agent, Outcome, Status, Unknown};
+pub use status::{Agent, OperationResult, Status, UnknownHost};
 
 /// Settings of a simulation.
 #[derive(Clone, Copy, Debug)]
@@ -58,10 +58,10 @@ pub enum Event<'e> {
     Unwritten(&'e str),
 }
 
-/// Simulates a plan in the CIB's status, and passes each event to `tell`. Returns whether the plan ran to its end or to an
+/// Simulates a plan in the CIB's status, and passes each event to `on_event`. Returns whether the plan ran to its end or to an
 /// injected failure.
-pub fn play(plan: &Plan, settings: &Settings<'_>, cib: &mut Cib, tell: &mut dyn FnMut(Event<'_>)) -> bool {
-    let mut player = Player { settings, status: Status::new(cib, settings.now), tell };
+pub fn play(plan: &Plan, settings: &Settings<'_>, cib: &mut Cib, on_event: &mut dyn FnMut(Event<'_>)) -> bool {
+    let mut player = Player { settings, status: Status::new(cib, settings.now), on_event };
     let mut sequence = Sequence::of(plan);
     let mut left = plan.actions.len();
     while let Some(at) = sequence.next() {
@@ -96,7 +96,7 @@ pub fn carried_out(cib: &Cib, now: u64, plans_maximum: usize) -> Cib {
 struct Player<'a> {
     settings: &'a Settings<'a>,
     status: Status<'a>,
-    tell: &'a mut dyn FnMut(Event<'_>),
+    on_event: &'a mut dyn FnMut(Event<'_>),
 }
 
 impl Player<'_> {
@@ -104,9 +104,9 @@ impl Player<'_> {
     fn act(&mut self, action: &Action) -> bool {
         match &action.kind {
             ActionKind::Resource { .. } => return self.operate(action),
-            ActionKind::Pseudo { .. } | ActionKind::Cluster { .. } => (self.tell)(Event::Step(action)),
+            ActionKind::Pseudo { .. } | ActionKind::Cluster { .. } => (self.on_event)(Event::Step(action)),
             ActionKind::Fence { target, action: how } => {
-                (self.tell)(Event::Step(action));
+                (self.on_event)(Event::Step(action));
                 self.fence(target, *how);
             }
         }
@@ -117,7 +117,7 @@ impl Player<'_> {
         if action != FenceAction::On
             && let Err(unknown) = self.status.fenced(&target.uname, Some(&target.id))
         {
-            (self.tell)(Event::Unwritten(&unknown.0));
+            (self.on_event)(Event::Unwritten(&unknown.0));
         }
     }
 
@@ -134,18 +134,18 @@ impl Player<'_> {
             interval_ms,
         };
         if matches!(task.as_str(), "delete" | "meta-data") {
-            (self.tell)(operation(0));
+            (self.on_event)(operation(0));
             return false;
         }
         let state = match self.status.host(&node.uname, Some(&node.id)) {
             Ok(state) => state,
             Err(unknown) => {
-                (self.tell)(Event::Unwritten(&unknown.0));
+                (self.on_event)(Event::Unwritten(&unknown.0));
                 return false;
             }
         };
         let meta = |name: &str| action.attributes.get(&format!("CRM_meta_{name}"));
-        let mut outcome = Outcome {
+        let mut outcome = OperationResult {
             task: task.as_str(),
             interval_ms: *interval_ms,
             rc: *expected_rc,
@@ -163,14 +163,14 @@ impl Player<'_> {
             type_: &resource.type_,
         };
         let history = self.status.history(&node.uname, state, agent);
-        (self.tell)(operation(*interval_ms));
+        (self.on_event)(operation(*interval_ms));
         let failure = self.failure([name, &resource.id], &outcome, &node.uname);
         if let Some((name, rc)) = failure {
             outcome.rc = rc;
-            (self.tell)(Event::Failure { action: action.id, rc });
+            (self.on_event)(Event::Failure { action: action.id, rc });
             for (attribute, value) in self.status.count_failure(state, name, &outcome) {
                 let id = self.status.cib().document().element(state).id().unwrap_or_default();
-                (self.tell)(Event::Attribute { state: id, name: &attribute, value: &value });
+                (self.on_event)(Event::Attribute { state: id, name: &attribute, value: &value });
             }
         }
         self.status.record(&node.uname, history, &resource.id, &outcome);
@@ -190,7 +190,7 @@ impl Player<'_> {
     fn failure<'b>(
         &mut self,
         names: [&'b str; 2],
-        outcome: &Outcome<'_>,
+        outcome: &OperationResult<'_>,
         node: &str,
     ) -> Option<(&'b str, i32)> {
         for text in self.settings.failing {
@@ -201,7 +201,7 @@ impl Player<'_> {
             });
             match named {
                 Some((name, Some(rc))) => return Some((name, rc)),
-                Some((_, None)) => (self.tell)(Event::NoResult(text)),
+                Some((_, None)) => (self.on_event)(Event::NoResult(text)),
                 None => {}
             }
         }

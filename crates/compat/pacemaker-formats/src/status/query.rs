@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_cib::xml::Element;
 use hafen_scheduler::cluster::{
-    NodeIndex, Record, ResourceId, Role, Run, Values, Variant, active_range, base_name, hashed_fewer, key_of,
+    NodeIndex, Record, ResourceId, Role, SchedulerRun, Values, Variant, active_range, base_name, hashed_fewer, key_of,
     sorted,
 };
 use hafen_scheduler::{Options, execution_status, hash_order, parameters_digest, score};
 
 use super::failures::{moment, small};
-use super::{How, Listing, Only, Teller};
+use super::{DisplayOptions, Listing, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
 
 /// Parameters that count as private if the history does not list the agent's private ones.
@@ -19,7 +19,7 @@ const SECRET: [&str; 3] = ["password", "passwd", "user"];
 
 /// The same output in two formats.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Told {
+pub struct QueryOutput {
     pub text: String,
     /// A sequence of XML elements without a common root.
     pub xml: String,
@@ -43,19 +43,19 @@ pub struct AgentCall {
 }
 
 /// Answers queries about a cluster. Resources are named by ID, and clone instances with their number.
-pub struct Inquiry<'a> {
-    run: Run<'a>,
+pub struct ResourceQuery<'a> {
+    run: SchedulerRun<'a>,
 }
 
-impl<'a> Inquiry<'a> {
+impl<'a> ResourceQuery<'a> {
     /// Unpacks a CIB. `now` is in seconds since 1970.
     #[must_use]
     pub fn of(cib: &'a Cib, now: u64, options: Options) -> Self {
-        Self { run: Run::of(cib, now, options) }
+        Self { run: SchedulerRun::of(cib, now, options) }
     }
 
-    fn teller(&self) -> Teller<'_, 'a> {
-        Teller { cluster: self.run.cluster() }
+    fn formatter(&self) -> StatusFormatter<'_, 'a> {
+        StatusFormatter { cluster: self.run.cluster() }
     }
 
     fn resource(&self, id: &str) -> Option<ResourceId> {
@@ -84,34 +84,34 @@ impl<'a> Inquiry<'a> {
 
     /// All resources (`-L`).
     #[must_use]
-    pub fn resources(&self) -> Told {
-        let (tell, only) = (self.teller(), Only::default());
-        let how = How { description: true, placed: false, ..How::simulated(true, &only) };
+    pub fn resources(&self) -> QueryOutput {
+        let (formatter, only) = (self.formatter(), StatusFilter::default());
+        let how = DisplayOptions { description: true, placed: false, ..DisplayOptions::simulated(true, &only) };
         let mut out = Listing { text: "Full List of Resources:\n".to_owned(), html: false };
         let mut xml = XmlWriter::default();
         xml.open("resources");
         let mut any = false;
-        for top in tell.listed_resources() {
-            tell.show_resource(&mut out, 1, top, how);
-            tell.resource_xml(&mut xml, top, how);
+        for top in formatter.listed_resources() {
+            formatter.show_resource(&mut out, 1, top, how);
+            formatter.resource_xml(&mut xml, top, how);
             any = true;
         }
         if !any {
             out.item(1, "No resources");
-            return Told { text: out.text, xml: String::new() };
+            return QueryOutput { text: out.text, xml: String::new() };
         }
-        Told { text: out.text, xml: xml.finish() }
+        QueryOutput { text: out.text, xml: xml.finish() }
     }
 
     /// Returns the state that `-q` and `-w` print before a resource's configuration. Inactive parts of a group or clone are
     /// omitted.
     #[must_use]
-    pub fn state(&self, id: &str) -> Told {
-        let Some(resource) = self.resource(id) else { return Told::default() };
-        let (tell, cluster, only) = (self.teller(), self.run.cluster(), Only::default());
-        let how = How { inactive: false, ..How::simulated(true, &only) };
+    pub fn state(&self, id: &str) -> QueryOutput {
+        let Some(resource) = self.resource(id) else { return QueryOutput::default() };
+        let (formatter, cluster, only) = (self.formatter(), self.run.cluster(), StatusFilter::default());
+        let how = DisplayOptions { inactive: false, ..DisplayOptions::simulated(true, &only) };
         let mut out = Listing::default();
-        tell.show_resource(&mut out, 0, resource, how);
+        formatter.show_resource(&mut out, 0, resource, how);
         let is_title = |line: &&str| {
             ["Resource Group: ", "Clone Set: "]
                 .iter()
@@ -122,19 +122,19 @@ impl<'a> Inquiry<'a> {
         let text = lines.map(|line| format!("{line}\n")).collect();
         let mut xml = XmlWriter::default();
         if cluster.rsc(resource).variant != Variant::Group || cluster.is_active(resource, false) {
-            tell.resource_xml(&mut xml, resource, how);
+            formatter.resource_xml(&mut xml, resource, how);
         }
-        Told { text, xml: xml.finish() }
+        QueryOutput { text, xml: xml.finish() }
     }
 
     /// Lists the operations since each resource's last start (`-O`), or with `all` the whole history (`-o`). `id` is the name in
     /// the history. `None` for `id` or `node` selects all resources or nodes.
     #[must_use]
-    pub fn operations(&self, id: Option<&str>, node: Option<&str>, all: bool) -> Told {
-        let (tell, cluster) = (self.teller(), self.run.cluster());
+    pub fn operations(&self, id: Option<&str>, node: Option<&str>, all: bool) -> QueryOutput {
+        let (formatter, cluster) = (self.formatter(), self.run.cluster());
         let states = cluster.document.root().child("status");
         let states = states.into_iter().flat_map(|status| status.children_named("node_state"));
-        let mut told = Told::default();
+        let mut output = QueryOutput::default();
         let mut xml = XmlWriter::default();
         xml.open("operations");
         for state in states {
@@ -154,23 +154,23 @@ impl<'a> Inquiry<'a> {
                 }
                 let first = if all { 0 } else { start.unwrap_or(0) };
                 for record in records.iter().skip(first) {
-                    told.text += &tell.operation_words(history, record.element, &known.uname);
-                    tell.operation_xml(&mut xml, history, record.element, &known.uname);
+                    output.text += &formatter.operation_words(history, record.element, &known.uname);
+                    formatter.operation_xml(&mut xml, history, record.element, &known.uname);
                 }
             }
         }
-        if !told.text.is_empty() {
-            told.xml = xml.finish();
+        if !output.text.is_empty() {
+            output.xml = xml.finish();
         }
-        told
+        output
     }
 
     /// Returns the parameters of a resource's start on a node, with their digests: all, non-private and, if recorded,
     /// non-reloadable. `overrides` replace configured values. Returns `None` if the resource is not a primitive or the node is
     /// unknown.
     #[must_use]
-    pub fn digests(&self, id: &str, node: &str, overrides: &[(String, String)]) -> Option<Told> {
-        let (tell, cluster) = (self.teller(), self.run.cluster());
+    pub fn digests(&self, id: &str, node: &str, overrides: &[(String, String)]) -> Option<QueryOutput> {
+        let (formatter, cluster) = (self.formatter(), self.run.cluster());
         let resource = self.resource(id).filter(|known| cluster.rsc(*known).variant == Variant::Primitive)?;
         let node = cluster.node_by_name(node)?;
         let mut parameters = cluster.parameters(resource, Some(node));
@@ -181,7 +181,7 @@ impl<'a> Inquiry<'a> {
         let more = in_table_order(more).into_iter().filter(|name| !parameters.contains_key(name));
         let order: Vec<String> = order.into_iter().chain(more).collect();
         parameters.extend(overrides.iter().cloned());
-        let operations = tell.history_of(resource, node).map(sorted).unwrap_or_default();
+        let operations = formatter.history_of(resource, node).map(sorted).unwrap_or_default();
         let last = |name: &str| operations.iter().rev().find_map(|record| record.element.attribute(name));
         let secret: Vec<&str> = last("op-secure-params")
             .map_or_else(|| SECRET.to_vec(), |named| named.split_whitespace().collect());
@@ -197,7 +197,7 @@ impl<'a> Inquiry<'a> {
             parameters.retain(|name, _| list.as_ref().is_none_or(|list| list.contains(&name.as_str())));
             sets.push(("nonreloadable", "non-reloadable", parameters));
         }
-        let mut told = Told::default();
+        let mut output = QueryOutput::default();
         let mut xml = XmlWriter::default();
         xml.open("digests");
         xml.attribute("resource", id);
@@ -206,39 +206,39 @@ impl<'a> Inquiry<'a> {
         xml.attribute("interval", "0ms");
         for (kind, words, set) in &sets {
             let digest = parameters_digest(set);
-            told.text += &format!("{digest} ({words} parameters)\n");
+            output.text += &format!("{digest} ({words} parameters)\n");
             xml.open("digest");
             xml.attribute("type", kind);
             xml.attribute("hash", &digest);
             parameters_xml(&mut xml, set, &order);
             xml.close();
         }
-        told.xml = xml.finish();
-        Some(told)
+        output.xml = xml.finish();
+        Some(output)
     }
 
     /// Reports whether a resource runs, on `node` or anywhere, and which settings prevent it (`-Y`).
     #[must_use]
-    pub fn why(&self, id: Option<&str>, node: Option<&str>) -> Told {
-        let (tell, cluster) = (self.teller(), self.run.cluster());
+    pub fn why(&self, id: Option<&str>, node: Option<&str>) -> QueryOutput {
+        let (formatter, cluster) = (self.formatter(), self.run.cluster());
         let node = node.and_then(|node| cluster.node_by_name(node));
-        let mut told = Told::default();
+        let mut output = QueryOutput::default();
         let mut xml = XmlWriter::default();
         xml.open("reason");
         match (id.and_then(|id| self.resource(id)), node) {
             (Some(resource), Some(node)) => {
-                let runs = tell.runs_on(resource, node);
-                told.text += &tell.running_words(resource, runs, Some(node));
+                let runs = formatter.runs_on(resource, node);
+                output.text += &formatter.running_words(resource, runs, Some(node));
                 if runs {
                     xml.attribute("running_on", &cluster.node(node).uname);
                 }
-                tell.add_check(resource, &mut told.text, &mut xml);
+                formatter.add_check(resource, &mut output.text, &mut xml);
             }
             (Some(resource), None) => {
-                let runs = tell.runs_anywhere(resource);
-                told.text += &tell.running_words(resource, runs, None);
+                let runs = formatter.runs_anywhere(resource);
+                output.text += &formatter.running_words(resource, runs, None);
                 xml.flag("running", runs);
-                tell.add_check(resource, &mut told.text, &mut xml);
+                formatter.add_check(resource, &mut output.text, &mut xml);
             }
             (None, node) => {
                 let listed = match node {
@@ -247,21 +247,21 @@ impl<'a> Inquiry<'a> {
                 };
                 xml.open("resources");
                 for resource in listed {
-                    let runs = node.is_some() || tell.runs_anywhere(resource);
-                    told.text += &tell.running_words(resource, runs, node);
+                    let runs = node.is_some() || formatter.runs_anywhere(resource);
+                    output.text += &formatter.running_words(resource, runs, node);
                     xml.open("resource");
                     xml.attribute("id", &cluster.rsc(resource).id);
                     xml.flag("running", runs);
                     if let Some(node) = node {
                         xml.attribute("host", &cluster.node(node).uname);
                     }
-                    tell.add_check(resource, &mut told.text, &mut xml);
+                    formatter.add_check(resource, &mut output.text, &mut xml);
                     xml.close();
                 }
             }
         }
-        told.xml = xml.finish();
-        told
+        output.xml = xml.finish();
+        output
     }
 
     /// Returns how to call a resource's agent, for a clone that of its first instance. Returns `None` if there is no agent.
@@ -303,24 +303,24 @@ impl<'a> Inquiry<'a> {
 
     /// Reports the settings that keep a resource in its current state, if there are any.
     #[must_use]
-    pub fn check(&self, id: &str) -> Told {
-        let Some(resource) = self.resource(id) else { return Told::default() };
-        let mut told = Told::default();
+    pub fn check(&self, id: &str) -> QueryOutput {
+        let Some(resource) = self.resource(id) else { return QueryOutput::default() };
+        let mut output = QueryOutput::default();
         let mut xml = XmlWriter::default();
-        self.teller().add_check(resource, &mut told.text, &mut xml);
-        told.xml = xml.finish();
-        told
+        self.formatter().add_check(resource, &mut output.text, &mut xml);
+        output.xml = xml.finish();
+        output
     }
 
     /// Lists the constraints of a resource's top-level parent, or with `alone` of the resource itself, and those of colocated
     /// resources. With `all`, follows colocations recursively.
     #[must_use]
-    pub fn constraints(mut self, id: &str, all: bool, alone: bool) -> Told {
-        let Some(resource) = self.resource(id) else { return Told::default() };
+    pub fn constraints(mut self, id: &str, all: bool, alone: bool) -> QueryOutput {
+        let Some(resource) = self.resource(id) else { return QueryOutput::default() };
         self.run.take_constraints();
         self.run.rank_colocations();
         let resource = if alone { resource } else { self.run.cluster().top_of(resource) };
-        self.teller().constraints_told(resource, all)
+        self.formatter().constraints_output(resource, all)
     }
 }
 
@@ -348,7 +348,7 @@ fn task_with_parameters<'r>(operations: &[Record<'r>]) -> &'r str {
     up.or_else(|| once().next()).map_or("start", |record| record.task)
 }
 
-impl<'a> Teller<'_, 'a> {
+impl<'a> StatusFormatter<'_, 'a> {
     fn operation_xml(&self, xml: &mut XmlWriter, history: Element<'_>, operation: Element<'_>, node: &str) {
         let part = |name: &str| history.attribute(name).unwrap_or_default();
         let provider = part("provider");
@@ -387,9 +387,9 @@ impl<'a> Teller<'_, 'a> {
         let name = history.attribute("id").unwrap_or_default();
         let mut words = match self.resource_of_history(name) {
             Some(resource) => {
-                let only = Only::default();
+                let only = StatusFilter::default();
                 let mut out = Listing::default();
-                let how = How { description: true, placed: false, ..How::simulated(true, &only) };
+                let how = DisplayOptions { description: true, placed: false, ..DisplayOptions::simulated(true, &only) };
                 self.show_primitive(&mut out, 0, resource, how);
                 out.text.trim_end_matches('\n').trim_start_matches("* ").to_owned()
             }

@@ -6,7 +6,7 @@ use hafen_cib::{Cib, NodeId};
 
 /// The kind of simulated host loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Gone {
+pub(crate) enum LossKind {
     /// The host has left the membership, and its state is unknown.
     Lost,
     /// The host was lost and has been fenced. Its history is removed.
@@ -14,18 +14,18 @@ pub(crate) enum Gone {
 }
 
 /// Returns a copy of the CIB in which a host and its guest nodes are gone, or `None` if there is no such host.
-pub(crate) fn without_host(cib: &Cib, uname: &str, gone: Gone) -> Option<Cib> {
+pub(crate) fn without_host(cib: &Cib, uname: &str, gone: LossKind) -> Option<Cib> {
     // A bundle's node is not in the `nodes` section.
     let node = cib.configured_nodes().find(|node| node.uname().eq_ignore_ascii_case(uname));
     let uname = node.map_or(uname, |node| node.uname()).to_owned();
     let mut changed = cib.clone();
-    if gone == Gone::Fenced && remote::is_managed(cib, &uname) {
+    if gone == LossKind::Fenced && remote::is_managed(cib, &uname) {
         remote::switch_off(&mut changed, &uname);
         return Some(changed);
     }
     let id = node?.id().to_owned();
     // If the host is only lost, the scheduler itself treats its guest nodes as down.
-    if gone == Gone::Fenced {
+    if gone == LossKind::Fenced {
         remote::guests_on(cib, &uname).iter().for_each(|guest| remote::switch_off(&mut changed, guest));
     }
     let found = changed.node_states().find(|state| state.id() == Some(id.as_str())).map(|state| state.node());
@@ -40,8 +40,8 @@ pub(crate) fn without_host(cib: &Cib, uname: &str, gone: Gone) -> Option<Cib> {
         }
     };
     let (join, expected) = match gone {
-        Gone::Lost => ("member", "member"),
-        Gone::Fenced => ("down", "down"),
+        LossKind::Lost => ("member", "member"),
+        LossKind::Fenced => ("down", "down"),
     };
     for (name, value) in [("in_ccm", "false"), ("crmd", "offline"), ("join", join), ("expected", expected)] {
         changed.document_mut().set_attribute(state, name, value);
@@ -50,7 +50,7 @@ pub(crate) fn without_host(cib: &Cib, uname: &str, gone: Gone) -> Option<Cib> {
         .node_states()
         .filter(|element| element.node() == state)
         .flat_map(|element| element.children().map(|child| (child.name() == "lrm", child.node())))
-        .filter(|(is_history, _)| gone == Gone::Fenced || !is_history)
+        .filter(|(is_history, _)| gone == LossKind::Fenced || !is_history)
         .map(|(_, child)| child)
         .collect();
     for part in parts {
