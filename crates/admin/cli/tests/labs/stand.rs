@@ -47,7 +47,7 @@ impl Stand {
         }
         let stand = Self { lab, _lease: lease, _place: place };
         for host in stand.hosts() {
-            until("libvirtd answers", || stand.said(host, "virsh list").ends_with("exit 0"));
+            until("libvirtd answers", || stand.try_run(host, "virsh list").ends_with("exit 0"));
         }
         Some(stand)
     }
@@ -127,14 +127,14 @@ impl Stand {
     }
 
     /// Runs a command, and returns its output followed by its exit status.
-    pub(crate) fn said(&self, host: &str, command: &str) -> String {
+    pub(crate) fn try_run(&self, host: &str, command: &str) -> String {
         shell(&self.lab, host, &format!("({command}) 2>&1; echo \"exit $?\""))
     }
 
     /// Runs a command that must succeed, and returns its output.
     #[track_caller]
     pub(crate) fn run(&self, host: &str, command: &str) -> String {
-        let text = self.said(host, command);
+        let text = self.try_run(host, command);
         assert!(text.ends_with("exit 0"), "{host}: {command}: {text}");
         text.trim_end_matches("exit 0").trim().to_owned()
     }
@@ -193,7 +193,7 @@ impl Drop for Stand {
             let lines: Vec<&str> = log.lines().collect();
             println!("== {host}\n{}", lines[lines.len().saturating_sub(25)..].join("\n"));
             if self.lab.power().is_on(host).unwrap_or(false) {
-                println!("{}", self.said(host, "hafen status; hafen events | tail -n 30"));
+                println!("{}", self.try_run(host, "hafen status; hafen events | tail -n 30"));
             }
         }
     }

@@ -38,11 +38,11 @@ pub(crate) fn a_running_guest() -> Option<()> {
     has(&check(&stand), "hafen vm adopt vm1");
     let (before, running) = (stand.run("host1", "hafen crm configure show"), others(&stand));
 
-    has(&stand.said("host1", "hafen vm adopt vm1"), "no equivalent of shutdown_mode=acpi");
+    has(&stand.try_run("host1", "hafen vm adopt vm1"), "no equivalent of shutdown_mode=acpi");
     let adopt = "hafen vm adopt vm1 --drop-parameters";
     for (path, refusal) in [(AGENT, "host2 lacks ocf:hafen:libvirt"), ("/etc/pki", "not set up on host2")] {
         stand.run("host2", &format!("mv {path} {path}.away"));
-        has(&stand.said("host1", adopt), refusal);
+        has(&stand.try_run("host1", adopt), refusal);
         stand.run("host2", &format!("mv {path}.away {path}"));
     }
     assert_eq!(stand.run("host1", "hafen crm configure show"), before);
@@ -77,7 +77,7 @@ pub(crate) fn from_a_template_in_a_group_killed_again_and_again() -> Option<()> 
     let (mut limit_ms, mut half_done) = (0, 0);
     until("it is adopted", || {
         limit_ms += 30;
-        let said = stand.said("host1", &format!("timeout -s KILL {limit_ms}e-3 hafen vm adopt vm1"));
+        let said = stand.try_run("host1", &format!("timeout -s KILL {limit_ms}e-3 hafen vm adopt vm1"));
         assert!(said.ends_with("exit 0") || said.ends_with("exit 137"), "{said}");
         half_done += usize::from(check(&stand).contains("the adoption of vm1 is not complete"));
         said.ends_with("exit 0")
@@ -96,7 +96,7 @@ pub(crate) fn a_guest_that_the_new_agent_misses_is_not_started_again() -> Option
     let (running, config) = (others(&stand), stand.lab.layout().shared().join("vm1.xml"));
     let right = std::fs::read(&config).expect("read");
     std::fs::copy(stand.define(2, |xml| xml), &config).expect("copied");
-    has(&stand.said("host1", "hafen vm adopt vm1"), "does not find it");
+    has(&stand.try_run("host1", "hafen vm adopt vm1"), "does not find it");
     std::fs::write(&config, right).expect("written");
     stand.run("host1", "hafen vm adopt vm1");
     stand.runs_on("host1", 1);

@@ -16,7 +16,7 @@ fn in_transfer() -> Option<Stand> {
     stand.run("host1", "lab-service restart libvirtd && virsh list && rm -f /run/hafen/libvirt/restarted");
     stand.run("host1", "hafen vm migrate vm1 host2");
     until("memory is sent", || {
-        stand.said("host1", "LC_ALL=C virsh domjobinfo vm1").contains("Memory processed")
+        stand.try_run("host1", "LC_ALL=C virsh domjobinfo vm1").contains("Memory processed")
     });
     Some(stand)
 }
@@ -31,7 +31,7 @@ fn in_hand_over() -> Option<Stand> {
     stand.signal("host2", &LIBVIRTD, Signal::STOP);
     speed_up(&stand);
     let sent = "grep -c perform3_done /run/libvirt/qemu/vm1.xml";
-    until("the source waits", || stand.said("host1", sent).starts_with("1\n"));
+    until("the source waits", || stand.try_run("host1", sent).starts_with("1\n"));
     assert_eq!(stand.state("host1"), "paused (migrating)");
     Some(stand)
 }
@@ -59,7 +59,7 @@ pub(crate) fn agent_killed_in_transfer() -> Option<()> {
     stand.run("host1", "hafen crm resource cleanup vm1 && hafen vm migrate vm1 host2");
     assert_eq!(stand.status("host1").failures, Vec::<String>::new());
     until("memory is sent", || {
-        stand.said("host1", "LC_ALL=C virsh domjobinfo vm1").contains("Memory processed")
+        stand.try_run("host1", "LC_ALL=C virsh domjobinfo vm1").contains("Memory processed")
     });
     speed_up(&stand);
     stand.runs_on("host2", 1);

@@ -7,13 +7,13 @@ use crate::stand::{Stand, until};
 /// Whether `virsh` can connect to host1's libvirtd. The client does not verify the server, so any refusal comes from host1.
 fn gets_in(stand: &Stand, from: &str, options: &str) -> bool {
     stand
-        .said(from, &format!("virsh -c 'qemu+tls://10.77.0.1/system?no_verify=1{options}' list"))
+        .try_run(from, &format!("virsh -c 'qemu+tls://10.77.0.1/system?no_verify=1{options}' list"))
         .ends_with("exit 0")
 }
 
 /// Returns the output of `hafen check` as one line.
 pub(crate) fn check(stand: &Stand) -> String {
-    stand.said("host1", "hafen check --no-fencing").split_whitespace().collect::<Vec<_>>().join(" ")
+    stand.try_run("host1", "hafen check --no-fencing").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
@@ -46,7 +46,7 @@ pub(crate) fn admits_only_the_clusters_hosts() -> Option<()> {
     let kept = keep_certificate(&stand, "host3");
     assert!(gets_in(&stand, "host3", kept));
     stand.run("host3", "hafen leave --yes && ! grep -r Hafen /etc/libvirt /etc/pki");
-    until("libvirtd of host3 is back", || stand.said("host3", "virsh list").ends_with("exit 0"));
+    until("libvirtd of host3 is back", || stand.try_run("host3", "virsh list").ends_with("exit 0"));
     assert!(!stand.run("host3", "ss -ltn").contains(":16514"));
     until("host3 is refused", || !gets_in(&stand, "host3", kept));
     until("host2 gets in", || gets_in(&stand, "host2", ""));
@@ -66,7 +66,7 @@ pub(crate) fn follows_a_removal_and_a_renewal() -> Option<()> {
     stand.runs_on("host1", 1);
     let kept = keep_certificate(&stand, "host2");
     stand.run("host3", "for name in hafen corosync; do $(cat /etc/hafen/service-command) stop $name; done");
-    until("host3 is removed", || stand.said("host1", "hafen remove host3 --keep-keys").ends_with("exit 0"));
+    until("host3 is removed", || stand.try_run("host1", "hafen remove host3 --keep-keys").ends_with("exit 0"));
     assert!(gets_in(&stand, "host2", kept) && !gets_in(&stand, "host3", ""));
     stand.run("host1", "hafen pki renew");
     assert!(gets_in(&stand, "host2", "") && !gets_in(&stand, "host2", kept));
@@ -115,7 +115,7 @@ pub(crate) fn is_checked_and_repaired() -> Option<()> {
 pub(crate) fn restarts_no_libvirtd_in_a_migration() -> Option<()> {
     let stand = Stand::with_guest("migration_speed=1")?;
     stand.run("host1", "hafen vm migrate vm1 host2");
-    until("memory is sent", || stand.said("host1", "virsh domjobinfo vm1").contains("Memory processed"));
+    until("memory is sent", || stand.try_run("host1", "virsh domjobinfo vm1").contains("Memory processed"));
     let said = stand.run("host1", "hafen pki renew");
     assert_eq!(said.matches("libvirtd is busy with vm1").count(), 2, "{said}");
     stand.run("host1", "virsh migrate-setspeed vm1 1000");

@@ -24,7 +24,7 @@ fn reports(stand: &Stand) -> Vec<String> {
 
 #[track_caller]
 fn await_agent(stand: &Stand, host: &str) {
-    until("the guest agent responds", || stand.said(host, "virsh guestinfo vm1 --os").contains("Debian"));
+    until("the guest agent responds", || stand.try_run(host, "virsh guestinfo vm1 --os").contains("Debian"));
 }
 
 pub(crate) fn from_import_to_shutdown() -> Option<()> {

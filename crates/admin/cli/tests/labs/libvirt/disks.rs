@@ -29,7 +29,7 @@ impl Stand {
 
     #[track_caller]
     fn starts_from(&self, host: &str, file: &str) {
-        until(&format!("vm1 runs from {file}"), || self.said(host, "virsh domblklist vm1").contains(file));
+        until(&format!("vm1 runs from {file}"), || self.try_run(host, "virsh domblklist vm1").contains(file));
     }
 
     #[track_caller]
@@ -193,7 +193,7 @@ pub(crate) fn a_drain_cancels_what_hinders_a_migration() -> Option<()> {
     }
     // A move that is not part of a drain does not cancel the job.
     stand.run("host1", "hafen node online host2 && hafen crm_resource --wait");
-    stand.said("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
+    stand.try_run("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
     stand.says("host1", "LC_ALL=C virsh domjobinfo vm2", "Backup");
     stand.run("host1", "hafen crm_resource --clear --resource vm2 && hafen crm_resource --wait");
 

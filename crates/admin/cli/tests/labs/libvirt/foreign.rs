@@ -55,10 +55,10 @@ pub(super) fn is_only_reported_in_maintenance() -> Option<()> {
     // Wait for two more rounds of listing the VMs.
     std::thread::sleep(std::time::Duration::from_secs(11));
     assert!(stand.hosts().all(|host| stand.state(host).starts_with("running")));
-    let refusal = stand.said("host2", "hafen alarm ack vm1");
+    let refusal = stand.try_run("host2", "hafen alarm ack vm1");
     assert!(refusal.contains("vm1 still runs twice") && refusal.ends_with("exit 75"), "{refusal}");
     stand.run("host1", "virsh destroy vm1");
-    until("it can be acknowledged", || stand.said("host2", "hafen alarm ack vm1").ends_with("exit 0"));
+    until("it can be acknowledged", || stand.try_run("host2", "hafen alarm ack vm1").ends_with("exit 0"));
     Some(())
 }
 

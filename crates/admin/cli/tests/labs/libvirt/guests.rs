@@ -14,7 +14,7 @@ impl Stand {
         let state = || {
             self.run(host, &format!("hafen config show; ls -A {} | grep -v ^.hafen-; true", self.shared()))
         };
-        let (before, said) = (state(), self.said(host, command));
+        let (before, said) = (state(), self.try_run(host, command));
         assert!(said.ends_with(&format!("exit {status}")), "{command}: {said}");
         assert!(words.iter().all(|word| said.contains(word)), "{command} does not say {words:?}: {said}");
         assert_eq!(state(), before, "{command}");
@@ -86,11 +86,11 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
         first,
         &format!("truncate -s 1M {shared}/more.img && virsh attach-disk vm1 {shared}/more.img vdb"),
     );
-    until("the disk is stored", || stand.said(second, "hafen vm show vm1").contains("more.img"));
+    until("the disk is stored", || stand.try_run(second, "hafen vm show vm1").contains("more.img"));
     stand.run(first, "virsh attach-interface vm1 bridge br0 --model virtio --mac 52:54:00:00:77:77");
-    until("the card is reported", || stand.said(second, "hafen status").contains("hafen vm accept vm1"));
+    until("the card is reported", || stand.try_run(second, "hafen status").contains("hafen vm accept vm1"));
     stand.says(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "52:54:00:00:77:77");
-    until("the report is gone", || !stand.said(second, "hafen status").contains("hafen vm accept vm1"));
+    until("the report is gone", || !stand.try_run(second, "hafen status").contains("hafen vm accept vm1"));
     stand.run(second, "EDITOR='sed -i s/quiet/quiet\\ edited/' hafen vm edit vm1");
     stand.run(first, "hafen crm resource param vm1 set migration_downtime 2000 && hafen crm_resource --wait");
     stand.run(first, &format!("hafen vm migrate vm1 {second}"));
@@ -186,7 +186,7 @@ pub(crate) fn bad_input_changes_nothing() -> Option<()> {
         1,
         &["without host1, tied would not run"],
     );
-    stand.said("host1", "hafen crm configure property maintenance-mode=true");
+    stand.try_run("host1", "hafen crm configure property maintenance-mode=true");
     stand.lab.power().off("host2").expect("off");
     stand.refuses("host1", "hafen vm import --all", 75, &["every host must tell"]);
     Some(())
@@ -223,7 +223,7 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
     until("they boot", || all_lives() == [(1, 0); 4]);
     stand.form_cluster();
 
-    let said = stand.said("host2", "hafen vm import --all");
+    let said = stand.try_run("host2", "hafen vm import --all");
     assert!(
         said.contains("On host2 and host3, the ISO image /root/setup.iso is missing")
             && said.ends_with("exit 65"),

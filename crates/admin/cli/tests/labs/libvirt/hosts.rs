@@ -6,7 +6,7 @@ impl Stand {
     #[track_caller]
     pub(super) fn comes_to_say(&self, command: &str, words: &str, does: bool) {
         until(&format!("`{command}` says '{words}': {does}"), || {
-            self.said("host1", command).contains(words) == does
+            self.try_run("host1", command).contains(words) == does
         });
     }
 }

@@ -17,7 +17,7 @@ fn turn_on(stand: &Stand) {
 
 #[track_caller]
 fn is_refused(stand: &Stand, host: &str, config: &str) {
-    has(&stand.said(host, &format!("virsh create {config}")), "Lockspace resource");
+    has(&stand.try_run(host, &format!("virsh create {config}")), "Lockspace resource");
 }
 
 pub(crate) fn on_a_file() -> Option<()> {
@@ -25,7 +25,7 @@ pub(crate) fn on_a_file() -> Option<()> {
     let config = stand.define(1, exclusive);
     stand.add(1, &config, "");
     stand.runs_on("host1", 1);
-    has(&stand.said("host1", "hafen vm setup --leases /etc/libvirt"), "not shared");
+    has(&stand.try_run("host1", "hafen vm setup --leases /etc/libvirt"), "not shared");
     turn_on(&stand);
     has(&check(&stand), "leases are kept in");
     for (from, to) in [("host1", "host2"), ("host2", "host1")] {

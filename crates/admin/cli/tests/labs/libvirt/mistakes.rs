@@ -89,7 +89,7 @@ pub(crate) fn two_vms_never_start_on_one_disk() -> Option<()> {
         &format!("ln {shared}/vm2-disk1.img {shared}/link && virsh attach-disk vm1 {shared}/link vdb"),
     );
     stand.comes_to_say("hafen vm show vm1", "/link", true);
-    stand.said(first, "hafen vm start vm2");
+    stand.try_run(first, "hafen vm start vm2");
     stand.comes_to_say("hafen crm_mon -1", "vm2-disk1.img is also a disk of vm1", true);
 
     // If both VMs start at the same time, exactly one runs.

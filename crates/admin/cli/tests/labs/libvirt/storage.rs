@@ -45,7 +45,7 @@ pub(crate) fn waits_for_space() -> Option<()> {
     until("it is shown as paused", || stand.run("host2", "hafen vm list").contains("paused"));
     stand.run("host1", "rm /run/small/filler");
     let has_written = format!("cmp -n 512 -i 0:{} {DISK} {DISK}", 31 * 512);
-    until("the write succeeds", || stand.said("host1", &has_written).ends_with("exit 0"));
+    until("the write succeeds", || stand.try_run("host1", &has_written).ends_with("exit 0"));
     until("the problem is gone", || !has_failures("storage is full"));
     assert!(stand.state("host1").starts_with("running"));
     assert_eq!(stand.processes("host1", &["guest=vm1,"]), process);
@@ -58,7 +58,7 @@ pub(crate) fn waits_for_a_lock() -> Option<()> {
     stand.run("host1", &format!("virsh create {}", define(&stand, 9)));
     stand.add(1, &define(&stand, 1), "");
     let refused = "grep -q 'Failed to get .write. lock' /var/log/libvirt/qemu/vm1.log";
-    until("QEMU meets the lock", || stand.said("host1", refused).ends_with("exit 0"));
+    until("QEMU meets the lock", || stand.try_run("host1", refused).ends_with("exit 0"));
     stand.run("host1", "virsh destroy vm9 && hafen crm_resource --wait");
     assert_eq!(stand.status("host1").failures, Vec::<String>::new());
     assert!(stand.state("host1").starts_with("running"));
