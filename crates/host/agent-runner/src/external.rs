@@ -14,7 +14,7 @@ use crate::ocf::{TOOL_PATH, bare_command};
 /// Folder of the plugins' helpers (`ha_log.sh`).
 const HELPERS: &str = "/usr/share/cluster-glue";
 /// The actions by which a plugin describes itself, in the order in which their output is parsed.
-const QUESTIONS: [&str; 6] = [
+const METADATA_ACTIONS: [&str; 6] = [
     "getinfo-devid",
     "getinfo-devname",
     "getinfo-devdescr",
@@ -152,11 +152,11 @@ fn asked_by_shell(executable: &Path, script: &str) -> Command {
 
 fn questions() -> String {
     let ask = |question: &&str| format!("\"$0\" {question} 2> /dev/null; printf %s '{SEPARATOR}'\n");
-    let asked: String = QUESTIONS.iter().map(ask).collect();
+    let asked: String = METADATA_ACTIONS.iter().map(ask).collect();
     format!("{asked}exit 0")
 }
 
-/// Builds the metadata from a plugin's output for [`QUESTIONS`].
+/// Builds the metadata from a plugin's output for [`METADATA_ACTIONS`].
 pub(crate) fn metadata(kind: &str, answers: &str) -> Result<String, String> {
     let answers: Vec<&str> = answers.split(SEPARATOR).map(str::trim).collect();
     let [id, name, description, url, parameters, names, _] = answers[..] else {
@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_become_metadata_or_say_what_is_wrong() {
+    fn answers_become_metadata_or_an_error() {
         let answers = |parts: [&str; 6]| parts.map(|part| format!("{part}\n{SEPARATOR}")).concat();
         let good = answers(["id", "a <name>", "text", "http://x", "<parameters></parameters>", "hostlist"]);
         let document = metadata("external/x", &good).expect("metadata");

@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn families_are_told_by_name() {
+    fn families_are_recognized_by_name() {
         assert_eq!(FenceFamily::of("external/ssh"), FenceFamily::External);
         assert_eq!(FenceFamily::of("fence_ipmilan"), FenceFamily::FenceAgents);
         assert!(!FenceFamily::of("external/rackpdu").reads_back());

@@ -147,20 +147,20 @@ fn log(text: &str) {
 
 /// A fencing that waits for the operator's confirmation.
 #[derive(Debug)]
-pub(crate) struct Waiting {
+pub(crate) struct PendingConfirmation {
     path: PathBuf,
     pub(crate) host: String,
     fifo: pipe::Receiver,
     heard: Vec<u8>,
 }
 
-impl Drop for Waiting {
+impl Drop for PendingConfirmation {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.path);
     }
 }
 
-impl Waiting {
+impl PendingConfirmation {
     /// Creates and opens the FIFO, and logs the instruction for the operator.
     pub(crate) fn begin(folder: &Path, host: &str) -> io::Result<Self> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;

@@ -25,9 +25,9 @@ pub(crate) fn is_of(class: AgentClass) -> bool {
 
 /// Returns the command for an action, and the mapping of its result. The error is the outcome of an action that scripts do not
 /// have.
-pub(crate) fn command(executable: &Path, invocation: &Invocation) -> Result<(Command, Reading), Outcome> {
+pub(crate) fn command(executable: &Path, invocation: &Invocation) -> Result<(Command, ExitCodeMapping), Outcome> {
     let is_heartbeat = invocation.agent.class == AgentClass::Heartbeat;
-    let (word, reading): (&str, Reading) = match (invocation.task.as_str(), is_heartbeat) {
+    let (word, reading): (&str, ExitCodeMapping) = match (invocation.task.as_str(), is_heartbeat) {
         ("monitor", true) => ("status", heartbeat_status),
         ("monitor", false) => ("status", status),
         (task @ ("start" | "stop"), _) => (task, action),
@@ -69,11 +69,11 @@ fn status(outcome: &Outcome) -> OcfExitCode {
 /// Maps the result of a Heartbeat script's `status`, which prints `running`, `OK` or `stopped`. If it prints nothing, the exit
 /// status decides.
 fn heartbeat_status(outcome: &Outcome) -> OcfExitCode {
-    let said = outcome.stdout.to_ascii_lowercase();
-    let says = |word: &str| said.split(|letter: char| !letter.is_alphanumeric()).any(|said| said == word);
+    let stdout = outcome.stdout.to_ascii_lowercase();
+    let has_word = |word: &str| stdout.split(|letter: char| !letter.is_alphanumeric()).any(|stdout| stdout == word);
     match outcome.rc {
-        _ if says("stopped") || said.contains("not running") => OcfExitCode::NOT_RUNNING,
-        OcfExitCode::OK if said.trim().is_empty() || says("running") || says("ok") => OcfExitCode::OK,
+        _ if has_word("stopped") || stdout.contains("not running") => OcfExitCode::NOT_RUNNING,
+        OcfExitCode::OK if stdout.trim().is_empty() || has_word("running") || has_word("ok") => OcfExitCode::OK,
         OcfExitCode::OK => OcfExitCode::NOT_RUNNING,
         _ => status(outcome),
     }
@@ -141,8 +141,8 @@ mod tests {
             (3, "", 7),
             (1, "broken", 7),
         ];
-        for (rc, said, wanted) in cases {
-            assert_eq!(heartbeat_status(&ended(rc, said)).0, wanted, "{rc} {said:?}");
+        for (rc, stdout, wanted) in cases {
+            assert_eq!(heartbeat_status(&ended(rc, stdout)).0, wanted, "{rc} {stdout:?}");
         }
     }
 }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::capture::{Capture, exit_reason};
 use crate::external;
 use crate::fence::{self, FenceInvocation};
-use crate::human::{BuiltIn, Waiting, built_in};
+use crate::human::{BuiltIn, PendingConfirmation, built_in};
 use crate::init;
 use crate::name::FenceFamily;
 use crate::name::{AgentClass, AgentName};
@@ -77,7 +77,7 @@ pub struct RunningAgent {
     started: Instant,
     timeout: Duration,
     /// Maps the exit status of an agent that does not use OCF's codes.
-    reading: Option<init::Reading>,
+    reading: Option<init::ExitCodeMapping>,
     /// A note for the user, put before the agent's standard error.
     note: Option<String>,
     /// The values to mask in the agent's output.
@@ -88,7 +88,7 @@ pub struct RunningAgent {
 #[derive(Debug)]
 enum Work {
     Process { child: Child, handle: AsyncPidFd },
-    Human(Waiting),
+    Human(PendingConfirmation),
 }
 
 impl Agents {
@@ -205,7 +205,7 @@ impl Agents {
             BuiltIn::Ended(outcome) => return Err(outcome.into()),
             BuiltIn::Human(host) => host,
         };
-        let waiting = Waiting::begin(&self.paths.meatware, &host).map_err(|error| {
+        let waiting = PendingConfirmation::begin(&self.paths.meatware, &host).map_err(|error| {
             let reason = format!("cannot wait for a human: {error}");
             Outcome::not_run(OcfExitCode::ERROR, OpStatus::Error, reason)
         })?;
@@ -302,7 +302,7 @@ pub(crate) fn spawn(
 }
 
 /// Result of waiting for an agent.
-enum Waited {
+enum WaitResult {
     Ended,
     TimedOut,
 }
@@ -334,7 +334,7 @@ impl RunningAgent {
     async fn end_unmasked(mut self) -> Outcome {
         let deadline = self.started + self.timeout;
         match self.read_until_end(deadline).await {
-            Waited::Ended => {
+            WaitResult::Ended => {
                 let status = match &mut self.work {
                     Work::Process { child, .. } => child.wait(),
                     Work::Human(_) => Ok(ExitStatus::default()),
@@ -343,7 +343,7 @@ impl RunningAgent {
                 self.stderr.drain();
                 self.outcome_of(status)
             }
-            Waited::TimedOut => {
+            WaitResult::TimedOut => {
                 self.kill().await;
                 let reason = match &self.work {
                     Work::Process { .. } => format!("timed out after {} ms", self.timeout.as_millis()),
@@ -357,7 +357,7 @@ impl RunningAgent {
         }
     }
 
-    async fn read_until_end(&mut self, deadline: Instant) -> Waited {
+    async fn read_until_end(&mut self, deadline: Instant) -> WaitResult {
         loop {
             let ended = async {
                 match &mut self.work {
@@ -368,10 +368,10 @@ impl RunningAgent {
             tokio::select! {
                 biased;
                 ready = ended => match ready {
-                    Ok(()) => return Waited::Ended,
-                    Err(_) => return Waited::TimedOut,
+                    Ok(()) => return WaitResult::Ended,
+                    Err(_) => return WaitResult::TimedOut,
                 },
-                () = tokio::time::sleep_until(deadline) => return Waited::TimedOut,
+                () = tokio::time::sleep_until(deadline) => return WaitResult::TimedOut,
                 () = self.stdout.read(), if self.stdout.is_open() => {}
                 () = self.stderr.read(), if self.stderr.is_open() => {}
             }

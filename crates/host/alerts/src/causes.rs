@@ -10,7 +10,7 @@ use hafen_operations::{
 use hafen_scheduler::ResourceStatus;
 
 use crate::message::utc;
-use crate::{Alert, Ledger, Severity, Status};
+use crate::{Alert, AlertLedger, Severity, Status};
 
 const HOST: &str = "host-lost";
 const RESOURCE: &str = "resource-failed";
@@ -29,7 +29,7 @@ const QUORUM_GRACE_MS: u64 = 2_000;
 
 /// A failure, recorded when it happens, because it may be over before the next cluster snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Signal {
+pub enum FailureSignal {
     /// A host is lost, or the cluster fences it.
     HostLost {
         host: String,
@@ -46,7 +46,7 @@ pub enum Signal {
     },
 }
 
-impl Signal {
+impl FailureSignal {
     pub(crate) fn key(&self) -> String {
         match self {
             Self::HostLost { host, .. } => format!("{HOST}/{host}"),
@@ -95,37 +95,37 @@ fn counted(count: usize) -> String {
 }
 
 /// The cluster at one moment, with its problems.
-pub(crate) struct Scene<'a> {
-    picture: &'a Picture,
+pub(crate) struct ClusterProblems<'a> {
+    snapshot: &'a Picture,
     problems: Vec<Problem>,
 }
 
-impl<'a> Scene<'a> {
-    pub(crate) fn of(picture: &'a Picture) -> Self {
-        Self { picture, problems: problems(picture, &utc) }
+impl<'a> ClusterProblems<'a> {
+    pub(crate) fn of(snapshot: &'a Picture) -> Self {
+        Self { snapshot, problems: problems(snapshot, &utc) }
     }
 
     /// Whether this host reports for its partition.
     pub(crate) fn is_reporter(&self) -> bool {
-        let status = &self.picture.status;
+        let status = &self.snapshot.status;
         status.bus_lost.is_some() || status.coordinator.as_ref().is_none_or(|host| *host == status.host)
     }
 
     /// Whether the cluster is still working, and can continue without an operator.
     pub(crate) fn is_recovering(&self) -> bool {
-        let status = &self.picture.status;
+        let status = &self.snapshot.status;
         let cannot_fence = status.protection.iter().any(|gap| gap.host.is_some());
-        self.picture.sees_all() && status.waiting_for.is_some() && !cannot_fence
+        self.snapshot.sees_all() && status.waiting_for.is_some() && !cannot_fence
     }
 
     /// Returns the loss of quorum as a cause, with its grace period. Empty if all missing hosts were shut down.
     pub(crate) fn quorum_causes(&self, had_quorum: bool) -> BTreeMap<String, u64> {
-        let status = &self.picture.status;
+        let status = &self.snapshot.status;
         let is_sudden =
             status.bus_lost.is_some() || status.hosts.iter().any(|host| host.state == NodeState::Unclean);
         let mut missing = status.hosts.iter().filter(|host| !host.is_member()).peekable();
         let is_intended = !is_sudden && missing.peek().is_some() && missing.all(was_shut_down);
-        if self.picture.sees_all() || is_intended {
+        if self.snapshot.sees_all() || is_intended {
             return BTreeMap::new();
         }
         let grace_ms = if had_quorum && is_sudden { QUORUM_GRACE_MS } else { START_GRACE_MS };
@@ -133,8 +133,8 @@ impl<'a> Scene<'a> {
     }
 
     /// Returns the causes in a cluster with quorum, each with its grace period in milliseconds.
-    pub(crate) fn causes(&self, ledger: &Ledger) -> BTreeMap<String, u64> {
-        let hosts = &self.picture.status.hosts;
+    pub(crate) fn causes(&self, ledger: &AlertLedger) -> BTreeMap<String, u64> {
+        let hosts = &self.snapshot.status.hosts;
         let mut found = BTreeMap::new();
         for host in hosts.iter().filter(|host| !was_shut_down(host)) {
             let is_asked =
@@ -149,7 +149,7 @@ impl<'a> Scene<'a> {
             found.insert(format!("{kind}/{}", host.name), grace_ms);
         }
         // A remote node is briefly unclean when the cluster starts. A guest node is reported through its VM.
-        let remotes = self.picture.status.remote_nodes.iter();
+        let remotes = self.snapshot.status.remote_nodes.iter();
         let lost = remotes.filter(|node| node.state == NodeState::Unclean && node.machine.is_none());
         found.extend(lost.map(|node| (format!("{HOST}/{}", node.name), GRACE_MS)));
         for problem in self.problems.iter().filter(|problem| problem.urgency <= Urgency::Stuck) {
@@ -166,7 +166,7 @@ impl<'a> Scene<'a> {
         let open = ledger.records.iter().filter(|(_, record)| record.open).map(|(key, _)| key);
         let is_explained = open.chain(found.keys()).any(|key| key.starts_with(RESOURCE));
         if !is_explained && !self.is_host_missing() {
-            found.extend(self.picture.idle().map(|(one, _)| (format!("{STOPPED}/{}", one.name), GRACE_MS)));
+            found.extend(self.snapshot.idle().map(|(one, _)| (format!("{STOPPED}/{}", one.name), GRACE_MS)));
         }
         if self.is_recovering() {
             found.retain(|key, _| !key.starts_with(STOPPED) && !key.starts_with(RESOURCE));
@@ -176,10 +176,10 @@ impl<'a> Scene<'a> {
 
     /// Whether a host cannot take resources, which explains that some are down.
     fn is_host_missing(&self) -> bool {
-        let mut hosts = self.picture.status.hosts.iter();
+        let mut hosts = self.snapshot.status.hosts.iter();
         hosts.any(|host| host.state != NodeState::Online || host.attributes.contains_key("shutdown"))
             || self
-                .picture
+                .snapshot
                 .status
                 .remote_nodes
                 .iter()
@@ -187,9 +187,9 @@ impl<'a> Scene<'a> {
     }
 
     /// Describes the current state of a cause. `signal` is the failure that began it, if that is not reported yet.
-    pub(crate) fn describe(&self, key: &str, signal: Option<&Signal>) -> Alert {
+    pub(crate) fn describe(&self, key: &str, signal: Option<&FailureSignal>) -> Alert {
         let (kind, name) = key.split_once('/').unwrap_or((key, ""));
-        let host = self.picture.nodes().find(|host| host.name == name);
+        let host = self.snapshot.nodes().find(|host| host.name == name);
         let mut problems = self.problems.iter();
         let alert = match (kind, host) {
             (HOST, Some(host)) => self.host(host, signal),
@@ -231,11 +231,11 @@ impl<'a> Scene<'a> {
     }
 
     fn last_fencing(&self, host: &str) -> Option<&FenceRecord> {
-        self.picture.fencings.iter().rev().find(|record| record.target == host && record.action != "on")
+        self.snapshot.fencings.iter().rev().find(|record| record.target == host && record.action != "on")
     }
 
     fn instances(&self, name: &str) -> impl Iterator<Item = (&ResourceStatus, &Condition)> {
-        let all = self.picture.resources.iter().zip(&self.picture.conditions);
+        let all = self.snapshot.resources.iter().zip(&self.snapshot.conditions);
         all.filter(move |(one, _)| one.is_primitive && one.name == name)
     }
 
@@ -243,7 +243,7 @@ impl<'a> Scene<'a> {
         // A stopped instance of a clone is not wrong in itself.
         let cannot_start = |one: &ResourceStatus| {
             let is_wanted = one.hosts.is_empty() && one.marks.is_empty() && !one.is_orphan;
-            is_wanted && self.picture.failures_of(one).any(|failure| failure.task == "start")
+            is_wanted && self.snapshot.failures_of(one).any(|failure| failure.task == "start")
         };
         self.instances(name).any(|(one, condition)| {
             *condition == Condition::Wrong || one.state == "Starting" || cannot_start(one)
@@ -257,15 +257,15 @@ impl<'a> Scene<'a> {
     }
 
     fn still_down(&self) -> Vec<String> {
-        let idle: Vec<&String> = self.picture.idle().map(|(one, _)| &one.id).collect();
+        let idle: Vec<&String> = self.snapshot.idle().map(|(one, _)| &one.id).collect();
         if idle.is_empty() { Vec::new() } else { vec![format!("Not running: {}", names(&idle))] }
     }
 
-    fn host(&self, host: &HostReport, signal: Option<&Signal>) -> Alert {
+    fn host(&self, host: &HostReport, signal: Option<&FailureSignal>) -> Alert {
         let name = &host.name;
         let last = self.last_fencing(name);
         let (ran, fencing) = match signal {
-            Some(Signal::HostLost { ran, fenced_before, .. }) => {
+            Some(FailureSignal::HostLost { ran, fenced_before, .. }) => {
                 (ran.as_slice(), last.filter(|record| Some(&record.id) != fenced_before.as_ref()))
             }
             _ if host.is_member() => {
@@ -279,14 +279,14 @@ impl<'a> Scene<'a> {
             details.push(format!("{}: {}", utc(record.began_ms), fencing_words(record).1));
             details.push(format!("Reason: {}", record.cause));
         }
-        let is_single = |one: &&ResourceStatus| !is_fence_device(one) && !self.picture.is_in_clone(one);
+        let is_single = |one: &&ResourceStatus| !is_fence_device(one) && !self.snapshot.is_in_clone(one);
         // With two hosts, the survivor's own fence device has no host left to run on. That is not an outage.
-        let idle = self.picture.idle().filter(|(one, _)| !is_fence_device(one));
+        let idle = self.snapshot.idle().filter(|(one, _)| !is_fence_device(one));
         let mut down: BTreeSet<&String> = idle.map(|(one, _)| &one.id).collect();
-        let lost = self.picture.lost_with(name).filter(|_| host.state == NodeState::Unclean);
+        let lost = self.snapshot.lost_with(name).filter(|_| host.state == NodeState::Unclean);
         let unknown: Vec<&String> = lost.filter(is_single).map(|one| &one.id).collect();
         let mut restarted = Vec::new();
-        for one in self.picture.resources.iter().filter(|one| ran.contains(&one.history)).filter(is_single) {
+        for one in self.snapshot.resources.iter().filter(|one| ran.contains(&one.history)).filter(is_single) {
             if self.is_down(&one.name) {
                 down.insert(&one.id);
             } else if !one.hosts.is_empty() && (is_fenced || !one.hosts.contains(name)) {
@@ -330,14 +330,14 @@ impl<'a> Scene<'a> {
         )
     }
 
-    fn resource(&self, name: &str, signal: Option<&Signal>) -> Alert {
+    fn resource(&self, name: &str, signal: Option<&FailureSignal>) -> Alert {
         let is_down = self.is_down(name);
         let on = match signal {
-            Some(Signal::ResourceFailed { host, .. }) => format!(" on {host}"),
+            Some(FailureSignal::ResourceFailed { host, .. }) => format!(" on {host}"),
             _ if is_down => String::new(),
             _ => return resolved(format!("{name} {}", self.place(name))),
         };
-        let failures = self.picture.status.failed_operations.iter();
+        let failures = self.snapshot.status.failed_operations.iter();
         let mut details: Vec<String> =
             failures.filter(|one| configured_name(&one.resource) == name).map(failure_words).collect();
         if is_down {
@@ -384,11 +384,11 @@ mod tests {
 
     #[test]
     fn a_lost_remote_node_is_reported_as_a_lost_host_is() {
-        let picture = with_lost_node();
-        let scene = Scene::of(&picture);
-        assert_eq!(Vec::from_iter(scene.causes(&Ledger::default()).into_keys()), ["host-lost/far"]);
+        let snapshot = with_lost_node();
+        let cluster_problems = ClusterProblems::of(&snapshot);
+        assert_eq!(Vec::from_iter(cluster_problems.causes(&AlertLedger::default()).into_keys()), ["host-lost/far"]);
         assert_eq!(
-            scene.describe("host-lost/far", None).summary,
+            cluster_problems.describe("host-lost/far", None).summary,
             "far is lost; 1 resource may still run there"
         );
     }

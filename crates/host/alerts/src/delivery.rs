@@ -53,11 +53,11 @@ pub fn deliver_for_peer(cib: &Cib, name: &str, message: &Message) -> Result<(), 
 fn run(command: Command, user: Option<(u32, u32)>, input: &str, remedy: &str) -> Result<String, String> {
     let name = command.get_program().to_string_lossy().into_owned();
     match program::run(command, user, input, TIME_LIMIT) {
-        Ok((status, said)) if status.success() => Ok(said),
-        Ok((_, said)) if said.starts_with("curl: ") => {
-            Err(said.lines().next().unwrap_or_default().to_owned())
+        Ok((status, output)) if status.success() => Ok(output),
+        Ok((_, output)) if output.starts_with("curl: ") => {
+            Err(output.lines().next().unwrap_or_default().to_owned())
         }
-        Ok((status, said)) => Err(format!("{name} failed ({status}) {said}")),
+        Ok((status, output)) => Err(format!("{name} failed ({status}) {output}")),
         Err(error) => Err(match error.kind() {
             ErrorKind::NotFound => format!("{name} was not found: {remedy}"),
             ErrorKind::PermissionDenied => {
@@ -115,8 +115,8 @@ fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
     }
     options.extend(hook.headers.iter().map(|header| ("header", header.as_str())));
     options.extend(hook.ca_file.as_deref().map(|path| ("cacert", path)));
-    let said = curl(&options, &payload::for_webhook(hook, message).to_string())?;
-    match said.lines().next_back().unwrap_or_default() {
+    let output = curl(&options, &payload::for_webhook(hook, message).to_string())?;
+    match output.lines().next_back().unwrap_or_default() {
         code if code.starts_with('2') => Ok(()),
         code => Err(format!("the server answered with HTTP status {code}")),
     }

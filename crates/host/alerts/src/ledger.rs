@@ -15,7 +15,7 @@ const PUBLISHED_BYTES_MAXIMUM: usize = 60_000;
 /// The reported causes and the undelivered messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Ledger {
+pub struct AlertLedger {
     /// Grows with each change. Of two ledgers, the one with the higher revision wins.
     pub revision: u64,
     /// The error of the last attempt, for each target where it failed.
@@ -50,7 +50,7 @@ pub(crate) struct Queued {
     pub(crate) targets: BTreeSet<String>,
 }
 
-impl Ledger {
+impl AlertLedger {
     /// The newest ledger that a host has published.
     #[must_use]
     pub fn of_cluster(status: &StatusReport) -> Self {

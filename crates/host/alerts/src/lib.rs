@@ -14,8 +14,8 @@ mod tests;
 mod tracker;
 
 pub use accounts::user;
-pub use causes::Signal;
+pub use causes::FailureSignal;
 pub use delivery::{deliver, deliver_for_peer};
-pub use ledger::{LEDGER_ATTRIBUTE, Ledger};
+pub use ledger::{LEDGER_ATTRIBUTE, AlertLedger};
 pub use message::{Alert, Message, Severity, Status};
 pub use notifier::{Input, Notifier, Output, Role, Saved, Scope};

@@ -10,16 +10,16 @@ use hafen_operations::Picture;
 use hafen_protocol::Now;
 use serde::{Deserialize, Serialize};
 
-use crate::causes::Scene;
+use crate::causes::ClusterProblems;
 use crate::ledger::Queued;
 use crate::outbox::Outbox;
 use crate::tracker::{GATHER_MS, Tracker};
-use crate::{Ledger, Message, Signal};
+use crate::{AlertLedger, Message, FailureSignal};
 
 /// Intervals between cluster snapshots: while a message is pending, after other changes, and when idle.
-const LOOK_SOON_MS: u64 = 1_000;
-const LOOK_LATER_MS: u64 = 5_000;
-const LOOK_AT_REST_MS: u64 = 30_000;
+const CHECK_SOON_MS: u64 = 1_000;
+const CHECK_LATER_MS: u64 = 5_000;
+const CHECK_AT_REST_MS: u64 = 30_000;
 /// Delay before a ledger that has not appeared in the cluster is published again.
 const REPUBLISH_MS: u64 = 10_000;
 
@@ -51,7 +51,7 @@ pub enum Input {
     /// This host's role has changed.
     Role(Role),
     /// A host or an operation failed.
-    Signal(Signal),
+    Signal(FailureSignal),
     /// The values of [`super::LEDGER_ATTRIBUTE`], by host.
     Published(BTreeMap<String, String>),
     /// The result of an [`Output::Deliver`], with its scope and target.
@@ -80,13 +80,13 @@ pub enum Output {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Saved {
-    cluster: Ledger,
-    host: Ledger,
+    cluster: AlertLedger,
+    host: AlertLedger,
 }
 
 #[derive(Debug, Default)]
 struct Channel {
-    ledger: Ledger,
+    ledger: AlertLedger,
     tracker: Tracker,
     outbox: Outbox,
 }
@@ -106,7 +106,7 @@ pub struct Notifier {
     /// The revisions that hosts have published.
     revisions: BTreeMap<String, u64>,
     republish_ms: u64,
-    looked_ms: u64,
+    evaluated_ms: u64,
     /// Whether the role has been updated since the last snapshot.
     is_stale: bool,
 }
@@ -115,7 +115,7 @@ impl Notifier {
     /// Creates the notifier of the host `name`.
     #[must_use]
     pub fn new(name: &str, saved: Saved) -> Self {
-        let channel = |ledger: &Ledger| Channel { ledger: ledger.clone(), ..Channel::default() };
+        let channel = |ledger: &AlertLedger| Channel { ledger: ledger.clone(), ..Channel::default() };
         let (cluster, host) = (channel(&saved.cluster), channel(&saved.host));
         Self { name: name.to_owned(), cluster, host, saved, ..Self::default() }
     }
@@ -134,7 +134,7 @@ impl Notifier {
             Input::Published(values) => {
                 self.revisions.clear();
                 for (host, text) in values {
-                    let Some(ledger) = Ledger::parse(&text) else { continue };
+                    let Some(ledger) = AlertLedger::parse(&text) else { continue };
                     self.revisions.insert(host, ledger.revision);
                     if ledger.revision > self.cluster.ledger.revision {
                         self.cluster.tracker.follow(&self.cluster.ledger, &ledger);
@@ -158,26 +158,26 @@ impl Notifier {
 
     /// Whether the next step needs a cluster snapshot.
     #[must_use]
-    pub fn wants_picture(&self, now: Now) -> bool {
+    pub fn wants_snapshot(&self, now: Now) -> bool {
         let is_sender = self.is_sender(now);
         let is_waiting =
             self.host.tracker.is_waiting(now) || is_sender && self.cluster.tracker.is_waiting(now);
         let is_busy = self.role.quorate && !self.role.settled;
         let pause_ms = match (is_waiting, self.is_stale) {
-            (true, _) if !is_busy => LOOK_SOON_MS,
-            (_, true) if !self.role.quorate => LOOK_SOON_MS,
-            (false, false) => LOOK_AT_REST_MS,
-            _ => LOOK_LATER_MS,
+            (true, _) if !is_busy => CHECK_SOON_MS,
+            (_, true) if !self.role.quorate => CHECK_SOON_MS,
+            (false, false) => CHECK_AT_REST_MS,
+            _ => CHECK_LATER_MS,
         };
         let is_concerned = is_sender || !self.role.quorate || self.lacks_quorum_on_record();
-        !self.targets.is_empty() && is_concerned && self.looked_ms + pause_ms <= now.monotonic_ms
+        !self.targets.is_empty() && is_concerned && self.evaluated_ms + pause_ms <= now.monotonic_ms
     }
 
     /// Returns the actions that are due. Call it after inputs, and about once a second while there are targets.
-    pub fn step(&mut self, now: Now, picture: Option<&Picture>) -> Vec<Output> {
+    pub fn step(&mut self, now: Now, snapshot: Option<&Picture>) -> Vec<Output> {
         let before = self.cluster.ledger.clone();
-        if let Some(picture) = picture {
-            self.look(now, picture);
+        if let Some(snapshot) = snapshot {
+            self.evaluate(now, snapshot);
         }
         let mut work = self.host.outbox.step(now, Scope::Host, &mut self.host.ledger, &self.targets);
         if self.role.quorate && !self.lacks_quorum_on_record() {
@@ -212,24 +212,24 @@ impl Notifier {
         outputs
     }
 
-    fn look(&mut self, now: Now, picture: &Picture) {
-        (self.looked_ms, self.is_stale) = (now.monotonic_ms, false);
-        let (scene, status) = (Scene::of(picture), &picture.status);
+    fn evaluate(&mut self, now: Now, snapshot: &Picture) {
+        (self.evaluated_ms, self.is_stale) = (now.monotonic_ms, false);
+        let (cluster_problems, status) = (ClusterProblems::of(snapshot), &snapshot.status);
         let sends =
-            self.is_sender(now) && picture.sees_all() && status.coordinator.as_ref() == Some(&self.name);
+            self.is_sender(now) && snapshot.sees_all() && status.coordinator.as_ref() == Some(&self.name);
         let report = |channel: &mut Channel, found: BTreeMap<String, u64>| {
-            let mut alerts = channel.tracker.updates(now, &scene, &mut channel.ledger);
-            alerts.extend(channel.tracker.begun(now, &scene, &found, &mut channel.ledger));
+            let mut alerts = channel.tracker.updates(now, &cluster_problems, &mut channel.ledger);
+            alerts.extend(channel.tracker.begun(now, &cluster_problems, &found, &mut channel.ledger));
             if !alerts.is_empty() {
                 let message = Message::of(&status.cluster, &status.host, now.wall_ms, alerts);
                 channel.ledger.queue.push_back(Queued { message, targets: self.targets.clone() });
             }
         };
-        report(&mut self.host, scene.quorum_causes(self.had_quorum));
+        report(&mut self.host, cluster_problems.quorum_causes(self.had_quorum));
         if sends {
-            let found = scene.causes(&self.cluster.ledger);
+            let found = cluster_problems.causes(&self.cluster.ledger);
             report(&mut self.cluster, found);
-        } else if !picture.sees_all() && self.lacks_quorum_on_record() {
+        } else if !snapshot.sees_all() && self.lacks_quorum_on_record() {
             self.cluster.tracker.forget_hosts();
         }
     }

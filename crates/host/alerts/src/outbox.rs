@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::EventKind;
 use hafen_protocol::Now;
 
-use crate::{Ledger, Output, Scope};
+use crate::{AlertLedger, Output, Scope};
 
 /// Limit of queued messages. Beyond it, the oldest is dropped.
 pub(crate) const QUEUE_MAXIMUM: usize = 32;
@@ -40,7 +40,7 @@ impl Outbox {
         &mut self,
         now: Now,
         scope: Scope,
-        ledger: &mut Ledger,
+        ledger: &mut AlertLedger,
         targets: &BTreeSet<String>,
     ) -> Vec<Output> {
         let mut outputs = Vec::new();
@@ -80,7 +80,7 @@ impl Outbox {
 
 impl Attempts {
     /// Writes a result to the ledger. Of a series of failures only the first is an event.
-    fn record(&mut self, now: Now, target: &str, ledger: &mut Ledger) -> Option<Output> {
+    fn record(&mut self, now: Now, target: &str, ledger: &mut AlertLedger) -> Option<Output> {
         let (result, (id, subject)) = (self.result.take()?, self.current.take()?);
         let target = target.to_owned();
         if let Err(error) = result {

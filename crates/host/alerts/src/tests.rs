@@ -18,7 +18,7 @@ const NOTHING: [&str; 0] = [];
 #[derive(Default)]
 struct World {
     now_ms: u64,
-    picture: Picture,
+    snapshot: Picture,
     notifiers: BTreeMap<String, Notifier>,
     disks: BTreeMap<String, Saved>,
     published: BTreeMap<String, String>,
@@ -30,10 +30,10 @@ struct World {
 
 impl World {
     /// `a` is the coordinator, and all VMs run on `b`.
-    fn new(machines: usize) -> Self {
+    fn new(vms: usize) -> Self {
         let primitive =
             |number| format!(r#"<primitive id="vm{number}" class="ocf" provider="hafen" type="qemu"/>"#);
-        let resources: String = (0..machines).map(primitive).collect();
+        let resources: String = (0..vms).map(primitive).collect();
         let cib = Cib::parse(&format!(
             "<cib><configuration><resources>{resources}</resources></configuration></cib>"
         ));
@@ -46,7 +46,7 @@ impl World {
             ..Default::default()
         };
         let mut world =
-            Self { picture: Picture::of(status, &cib.expect("a CIB"), Vec::new(), 0), ..Self::default() };
+            Self { snapshot: Picture::of(status, &cib.expect("a CIB"), Vec::new(), 0), ..Self::default() };
         world.place(Some("b"));
         HOSTS.into_iter().for_each(|host| world.boot(host));
         world
@@ -57,14 +57,14 @@ impl World {
     }
 
     fn place(&mut self, host: Option<&str>) {
-        for resource in &mut self.picture.resources {
+        for resource in &mut self.snapshot.resources {
             resource.hosts = host.into_iter().map(str::to_owned).collect();
         }
-        self.picture.conditions.fill(if host.is_some() { Condition::Good } else { Condition::Wrong });
+        self.snapshot.conditions.fill(if host.is_some() { Condition::Good } else { Condition::Wrong });
     }
 
     fn set(&mut self, name: &str, state: &str, reason: &str) {
-        let host = self.picture.status.hosts.iter_mut().find(|host| host.name == name).expect("a host");
+        let host = self.snapshot.status.hosts.iter_mut().find(|host| host.name == name).expect("a host");
         (host.state, host.reason) = (state.into(), reason.into());
         host.absence = match reason {
             "it left in good order" => Some(Absence::ShutDown),
@@ -80,7 +80,7 @@ impl World {
         self.set(host, "online", "");
     }
 
-    fn tell(&mut self, input: &Input) {
+    fn feed(&mut self, input: &Input) {
         let now = self.now();
         self.notifiers.values_mut().for_each(|notifier| notifier.handle(now, input.clone()));
     }
@@ -89,17 +89,17 @@ impl World {
         self.notifiers.remove(host);
         self.published.remove(host);
         self.set(host, state, reason);
-        self.picture.status.coordinator = self.notifiers.keys().next().cloned();
+        self.snapshot.status.coordinator = self.notifiers.keys().next().cloned();
     }
 
     fn kill(&mut self, host: &str) {
         self.stop(host, "unclean", "lost from the view");
-        let ran = self.picture.lost_with(host).map(|one| one.id.clone()).collect();
-        self.tell(&Input::Signal(Signal::HostLost { host: host.into(), ran, fenced_before: None }));
+        let ran = self.snapshot.lost_with(host).map(|one| one.id.clone()).collect();
+        self.feed(&Input::Signal(FailureSignal::HostLost { host: host.into(), ran, fenced_before: None }));
     }
 
     fn crash(&mut self, number: usize) {
-        self.tell(&Input::Signal(Signal::ResourceFailed {
+        self.feed(&Input::Signal(FailureSignal::ResourceFailed {
             resource: format!("vm{number}"),
             host: "b".into(),
         }));
@@ -108,7 +108,7 @@ impl World {
     /// Advances the time, and returns the subjects that arrive, without the cluster's name.
     fn pass(&mut self, seconds: u64) -> Vec<String> {
         let mut subjects = Vec::new();
-        self.tell(&Input::Published(self.published.clone()));
+        self.feed(&Input::Published(self.published.clone()));
         for _ in 0..seconds {
             self.now_ms += 1000;
             HOSTS.into_iter().for_each(|host| self.step(host, &mut subjects));
@@ -119,12 +119,12 @@ impl World {
     fn step(&mut self, host: &str, subjects: &mut Vec<String>) {
         let (now, before) = (self.now(), self.published.clone());
         let Some(notifier) = self.notifiers.get_mut(host) else { return };
-        let status = &mut self.picture.status;
+        let status = &mut self.snapshot.status;
         status.host = host.into();
         let (coordinator, settled) =
             (status.coordinator.as_deref() == Some(host), status.waiting_for.is_none());
         notifier.handle(now, Input::Role(Role { quorate: status.quorate, coordinator, settled }));
-        for output in notifier.step(now, notifier.wants_picture(now).then_some(&self.picture)) {
+        for output in notifier.step(now, notifier.wants_snapshot(now).then_some(&self.snapshot)) {
             match output {
                 Output::Save(saved) => _ = self.disks.insert(host.into(), *saved),
                 Output::Publish(Some(value)) => _ = self.published.insert(host.into(), value),
@@ -142,22 +142,22 @@ impl World {
             }
         }
         if before != self.published {
-            self.tell(&Input::Published(self.published.clone()));
+            self.feed(&Input::Published(self.published.clone()));
         }
     }
 }
 
 #[test]
-fn a_lost_host_with_ten_machines_is_one_message_and_one_when_it_is_back() {
+fn a_lost_host_with_ten_vms_is_one_message_and_one_when_it_is_back() {
     let mut world = World::new(10);
     world.kill("b");
-    world.picture.status.waiting_for = Some("fencing".into());
+    world.snapshot.status.waiting_for = Some("fencing".into());
     assert_eq!(world.pass(10), NOTHING);
     world.set("b", "offline", "fenced");
     world.place(None);
     assert_eq!(world.pass(40), NOTHING);
     world.place(Some("c"));
-    world.picture.status.waiting_for = None;
+    world.snapshot.status.waiting_for = None;
     assert_eq!(world.pass(600), ["WARNING: b is lost; 10 resources restarted"]);
     assert!(world.bodies.contains("vm9 on c") && world.bodies.contains("Next step"), "{}", world.bodies);
     world.boot("b");
@@ -209,10 +209,10 @@ fn a_host_that_is_back_at_once_is_reported() {
 fn a_cause_that_becomes_critical_is_reported_once_more() {
     let mut world = World::new(0);
     world.kill("c");
-    world.picture.status.waiting_for = Some("fencing".into());
+    world.snapshot.status.waiting_for = Some("fencing".into());
     assert_eq!(world.pass(100), ["WARNING: c is lost"]);
     let gap = ProtectionGap { host: Some("c".into()), fix: "Repair it".into(), ..Default::default() };
-    world.picture.status.protection.push(gap);
+    world.snapshot.status.protection.push(gap);
     assert_eq!(world.pass(600), ["CRITICAL: c is lost and cannot be fenced"]);
     assert!(world.bodies.contains("Next step: Repair it"));
 }
@@ -226,7 +226,7 @@ fn standby_and_shutdown_are_not_reported() {
     world.stop("b", "offline", "it left in good order");
     assert_eq!(world.pass(600), NOTHING);
     world.stop("c", "offline", "it left in good order");
-    world.picture.status.quorate = false;
+    world.snapshot.status.quorate = false;
     assert_eq!(world.pass(600), NOTHING);
     assert!(world.published.is_empty() && world.disks.is_empty());
 }
@@ -235,7 +235,7 @@ fn standby_and_shutdown_are_not_reported() {
 fn a_start_is_reported_only_if_quorum_does_not_come() {
     let mut world = World::new(0);
     world.stop("c", "offline", "not seen since the cluster started");
-    world.picture.status.quorate = false;
+    world.snapshot.status.quorate = false;
     assert_eq!(world.pass(START_GRACE_MS / 1000), NOTHING);
     assert_eq!(world.pass(60), ["CRITICAL: a has no quorum"]);
 }
@@ -245,13 +245,13 @@ fn one_host_reports_the_loss_of_quorum_and_its_end_even_after_a_reboot() {
     let mut world = World::new(0);
     world.pass(10);
     world.kill("c");
-    world.picture.status.quorate = false;
+    world.snapshot.status.quorate = false;
     assert_eq!(world.pass(20), ["CRITICAL: a has no quorum"]);
     world.boot("a");
-    world.picture.status.coordinator = Some("b".into());
+    world.snapshot.status.coordinator = Some("b".into());
     assert_eq!(world.pass(60), NOTHING);
     world.boot("c");
-    world.picture.status.quorate = true;
+    world.snapshot.status.quorate = true;
     assert_eq!(world.pass(600), ["RESOLVED: a has quorum again"]);
 }
 
@@ -263,22 +263,22 @@ fn states_that_last_are_reported() {
     assert_eq!(world.pass(60), ["CRITICAL: vm0 cannot run on any host (and 4 more)"]);
     world.place(Some("c"));
     assert_eq!(world.pass(60), ["RESOLVED: vm0 runs on c (and 4 more)"]);
-    world.picture.status.hosts[1].links.push(LinkReport { link: 1, ..Default::default() });
+    world.snapshot.status.hosts[1].links.push(LinkReport { link: 1, ..Default::default() });
     assert_eq!(world.pass(60), ["WARNING: b is degraded: link 1 is down"]);
 }
 
 #[test]
 fn a_danger_on_a_host_and_a_vm_that_waits_for_space_are_reported_until_they_end() {
     let mut world = World::new(1);
-    world.picture.status.hosts[1]
+    world.snapshot.status.hosts[1]
         .attributes
         .insert(hafen_operations::HOST_DANGERS.into(), "Pacemaker runs".into());
     assert_eq!(world.pass(60), ["WARNING: b is degraded: Pacemaker runs"]);
-    world.picture.status.hosts[1].attributes.clear();
+    world.snapshot.status.hosts[1].attributes.clear();
     assert_eq!(world.pass(600), ["RESOLVED: b is healthy again"]);
 
     let paused = Some(hafen_vm_config::Pause::IoError);
-    world.picture.status.resources.push(ResourceReport {
+    world.snapshot.status.resources.push(ResourceReport {
         id: "vm0".into(),
         hosts: vec!["b".into()],
         paused,
@@ -289,7 +289,7 @@ fn a_danger_on_a_host_and_a_vm_that_waits_for_space_are_reported_until_they_end(
         matches!(&subjects[..], [one] if one.starts_with("CRITICAL: vm0 is paused on b")),
         "{subjects:?}"
     );
-    world.picture.status.resources.clear();
+    world.snapshot.status.resources.clear();
     assert_eq!(world.pass(600), ["RESOLVED: vm0 is no longer paused"]);
 }
 
@@ -318,7 +318,7 @@ fn queue_and_retries_are_bounded() {
         world.crash(number);
         world.pass(10);
     }
-    let ledger = Ledger::parse(&world.published["a"]).expect("a ledger");
+    let ledger = AlertLedger::parse(&world.published["a"]).expect("a ledger");
     assert_eq!((ledger.waiting("t"), ledger.errors["t"].as_str()), (QUEUE_MAXIMUM, "down"));
     assert_eq!(world.events, ["alert-failed", "alert-dropped", "alert-dropped"]);
     assert!(world.attempts < 10, "{}", world.attempts);
@@ -334,15 +334,15 @@ fn a_thousand_failures_are_one_message_and_fit_into_the_attribute() {
     (0..1000).for_each(|number| world.crash(number));
     assert_eq!(world.pass(10).len(), 1);
     assert!(world.published["a"].len() < 64_000 && world.bodies.contains("shortened"));
-    world.tell(&Input::Targets(BTreeSet::new()));
+    world.feed(&Input::Targets(BTreeSet::new()));
     world.pass(1);
     assert!(!world.published.contains_key("a"), "nothing is left without targets");
 }
 
 #[test]
-fn a_fence_device_without_a_place_does_not_make_a_failover_critical() {
+fn a_fence_device_without_a_host_does_not_make_a_failover_critical() {
     let mut world = World::new(1);
-    world.picture.resources[0].agent = "stonith:fence_ipmilan".to_owned();
+    world.snapshot.resources[0].agent = "stonith:fence_ipmilan".to_owned();
     world.pass(10);
     world.kill("b");
     world.place(None);

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use hafen_protocol::Now;
 
-use crate::causes::{Scene, Signal};
+use crate::causes::{ClusterProblems, FailureSignal};
 use crate::ledger::Record;
 use crate::message::utc;
-use crate::{Alert, Ledger, Severity, Status};
+use crate::{Alert, AlertLedger, Severity, Status};
 
 /// Causes that begin within this time share a message. A cause has ended once it has been absent for this time.
 pub(crate) const GATHER_MS: u64 = 3_000;
@@ -24,7 +24,7 @@ const SIGNAL_LIFETIME_MS: u64 = 2 * RECOVERY_MS;
 #[derive(Debug, Default)]
 pub(crate) struct Tracker {
     /// Failures that are not reported yet, with their time.
-    signals: BTreeMap<String, (u64, Signal)>,
+    signals: BTreeMap<String, (u64, FailureSignal)>,
     /// Since when a cause that is not reported yet has been present.
     present: BTreeMap<String, u64>,
     /// Since when a reported cause has been over (`Resolved`), or worse (`Firing`).
@@ -32,12 +32,12 @@ pub(crate) struct Tracker {
 }
 
 impl Tracker {
-    pub(crate) fn signal(&mut self, now: Now, signal: Signal) {
+    pub(crate) fn signal(&mut self, now: Now, signal: FailureSignal) {
         self.signals.entry(signal.key()).or_insert((now.monotonic_ms, signal));
     }
 
     /// Drops the signals that another sender has handled between two ledgers.
-    pub(crate) fn follow(&mut self, old: &Ledger, new: &Ledger) {
+    pub(crate) fn follow(&mut self, old: &AlertLedger, new: &AlertLedger) {
         self.signals.retain(|key, _| new.records.get(key).is_none_or(|is| old.records.get(key) == Some(is)));
     }
 
@@ -50,7 +50,7 @@ impl Tracker {
 
     /// Drops the signals of lost hosts. A host without quorum cannot know whether the others failed or it is cut off itself.
     pub(crate) fn forget_hosts(&mut self) {
-        self.signals.retain(|_, (_, signal)| !matches!(signal, Signal::HostLost { .. }));
+        self.signals.retain(|_, (_, signal)| !matches!(signal, FailureSignal::HostLost { .. }));
     }
 
     /// Whether time alone may soon lead to a message.
@@ -63,9 +63,9 @@ impl Tracker {
     pub(crate) fn begun(
         &mut self,
         now: Now,
-        scene: &Scene<'_>,
+        cluster_problems: &ClusterProblems<'_>,
         found: &BTreeMap<String, u64>,
-        ledger: &mut Ledger,
+        ledger: &mut AlertLedger,
     ) -> Vec<Alert> {
         ledger.records.retain(|_, record| record.open || now.wall_ms.abs_diff(record.at_ms) < QUIET_MS);
         let is_new = |key: &String| !ledger.records.get(key).is_some_and(|record| record.open);
@@ -79,13 +79,13 @@ impl Tracker {
             self.signals.iter().filter(|(key, _)| is_new(key)).map(|(key, (at, _))| (key.clone(), *at)),
         );
         since.retain(|_, at| *at <= now.monotonic_ms);
-        if !since.values().any(|at| at + patience_ms(scene) <= now.monotonic_ms) {
+        if !since.values().any(|at| at + settle_delay_ms(cluster_problems) <= now.monotonic_ms) {
             return Vec::new();
         }
         let report = |key: String| {
             self.present.remove(&key);
             let signal = self.signals.remove(&key).map(|(_, signal)| signal);
-            let mut alert = scene.describe(&key, signal.as_ref());
+            let mut alert = cluster_problems.describe(&key, signal.as_ref());
             let record = ledger.records.entry(key).or_default();
             let count = record.count.saturating_add(1);
             if count >= FLAPS_MAXIMUM {
@@ -96,7 +96,7 @@ impl Tracker {
                     QUIET_MS / 60_000
                 ));
             }
-            let (open, silent) = (alert.status == Status::Firing, !scene.is_reporter());
+            let (open, silent) = (alert.status == Status::Firing, !cluster_problems.is_reporter());
             *record = Record { open, silent, severity: alert.severity, count, at_ms: now.wall_ms };
             (!silent).then_some(alert)
         };
@@ -104,12 +104,12 @@ impl Tracker {
     }
 
     /// Returns alerts for the reported causes that have ended or become critical.
-    pub(crate) fn updates(&mut self, now: Now, scene: &Scene<'_>, ledger: &mut Ledger) -> Vec<Alert> {
+    pub(crate) fn updates(&mut self, now: Now, cluster_problems: &ClusterProblems<'_>, ledger: &mut AlertLedger) -> Vec<Alert> {
         let mut alerts = Vec::new();
         let before = std::mem::take(&mut self.changed);
         for (key, record) in ledger.records.iter_mut().filter(|(_, record)| record.open) {
             let is_repeated = self.signals.remove(key).is_some();
-            let mut alert = scene.describe(key, None);
+            let mut alert = cluster_problems.describe(key, None);
             let is_over = alert.status == Status::Resolved;
             if !is_over && alert.severity <= record.severity {
                 continue;
@@ -118,7 +118,7 @@ impl Tracker {
                 before.get(key).filter(|(status, _)| *status == alert.status && !(is_over && is_repeated));
             let since = known.map_or(now.monotonic_ms, |(_, since)| *since);
             let wait_ms =
-                if is_over && record.count >= FLAPS_MAXIMUM { QUIET_MS } else { patience_ms(scene) };
+                if is_over && record.count >= FLAPS_MAXIMUM { QUIET_MS } else { settle_delay_ms(cluster_problems) };
             if now.monotonic_ms < since + wait_ms {
                 self.changed.insert(key.clone(), (alert.status, since));
                 continue;
@@ -134,6 +134,6 @@ impl Tracker {
     }
 }
 
-fn patience_ms(scene: &Scene<'_>) -> u64 {
-    if scene.is_recovering() { RECOVERY_MS } else { GATHER_MS }
+fn settle_delay_ms(cluster_problems: &ClusterProblems<'_>) -> u64 {
+    if cluster_problems.is_recovering() { RECOVERY_MS } else { GATHER_MS }
 }

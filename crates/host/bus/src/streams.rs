@@ -19,10 +19,10 @@ use tokio::time::timeout;
 pub const ACCEPTED_MAXIMUM: usize = 16;
 
 /// Timeout for a new connection to identify its host.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Limit of connections that have not identified their host yet.
-const GREETINGS_MAXIMUM: usize = 64;
+const HANDSHAKES_MAXIMUM: usize = 64;
 
 /// A bidirectional connection.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -99,21 +99,21 @@ impl StreamTransport for PlainTransport {
 }
 
 async fn accept(listener: TcpListener, accepted: mpsc::Sender<(HostId, BoxStream)>) {
-    let mut greetings = JoinSet::new();
+    let mut handshakes = JoinSet::new();
     loop {
         tokio::select! {
-            connection = listener.accept(), if greetings.len() < GREETINGS_MAXIMUM => {
+            connection = listener.accept(), if handshakes.len() < HANDSHAKES_MAXIMUM => {
                 if let Ok((stream, _)) = connection {
-                    greetings.spawn(timeout(GREETING_TIMEOUT, greet(stream, accepted.clone())));
+                    handshakes.spawn(timeout(HELLO_TIMEOUT, read_hello(stream, accepted.clone())));
                 }
             }
-            Some(_) = greetings.join_next() => {}
+            Some(_) = handshakes.join_next() => {}
             () = accepted.closed() => return,
         }
     }
 }
 
-async fn greet(mut stream: TcpStream, accepted: mpsc::Sender<(HostId, BoxStream)>) {
+async fn read_hello(mut stream: TcpStream, accepted: mpsc::Sender<(HostId, BoxStream)>) {
     let mut host = [0; 4];
     if stream.set_nodelay(true).is_ok() && stream.read_exact(&mut host).await.is_ok() {
         let _ = accepted.send((HostId(u32::from_be_bytes(host)), Box::new(stream))).await;

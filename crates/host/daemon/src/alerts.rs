@@ -40,7 +40,7 @@ impl Alerts {
     }
 
     /// Queues a call of an alert agent. Must be called in a tokio runtime.
-    pub(crate) fn tell(&mut self, call: AlertCall) {
+    pub(crate) fn enqueue(&mut self, call: AlertCall) {
         self.sequence += 1;
         let alert = call.alert.clone();
         let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {

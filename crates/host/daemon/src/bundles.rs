@@ -50,9 +50,9 @@ fn leave_out_control_port(options: &mut String) {
 }
 
 /// Acts as a container's init process: runs the daemon, and reaps orphans. Without reaping, a dead service would appear to be
-/// alive. On SIGTERM, or when the daemon exits, all processes get SIGTERM. Returns when they are gone, or after `END_PATIENCE`.
+/// alive. On SIGTERM, or when the daemon exits, all processes get SIGTERM. Returns when they are gone, or after `END_TIMEOUT`.
 pub(crate) async fn be_init() -> io::Result<()> {
-    const END_PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
+    const END_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
     let (mut stop, mut ended) = (signal(SignalKind::terminate())?, signal(SignalKind::child())?);
     let daemon = Command::new(PROGRAM).args(ARGUMENTS).spawn()?.id();
     while hafen_sys::is_running(daemon) {
@@ -70,7 +70,7 @@ pub(crate) async fn be_init() -> io::Result<()> {
             ended.recv().await;
         }
     };
-    let _ = tokio::time::timeout(END_PATIENCE, all_ended).await;
+    let _ = tokio::time::timeout(END_TIMEOUT, all_ended).await;
     Ok(())
 }
 

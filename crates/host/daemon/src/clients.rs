@@ -17,8 +17,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use self::caller::Caller;
 use self::follow::Follower;
-use self::incoming::{Ended, Incoming};
-use self::quotas::{Memory, Place, Quotas};
+use self::incoming::{ReadError, Incoming};
+use self::quotas::{Memory, ConnectionSlot, Quotas};
 use crate::changes;
 use crate::consoles::{self, Consoles};
 use crate::log::{self, SharedEvents};
@@ -58,12 +58,12 @@ pub(crate) enum ClientEvent {
 /// The destination of a reply. The request counts against the user's memory quota until it is answered.
 pub(crate) struct ReplyTo {
     number: u64,
-    answers: mpsc::Sender<Answer>,
+    answers: mpsc::Sender<EncodedReply>,
     memory: Memory,
 }
 
 /// An encoded reply.
-struct Answer {
+struct EncodedReply {
     line: Vec<u8>,
     _memory: Memory,
 }
@@ -77,13 +77,13 @@ impl ReplyTo {
         if let Err(failure) = memory.take(line.len()) {
             line = line_of(&Numbered { number, body: Reply::Failed(failure) });
         }
-        let _ = self.answers.try_send(Answer { line, _memory: memory });
+        let _ = self.answers.try_send(EncodedReply { line, _memory: memory });
     }
 }
 
 /// State that all connections share.
 #[derive(Clone)]
-struct Surroundings {
+struct SharedState {
     requests: mpsc::Sender<ClientEvent>,
     store_dir: Arc<Path>,
     consoles: Consoles,
@@ -91,7 +91,7 @@ struct Surroundings {
     latest: watch::Receiver<u64>,
 }
 
-impl Surroundings {
+impl SharedState {
     /// Asks the event loop whether a user may make a request.
     async fn may_ask(&self, user: &User, body: &Request) -> Result<(), Failure> {
         let (answer, answered) = oneshot::channel();
@@ -144,7 +144,7 @@ pub(crate) fn start(
     let listener = UnixListener::bind(socket)?;
     permit(socket)?;
     let (requests, receiver) = mpsc::channel(REQUESTS_MAXIMUM);
-    let surroundings = Surroundings { requests, store_dir: Arc::from(store_dir), consoles, events, latest };
+    let surroundings = SharedState { requests, store_dir: Arc::from(store_dir), consoles, events, latest };
     tokio::spawn(accept(listener, Quotas::default(), surroundings));
     Ok(receiver)
 }
@@ -165,7 +165,7 @@ fn permit(socket: &Path) -> io::Result<()> {
     fs::set_permissions(socket, fs::Permissions::from_mode(mode))
 }
 
-async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundings) {
+async fn accept(listener: UnixListener, quotas: Quotas, surroundings: SharedState) {
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAXIMUM));
     let mut connection = 0;
     loop {
@@ -175,8 +175,8 @@ async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundin
             continue;
         };
         let Ok(peer) = Peer::of(&stream) else { continue };
-        let place = match quotas.connect(peer.limited()) {
-            Ok(place) => place,
+        let slot = match quotas.connect(peer.limited()) {
+            Ok(slot) => slot,
             Err(failure) => {
                 if let Ok(turn) = Arc::clone(&refusals).try_acquire_owned() {
                     let memory = quotas.outside();
@@ -198,7 +198,7 @@ async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundin
         tokio::spawn(async move {
             let requests = surroundings.requests.clone();
             // An I/O error here concerns only the client.
-            let _ = converse(connection, stream, peer, &place, surroundings).await;
+            let _ = converse(connection, stream, peer, &slot, surroundings).await;
             let _ = requests.send(ClientEvent::Gone { connection }).await;
         });
     }
@@ -220,13 +220,13 @@ async fn converse(
     connection: u64,
     stream: UnixStream,
     peer: Peer,
-    place: &Place,
-    surroundings: Surroundings,
+    slot: &ConnectionSlot,
+    surroundings: SharedState,
 ) -> io::Result<()> {
     let mut caller = Caller::of(peer).await;
     let (read, mut write) = stream.into_split();
-    let mut incoming = Incoming::new(read, place.memory());
-    let (answers, mut answered) = mpsc::channel::<Answer>(ANSWERS_MAXIMUM);
+    let mut incoming = Incoming::new(read, slot.memory());
+    let (answers, mut answered) = mpsc::channel::<EncodedReply>(ANSWERS_MAXIMUM);
     loop {
         let line = tokio::select! {
             line = incoming.line() => line,
@@ -237,8 +237,8 @@ async fn converse(
         };
         let line = match line {
             Ok(line) => line,
-            Err(Ended::Gone) => return Ok(()),
-            Err(Ended::Refused(failure)) => return refuse(&mut incoming, &mut write, failure).await,
+            Err(ReadError::Gone) => return Ok(()),
+            Err(ReadError::Refused(failure)) => return refuse(&mut incoming, &mut write, failure).await,
         };
         let asked = serde_json::from_slice::<Numbered<Request>>(&line.bytes);
         drop(line.bytes);

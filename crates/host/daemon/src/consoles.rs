@@ -34,7 +34,7 @@ const LINE_BYTES_MAXIMUM: u64 = 4096;
 
 /// A request from one host to another, as a line of JSON. The reply is a line with a `Result<(), Failure>`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct Wanted {
+struct ConsoleRequest {
     resource: String,
     /// `None` requests a session with the hypervisor.
     kind: Option<ConsoleKind>,
@@ -71,8 +71,8 @@ impl Consoles {
     /// Connects to the console or the hypervisor that a request names.
     pub(crate) async fn open(&self, request: Request) -> Result<BoxStream, Failure> {
         let (host, wanted) = match request {
-            Request::Console { resource, host, kind } => (host, Wanted { resource, kind: Some(kind) }),
-            Request::Hypervisor { host } => (Some(host), Wanted::default()),
+            Request::Console { resource, host, kind } => (host, ConsoleRequest { resource, kind: Some(kind) }),
+            Request::Hypervisor { host } => (Some(host), ConsoleRequest::default()),
             _ => return Err(unreachable(&self.host, "the request names no console")),
         };
         match host.as_deref().filter(|host| *host != self.host) {
@@ -84,7 +84,7 @@ impl Consoles {
         }
     }
 
-    async fn there(&self, host: &str, wanted: &Wanted) -> Result<BoxStream, Failure> {
+    async fn there(&self, host: &str, wanted: &ConsoleRequest) -> Result<BoxStream, Failure> {
         let failed = |error: io::Error| unreachable(host, &error.to_string());
         let mut stream: BoxStream = match self.shared_socket(host) {
             Some(socket) => Box::new(UnixStream::connect(socket).await.map_err(failed)?),
@@ -117,9 +117,9 @@ async fn connect(name: &str) -> io::Result<BoxStream> {
 }
 
 /// Connects to a console or to the hypervisor on this host.
-async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
+async fn here(folder: &Path, wanted: &ConsoleRequest) -> Result<BoxStream, Failure> {
     let failure = |kind, message, hint: &str| Failure { kind, message, hint: hint.to_owned() };
-    let Wanted { resource, kind: Some(kind) } = wanted else {
+    let ConsoleRequest { resource, kind: Some(kind) } = wanted else {
         let failed =
             |error| failure(ErrorCode::Busy, format!("cannot ask the hypervisor: {error}"), "Try again");
         return Ok(Box::new(hypervisor().map_err(failed)?));
@@ -173,10 +173,10 @@ fn unreachable(host: &str, why: &str) -> Failure {
 }
 
 async fn accept(listener: UnixListener, folder: PathBuf) {
-    let guests = Guests::new(folder);
+    let console_server = ConsoleServer::new(folder);
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => guests.serve(stream),
+            Ok((stream, _)) => console_server.serve(stream),
             // Out of file descriptors. Wait for a connection to close.
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }
@@ -184,12 +184,12 @@ async fn accept(listener: UnixListener, folder: PathBuf) {
 }
 
 /// Serves this host's consoles to other hosts.
-pub(crate) struct Guests {
+pub(crate) struct ConsoleServer {
     folder: PathBuf,
     places: Arc<Semaphore>,
 }
 
-impl Guests {
+impl ConsoleServer {
     pub(crate) fn new(folder: PathBuf) -> Self {
         Self { folder, places: Arc::new(Semaphore::new(CONSOLES_MAXIMUM)) }
     }
@@ -200,7 +200,7 @@ impl Guests {
         let folder = self.folder.clone();
         tokio::spawn(async move {
             let _place = place;
-            let wanted = timeout(CONNECT_TIMEOUT, receive::<Wanted>(&mut stream)).await??;
+            let wanted = timeout(CONNECT_TIMEOUT, receive::<ConsoleRequest>(&mut stream)).await??;
             match here(&folder, &wanted).await {
                 Ok(console) => {
                     send(&mut stream, &Ok::<(), Failure>(())).await?;

@@ -30,14 +30,14 @@ const PING_INTERVAL: Duration = Duration::from_secs(5);
 const SILENT_INTERVALS_MAXIMUM: u32 = 5;
 
 /// A request, with the number of the connection that it is for. It is dropped if that connection has ended.
-pub(crate) struct Order {
+pub(crate) struct TaggedRequest {
     pub(crate) connection: u64,
     pub(crate) request: wire::Request,
 }
 
 /// The event loop's end of the link.
 pub(crate) struct Link {
-    pub(crate) orders: mpsc::Sender<Order>,
+    pub(crate) orders: mpsc::Sender<TaggedRequest>,
     pub(crate) events: mpsc::Receiver<LinkEvent>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn start(socket: PathBuf, command: Vec<String>) -> Link {
 struct Task {
     socket: PathBuf,
     command: Vec<String>,
-    orders: mpsc::Receiver<Order>,
+    orders: mpsc::Receiver<TaggedRequest>,
     events: mpsc::Sender<LinkEvent>,
     /// The executor that this daemon started, kept for reaping.
     child: Option<Child>,
@@ -175,7 +175,7 @@ impl Task {
         loop {
             let request = tokio::select! {
                 order = self.orders.recv() => {
-                    let Some(Order { connection, mut request }) = order else { return Err(LoopGone) };
+                    let Some(TaggedRequest { connection, mut request }) = order else { return Err(LoopGone) };
                     equip(&mut request);
                     (connection == self.connection).then_some(request)
                 }
@@ -184,7 +184,7 @@ impl Task {
                 event = receiver.receive() => {
                     self.silence.store(0, Ordering::Relaxed);
                     match event.map(|event| session.read(event)) {
-                        Ok(Some(event)) => self.tell(event).await?,
+                        Ok(Some(event)) => self.notify_loop(event).await?,
                         Ok(None) => {}
                         Err(error) => return Ok(error.to_string()),
                     }
@@ -199,7 +199,7 @@ impl Task {
         }
     }
 
-    async fn tell(&self, event: LinkEvent) -> Result<(), LoopGone> {
+    async fn notify_loop(&self, event: LinkEvent) -> Result<(), LoopGone> {
         self.events.send(event).await.map_err(|_| LoopGone)
     }
 }

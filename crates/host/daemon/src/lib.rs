@@ -17,13 +17,13 @@ mod copies;
 mod dangers;
 mod error;
 mod executor;
-mod guests;
+mod vm_watch;
 mod log;
 mod memory;
 mod notify;
 #[cfg(feature = "corosync")]
 mod peer;
-mod place;
+mod membership_watch;
 mod private;
 #[cfg(test)]
 mod released;

@@ -32,7 +32,7 @@ pub(crate) struct EventLog {
     shared: Arc<SharedEvents>,
     number: u64,
     /// Maps the node's event numbers to the log's.
-    told: BTreeMap<u64, u64>,
+    log_numbers: BTreeMap<u64, u64>,
     times: Times,
     latest: watch::Sender<u64>,
     writer: SyncSender<Item>,
@@ -82,7 +82,7 @@ impl EventLog {
         std::thread::Builder::new().name("log".to_owned()).spawn(move || write_items(&folder, &items))?;
         let (latest, _) = watch::channel(number);
         let shared = Arc::new(SharedEvents(Mutex::new(events)));
-        Ok(Self { shared, number, told: BTreeMap::new(), times, latest, writer, left_out: 0 })
+        Ok(Self { shared, number, log_numbers: BTreeMap::new(), times, latest, writer, left_out: 0 })
     }
 
     /// Returns the shared events and a watch on the latest event number, for client connections.
@@ -93,11 +93,11 @@ impl EventLog {
     /// Adds an event, after translating its number and those of its causes to the log's numbering.
     pub(crate) fn add(&mut self, mut event: Event) {
         self.number += 1;
-        event.causes = event.causes.iter().filter_map(|cause| self.told.get(cause)).copied().collect();
+        event.causes = event.causes.iter().filter_map(|cause| self.log_numbers.get(cause)).copied().collect();
         if event.number > 0 {
-            self.told.insert(event.number, self.number);
-            if self.told.len() > EVENTS_IN_MEMORY_MAXIMUM {
-                self.told.pop_first();
+            self.log_numbers.insert(event.number, self.number);
+            if self.log_numbers.len() > EVENTS_IN_MEMORY_MAXIMUM {
+                self.log_numbers.pop_first();
             }
         }
         event.number = self.number;

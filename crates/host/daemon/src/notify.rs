@@ -6,7 +6,7 @@ mod worker;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
-use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal};
+use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Role, FailureSignal};
 use hafen_api::{Event, EventKind, EventResult};
 use hafen_node::Node;
 use hafen_node::replica::{HostState, Replica};
@@ -91,13 +91,13 @@ impl Notify {
     }
 }
 
-fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
+fn signal(replica: &Replica, event: &Event) -> Option<FailureSignal> {
     let host = event.about_host.clone()?;
     match event.kind {
         EventKind::Result if event.result == Some(EventResult::Failed) => {
             // A probe that finds a running resource also counts as failed, and needs no alert.
             let is_probe = event.operation.as_deref() == Some("monitor") && event.interval_ms.is_none();
-            Some(Signal::ResourceFailed { resource: event.resource.clone().filter(|_| !is_probe)?, host })
+            Some(FailureSignal::ResourceFailed { resource: event.resource.clone().filter(|_| !is_probe)?, host })
         }
         EventKind::HostLost | EventKind::FenceStart if event.operation.as_deref() != Some("on") => {
             let id = replica.host_by_name(&host)?;
@@ -109,7 +109,7 @@ fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
 
             let mut fencings = replica.fence_history.iter().map(|entry| &entry.start);
             let before = fencings.rfind(|start| start.target == id && start.action != "on");
-            (is_lost && !is_asked).then(|| Signal::HostLost {
+            (is_lost && !is_asked).then(|| FailureSignal::HostLost {
                 host,
                 ran: record.status.claims.raised().map(str::to_owned).collect(),
                 fenced_before: before.map(|start| start.id.clone()),

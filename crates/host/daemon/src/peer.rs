@@ -17,7 +17,7 @@ use hafen_system::{HostError, Paths};
 use tokio::net::lookup_host;
 use tokio::sync::mpsc;
 
-use crate::consoles::Guests;
+use crate::consoles::ConsoleServer;
 
 /// Delay between two attempts to open the port.
 const RETRY: Duration = Duration::from_secs(2);
@@ -73,13 +73,13 @@ async fn host(
             () = tokio::time::sleep(RETRY) => {}
         }
     };
-    let guests = Guests::new(settings.consoles);
+    let console_server = ConsoleServer::new(settings.consoles);
     loop {
         let stream = tokio::select! {
             () = accepted.closed() => return,
             stream = port.streams.recv() => stream,
             Some((_, stream)) = port.consoles.recv() => {
-                guests.serve(stream);
+                console_server.serve(stream);
                 continue;
             }
         };

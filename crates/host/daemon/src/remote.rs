@@ -2,7 +2,7 @@
 //! operations to the same executor that hosts use. It accepts operations only from the session that connected last. Otherwise a
 //! host that has lost the connection could still start resources here.
 
-mod questions;
+mod request_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,9 +18,9 @@ use hafen_system::{HostError, Paths};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
-use self::questions::Questions;
+use self::request_queue::RequestQueue;
 use crate::DaemonError;
-use crate::executor::{self, Link, Order};
+use crate::executor::{self, Link, TaggedRequest};
 
 /// Placeholder session while the node runs resources and its connection moves to another host.
 const BETWEEN_HOSTS: &str = "-";
@@ -30,7 +30,7 @@ struct Remote {
     link: Link,
     /// Number of the current connection to the executor.
     connection: Option<u64>,
-    questions: Questions,
+    request_queue: RequestQueue,
     /// The session whose operations are accepted. Empty if there is none and the cluster runs nothing here.
     session: String,
     /// Saves the session for the daemon's next run in the same boot.
@@ -112,7 +112,7 @@ impl Remote {
             port,
             link: executor::start(socket, command),
             connection: None,
-            questions: Questions::listen(&clients).map_err(DaemonError::system("listen at", &clients))?,
+            request_queue: RequestQueue::listen(&clients).map_err(DaemonError::system("listen at", &clients))?,
             session: fs::read_to_string(&session_file).unwrap_or_default(),
             session_file,
             waiting: BTreeMap::new(),
@@ -136,7 +136,7 @@ impl Remote {
 
     async fn ask_executor(&self, request: wire::Request) {
         if let Some(connection) = self.connection {
-            let _ = self.link.orders.send(Order { connection, request }).await;
+            let _ = self.link.orders.send(TaggedRequest { connection, request }).await;
         }
     }
 
@@ -180,14 +180,14 @@ impl Remote {
         if let Some((sender, answer)) = answer {
             let _ = sender.send(answer);
         }
-        let wish = self.leaving.map(|since| Request::SetAttribute {
+        let own_request = self.leaving.map(|since| Request::SetAttribute {
             host: None,
             name: "shutdown".to_owned(),
             value: Some(since.to_string()),
             dampen_ms: None,
             mode: AttributeMode::Value,
         });
-        tokio::spawn(self.questions.clone().relay(caller, wish, answered));
+        tokio::spawn(self.request_queue.clone().relay(caller, own_request, answered));
     }
 
     /// Passes an operation to the executor. If it is refused, returns `sender` with the refusal.

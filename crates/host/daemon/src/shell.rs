@@ -28,11 +28,11 @@ use crate::consoles::Consoles;
 use crate::copies::CopySearch;
 use crate::error::DaemonError;
 use crate::executor::{self, Link};
-use crate::guests::GuestWatch;
+use crate::vm_watch::VmWatch;
 use crate::log::EventLog;
 use crate::memory::{Memory, next_incarnation};
 use crate::notify::Notify;
-use crate::place::Watch;
+use crate::membership_watch::MembershipWatch;
 use crate::site::SiteWatch;
 use crate::storage::{self, Storage};
 use crate::usage;
@@ -41,7 +41,7 @@ mod dispatch;
 mod leaving;
 mod load;
 mod settings;
-mod word;
+mod manual_fence;
 
 use settings::{executor_command, identity_and_settings};
 
@@ -140,11 +140,11 @@ struct Shell {
     /// Time of the next load sample.
     load_due: Instant,
     /// Operators' confirmations that a host is off, by request number. They wait for the fence devices' status.
-    words: BTreeMap<u64, word::Word>,
+    confirmations: BTreeMap<u64, manual_fence::ManualFenceConfirmation>,
     /// `proceed-without` requests that came right after the start, with their numbers.
-    deferred: Vec<(u64, word::Word)>,
-    place: Watch,
-    guests: GuestWatch,
+    deferred: Vec<(u64, manual_fence::ManualFenceConfirmation)>,
+    membership_watch: MembershipWatch,
+    vm_watch: VmWatch,
     copies: CopySearch,
     site: SiteWatch,
     /// The last value of `Input::Removed` that the node got.
@@ -159,7 +159,7 @@ struct Shell {
     memory: Memory,
     /// An output whose queue was full.
     blocked: Option<Output>,
-    leaving: leaving::Leaving,
+    leaving: leaving::ShutdownState,
     exit: Option<String>,
 }
 
@@ -196,10 +196,10 @@ impl Shell {
             usage: usage::watch()
                 .map_err(DaemonError::system("start", "the thread that looks at the host"))?,
             load_due: Instant::now(),
-            words: BTreeMap::new(),
+            confirmations: BTreeMap::new(),
             deferred: Vec::new(),
-            place: Watch::start(config),
-            guests: GuestWatch::new(config),
+            membership_watch: MembershipWatch::start(config),
+            vm_watch: VmWatch::new(config),
             copies,
             site: SiteWatch::new(config),
             removed: false,
@@ -210,7 +210,7 @@ impl Shell {
             log,
             memory,
             blocked: None,
-            leaving: leaving::Leaving::default(),
+            leaving: leaving::ShutdownState::default(),
             exit: None,
         })
     }
@@ -243,15 +243,15 @@ impl Shell {
         self.dispatcher.handle_timeout(&self.node, now);
         if instant >= self.check_due {
             self.check_due = instant + CHECK_INTERVAL;
-            self.look_at_place();
-            self.guests.look(&self.node);
-            self.site.look(&self.node);
+            self.check_membership();
+            self.vm_watch.poll(&self.node);
+            self.site.poll(&self.node);
             self.follow_shutdown();
             self.keep_leaving();
         }
         if instant >= self.load_due {
-            self.load_due = instant + load::LOOK_INTERVAL;
-            if let Some(load) = load::look() {
+            self.load_due = instant + load::CHECK_INTERVAL;
+            if let Some(load) = load::read() {
                 self.feed(load);
             }
         }
@@ -259,14 +259,14 @@ impl Shell {
     }
 
     /// Notifies the node if this host's removal status has changed, and triggers a membership check after a loss of quorum.
-    fn look_at_place(&mut self) {
-        let removed = self.place.is_removed();
+    fn check_membership(&mut self) {
+        let removed = self.membership_watch.is_removed();
         if std::mem::replace(&mut self.removed, removed) != removed {
             self.feed(Input::Removed(removed));
         }
         let quorate = self.node.quorate();
         if std::mem::replace(&mut self.quorate, quorate) && !quorate {
-            self.place.hurry();
+            self.membership_watch.hurry();
         }
     }
 
@@ -296,18 +296,18 @@ impl Shell {
                 }
             }
             Output::Storage { token, effect } => match self.storage.orders.try_reserve() {
-                Ok(place) => {
-                    place.send(storage::Order { token, effect, failures_known: self.storage_failures });
+                Ok(permit) => {
+                    permit.send(storage::QueuedEffect { token, effect, failures_known: self.storage_failures });
                 }
                 Err(_) => return Some(Output::Storage { token, effect }),
             },
-            other => self.tell(other),
+            other => self.execute_unblocked(other),
         }
         None
     }
 
     /// Executes an output that cannot be blocked by a full queue.
-    fn tell(&mut self, output: Output) {
+    fn execute_unblocked(&mut self, output: Output) {
         match output {
             Output::Remember(remembered) => {
                 if let Err(error) = self.memory.save(&remembered.to_bytes()) {
@@ -316,7 +316,7 @@ impl Shell {
             }
             Output::Reply { request, reply } => self.reply(request, *reply),
             Output::Copies(command) => self.copies.run(&self.node, command),
-            Output::Alert(call) => self.alerts.tell(*call),
+            Output::Alert(call) => self.alerts.enqueue(*call),
             Output::Event(event) => {
                 self.notify.event(&self.node, &event);
                 self.log.add(*event);
@@ -334,7 +334,7 @@ impl Shell {
     fn reply(&mut self, request: u64, body: Reply) {
         self.leaving.answered(request, &body);
         if let Some((_, asker)) = self.askers.remove(&request) {
-            let mut body = self.place.complete(body);
+            let mut body = self.membership_watch.complete(body);
             self.log.complete(&mut body);
             asker.answer(body);
         }
@@ -395,13 +395,13 @@ impl Shell {
                     Err(failure) => self.reply(request, Reply::Failed(failure)),
                 }
             }
-            (body, user) if word::is_word(&body) => self.weigh(request, user, body),
+            (body, user) if manual_fence::is_confirmation(&body) => self.verify_with_devices(request, user, body),
             (body, Some(user)) => self.feed(Input::ClientAs { request, user, body }),
             (body, None) => self.feed(Input::Client { request, body }),
         }
     }
 
-    fn storage_ended(&mut self, ended: storage::Ended) {
+    fn storage_ended(&mut self, ended: storage::EffectResult) {
         let failed =
             matches!(&ended.result, Err(error) if *error != hafen_node::api::StorageError::Cancelled);
         self.feed(Input::Storage { token: ended.token, result: ended.result });

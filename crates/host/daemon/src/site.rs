@@ -31,11 +31,11 @@ pub(crate) struct SiteWatch {
     site: (String, Arc<Site>),
     /// What each host reported last, and whether it is a problem, whose end is an event too.
     known: BTreeMap<String, BTreeSet<(String, bool)>>,
-    look: Option<JoinHandle<()>>,
+    checker: Option<JoinHandle<()>>,
     spaces: Arc<Mutex<Option<Spaces>>>,
     /// Time of the last measurement of the pools, and the configuration's digest then.
     measured: Option<(Instant, String)>,
-    /// A separate thread from `look`, because measuring blocks while the storage hangs.
+    /// A separate thread from `checker`, because measuring blocks while the storage hangs.
     measuring: Option<JoinHandle<()>>,
 }
 
@@ -51,7 +51,7 @@ impl SiteWatch {
             socket,
             site: Default::default(),
             known: BTreeMap::new(),
-            look: None,
+            checker: None,
             spaces: Arc::default(),
             measured: None,
             measuring: None,
@@ -67,11 +67,11 @@ impl SiteWatch {
             .values()
             .filter(|record| *record.state() == hafen_node::replica::HostState::Member)
         {
-            let told = record.status.attributes.get(SITE_TROUBLES).into_iter().flat_map(|text| text.lines());
+            let reported = record.status.attributes.get(SITE_TROUBLES).into_iter().flat_map(|text| text.lines());
             let changing = record.status.attributes.get(CHANGING).map(|origin| {
                 (format!("{} leaves the cluster to change its network ({origin})", record.uname), false)
             });
-            let now: BTreeSet<(String, bool)> = told
+            let now: BTreeSet<(String, bool)> = reported
                 .filter_map(|line| Some((line.split_once(" -> ")?.0.to_owned(), true)))
                 .chain(changing)
                 .collect();
@@ -87,15 +87,15 @@ impl SiteWatch {
     }
 
     /// Starts a check in a thread. Never blocks.
-    pub(crate) fn look(&mut self, node: &Node) {
+    pub(crate) fn poll(&mut self, node: &Node) {
         let replica = node.replica();
         let Some(status) = replica.hosts.get(&node.me().host).map(|record| &record.status) else { return };
-        let told = [SITE_TROUBLES, Space::ATTRIBUTE]
+        let reported = [SITE_TROUBLES, Space::ATTRIBUTE]
             .map(|name| status.attributes.get(name).cloned().unwrap_or_default());
         let packed = replica.cib().property(PROPERTY).unwrap_or_default();
-        if packed.is_empty() && told.iter().all(String::is_empty)
+        if packed.is_empty() && reported.iter().all(String::is_empty)
             || !node.quorate()
-            || is_busy(self.look.as_ref())
+            || is_busy(self.checker.as_ref())
         {
             return;
         }
@@ -114,7 +114,7 @@ impl SiteWatch {
             others.next().is_some_and(|(id, _)| *id == node.me().host)
         };
         let spaces = match measures {
-            true => self.measure(replica.digest()).unwrap_or_else(|| Space::all(&told[1])),
+            true => self.measure(replica.digest()).unwrap_or_else(|| Space::all(&reported[1])),
             false => Spaces::new(),
         };
         let (host, socket, site) = (self.host.clone(), self.socket.clone(), Arc::clone(&self.site.1));
@@ -132,7 +132,7 @@ impl SiteWatch {
             };
             let values =
                 [(SITE_TROUBLES, troubles.collect::<Vec<_>>().join("\n")), (Space::ATTRIBUTE, spaces)];
-            values.iter().zip(&told).filter(|((_, value), told)| value != *told).try_for_each(
+            values.iter().zip(&reported).filter(|((_, value), reported)| value != *reported).try_for_each(
                 |((name, value), _)| {
                     let attribute = Transient {
                         name,
@@ -143,8 +143,8 @@ impl SiteWatch {
                 },
             )
         };
-        let look = move || work().unwrap_or_else(|error| tracing::debug!("cannot look at the site: {error}"));
-        self.look = thread::Builder::new().name("site".to_owned()).spawn(look).ok();
+        let checker = move || work().unwrap_or_else(|error| tracing::debug!("cannot look at the site: {error}"));
+        self.checker = thread::Builder::new().name("site".to_owned()).spawn(checker).ok();
     }
 
     /// Returns the last measurement of the pools, and starts a new one if it is due.

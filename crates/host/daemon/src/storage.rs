@@ -17,7 +17,7 @@ pub(crate) const EFFECTS_MAXIMUM: usize = 256;
 const FILE_BYTES_MAXIMUM: u64 = 1 << 30;
 
 /// A queued effect.
-pub(crate) struct Order {
+pub(crate) struct QueuedEffect {
     pub(crate) token: u64,
     pub(crate) effect: StorageEffect,
     /// Number of failures that the node knew of when it issued the effect. If there have been more, the effect is cancelled.
@@ -25,27 +25,27 @@ pub(crate) struct Order {
 }
 
 /// The result of an effect.
-pub(crate) struct Ended {
+pub(crate) struct EffectResult {
     pub(crate) token: u64,
     pub(crate) result: Result<(), StorageError>,
 }
 
 /// The event loop's channels to and from the storage thread.
 pub(crate) struct Storage {
-    pub(crate) orders: mpsc::Sender<Order>,
-    pub(crate) ended: mpsc::Receiver<Ended>,
+    pub(crate) orders: mpsc::Sender<QueuedEffect>,
+    pub(crate) ended: mpsc::Receiver<EffectResult>,
 }
 
 /// Starts the storage thread. It ends when the [`Storage`] is dropped.
 pub(crate) fn start(folder: PathBuf) -> io::Result<Storage> {
-    let (orders, mut incoming) = mpsc::channel::<Order>(EFFECTS_MAXIMUM);
+    let (orders, mut incoming) = mpsc::channel::<QueuedEffect>(EFFECTS_MAXIMUM);
     let (answers, ended) = mpsc::channel(EFFECTS_MAXIMUM);
     std::thread::Builder::new().name("storage".to_owned()).spawn(move || {
         let mut disk = Disk { folder, failures: 0 };
         while let Some(order) = incoming.blocking_recv() {
             let token = order.token;
             let result = disk.carry_out(order);
-            if answers.blocking_send(Ended { token, result }).is_err() {
+            if answers.blocking_send(EffectResult { token, result }).is_err() {
                 return;
             }
         }
@@ -59,7 +59,7 @@ struct Disk {
 }
 
 impl Disk {
-    fn carry_out(&mut self, order: Order) -> Result<(), StorageError> {
+    fn carry_out(&mut self, order: QueuedEffect) -> Result<(), StorageError> {
         if order.failures_known < self.failures {
             return Err(StorageError::Cancelled);
         }
@@ -130,8 +130,8 @@ pub(crate) fn load(folder: &Path) -> Result<StoredFiles, DaemonError> {
 mod tests {
     use super::*;
 
-    fn order(token: u64, effect: StorageEffect, failures_known: u64) -> Order {
-        Order { token, effect, failures_known }
+    fn order(token: u64, effect: StorageEffect, failures_known: u64) -> QueuedEffect {
+        QueuedEffect { token, effect, failures_known }
     }
 
     fn write(file: &str, bytes: &[u8]) -> StorageEffect {
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn effects_do_what_they_say() {
+    fn effects_are_applied() {
         let folder = tempfile::tempdir().expect("a folder");
         let effects = [
             write("log", b"abc"),
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_told_from_a_broken_one() {
+    fn a_full_disk_is_distinguished_from_a_broken_one() {
         let folder = tempfile::tempdir().expect("a folder");
         std::os::unix::fs::symlink("/dev/full", folder.path().join("log")).expect("a link");
         let mut disk = Disk { folder: folder.path().to_owned(), failures: 0 };

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_move_does_not_end_the_time_that_a_machine_has_run() {
+    fn a_migration_does_not_reset_the_uptime_of_a_vm() {
         let mut times = Times::default();
         let event = |operation: &str, wall_ms, took_ms, result| Event {
             kind: "result".into(),

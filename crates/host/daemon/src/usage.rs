@@ -14,22 +14,22 @@ const INTERVAL: Duration = Duration::from_secs(15);
 /// Unit of the kernel's process times (`USER_HZ`, the same on all common Linux architectures).
 const TICKS_PER_SECOND: u64 = 100;
 /// Limit of reported VMs.
-const MACHINES_MAXIMUM: usize = 1000;
+const VMS_MAXIMUM: usize = 1000;
 
 /// Starts the sampling thread. It ends when the receiver is dropped.
 pub(crate) fn watch() -> std::io::Result<mpsc::Receiver<HostUsage>> {
-    let (tell, told) = mpsc::channel(1);
+    let (sender, receiver) = mpsc::channel(1);
     thread::Builder::new().name("usage".to_owned()).spawn(move || {
         let mut before = Counters::default();
-        while !tell.is_closed() {
+        while !sender.is_closed() {
             let counters = Counters::read(Path::new("/proc"));
             // If the previous sample is still queued, drop this one.
-            let _ = tell.try_send(counters.since(&before));
+            let _ = sender.try_send(counters.since(&before));
             before = counters;
             thread::sleep(INTERVAL);
         }
     })?;
-    Ok(told)
+    Ok(receiver)
 }
 
 /// One sample of the kernel's counters.
@@ -128,11 +128,11 @@ fn machines(folder: &Path) -> BTreeMap<String, Process> {
         if !head.contains("(qemu") {
             return None;
         }
-        let name = guest_of(&fs::read(entry.path().join("cmdline")).ok()?)?;
+        let name = vm_name_of(&fs::read(entry.path().join("cmdline")).ok()?)?;
         let status = fs::read_to_string(entry.path().join("status")).ok()?;
         Some((name, process_of(rest, mib_of(&status, "VmRSS:"))?))
     });
-    found.take(MACHINES_MAXIMUM).collect()
+    found.take(VMS_MAXIMUM).collect()
 }
 
 /// Parses a line such as `MemTotal: 2048 kB`, and returns MiB.
@@ -150,7 +150,7 @@ fn process_of(rest: &str, memory_mib: u64) -> Option<Process> {
 }
 
 /// Extracts the VM's name from a QEMU command line: `-name guest=vm1,…` or `-name vm1`.
-fn guest_of(command_line: &[u8]) -> Option<String> {
+fn vm_name_of(command_line: &[u8]) -> Option<String> {
     let mut words = command_line.split(|byte| *byte == 0).skip_while(|word| *word != b"-name");
     let name = String::from_utf8_lossy(words.nth(1)?).into_owned();
     let first = name.split(',').next()?;
@@ -162,19 +162,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_guest_has_the_name_that_qemu_was_told() {
+    fn a_vm_is_named_by_qemus_command_line() {
         for (line, wanted) in [
             ("qemu\0-name\0guest=vm1,process=qemu:vm1\0-smp\0four\0", Some("vm1")),
             ("qemu\0-name\0guest=web,debug-threads=on\0", Some("web")),
             ("qemu\0-name\0old\0", Some("old")),
             ("qemu\0-smp\0four\0", None),
         ] {
-            assert_eq!(guest_of(line.as_bytes()).as_deref(), wanted, "{line}");
+            assert_eq!(vm_name_of(line.as_bytes()).as_deref(), wanted, "{line}");
         }
     }
 
     #[test]
-    fn usage_is_what_was_counted_since_the_last_look() {
+    fn usage_is_counted_since_the_last_sample() {
         let folder = tempfile::tempdir().expect("a folder");
         let write = |name: &str, text: &str| {
             let path = folder.path().join(name);

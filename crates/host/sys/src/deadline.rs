@@ -29,10 +29,10 @@ impl Deadline {
         self.left().is_zero()
     }
 
-    /// Calls `look` until it returns a value, and at least once. Returns `None` if the deadline passes first.
-    pub fn poll<T>(self, mut look: impl FnMut() -> Option<T>) -> Option<T> {
+    /// Calls `check` until it returns a value, and at least once. Returns `None` if the deadline passes first.
+    pub fn poll<T>(self, mut check: impl FnMut() -> Option<T>) -> Option<T> {
         loop {
-            if let Some(answer) = look() {
+            if let Some(answer) = check() {
                 return Some(answer);
             }
             let left = self.left();

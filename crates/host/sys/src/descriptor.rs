@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_comes_in_is_told_once() {
+    async fn incoming_data_is_reported_once() {
         let (reader, mut writer) = io::pipe().expect("a pipe");
         let watched = ReadableDescriptor::watch(reader.as_raw_fd()).expect("a watch");
         for _ in 0..2 {

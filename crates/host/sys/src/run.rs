@@ -214,11 +214,11 @@ mod tests {
     use super::*;
     use crate::{Deadline, is_running};
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
     const CAPTURES: [Capture; 2] = [Capture::Pipe(1000), Capture::File(1000)];
 
     fn capturing(capture: Capture) -> Runner<'static> {
-        Runner { timeout: Some(PATIENCE), stdout: capture, stderr: capture, ..Runner::default() }
+        Runner { timeout: Some(TIMEOUT), stdout: capture, stderr: capture, ..Runner::default() }
     }
 
     fn shell(runner: Runner<'_>, script: &str) -> Option<Finished> {
@@ -273,7 +273,7 @@ mod tests {
             Runner { timeout: Some(Duration::from_secs(3)), has_own_group: true, ..Runner::default() };
         assert!(shell(runner, &format!("sleep 600 & echo $! >{}; wait", file.display())).is_none());
         let pid = std::fs::read_to_string(file).expect("written").trim().parse().expect("a number");
-        assert!(Deadline::after(PATIENCE).poll(|| (!is_running(pid)).then_some(())).is_some());
+        assert!(Deadline::after(TIMEOUT).poll(|| (!is_running(pid)).then_some(())).is_some());
     }
 
     #[test]
@@ -284,7 +284,7 @@ mod tests {
             let script = format!("cd {}; ({later}) & printf early", folder.path().display());
             assert_eq!(shell(capturing(capture), &script).expect("it ends").stdout.text, "early");
             std::fs::write(folder.path().join("go"), "").expect("written");
-            assert!(Deadline::after(PATIENCE).poll(|| folder.path().join("done").metadata().ok()).is_some());
+            assert!(Deadline::after(TIMEOUT).poll(|| folder.path().join("done").metadata().ok()).is_some());
         }
     }
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::process::ExitCode;
 
-use hafen_alerts::{Ledger, Message};
+use hafen_alerts::{AlertLedger, Message};
 use hafen_api::{Edit, StatusReport};
 use hafen_operations::Cluster;
 use hafen_operations::alert_targets::{Configured, Mail, Smtp, Target, Tls, Transport, Webhook, configured};
@@ -176,7 +176,7 @@ fn test(name: Option<&str>, all_hosts: bool, connection: &Connection) -> anyhow:
 
 fn list(as_json: bool, connection: &Connection) -> anyhow::Result<()> {
     let mut cluster = open(connection)?;
-    let (all, ledger) = (configured(&cluster.cib(false)?), Ledger::of_cluster(&cluster.running()?.status()?));
+    let (all, ledger) = (configured(&cluster.cib(false)?), AlertLedger::of_cluster(&cluster.running()?.status()?));
     let (mut rows, mut text) = (Vec::new(), String::new());
     for Configured { name, enabled, target } in &all {
         let transport = target.as_ref().ok().map(|target| &target.transport);

@@ -14,7 +14,7 @@ const FOLDER_VARIABLE: &str = "HAFEN_TEST_SSH_FOLDER";
 /// Address of the test host. Removing it simulates the host going down.
 const ADDRESS: &str = "10.9.9.2";
 /// Timeout of the whole test. Only a failing test reaches it.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Script that sets up the host's network, name, keys and sshd.
 const SETUP: &str = r#"set -e
@@ -68,7 +68,7 @@ fn it_reboots_a_host_that_obeys_and_fails_with_one_that_hangs() {
     let mut command = hafen_test_support::test_process(module_path!(), "inside_of_the_host");
     command.env(FOLDER_VARIABLE, folder.path()).stdin(Stdio::null()).new_session();
     let mut child = spawn_in_new(command, Namespaces::HOST).expect("the host starts");
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let status = loop {
         if let Some(status) = child.try_wait().expect("its state") {
             break status;

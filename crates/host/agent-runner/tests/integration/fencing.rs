@@ -141,7 +141,7 @@ async fn a_plugin_that_others_may_write_or_that_is_missing_is_not_run() {
 }
 
 #[tokio::test]
-async fn a_plugin_describes_itself_and_one_that_writes_garbage_is_told() {
+async fn a_plugin_describes_itself_and_garbage_is_reported() {
     let folder = Folder::new();
     folder.script("plugins/external/test", PLUGIN);
     folder.script("plugins/external/garbage", "head -c 1000 /dev/urandom; exit 0");
@@ -289,7 +289,7 @@ async fn plugins_of_debian_describe_themselves_and_list_their_hosts() {
 
 /// Agents of fence-agents disable their own short timeouts if the caller is one that enforces a timeout itself.
 #[tokio::test]
-async fn a_fence_agent_is_told_who_calls_it() {
+async fn a_fence_agent_gets_the_name_of_its_caller() {
     let folder = Folder::new();
     folder.script("fence/fence_test", "cat; env");
     let call = fencing("fence_test", "off", Some("host2"), &[("plug", "7"), ("ip", "x")]);

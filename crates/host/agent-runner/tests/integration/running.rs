@@ -11,7 +11,7 @@ use hafen_agent_runner::{
 use hafen_sys::{Announcement, ProcessIdentity, Signal, is_running, process_status};
 
 #[tokio::test]
-async fn what_an_agent_tells_is_told_without_secrets() {
+async fn secrets_are_masked_in_the_output_of_an_agent() {
     let folder = Folder::new();
     let script = "echo \"in $OCF_RESKEY_passwd\"; echo \"err $OCF_RESKEY_user\" >&2; \
                   echo \"ocf-exit-reason:login $OCF_RESKEY_passwd/$OCF_RESKEY_user failed\" >&2; exit 1";
@@ -77,7 +77,7 @@ async fn an_agent_gets_the_environment_of_resource_agents() {
 }
 
 #[tokio::test]
-async fn what_cannot_run_says_why() {
+async fn an_agent_that_cannot_run_reports_the_reason() {
     let folder = Folder::new();
     folder.script("resource.d/test/plain", "exit 0");
     std::fs::write(folder.path().join("resource.d/test/text"), "no program").expect("write");

@@ -50,8 +50,8 @@ mod tests {
     #[test]
     fn only_the_beginning_of_a_long_error_is_kept() {
         let text = "cat >/dev/stderr; head -c 300000 /dev/zero >&2";
-        let (status, said) = script(text, Duration::from_secs(300)).expect("it ends");
-        assert!(status.success() && said.starts_with("input"));
-        assert_eq!(said.len(), ERROR_BYTES_MAXIMUM);
+        let (status, output) = script(text, Duration::from_secs(300)).expect("it ends");
+        assert!(status.success() && output.starts_with("input"));
+        assert_eq!(output.len(), ERROR_BYTES_MAXIMUM);
     }
 }

@@ -15,7 +15,7 @@ use super::worker::{Command, Report, Worker};
 use crate::streams::Streams;
 
 /// Interval of the checks whether Corosync still responds.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until the member has left.
 pub(super) async fn run(
@@ -39,11 +39,11 @@ pub(super) async fn run(
 /// Delivers the worker thread's reports to the daemon, until the thread ends.
 async fn receive(
     mut reports: mpsc::Receiver<Report>,
-    pulse: &super::pulse::Pulse,
+    pulse: &super::pulse::Heartbeat,
     gate: &Gate,
     links: &Links,
 ) {
-    let mut look = interval(LOOK_INTERVAL);
+    let mut check = interval(CHECK_INTERVAL);
     let (mut beats, mut moved) = (pulse.beats(), Instant::now());
     // Set once the daemon has been notified of a loss. The thread's deliveries are stale until it confirms the reset.
     let mut lost_already = false;
@@ -62,7 +62,7 @@ async fn receive(
                     gate.deliver(delivery).await;
                 }
             },
-            _ = look.tick() => {
+            _ = check.tick() => {
                 if pulse.beats() != beats {
                     (beats, moved) = (pulse.beats(), Instant::now());
                 }

@@ -125,7 +125,7 @@ pub(super) struct Handles {
 }
 
 /// Result of a call that Corosync may be too busy for.
-pub(super) enum Sent {
+pub(super) enum SendResult {
     Done,
     /// Corosync is busy or its queue is full. Retry later.
     Later,
@@ -176,23 +176,23 @@ impl Handles {
         Ok(Handles { readable, group: group.to_owned(), cpg, quorum, cmap, cfg, stopping: false })
     }
 
-    pub(super) fn join(&self) -> Result<Sent, CorosyncError> {
+    pub(super) fn join(&self) -> Result<SendResult, CorosyncError> {
         self.later(cpg::join(&self.cpg, &self.group), "join the group")
     }
 
-    pub(super) fn leave(&self) -> Result<Sent, CorosyncError> {
+    pub(super) fn leave(&self) -> Result<SendResult, CorosyncError> {
         self.later(cpg::leave(&self.cpg, &self.group), "leave the group")
     }
 
     /// Multicasts a packet to the group, in agreed order.
-    pub(super) fn cast(&self, packet: &[u8]) -> Result<Sent, CorosyncError> {
+    pub(super) fn cast(&self, packet: &[u8]) -> Result<SendResult, CorosyncError> {
         self.later(cpg::mcast_joined(&self.cpg, cpg::Guarantee::TypeAgreed, packet), "send to the group")
     }
 
-    fn later(&self, result: Result<(), CsError>, what: &'static str) -> Result<Sent, CorosyncError> {
+    fn later(&self, result: Result<(), CsError>, what: &'static str) -> Result<SendResult, CorosyncError> {
         match result {
-            Ok(()) => Ok(Sent::Done),
-            Err(CsError::CsErrTryAgain | CsError::CsErrBusy | CsError::CsErrQueueFull) => Ok(Sent::Later),
+            Ok(()) => Ok(SendResult::Done),
+            Err(CsError::CsErrTryAgain | CsError::CsErrBusy | CsError::CsErrQueueFull) => Ok(SendResult::Later),
             Err(error) => Err(self.loss(what, error)),
         }
     }
@@ -317,7 +317,7 @@ pub(super) fn ending(process: Option<u32>) -> Option<CorosyncError> {
     match corosync_process() {
         None => Some(CorosyncError::Stopped),
         now if now == process => Some(CorosyncError::Died),
-        Some(_) => Some(CorosyncError::StartedAnew),
+        Some(_) => Some(CorosyncError::Restarted),
     }
 }
 

@@ -20,7 +20,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::nodelist::NodeList;
-use super::pulse::Pulse;
+use super::pulse::Heartbeat;
 use crate::streams::{BoxStream, StreamTransport};
 
 /// Limit of the backlog for one receiver (192 MiB). A sender that exceeds it loses its view.
@@ -29,12 +29,12 @@ pub(super) const STREAM_BYTES_MAXIMUM: usize = 192 << 20;
 /// Version of the stream protocol.
 const STREAM_VERSION: u32 = 1;
 /// Size limit of a handshake message.
-const GREETING_BYTES_MAXIMUM: usize = 4096;
+const HELLO_BYTES_MAXIMUM: usize = 4096;
 /// Limit of concurrent incoming connections. Further ones wait.
 const INCOMING_MAXIMUM: usize = 64;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for the sender's handshake.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the receiver to enter the sender's view.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(30);
 /// Without an acknowledgement for this long, another address is tried.
@@ -44,7 +44,7 @@ const BACKOFF_MAXIMUM: Duration = Duration::from_secs(1);
 
 /// The sender's handshake message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Greeting {
+struct StreamHello {
     version: u32,
     cluster: String,
     from: MemberId,
@@ -55,7 +55,7 @@ struct Greeting {
 /// The receiver's reply to the handshake.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Answer {
+enum HelloReply {
     /// The receiver has all frames up to this number.
     Resume(u64),
     /// The receiver rejects the stream, for this reason.
@@ -80,7 +80,7 @@ struct Inner {
 
 /// Whether a view is the daemon's current one, a future one or a past one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum ViewPosition {
     Now,
     Later,
     Over,
@@ -109,13 +109,13 @@ impl Gate {
         }
     }
 
-    async fn place(&self, view: ViewId) -> Place {
+    async fn view_position(&self, view: ViewId) -> ViewPosition {
         match self.inner.lock().await.view.as_ref().map(View::id) {
-            Some(now) if now == view => Place::Now,
+            Some(now) if now == view => ViewPosition::Now,
             Some(now) if (now.ring.sequence, now.sequence) >= (view.ring.sequence, view.sequence) => {
-                Place::Over
+                ViewPosition::Over
             }
-            _ => Place::Later,
+            _ => ViewPosition::Later,
         }
     }
 
@@ -143,12 +143,12 @@ impl Gate {
 
 /// The sending side.
 pub(super) struct Links {
-    about: Arc<About>,
-    pulse: Arc<Pulse>,
+    about: Arc<LinkContext>,
+    pulse: Arc<Heartbeat>,
     state: Mutex<State>,
 }
 
-struct About {
+struct LinkContext {
     cluster: String,
     me: MemberId,
     transport: Arc<dyn StreamTransport>,
@@ -183,9 +183,9 @@ impl Links {
         cluster: String,
         me: MemberId,
         transport: Arc<dyn StreamTransport>,
-        pulse: Arc<Pulse>,
+        pulse: Arc<Heartbeat>,
     ) -> Links {
-        let about = About { cluster, me, transport, addresses: Mutex::default() };
+        let about = LinkContext { cluster, me, transport, addresses: Mutex::default() };
         Links { about: Arc::new(about), pulse, state: Mutex::default() }
     }
 
@@ -234,7 +234,7 @@ impl Links {
 
 /// The task that sends one stream.
 struct Outgoing {
-    about: Arc<About>,
+    about: Arc<LinkContext>,
     view: ViewId,
     to: MemberId,
     waiting: Arc<AtomicUsize>,
@@ -283,18 +283,18 @@ impl Outgoing {
         let connecting = self.about.transport.connect(self.to.host, address);
         let stream = timeout(CONNECT_TIMEOUT, connecting).await.map_err(slow)??;
         let (mut read, mut write) = tokio::io::split(stream);
-        let greeting = Greeting {
+        let hello = StreamHello {
             version: STREAM_VERSION,
             cluster: self.about.cluster.clone(),
             from: self.about.me,
             to: self.to,
             view: self.view,
         };
-        write_greeting(&mut write, &greeting).await?;
-        let answer = timeout(VIEW_TIMEOUT, read_greeting(&mut read)).await.map_err(slow)??;
+        write_hello(&mut write, &hello).await?;
+        let answer = timeout(VIEW_TIMEOUT, read_hello(&mut read)).await.map_err(slow)??;
         let through = match answer {
-            Answer::Resume(through) => through,
-            Answer::Refused(reason) => return Err(io::Error::other(reason)),
+            HelloReply::Resume(through) => through,
+            HelloReply::Refused(reason) => return Err(io::Error::other(reason)),
         };
         self.acknowledged(through);
         tokio::select! {
@@ -395,35 +395,35 @@ async fn receive(
 ) -> io::Result<()> {
     let slow = |_| io::Error::from(io::ErrorKind::TimedOut);
     let (mut read, mut write) = tokio::io::split(stream);
-    let greeting: Greeting = timeout(GREETING_TIMEOUT, read_greeting(&mut read)).await.map_err(slow)??;
-    let refusal = if greeting.version != STREAM_VERSION {
-        Some(format!("it speaks version {} of streams, this is {STREAM_VERSION}", greeting.version))
-    } else if greeting.cluster != cluster {
-        Some(format!("it belongs to cluster '{}', this is '{cluster}'", greeting.cluster))
-    } else if greeting.from.host != host {
-        Some(format!("it says that it is host {}, but is host {host}", greeting.from.host))
-    } else if greeting.to != me {
+    let hello: StreamHello = timeout(HELLO_TIMEOUT, read_hello(&mut read)).await.map_err(slow)??;
+    let refusal = if hello.version != STREAM_VERSION {
+        Some(format!("it speaks version {} of streams, this is {STREAM_VERSION}", hello.version))
+    } else if hello.cluster != cluster {
+        Some(format!("it belongs to cluster '{}', this is '{cluster}'", hello.cluster))
+    } else if hello.from.host != host {
+        Some(format!("it says that it is host {}, but is host {host}", hello.from.host))
+    } else if hello.to != me {
         Some("it wants another run of this daemon".to_owned())
     } else {
-        let arrival = timeout(VIEW_TIMEOUT, arrive(gate, greeting.view)).await;
+        let arrival = timeout(VIEW_TIMEOUT, arrive(gate, hello.view)).await;
         (arrival != Ok(true)).then(|| "that view is over here, or never came".to_owned())
     };
     let through = match refusal {
-        None => gate.last(greeting.view, greeting.from).await,
+        None => gate.last(hello.view, hello.from).await,
         Some(reason) => {
-            write_greeting(&mut write, &Answer::Refused(reason.clone())).await?;
+            write_hello(&mut write, &HelloReply::Refused(reason.clone())).await?;
             return Err(io::Error::other(reason));
         }
     };
     let Some(through) = through else { return Ok(()) };
-    write_greeting(&mut write, &Answer::Resume(through)).await?;
+    write_hello(&mut write, &HelloReply::Resume(through)).await?;
     let mut views = gate.view.subscribe();
     loop {
         let (number, bytes) = tokio::select! {
             frame = read_frame(&mut read) => frame?,
-            over = passed(&mut views, greeting.view) => return over,
+            over = passed(&mut views, hello.view) => return over,
         };
-        if !gate.frame(greeting.view, greeting.from, number, bytes).await {
+        if !gate.frame(hello.view, hello.from, number, bytes).await {
             return Ok(());
         }
         write.write_u64(number).await?;
@@ -435,10 +435,10 @@ async fn receive(
 async fn arrive(gate: &Gate, view: ViewId) -> bool {
     let mut views = gate.view.subscribe();
     loop {
-        match gate.place(view).await {
-            Place::Now => return true,
-            Place::Over => return false,
-            Place::Later => {}
+        match gate.view_position(view).await {
+            ViewPosition::Now => return true,
+            ViewPosition::Over => return false,
+            ViewPosition::Later => {}
         }
         if views.changed().await.is_err() {
             return false;
@@ -452,16 +452,16 @@ async fn passed(views: &mut watch::Receiver<Option<ViewId>>, view: ViewId) -> io
     Ok(())
 }
 
-async fn write_greeting<T: Serialize>(write: &mut (impl AsyncWrite + Unpin), words: &T) -> io::Result<()> {
+async fn write_hello<T: Serialize>(write: &mut (impl AsyncWrite + Unpin), words: &T) -> io::Result<()> {
     let bytes = serde_json::to_vec(words)?;
     write.write_u32(u32::try_from(bytes.len()).unwrap_or(u32::MAX)).await?;
     write.write_all(&bytes).await?;
     write.flush().await
 }
 
-async fn read_greeting<T: for<'a> Deserialize<'a>>(read: &mut (impl AsyncRead + Unpin)) -> io::Result<T> {
+async fn read_hello<T: for<'a> Deserialize<'a>>(read: &mut (impl AsyncRead + Unpin)) -> io::Result<T> {
     let length = read.read_u32().await? as usize;
-    if length > GREETING_BYTES_MAXIMUM {
+    if length > HELLO_BYTES_MAXIMUM {
         return Err(io::Error::from(io::ErrorKind::InvalidData));
     }
     let mut bytes = vec![0; length];

@@ -58,7 +58,7 @@ pub enum CorosyncError {
     Stopped,
     /// Corosync exited, and a new one is already running.
     #[error("Corosync on this host was started anew")]
-    StartedAnew,
+    Restarted,
     #[error("Corosync on this host does not answer")]
     Hangs,
     /// A stream's backlog has exceeded its limit.

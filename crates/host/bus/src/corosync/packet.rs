@@ -31,7 +31,7 @@ pub(super) struct Token {
 
 /// A member's position in the order: its view, and the messages that it has delivered in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Stay {
+pub(super) struct OrderPosition {
     pub(super) view: ViewId,
     /// Number of delivered messages.
     pub(super) count: u64,
@@ -55,7 +55,7 @@ pub(super) struct Hello {
     pub(super) member: MemberId,
     pub(super) ring: Option<KnownRing>,
     /// The member's position when the query arrived. `None` if it had no view.
-    pub(super) previous: Option<Stay>,
+    pub(super) previous: Option<OrderPosition>,
     /// Hosts that left the ring since that view, including those that have returned.
     pub(super) gone: BTreeSet<HostId>,
     /// The lowest sequence that the next view may have.
@@ -73,7 +73,7 @@ pub(super) struct Hello {
 pub(super) struct Joined {
     pub(super) incarnation: Incarnation,
     pub(super) process: u32,
-    pub(super) previous: Option<Stay>,
+    pub(super) previous: Option<OrderPosition>,
     pub(super) gone: BTreeSet<HostId>,
     #[serde(default)]
     pub(super) run: Option<u64>,
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn other_versions_and_garbage_are_told_apart() {
+    fn other_versions_and_garbage_are_distinguished() {
         let query = Packet::Query(token()).to_bytes();
         assert_eq!(Packet::parse(&query), Ok(Packet::Query(token())));
         let mut other = query.clone();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// The worker thread's heartbeat, and the flags that drop the view.
 #[derive(Debug, Default)]
-pub(super) struct Pulse {
+pub(super) struct Heartbeat {
     beats: AtomicU64,
     reset: AtomicBool,
     given_up: AtomicBool,
@@ -14,7 +14,7 @@ pub(super) struct Pulse {
     silence_limit_ms: AtomicU64,
 }
 
-impl Pulse {
+impl Heartbeat {
     pub(super) fn silence_limit(&self) -> Duration {
         Duration::from_millis(
             self.silence_limit_ms.load(Ordering::Relaxed).max(hafen_protocol::quorum::HANG_MS),

@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::CorosyncError;
 use super::group::{Group, Input, Output};
-use super::handles::{Event, Handles, Sent, corosync_process, corosync_run, ending};
+use super::handles::{Event, Handles, SendResult, corosync_process, corosync_run, ending};
 use super::nodelist::NodeList;
-use super::pulse::Pulse;
+use super::pulse::Heartbeat;
 
 /// First delay before reconnecting to Corosync. It doubles up to `BACKOFF_MAXIMUM`.
 const BACKOFF_MINIMUM: Duration = Duration::from_millis(50);
@@ -32,9 +32,9 @@ const PULSE_INTERVAL: Duration = Duration::from_millis(250);
 /// A changed node list is read after this time without further changes, because a reload updates it key by key.
 const NODE_LIST_QUIET: Duration = Duration::from_millis(300);
 /// Time that unsent data may delay leaving the group.
-const LEAVE_PATIENCE: Duration = Duration::from_secs(3);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time to wait for Corosync to exit after its connection has ended.
-const END_PATIENCE: Duration = Duration::from_secs(2);
+const END_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval of the checks whether it has exited.
 const END_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -69,13 +69,13 @@ pub(super) enum Report {
 pub(super) struct Worker {
     pub(super) commands: mpsc::Sender<Command>,
     pub(super) reports: mpsc::Receiver<Report>,
-    pub(super) pulse: Arc<Pulse>,
+    pub(super) pulse: Arc<Heartbeat>,
 }
 
 pub(super) fn start(group: String, member: MemberId, silence_limit: Duration) -> io::Result<Worker> {
     let (commands, orders) = mpsc::channel(COMMANDS_MAXIMUM);
     let (teller, reports) = mpsc::channel(REPORTS_MAXIMUM);
-    let pulse = Arc::new(Pulse::default());
+    let pulse = Arc::new(Heartbeat::default());
     pulse.set_silence_limit(silence_limit);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let thread = Thread {
@@ -108,7 +108,7 @@ struct Thread {
     group: Group,
     commands: mpsc::Receiver<Command>,
     reports: mpsc::Sender<Report>,
-    pulse: Arc<Pulse>,
+    pulse: Arc<Heartbeat>,
     started: Instant,
     /// Packets that wait for Corosync.
     packets: VecDeque<Vec<u8>>,
@@ -126,7 +126,7 @@ struct Thread {
 }
 
 /// The reason why a connection to Corosync ended.
-enum End {
+enum DisconnectReason {
     /// The member has left, or the `front` task has ended.
     Over,
     Lost(CorosyncError),
@@ -135,7 +135,7 @@ enum End {
 }
 
 /// Timers and pending work of a connection.
-struct Duties {
+struct PendingWork {
     joined: bool,
     ping: Instant,
     node_list: Option<Instant>,
@@ -155,7 +155,7 @@ impl Thread {
             self.packets.clear();
             self.packets_bytes = 0;
             let pause = match end {
-                End::Over => {
+                DisconnectReason::Over => {
                     // Flush the remaining reports, if they still have a receiver.
                     while let Some(report) = self.outbox.pop_front() {
                         if self.reports.send(report).await.is_err() {
@@ -164,18 +164,18 @@ impl Thread {
                     }
                     return;
                 }
-                End::Withdrawn => {
+                DisconnectReason::Withdrawn => {
                     self.group.disconnected("");
                     WITHDRAWN_PAUSE
                 }
-                End::Lost(error) => {
+                DisconnectReason::Lost(error) => {
                     let error = if error == CorosyncError::Gone { self.cause().await } else { error };
                     if self.group.has_view() {
                         (backoff, reported) = (BACKOFF_MINIMUM, None);
                     }
                     self.group.disconnected(&error.to_string());
-                    let told = self.drain_group();
-                    if !told && reported.as_ref() != Some(&error) {
+                    let delivered = self.drain_group();
+                    if !delivered && reported.as_ref() != Some(&error) {
                         self.report(Report::Delivery(Delivery::Lost { reason: error.to_string() }));
                     }
                     reported = Some(error);
@@ -189,14 +189,14 @@ impl Thread {
         }
     }
 
-    /// Determines why an established connection ended. Waits up to [`END_PATIENCE`] for Corosync to exit.
+    /// Determines why an established connection ended. Waits up to [`END_TIMEOUT`] for Corosync to exit.
     async fn cause(&self) -> CorosyncError {
         let begin = Instant::now();
         loop {
             if let Some(cause) = ending(self.corosync) {
                 return cause;
             }
-            if begin.elapsed() >= END_PATIENCE {
+            if begin.elapsed() >= END_TIMEOUT {
                 return CorosyncError::Gone;
             }
             self.pulse.beat();
@@ -230,25 +230,25 @@ impl Thread {
     }
 
     /// Connects to Corosync, and runs until the connection ends.
-    async fn connection(&mut self) -> End {
+    async fn connection(&mut self) -> DisconnectReason {
         let mut handles = match Handles::open(&self.name, self.member.host) {
             Ok(handles) => handles,
-            Err(error) => return End::Lost(error),
+            Err(error) => return DisconnectReason::Lost(error),
         };
         self.corosync = corosync_process();
         self.group.connected(corosync_run());
         self.pulse.set_silence_limit(handles.silence_limit());
         match handles.node_list() {
             Ok(list) => self.report_hosts(list),
-            Err(error) => return End::Lost(error),
+            Err(error) => return DisconnectReason::Lost(error),
         }
         let now = Instant::now();
-        let mut duties = Duties { joined: false, ping: now, node_list: None, later: false, more: false };
+        let mut duties = PendingWork { joined: false, ping: now, node_list: None, later: false, more: false };
         loop {
             match self.turn(&mut handles, &mut duties) {
                 Ok(None) => {}
                 Ok(Some(end)) => return end,
-                Err(error) => return End::Lost(error),
+                Err(error) => return DisconnectReason::Lost(error),
             }
             if let Err(end) = self.wait(&handles, &mut duties).await {
                 return end;
@@ -257,7 +257,7 @@ impl Thread {
     }
 
     /// Handles all pending events, timers and packets.
-    fn turn(&mut self, handles: &mut Handles, duties: &mut Duties) -> Result<Option<End>, CorosyncError> {
+    fn turn(&mut self, handles: &mut Handles, duties: &mut PendingWork) -> Result<Option<DisconnectReason>, CorosyncError> {
         self.pulse.beat();
         self.heed_reset();
         let (events, more) = handles.dispatch(self.outbox_bytes < OUTBOX_BYTES_MAXIMUM)?;
@@ -273,7 +273,7 @@ impl Thread {
         if self.withdrawn {
             self.withdrawn = false;
             handles.leave()?;
-            return Ok(Some(End::Withdrawn));
+            return Ok(Some(DisconnectReason::Withdrawn));
         }
         let instant = Instant::now();
         if duties.node_list.is_some_and(|due| due <= instant) {
@@ -297,42 +297,42 @@ impl Thread {
     }
 
     /// Joins the group if needed, and passes queued packets to Corosync. Returns false if Corosync is busy.
-    fn send(&mut self, handles: &Handles, duties: &mut Duties) -> Result<bool, CorosyncError> {
+    fn send(&mut self, handles: &Handles, duties: &mut PendingWork) -> Result<bool, CorosyncError> {
         if !duties.joined {
             match handles.join()? {
-                Sent::Done => duties.joined = true,
-                Sent::Later => return Ok(false),
+                SendResult::Done => duties.joined = true,
+                SendResult::Later => return Ok(false),
             }
         }
         while let Some(packet) = self.packets.front() {
             match handles.cast(packet)? {
-                Sent::Done => self.packets_bytes -= packet.len(),
-                Sent::Later => return Ok(false),
+                SendResult::Done => self.packets_bytes -= packet.len(),
+                SendResult::Later => return Ok(false),
             }
             self.packets.pop_front();
         }
         Ok(true)
     }
 
-    /// Leaves the group if the daemon has asked for it. Pending data is sent first, for up to [`LEAVE_PATIENCE`].
-    fn leave(&mut self, handles: &Handles, duties: &mut Duties) -> Result<Option<End>, CorosyncError> {
+    /// Leaves the group if the daemon has asked for it. Pending data is sent first, for up to [`LEAVE_TIMEOUT`].
+    fn leave(&mut self, handles: &Handles, duties: &mut PendingWork) -> Result<Option<DisconnectReason>, CorosyncError> {
         let Some(since) = self.leaving else { return Ok(None) };
         let waits = !self.packets.is_empty() || self.group.holds_data();
-        if waits && since.elapsed() < LEAVE_PATIENCE {
+        if waits && since.elapsed() < LEAVE_TIMEOUT {
             return Ok(None);
         }
         match handles.leave()? {
-            Sent::Done => Ok(Some(End::Over)),
-            Sent::Later if since.elapsed() < LEAVE_PATIENCE => {
+            SendResult::Done => Ok(Some(DisconnectReason::Over)),
+            SendResult::Later if since.elapsed() < LEAVE_TIMEOUT => {
                 duties.later = true;
                 Ok(None)
             }
-            Sent::Later => Ok(Some(End::Over)),
+            SendResult::Later => Ok(Some(DisconnectReason::Over)),
         }
     }
 
     /// Waits for the next event, command or timer.
-    async fn wait(&mut self, handles: &Handles, duties: &mut Duties) -> Result<(), End> {
+    async fn wait(&mut self, handles: &Handles, duties: &mut PendingWork) -> Result<(), DisconnectReason> {
         let now = Instant::now();
         let mut wake = now + PULSE_INTERVAL;
         if duties.more && self.outbox_bytes < OUTBOX_BYTES_MAXIMUM {
@@ -352,12 +352,12 @@ impl Thread {
             () = sleep_until(wake) => {}
             order = self.commands.recv(), if room => match order {
                 Some(order) => command = Some(order),
-                None => return Err(End::Over),
+                None => return Err(DisconnectReason::Over),
             },
             permit = self.reports.reserve(), if !self.outbox.is_empty() => if permit.is_err() {
-                return Err(End::Over);
+                return Err(DisconnectReason::Over);
             },
-            () = self.reports.closed() => return Err(End::Over),
+            () = self.reports.closed() => return Err(DisconnectReason::Over),
         }
         if let Some(command) = command {
             self.command(handles, command);
@@ -395,7 +395,7 @@ impl Thread {
         }
     }
 
-    fn event(&mut self, event: Event, duties: &mut Duties) {
+    fn event(&mut self, event: Event, duties: &mut PendingWork) {
         let input = match event {
             Event::Processes { processes, ring_follows } => Input::Processes { processes, ring_follows },
             Event::Ring { id, hosts } => Input::Ring { id, hosts },

@@ -7,7 +7,7 @@ use hafen_api::{ErrorCode, Failure, Request, UserRight};
 use hafen_cib::acl::User;
 use hafen_sys::tickets;
 
-use super::{GROUP, Surroundings};
+use super::{GROUP, SharedState};
 use crate::users::{self, Peer};
 
 /// Interval at which the right to an open stream is rechecked.
@@ -61,7 +61,7 @@ impl Caller {
     pub(super) async fn admit(
         &mut self,
         body: Request,
-        surroundings: &Surroundings,
+        surroundings: &SharedState,
     ) -> Result<(Request, Option<User>), Failure> {
         let (body, user) = match (body, &*self) {
             (Request::As { user, body }, _) => (*body, self.acting_as(&user).await?),
@@ -86,7 +86,7 @@ pub(super) async fn recheck(
     peer: Peer,
     before: &User,
     body: &Request,
-    surroundings: &Surroundings,
+    surroundings: &SharedState,
 ) -> Result<Option<User>, Failure> {
     let Some(now) = Caller::of(peer).await.acting_as(&before.name).await? else { return Ok(None) };
     if left_group(before, &now) {
@@ -103,7 +103,7 @@ pub(super) async fn until_refused(
     peer: Peer,
     user: Option<User>,
     body: &Request,
-    surroundings: &Surroundings,
+    surroundings: &SharedState,
 ) {
     let (Some(user), Request::Console { .. }) = (user, body) else { return std::future::pending().await };
     loop {

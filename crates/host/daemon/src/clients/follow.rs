@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::caller::{RIGHTS_INTERVAL, recheck};
 use super::incoming::Incoming;
-use super::{Surroundings, send};
+use super::{SharedState, send};
 use crate::users::Peer;
 
 /// Number of events in one batch.
@@ -28,7 +28,7 @@ pub(super) struct Follower {
     /// `None` if no ACL applies.
     pub(super) user: Option<User>,
     pub(super) peer: Peer,
-    pub(super) surroundings: Surroundings,
+    pub(super) surroundings: SharedState,
 }
 
 impl Follower {
@@ -42,20 +42,20 @@ impl Follower {
     ) -> io::Result<()> {
         let number = self.number;
         let mut last = after.unwrap_or(0);
-        let mut look = Instant::now() + RIGHTS_INTERVAL;
+        let mut next_check = Instant::now() + RIGHTS_INTERVAL;
         // Number of the latest event at the last check of the rights.
         let mut judged = *self.surroundings.latest.borrow();
         loop {
             let latest = *self.surroundings.latest.borrow_and_update();
             let events = self.surroundings.events.after(last, EVENTS_PER_TURN);
             if self.follow
-                && (Instant::now() >= look
+                && (Instant::now() >= next_check
                     || events.iter().any(|event| event.number > judged && may_change_rights(event)))
             {
                 if let Err(failure) = self.still_may().await {
                     return send(write, &Numbered { number, body: Reply::Failed(failure) }).await;
                 }
-                (look, judged) = (Instant::now() + RIGHTS_INTERVAL, latest);
+                (next_check, judged) = (Instant::now() + RIGHTS_INTERVAL, latest);
             }
             let was_all = events.len() < EVENTS_PER_TURN;
             for event in events {
@@ -72,7 +72,7 @@ impl Follower {
                 changed = self.surroundings.latest.changed() => changed.map_err(|_| io::ErrorKind::BrokenPipe)?,
                 // Any input from the client ends the stream.
                 () = incoming.stirs() => return Ok(()),
-                () = sleep_until(look), if self.user.is_some() => {}
+                () = sleep_until(next_check), if self.user.is_some() => {}
             }
         }
     }

@@ -35,7 +35,7 @@ pub(super) struct Line {
 }
 
 /// The reason why no further line can be read.
-pub(super) enum Ended {
+pub(super) enum ReadError {
     /// The client has disconnected, possibly in the middle of a line.
     Gone,
     /// The client has exceeded a limit.
@@ -48,7 +48,7 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
     }
 
     /// Reads the next line. Cancel safe: a partial line is kept.
-    pub(super) async fn line(&mut self) -> Result<Line, Ended> {
+    pub(super) async fn line(&mut self) -> Result<Line, ReadError> {
         loop {
             let read = match self.due {
                 None => self.reader.fill_buf().await,
@@ -57,25 +57,25 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
                     Err(_) => {
                         let after = self.limit.as_secs();
                         let message = format!("the request was not complete after {after} s");
-                        return Err(Ended::Refused(busy(message)));
+                        return Err(ReadError::Refused(busy(message)));
                     }
                 },
             };
-            let available = read.map_err(|_| Ended::Gone)?;
+            let available = read.map_err(|_| ReadError::Gone)?;
             if available.is_empty() {
-                return Err(Ended::Gone);
+                return Err(ReadError::Gone);
             }
             let end = available.iter().position(|byte| *byte == b'\n');
             let used = end.map_or(available.len(), |end| end + 1);
             if self.line.len() + used > REQUEST_BYTES_MAXIMUM {
                 let mebibytes = REQUEST_BYTES_MAXIMUM >> 20;
-                return Err(Ended::Refused(Failure {
+                return Err(ReadError::Refused(Failure {
                     kind: ErrorCode::Invalid,
                     message: format!("the request is longer than {mebibytes} MiB"),
                     hint: "Ask for less at a time".to_owned(),
                 }));
             }
-            self.memory.take(used).map_err(Ended::Refused)?;
+            self.memory.take(used).map_err(ReadError::Refused)?;
             self.line.extend_from_slice(&available[..used]);
             self.reader.consume(used);
             if end.is_some() {
@@ -151,10 +151,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_unfinished_request_has_a_deadline_and_silence_has_none() {
-        let place = Quotas::default().connect(Some(7)).expect("a place");
+        let slot = Quotas::default().connect(Some(7)).expect("a place");
         let (mut client, server) = tokio::io::duplex(1024);
         let limit = Duration::from_millis(100);
-        let mut incoming = Incoming { limit, ..Incoming::new(server, place.memory()) };
+        let mut incoming = Incoming { limit, ..Incoming::new(server, slot.memory()) };
         timeout(limit * 5, incoming.line()).await.err().expect("an idle client is let be");
         client.write_all(b"{\"number\":3,").await.expect("written");
         // Cancel the future repeatedly, as happens when replies are sent meanwhile.
@@ -165,21 +165,21 @@ mod tests {
                 break;
             }
         }
-        let Some(Err(Ended::Refused(failure))) = ended else { panic!("it ends") };
+        let Some(Err(ReadError::Refused(failure))) = ended else { panic!("it ends") };
         assert_eq!((failure.kind.as_str(), incoming.number().await), ("busy", 3));
     }
 
     #[tokio::test]
     async fn what_is_unfinished_counts_over_all_connections_of_a_user() {
         let quotas = Quotas::default();
-        let place = quotas.connect(Some(7)).expect("a place");
-        let mut other = place.memory();
+        let slot = quotas.connect(Some(7)).expect("a place");
+        let mut other = slot.memory();
         other.take(BYTES_PER_USER_MAXIMUM - 8192).expect("room");
         let (mut client, server) = tokio::io::duplex(1 << 16);
-        let mut incoming = Incoming::new(server, place.memory());
+        let mut incoming = Incoming::new(server, slot.memory());
         client.write_all(b"short\n").await.expect("written");
         assert!(incoming.line().await.is_ok_and(|line| line.bytes == b"short\n"));
         client.write_all(&[b'x'; 1 << 16]).await.expect("written");
-        assert!(matches!(incoming.line().await, Err(Ended::Refused(_))));
+        assert!(matches!(incoming.line().await, Err(ReadError::Refused(_))));
     }
 }

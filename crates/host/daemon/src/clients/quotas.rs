@@ -19,10 +19,10 @@ const REQUEST_OVERHEAD_BYTES: usize = 1024;
 
 /// Tracks each user's connections and memory.
 #[derive(Clone, Default)]
-pub(crate) struct Quotas(Arc<Mutex<Taken>>);
+pub(crate) struct Quotas(Arc<Mutex<QuotaUsage>>);
 
 #[derive(Default)]
-struct Taken {
+struct QuotaUsage {
     connections: usize,
     /// Keyed by UID. Root is not tracked.
     users: BTreeMap<u32, Share>,
@@ -35,12 +35,12 @@ struct Share {
 }
 
 impl Quotas {
-    fn taken(&self) -> MutexGuard<'_, Taken> {
+    fn taken(&self) -> MutexGuard<'_, QuotaUsage> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Reserves a connection slot. `user` is `None` for root and for the user that runs the daemon.
-    pub(crate) fn connect(&self, user: Option<u32>) -> Result<Place, Failure> {
+    pub(crate) fn connect(&self, user: Option<u32>) -> Result<ConnectionSlot, Failure> {
         let mut taken = self.taken();
         let all = taken.connections;
         let Some(user) = user else {
@@ -48,7 +48,7 @@ impl Quotas {
                 return Err(busy(format!("the daemon has {all} connections, and takes no more")));
             }
             taken.connections += 1;
-            return Ok(Place { quotas: self.clone(), user: None });
+            return Ok(ConnectionSlot { quotas: self.clone(), user: None });
         };
         let own = taken.users.get(&user).map_or(0, |share| share.connections);
         if own >= CONNECTIONS_PER_USER_MAXIMUM {
@@ -59,7 +59,7 @@ impl Quotas {
         }
         taken.connections += 1;
         taken.users.entry(user).or_default().connections += 1;
-        Ok(Place { quotas: self.clone(), user: Some(user) })
+        Ok(ConnectionSlot { quotas: self.clone(), user: Some(user) })
     }
 }
 
@@ -77,19 +77,19 @@ pub(super) fn busy(message: String) -> Failure {
 }
 
 /// A connection slot, released on drop.
-pub(crate) struct Place {
+pub(crate) struct ConnectionSlot {
     quotas: Quotas,
     user: Option<u32>,
 }
 
-impl Place {
+impl ConnectionSlot {
     /// Returns an empty memory account for the slot's user.
     pub(crate) fn memory(&self) -> Memory {
         Memory { quotas: self.quotas.clone(), user: self.user, bytes: 0 }
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut taken = self.quotas.taken();
         taken.connections -= 1;
@@ -101,7 +101,7 @@ impl Drop for Place {
     }
 }
 
-impl Taken {
+impl QuotaUsage {
     fn forget(&mut self, user: u32) {
         if self.users.get(&user).is_some_and(|share| share.connections == 0 && share.bytes == 0) {
             self.users.remove(&user);
@@ -175,7 +175,7 @@ mod tests {
     fn memory_is_counted_over_all_connections_of_a_user_until_it_is_free() {
         let quotas = Quotas::default();
         let places = [Some(1), Some(1), Some(2), None].map(|user| quotas.connect(user).expect("a place"));
-        let [mut first, mut second, mut other, mut root] = places.each_ref().map(Place::memory);
+        let [mut first, mut second, mut other, mut root] = places.each_ref().map(ConnectionSlot::memory);
         first.take(BYTES_PER_USER_MAXIMUM / 2).expect("room");
         second.take(BYTES_PER_USER_MAXIMUM / 2).expect_err("the other connection has the rest");
         for free in [&mut other, &mut root] {

@@ -8,29 +8,29 @@ use super::*;
 use crate::log::EventLog;
 
 /// A timeout that only a hung test reaches.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn event(kind: &str) -> Event {
     Event { wall_ms: 1, host: "host1".to_owned(), kind: kind.into(), ..Event::default() }
 }
 
 /// Returns an event log, the connections' shared state, and the channel of their requests.
-fn surroundings(folder: &Path) -> (EventLog, Surroundings, mpsc::Receiver<ClientEvent>) {
+fn surroundings(folder: &Path) -> (EventLog, SharedState, mpsc::Receiver<ClientEvent>) {
     let log = EventLog::open(folder).expect("a log");
     let (events, latest) = log.reader();
     let (requests, asked) = mpsc::channel(REQUESTS_MAXIMUM);
     let consoles = Consoles::open_to_others("host1", folder.join("1"), Some(folder.to_owned()));
-    (log, Surroundings { requests, store_dir: Arc::from(folder), consoles, events, latest }, asked)
+    (log, SharedState { requests, store_dir: Arc::from(folder), consoles, events, latest }, asked)
 }
 
 #[tokio::test]
-async fn who_gets_no_connection_is_told_why() {
+async fn a_refused_client_gets_the_reason() {
     let folder = tempfile::tempdir().expect("a folder");
     let (_log, surroundings, _asked) = surroundings(folder.path());
     let socket = folder.path().join("daemon.sock");
     let quotas = Quotas::default();
     tokio::spawn(accept(UnixListener::bind(&socket).expect("a socket"), quotas.clone(), surroundings));
-    let places: Vec<Place> =
+    let places: Vec<ConnectionSlot> =
         (0..CONNECTIONS_MAXIMUM).map(|_| quotas.connect(None).expect("a place")).collect();
     // A short request, and one that exceeds the socket's buffer.
     for (length, is_crowded) in [(10, false), (2_000_000, false), (10, true), (2_000_000, true)] {
@@ -39,7 +39,7 @@ async fn who_gets_no_connection_is_told_why() {
         let socket = socket.clone();
         let origin = "x".repeat(length);
         let asked = tokio::task::spawn_blocking(move || {
-            Client::connect(&socket, PATIENCE)?.change(Vec::new(), false, &origin)
+            Client::connect(&socket, TIMEOUT)?.change(Vec::new(), false, &origin)
         });
         let Err(ClientError::Refused(failure)) = asked.await.expect("it ends") else { panic!("refused") };
         assert_eq!(failure.kind.as_str(), "busy");
@@ -55,8 +55,8 @@ async fn events_end_with_the_right_to_them() {
     log.add(event("view"));
     let (client, server) = UnixStream::pair().expect("a pair");
     let (read, mut write) = server.into_split();
-    let place = Quotas::default().connect(Some(1)).expect("a place");
-    let mut incoming = Incoming::new(read, place.memory());
+    let slot = Quotas::default().connect(Some(1)).expect("a place");
+    let mut incoming = Incoming::new(read, slot.memory());
     let user = User { name: "nobody".to_owned(), groups: Vec::new() };
     let peer = Peer::numbered(65_534, 65_534);
     let follower = Follower { number: 5, follow: true, user: Some(user), peer, surroundings };
@@ -106,18 +106,18 @@ async fn a_connection_goes_on_as_a_console_of_any_host() {
     let ask = async |host: Option<&str>, resource: &str, kind| {
         let (socket, host, resource) = (socket.clone(), host.map(str::to_owned), resource.to_owned());
         let asked = tokio::task::spawn_blocking(move || {
-            Client::connect(&socket, PATIENCE)?.console(&resource, host, kind)
+            Client::connect(&socket, TIMEOUT)?.console(&resource, host, kind)
         });
         asked.await.expect("it ends")
     };
     for host in [None, Some("host1"), Some("host2")] {
         let mut console = ask(host, "vm1", ConsoleKind::Serial).await.expect("a console");
-        let said = tokio::task::spawn_blocking(move || {
-            let mut said = [0; 12];
+        let output = tokio::task::spawn_blocking(move || {
+            let mut output = [0; 12];
             io::Write::write_all(&mut console, b"root\n").expect("written");
-            io::Read::read_exact(&mut console, &mut said).map(|()| said)
+            io::Read::read_exact(&mut console, &mut output).map(|()| output)
         });
-        assert_eq!(&said.await.expect("it ends").expect("read"), b"login: root\n", "{host:?}");
+        assert_eq!(&output.await.expect("it ends").expect("read"), b"login: root\n", "{host:?}");
     }
     for (host, resource, kind, why) in [
         (None, "vm1", ConsoleKind::Screen, "screen=true"),

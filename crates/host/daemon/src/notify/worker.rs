@@ -89,8 +89,8 @@ impl Worker {
             }
             // Read the clock first, so that the snapshot is never older than `now`.
             let now = clock::now();
-            let picture = if notifier.wants_picture(now) { self.look() } else { None };
-            for output in notifier.step(now, picture.as_ref()) {
+            let snapshot = if notifier.wants_snapshot(now) { self.read_snapshot() } else { None };
+            for output in notifier.step(now, snapshot.as_ref()) {
                 if let Some(input) = self.carry_out(output) {
                     notifier.handle(now, input);
                 }
@@ -98,11 +98,11 @@ impl Worker {
         }
     }
 
-    fn look(&self) -> Option<Picture> {
+    fn read_snapshot(&self) -> Option<Picture> {
         let client = Client::connect(&self.socket, ANSWER_TIMEOUT).map_err(Into::into);
         let seen = client.and_then(|client| Cluster::of_daemon(client).look());
         let seen = seen.inspect_err(|error| tracing::warn!("cannot read the status for alerts: {error}"));
-        seen.ok().map(|(picture, _)| picture)
+        seen.ok().map(|(snapshot, _)| snapshot)
     }
 
     /// Executes an output of the notifier. Returns the failed result of a delivery that could not start.

@@ -22,10 +22,10 @@ impl Shell {
                 }
             }
         }
-        while let Ok(place) = self.link.orders.try_reserve()
+        while let Ok(permit) = self.link.orders.try_reserve()
             && let Some((connection, request)) = self.dispatcher.poll_request()
         {
-            place.send(executor::Order { connection, request });
+            permit.send(executor::TaggedRequest { connection, request });
         }
         !self.dispatcher.has_requests()
     }

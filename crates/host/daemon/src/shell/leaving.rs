@@ -6,7 +6,7 @@ use super::*;
 
 /// The requests for this host to leave the cluster, and their outcome.
 #[derive(Debug, Default)]
-pub(super) struct Leaving {
+pub(super) struct ShutdownState {
     signalled: bool,
     /// Shutdown requests that the node has not answered yet.
     unanswered: Vec<u64>,
@@ -16,7 +16,7 @@ pub(super) struct Leaving {
     powers_off: bool,
 }
 
-impl Leaving {
+impl ShutdownState {
     pub(super) fn asked(&mut self, request: u64) {
         self.unanswered.push(request);
     }
@@ -35,14 +35,14 @@ impl Shell {
     /// Handles `SIGTERM`: the host's resources are moved away, then the daemon exits.
     pub(super) fn leave(&mut self) {
         tracing::info!("draining this host; `hafen status` shows the progress");
-        self.leaving = Leaving { signalled: true, ..Leaving::default() };
+        self.leaving = ShutdownState { signalled: true, ..ShutdownState::default() };
         self.keep_leaving();
     }
 
     /// Follows `hafen shutdown --all`. It must be due at two checks in a row, since the hosts get the request one after the
     /// other.
     pub(super) fn follow_shutdown(&mut self) {
-        let due = self.node.shutdown_due().map(|wish| wish == hafen_operations::POWER_OFF);
+        let due = self.node.shutdown_due().map(|action| action == hafen_operations::POWER_OFF);
         if std::mem::replace(&mut self.leaving.was_due, due.is_some())
             && let Some(powers_off) = due
         {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use hafen_node::api::Input;
 
 /// Interval of the samples. The node accepts a load level after two matching ones.
-pub(super) const LOOK_INTERVAL: Duration = Duration::from_secs(15);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Reads the one-minute load average and the CPU count. `None` if either is unavailable.
-pub(super) fn look() -> Option<Input> {
+pub(super) fn read() -> Option<Input> {
     let text = fs::read_to_string("/proc/loadavg").ok()?;
     let cores = std::thread::available_parallelism().ok()?;
     Some(Input::Load {
@@ -30,9 +30,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kernels_words_are_understood() {
+    fn the_load_average_is_parsed() {
         assert_eq!((hundredths("1.25"), hundredths("10.09")), (Some(125), Some(1009)));
         assert_eq!((hundredths("x"), hundredths("1.x"), hundredths("1.2")), (None, None, None));
-        assert!(matches!(look(), Some(Input::Load { cores: 1.., .. })));
+        assert!(matches!(read(), Some(Input::Load { cores: 1.., .. })));
     }
 }

@@ -14,7 +14,7 @@ pub type Script = fn(&mut dyn Cluster) -> Result<(), String>;
 pub const SCRIPTS: &[(&str, Script)] = &[
     ("one_after_the_other", one_after_the_other),
     ("messages_of_all_in_one_order", messages_of_all_in_one_order),
-    ("a_process_lost_and_a_host_lost_are_told_apart", a_process_lost_and_a_host_lost_are_told_apart),
+    ("a_process_lost_and_a_host_lost_are_told_apart", a_lost_process_and_a_lost_host_are_distinguished),
     ("leaving_in_good_order", leaving_in_good_order),
     ("partition_and_merge", partition_and_merge),
     ("a_reboot_is_never_hidden", a_reboot_is_never_hidden),
@@ -58,7 +58,7 @@ fn messages_of_all_in_one_order(cluster: &mut dyn Cluster) -> Result<(), String>
     harness.check()
 }
 
-fn a_process_lost_and_a_host_lost_are_told_apart(cluster: &mut dyn Cluster) -> Result<(), String> {
+fn a_lost_process_and_a_lost_host_are_distinguished(cluster: &mut dyn Cluster) -> Result<(), String> {
     let mut harness = Harness::new(cluster);
     harness.start()?;
     let ring = harness.view(1).map(|view| view.ring);
@@ -211,11 +211,11 @@ fn longest_messages_and_garbage(cluster: &mut dyn Cluster) -> Result<(), String>
 /// Injects random faults and traffic, repairs all faults, and checks that the cluster works again. Returns the first violation as
 /// an error.
 pub fn storm(cluster: &mut dyn Cluster, seed: u64, steps: u32) -> Result<(), String> {
-    let mut dice = Dice::new(seed);
+    let mut rng = Dice::new(seed);
     let mut harness = Harness::new(cluster);
     harness.start()?;
     for _ in 0..steps {
-        storm_step(&mut harness, &mut dice);
+        storm_step(&mut harness, &mut rng);
     }
     harness.heal();
     for host in 1..=HOSTS {
@@ -241,10 +241,10 @@ pub fn storm(cluster: &mut dyn Cluster, seed: u64, steps: u32) -> Result<(), Str
     Err("after the storm the view never stays".to_owned())
 }
 
-fn storm_step(harness: &mut Harness<'_>, dice: &mut Dice) {
-    let mut host = || HostId(u32::try_from(dice.between(1, u64::from(HOSTS))).unwrap_or(1));
+fn storm_step(harness: &mut Harness<'_>, rng: &mut Dice) {
+    let mut host = || HostId(u32::try_from(rng.between(1, u64::from(HOSTS))).unwrap_or(1));
     let (one, two) = (host(), host());
-    match dice.between(0, 99) {
+    match rng.between(0, 99) {
         0..=1 => harness.host_down(one),
         2..=5 => {
             harness.host_up(one);
@@ -263,11 +263,11 @@ fn storm_step(harness: &mut Harness<'_>, dice: &mut Dice) {
             harness.stream(one, two);
         }
         31..=80 => {
-            for _ in 0..dice.between(1, 4) {
+            for _ in 0..rng.between(1, 4) {
                 harness.multicast(one);
             }
         }
-        81..=97 => harness.advance(dice.between(1, 50)),
-        _ => harness.advance(dice.between(50, 3000)),
+        81..=97 => harness.advance(rng.between(1, 50)),
+        _ => harness.advance(rng.between(50, 3000)),
     }
 }

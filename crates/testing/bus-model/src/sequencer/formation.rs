@@ -17,7 +17,7 @@ impl Sequencer {
             if !self.is_whole(id, &sides) {
                 self.break_ring(id, &sides);
             } else if self.rings.get(&id).is_some_and(|ring| ring.broken) {
-                self.mend_ring(now, id);
+                self.repair_ring(now, id);
             }
         }
         self.plan_rings(now, sides);
@@ -62,7 +62,7 @@ impl Sequencer {
         let present: Vec<HostId> = self.present(id, &ring.hosts).into_iter().collect();
         let (was_broken, end, mut holder) = (ring.broken, ring.end, ring.holder);
         if !was_broken && !present.is_empty() {
-            let draw = self.dice.between(0, present.len() as u64 - 1);
+            let draw = self.rng.between(0, present.len() as u64 - 1);
             holder = usize::try_from(draw).ok().and_then(|index| present.get(index)).copied();
         }
         let holder = holder.filter(|host| present.contains(host));
@@ -88,8 +88,8 @@ impl Sequencer {
             .map(|(_, p)| p.delivered_in(id))
             .max();
         let mut reach = end;
-        if self.dice.chance(self.settings.cut_short) {
-            reach = self.dice.between(delivered.unwrap_or(0).max(1), end);
+        if self.rng.chance(self.settings.cut_short) {
+            reach = self.rng.between(delivered.unwrap_or(0).max(1), end);
         }
         for host in side {
             if let Some(host) = self.hosts.get_mut(host)
@@ -101,7 +101,7 @@ impl Sequencer {
     }
 
     /// Resumes a broken ring whose fault was repaired before it was detected.
-    fn mend_ring(&mut self, now: u64, id: RingId) {
+    fn repair_ring(&mut self, now: u64, id: RingId) {
         let Some(ring) = self.rings.get_mut(&id) else { return };
         ring.broken = false;
         ring.holder = None;
@@ -138,7 +138,7 @@ impl Sequencer {
                 let broken = |id: &RingId| self.rings.get(id).is_some_and(|ring| ring.broken);
                 let lost = rings.iter().flatten().any(broken);
                 let delay = if lost { self.settings.detection_delay } else { self.settings.merge_delay };
-                now + self.dice.span(delay)
+                now + self.rng.span(delay)
             });
             if !before.contains_key(&side) {
                 self.schedule(due, Event::Form(side.clone()));
@@ -214,7 +214,7 @@ impl Sequencer {
         self.rings.retain(|id, _| used.contains(id));
         self.outputs.push_back(Output::Ring { ring: id, hosts: hosts.clone(), quorate });
         for (member, due) in self.append_view(now, id) {
-            self.tell_quorum(now, member, id, quorate, due);
+            self.notify_quorum(now, member, id, quorate, due);
         }
         for &host in hosts {
             self.resume(now, host);
@@ -240,10 +240,10 @@ impl Sequencer {
             let member = MemberId { host, incarnation };
             let mut own = self.take_beyond(member, old, cut);
             let passes = members.contains_key(&host);
-            let lost = self.dice.chance(self.settings.lose_in_flight);
+            let lost = self.rng.chance(self.settings.lose_in_flight);
             let kept = match (passes, lost) {
                 (false, _) => 0,
-                (true, true) => self.dice.part_of(own.len()),
+                (true, true) => self.rng.part_of(own.len()),
                 (true, false) => own.len(),
             };
             own.truncate(kept);
@@ -320,7 +320,7 @@ impl Sequencer {
         }
         self.outputs.push_back(Output::Ring { ring: id, hosts, quorate });
         for member in members {
-            self.tell_quorum(now, member, id, quorate, now);
+            self.notify_quorum(now, member, id, quorate, now);
         }
     }
 }

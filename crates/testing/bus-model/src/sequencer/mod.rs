@@ -111,7 +111,7 @@ enum Event {
 #[derive(Debug)]
 pub struct Sequencer {
     settings: Settings,
-    dice: Dice,
+    rng: Dice,
     hosts: BTreeMap<HostId, Host>,
     processes: BTreeMap<MemberId, Process>,
     rings: BTreeMap<RingId, Ring>,
@@ -132,7 +132,7 @@ impl Sequencer {
         let hosts = settings.configured.iter().map(|&id| (id, host())).collect();
         Sequencer {
             settings,
-            dice: Dice::new(seed),
+            rng: Dice::new(seed),
             hosts,
             processes: BTreeMap::new(),
             rings: BTreeMap::new(),

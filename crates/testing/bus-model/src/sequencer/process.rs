@@ -130,7 +130,7 @@ impl Sequencer {
             host.process = Some(member.incarnation);
         }
         self.processes.insert(member, Process::default());
-        let delay = self.dice.span(self.settings.order_delay);
+        let delay = self.rng.span(self.settings.order_delay);
         self.schedule(now + delay, Event::Reconcile(member.host));
     }
 
@@ -138,7 +138,7 @@ impl Sequencer {
     pub(super) fn process_gone(&mut self, now: u64, member: MemberId) {
         let Some(process) = self.processes.get_mut(&member) else { return };
         let sent: Vec<Pending> = process.pending.drain(..).map(|(_, pending)| pending).collect();
-        let kept = self.dice.part_of(sent.len());
+        let kept = self.rng.part_of(sent.len());
         for pending in sent.into_iter().take(kept) {
             if let (Pending::Message(bytes), Some(ring)) = (pending, self.open_ring_of(member)) {
                 self.append(now, ring, Body::Message { from: member, bytes });
@@ -148,7 +148,7 @@ impl Sequencer {
             host.process = None;
         }
         self.remove_process(member);
-        let delay = self.dice.span(self.settings.order_delay);
+        let delay = self.rng.span(self.settings.order_delay);
         self.schedule(now + delay, Event::Reconcile(member.host));
     }
 
@@ -157,7 +157,7 @@ impl Sequencer {
         self.processes.remove(&member);
         for process in self.processes.values_mut() {
             if let Some(queue) = process.streams.get_mut(&member) {
-                queue.truncate(self.dice.part_of(queue.len()));
+                queue.truncate(self.rng.part_of(queue.len()));
             }
         }
     }
@@ -185,7 +185,7 @@ impl Sequencer {
             return self.expel(now, from, "too many of its messages wait for their place in the order");
         }
         let last = process.pending.back().map_or(0, |(due, _)| *due);
-        let due = last.max(now + self.dice.span(self.settings.order_delay));
+        let due = last.max(now + self.rng.span(self.settings.order_delay));
         process.pending.push_back((due, pending));
         self.schedule(due, Event::Order(from));
     }
@@ -201,7 +201,7 @@ impl Sequencer {
         }
         let queue = receiver.streams.entry(from).or_default();
         let last = queue.back().map_or(0, |entry| entry.due);
-        let due = last.max(now + self.dice.span(self.settings.stream_delay));
+        let due = last.max(now + self.rng.span(self.settings.stream_delay));
         queue.push_back(StreamEntry { view, due, bytes });
         self.schedule(due, Event::Stream(to));
     }
@@ -236,9 +236,9 @@ impl Sequencer {
     /// Appends an entry to a process's inbox with a seeded delay, and returns its due time.
     pub(super) fn push(&mut self, now: u64, to: MemberId, ring: RingId, position: u64, body: Body) -> u64 {
         let Some(process) = self.processes.get_mut(&to) else { return now };
-        let mut delay = self.dice.span(self.settings.delivery_delay);
-        if self.dice.chance(self.settings.stall) {
-            delay += self.dice.span(self.settings.stall_delay);
+        let mut delay = self.rng.span(self.settings.delivery_delay);
+        if self.rng.chance(self.settings.stall) {
+            delay += self.rng.span(self.settings.stall_delay);
         }
         let due = process.last_due().max(now + delay);
         process.inbox.push_back(Entry { ring, position, due, body });
@@ -283,11 +283,11 @@ impl Sequencer {
     }
 
     /// Schedules a process's quorum notification, either at once or after `view_due`.
-    pub(super) fn tell_quorum(&mut self, now: u64, to: MemberId, ring: RingId, quorate: bool, view_due: u64) {
-        let first = self.dice.chance(self.settings.quorum_first);
-        let start = if first { now } else { view_due + self.dice.span(self.settings.quorum_delay) };
-        let flap = quorate && self.dice.chance(self.settings.quorum_flap);
-        let later = start + if flap { self.dice.span(self.settings.quorum_delay) } else { 0 };
+    pub(super) fn notify_quorum(&mut self, now: u64, to: MemberId, ring: RingId, quorate: bool, view_due: u64) {
+        let first = self.rng.chance(self.settings.quorum_first);
+        let start = if first { now } else { view_due + self.rng.span(self.settings.quorum_delay) };
+        let flap = quorate && self.rng.chance(self.settings.quorum_flap);
+        let later = start + if flap { self.rng.span(self.settings.quorum_delay) } else { 0 };
         let Some(process) = self.processes.get_mut(&to) else { return };
         let last = process.quorum.back().map_or(0, |(due, _, _)| *due);
         let mut dues = Vec::new();

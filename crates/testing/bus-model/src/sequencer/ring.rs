@@ -66,7 +66,7 @@ impl Sequencer {
         if ring.holder != Some(member.host) || !inside {
             return None;
         }
-        if !self.dice.chance(self.settings.order_alone) {
+        if !self.rng.chance(self.settings.order_alone) {
             ring.holder = None;
             return None;
         }
@@ -140,7 +140,7 @@ impl Sequencer {
         }
         let dues = self.append_view(now, id);
         let view_due = dues.get(&member).copied().unwrap_or(now);
-        self.tell_quorum(now, member, id, quorate, view_due);
+        self.notify_quorum(now, member, id, quorate, view_due);
         self.schedule(now, Event::Order(member));
     }
 }

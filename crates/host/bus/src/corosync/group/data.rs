@@ -52,7 +52,7 @@ impl Group {
 
     pub(super) fn send(&mut self, now: Now, message: Vec<u8>) {
         let Some(current) = &self.current else { return };
-        let waits = current.over || self.attempt.as_ref().is_some_and(|attempt| attempt.greeted);
+        let waits = current.over || self.attempt.as_ref().is_some_and(|attempt| attempt.hello_sent);
         if message.len() > MESSAGE_BYTES_MAXIMUM {
             self.lose("this daemon sent a message longer than the bus allows");
             self.want(now, LEFT_OUT_PAUSE_MS);

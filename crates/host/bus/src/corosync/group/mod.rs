@@ -18,20 +18,20 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hafen_protocol::{Delivery, HostId, MemberId, Now, RingId, View};
 
-use super::packet::{Hello, Install, KnownRing, PROTOCOL_VERSION, Packet, PacketError, Stay, Token};
+use super::packet::{Hello, Install, KnownRing, PROTOCOL_VERSION, Packet, PacketError, OrderPosition, Token};
 
 use data::Partial;
-use passage::{Passage, compose, passage};
+use passage::{ViewTransition, compose, passage};
 
 /// Time to wait for the first member's query before sending one. Each position in the group adds `TURN_MS`.
-const QUERY_PATIENCE_MS: u64 = 1000;
+const QUERY_TIMEOUT_MS: u64 = 1000;
 const TURN_MS: u64 = 300;
 
 /// Timeout for hellos. The initiator excludes members that have not replied by then.
-const HELLO_PATIENCE_MS: u64 = 2000;
+const HELLO_TIMEOUT_MS: u64 = 2000;
 
 /// Time that a member delays its query or hello while one of Corosync's two notifications of the ring is missing.
-const RING_PATIENCE_MS: u64 = 700;
+const RING_TIMEOUT_MS: u64 = 700;
 
 /// Timeout of an attempt to form a view. Then the next one may begin.
 const ATTEMPT_MS: u64 = 4000;
@@ -97,8 +97,8 @@ struct Current {
 struct Attempt {
     token: Token,
     /// This member's position in the order when the query arrived.
-    stay: Option<Stay>,
-    greeted: bool,
+    stay: Option<OrderPosition>,
+    hello_sent: bool,
     began_ms: u64,
     hellos: BTreeMap<Address, Hello>,
     installed: bool,
@@ -114,7 +114,7 @@ pub(super) struct Group {
     processes: BTreeSet<Address>,
     ring: Option<(RingId, BTreeSet<HostId>)>,
     ring_follows: bool,
-    told: Option<(RingId, BTreeSet<HostId>)>,
+    reported_ring: Option<(RingId, BTreeSet<HostId>)>,
     left: BTreeMap<RingId, BTreeSet<HostId>>,
     quorum: Option<(RingId, bool)>,
     quorum_delivered: Option<(RingId, bool)>,
@@ -141,7 +141,7 @@ impl Group {
             processes: BTreeSet::new(),
             ring: None,
             ring_follows: false,
-            told: None,
+            reported_ring: None,
             left: BTreeMap::new(),
             quorum: None,
             quorum_delivered: None,
@@ -189,7 +189,7 @@ impl Group {
         self.processes.clear();
         self.ring = None;
         self.ring_follows = false;
-        self.told = None;
+        self.reported_ring = None;
         self.left.clear();
         self.quorum = None;
         self.attempt = None;
@@ -220,14 +220,14 @@ impl Group {
                 }
                 // A member that joined the group after the ring had formed knows the ring only from the unordered notification.
                 let newer = self.current.as_ref().is_some_and(|now| now.view.ring.sequence < ring.sequence);
-                self.told = Some((ring, hosts));
+                self.reported_ring = Some((ring, hosts));
                 if newer && self.ring.is_none() {
-                    self.want(now, QUERY_PATIENCE_MS);
+                    self.want(now, QUERY_TIMEOUT_MS);
                 }
             }
             Input::Quorum { ring, quorate } => {
                 self.quorum = Some((ring, quorate));
-                self.tell_quorum();
+                self.notify_quorum();
             }
             Input::Packet { from, bytes } => self.packet(now, from, &bytes),
             Input::Send(message) => self.send(now, message),
@@ -253,14 +253,14 @@ impl Group {
         let since = self.wanted_since?;
         let mut due = vec![self.query_at];
         if self.ring_follows {
-            due.push(since + RING_PATIENCE_MS);
+            due.push(since + RING_TIMEOUT_MS);
         }
         if let Some(attempt) = &self.attempt {
             due = vec![self.query_at.max(attempt.began_ms + ATTEMPT_MS)];
-            if !attempt.greeted {
-                due.push(attempt.began_ms + RING_PATIENCE_MS);
+            if !attempt.hello_sent {
+                due.push(attempt.began_ms + RING_TIMEOUT_MS);
             } else if attempt.token.by == self.me && !attempt.installed {
-                due.push(attempt.began_ms + HELLO_PATIENCE_MS);
+                due.push(attempt.began_ms + HELLO_TIMEOUT_MS);
             }
         }
         due.into_iter().min()
@@ -271,8 +271,8 @@ impl Group {
         self.attempt = None;
         self.wanted_since = Some(now.monotonic_ms);
         let turn = self.turn();
-        let patience = if turn == 0 { 0 } else { QUERY_PATIENCE_MS + turn * TURN_MS };
-        self.query_at = now.monotonic_ms + patience.max(pause_ms);
+        let delay_ms = if turn == 0 { 0 } else { QUERY_TIMEOUT_MS + turn * TURN_MS };
+        self.query_at = now.monotonic_ms + delay_ms.max(pause_ms);
     }
 
     fn ring_over(&mut self) {
@@ -294,7 +294,7 @@ impl Group {
     /// Sends the query, the hello or the install, if one is due.
     fn act(&mut self, now: Now) {
         let Some(since) = self.wanted_since else { return };
-        let ring_missing = self.ring_follows && now.monotonic_ms < since + RING_PATIENCE_MS;
+        let ring_missing = self.ring_follows && now.monotonic_ms < since + RING_TIMEOUT_MS;
         if self.attempt.is_none()
             && now.monotonic_ms >= self.query_at
             && !ring_missing
@@ -305,27 +305,27 @@ impl Group {
             self.query_at = now.monotonic_ms + ATTEMPT_MS;
             self.outputs.push_back(Output::Cast(Packet::Query(token).to_bytes()));
         }
-        self.greet(now);
+        self.send_hello(now);
         self.install_if_complete(now);
     }
 
     /// Whether the unordered notification of the ring has arrived, and is at least as new as the ordered one.
     fn knows_ring(&self) -> bool {
-        match (&self.ring, &self.told) {
-            (Some((ring, _)), Some((told, _))) => told.sequence >= ring.sequence,
+        match (&self.ring, &self.reported_ring) {
+            (Some((ring, _)), Some((reported, _))) => reported.sequence >= ring.sequence,
             (None, Some(_)) => true,
             (_, None) => false,
         }
     }
 
-    fn greet(&mut self, now: Now) {
+    fn send_hello(&mut self, now: Now) {
         let ready = self.knows_ring();
         let Some(attempt) = &mut self.attempt else { return };
-        if attempt.greeted || (!ready && now.monotonic_ms < attempt.began_ms + RING_PATIENCE_MS) {
+        if attempt.hello_sent || (!ready && now.monotonic_ms < attempt.began_ms + RING_TIMEOUT_MS) {
             return;
         }
-        attempt.greeted = true;
-        let ring = match (&self.ring, &self.told) {
+        attempt.hello_sent = true;
+        let ring = match (&self.ring, &self.reported_ring) {
             (Some((id, hosts)), _) => Some(KnownRing { id: *id, hosts: hosts.clone(), in_order: true }),
             (None, Some((id, hosts))) => Some(KnownRing { id: *id, hosts: hosts.clone(), in_order: false }),
             (None, None) => None,
@@ -354,8 +354,8 @@ impl Group {
     fn install_if_complete(&mut self, now: Now) {
         let Some(attempt) = &mut self.attempt else { return };
         let complete = self.processes.iter().all(|address| attempt.hellos.contains_key(address));
-        let late = now.monotonic_ms >= attempt.began_ms + HELLO_PATIENCE_MS;
-        if attempt.token.by != self.me || attempt.installed || !attempt.greeted || !(complete || late) {
+        let late = now.monotonic_ms >= attempt.began_ms + HELLO_TIMEOUT_MS;
+        if attempt.token.by != self.me || attempt.installed || !attempt.hello_sent || !(complete || late) {
             return;
         }
         attempt.installed = true;
@@ -394,7 +394,7 @@ impl Group {
     }
 
     fn query(&mut self, now: Now, token: Token) {
-        let stay = self.current.as_ref().map(|current| Stay {
+        let stay = self.current.as_ref().map(|current| OrderPosition {
             view: current.view.id(),
             count: current.count,
             digest: current.digest,
@@ -403,7 +403,7 @@ impl Group {
         self.query_at = now.monotonic_ms + ATTEMPT_MS + self.turn() * TURN_MS;
         let began_ms = now.monotonic_ms;
         let hellos = BTreeMap::new();
-        self.attempt = Some(Attempt { token, stay, greeted: false, began_ms, hellos, installed: false });
+        self.attempt = Some(Attempt { token, stay, hello_sent: false, began_ms, hellos, installed: false });
     }
 
     fn install(&mut self, now: Now, install: &Install) {
@@ -435,12 +435,12 @@ impl Group {
         if let Some(before) = &mut self.current {
             runs = std::mem::take(&mut before.runs);
             match passage(self.me.host, &before.view, &view, &install.members) {
-                Passage::Direct => {}
-                Passage::Through(between) => {
+                ViewTransition::Direct => {}
+                ViewTransition::Through(between) => {
                     runs.retain(|host, _| between.hosts.contains(host));
                     self.outputs.push_back(Output::Deliver(Delivery::View(between)));
                 }
-                Passage::Broken => {
+                ViewTransition::Broken => {
                     self.lose("the ring changed faster than its members could tell each other")
                 }
             }
@@ -450,7 +450,7 @@ impl Group {
         runs.retain(|host, _| view.hosts.contains(host));
         runs.extend(install.members.iter().filter_map(|(&host, joined)| Some((host, joined.run?))));
         let addresses = install.members.iter().map(|(&host, joined)| (host, joined.process)).collect();
-        self.tell_quorum();
+        self.notify_quorum();
         self.outputs.push_back(Output::Deliver(Delivery::View(view.clone())));
         self.current =
             Some(Current { token: install.token, view, addresses, runs, count: 0, digest: 0, over: false });
@@ -461,7 +461,7 @@ impl Group {
     }
 
     /// Delivers the quorum state if it has changed. It is repeated after the loss of a view, which clears it.
-    fn tell_quorum(&mut self) {
+    fn notify_quorum(&mut self) {
         let Some((ring, quorate)) = self.quorum else { return };
         if self.quorum_delivered != self.quorum {
             self.quorum_delivered = self.quorum;

@@ -6,9 +6,9 @@ use hafen_protocol::Transmission;
 use super::*;
 
 /// Seeded random number generator (splitmix64).
-struct Dice(u64);
+struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut value = self.0;
@@ -46,14 +46,14 @@ struct Process {
     /// Packets that are not ordered yet.
     unsent: VecDeque<Vec<u8>>,
     /// Pending unordered notifications, each with its due time.
-    beside: VecDeque<(u64, Side)>,
+    beside: VecDeque<(u64, SideEvent)>,
     leaving: bool,
     /// The process is suspended until this time.
     asleep_until: u64,
 }
 
 #[derive(Clone)]
-enum Side {
+enum SideEvent {
     Hosts(RingId, BTreeSet<HostId>, BTreeSet<HostId>),
     Quorum(RingId, bool),
 }
@@ -67,7 +67,7 @@ struct Host {
 
 /// Hosts, each with a Corosync and at most one process.
 pub(super) struct Model {
-    dice: Dice,
+    rng: SeededRng,
     now: u64,
     hosts: BTreeMap<HostId, Host>,
     rings: Vec<Ring>,
@@ -84,7 +84,7 @@ pub(super) struct Model {
 impl Model {
     pub(super) fn new(seed: u64) -> Model {
         Model {
-            dice: Dice(seed),
+            rng: SeededRng(seed),
             now: 0,
             hosts: BTreeMap::new(),
             rings: Vec::new(),
@@ -103,13 +103,13 @@ impl Model {
     }
 
     fn changed(&mut self) {
-        let delay = 20 + self.dice.below(200) as u64;
+        let delay = 20 + self.rng.below(200) as u64;
         self.form_at.get_or_insert(self.now + delay);
     }
 
     /// Forms a new ring from the hosts of a partition. Hosts from the same old ring first deliver the same entries of it.
     fn form(&mut self, hosts: &BTreeSet<HostId>) {
-        self.last_sequence += 4 + self.dice.below(3) as u64;
+        self.last_sequence += 4 + self.rng.below(3) as u64;
         let representative = hosts.first().copied().unwrap_or(HostId(0));
         let id = RingId { sequence: self.last_sequence, representative };
         let new = self.rings.len();
@@ -129,7 +129,7 @@ impl Model {
             .map(|(&address, _)| address)
             .collect();
         // A host that restarts before a ring has formed without it may not be reported as having left.
-        let forgets = self.dice.chance(30);
+        let forgets = self.rng.chance(30);
         for (old, together) in entered {
             let mut left: BTreeSet<HostId> = self.rings[old].hosts.difference(&together).copied().collect();
             let since = self.rings[old].id.sequence;
@@ -159,7 +159,7 @@ impl Model {
     ) {
         let now = self.clock();
         let quorate = hosts.len() * 2 > HOSTS as usize;
-        let told = self.now + self.dice.below(60) as u64;
+        let report_at = self.now + self.rng.below(60) as u64;
         let Some(process) = self.processes.get_mut(&address) else { return };
         process.delivered = 0;
         if process.joined {
@@ -177,8 +177,8 @@ impl Model {
             process.known.clone_from(members);
             process.group.handle(now, Input::Ring { id, hosts: hosts.clone() });
         }
-        process.beside.push_back((told, Side::Hosts(id, hosts.clone(), left.clone())));
-        process.beside.push_back((told, Side::Quorum(id, quorate)));
+        process.beside.push_back((report_at, SideEvent::Hosts(id, hosts.clone(), left.clone())));
+        process.beside.push_back((report_at, SideEvent::Quorum(id, quorate)));
         self.collect(address);
     }
 
@@ -188,7 +188,7 @@ impl Model {
         let addresses: Vec<Address> =
             self.processes.keys().filter(|address| together.contains(&address.host)).copied().collect();
         let farthest = addresses.iter().map(|address| self.processes[address].delivered).max().unwrap_or(0);
-        let end = farthest + self.dice.below(self.rings[old].log.len() - farthest + 1);
+        let end = farthest + self.rng.below(self.rings[old].log.len() - farthest + 1);
         for address in addresses {
             while self.processes.get(&address).is_some_and(|process| process.delivered < end) {
                 self.deliver(address, old);
@@ -296,8 +296,8 @@ impl Model {
     /// Runs one step of a process: unordered notifications, timers, sending and deliveries.
     fn turn(&mut self, address: Address) {
         let (now, ring) = (self.clock(), self.hosts[&address.host].ring);
-        if self.naps && self.dice.below(15_000) == 0 {
-            let until = self.now + 1000 + self.dice.below(4000) as u64;
+        if self.naps && self.rng.below(15_000) == 0 {
+            let until = self.now + 1000 + self.rng.below(4000) as u64;
             self.processes.entry(address).and_modify(|process| process.asleep_until = until);
         }
         let Some(process) = self.processes.get_mut(&address) else { return };
@@ -306,10 +306,10 @@ impl Model {
         }
         while process.beside.front().is_some_and(|(due, _)| *due <= now.monotonic_ms) {
             match process.beside.pop_front() {
-                Some((_, Side::Hosts(ring, hosts, left))) => {
+                Some((_, SideEvent::Hosts(ring, hosts, left))) => {
                     process.group.handle(now, Input::Hosts { ring, hosts, left });
                 }
-                Some((_, Side::Quorum(ring, quorate))) => {
+                Some((_, SideEvent::Quorum(ring, quorate))) => {
                     process.group.handle(now, Input::Quorum { ring, quorate });
                 }
                 None => {}
@@ -321,19 +321,19 @@ impl Model {
         self.collect(address);
         let whole = self.whole(ring);
         // A broken ring may still order packets for one of its hosts.
-        if whole || self.dice.chance(3) {
+        if whole || self.rng.chance(3) {
             self.order(address, ring);
         }
-        for _ in 0..self.dice.below(4) {
+        for _ in 0..self.rng.below(4) {
             // Packets ordered in a broken ring may reach only their sender.
-            if whole || self.dice.chance(10) {
+            if whole || self.rng.chance(10) {
                 self.deliver(address, ring);
             }
         }
     }
 
     fn order(&mut self, address: Address, ring: usize) {
-        for _ in 0..self.dice.below(3) {
+        for _ in 0..self.rng.below(3) {
             let Some(process) = self.processes.get_mut(&address) else { return };
             if !process.joined {
                 return;
@@ -403,8 +403,8 @@ impl Cluster for Model {
             delivered: ring.log.len(),
             unsent: VecDeque::new(),
             beside: VecDeque::from([
-                (self.now + 5, Side::Hosts(id, hosts, BTreeSet::new())),
-                (self.now + 5, Side::Quorum(id, quorate)),
+                (self.now + 5, SideEvent::Hosts(id, hosts, BTreeSet::new())),
+                (self.now + 5, SideEvent::Quorum(id, quorate)),
             ]),
             leaving: false,
             asleep_until: 0,

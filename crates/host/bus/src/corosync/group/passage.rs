@@ -42,7 +42,7 @@ pub(super) fn compose(token: Token, hellos: &BTreeMap<Address, Hello>) -> Option
 
 /// A member's transition from its view to the next.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Passage {
+pub(super) enum ViewTransition {
     Direct,
     /// Via an intermediate view of the members that stayed together.
     Through(View),
@@ -55,7 +55,7 @@ pub(super) fn passage(
     before: &View,
     after: &View,
     members: &BTreeMap<HostId, Joined>,
-) -> Passage {
+) -> ViewTransition {
     let stay = members.get(&me).and_then(|own| own.previous);
     let together: BTreeMap<HostId, &Joined> = members
         .iter()
@@ -70,7 +70,7 @@ pub(super) fn passage(
         after.members.get(host) == Some(incarnation) && !together.contains_key(host)
     });
     if both.is_disjoint(&gone) && !apart {
-        return Passage::Direct;
+        return ViewTransition::Direct;
     }
     let (mut ring, mut sequence) = (after.ring, after.sequence);
     // Other subgroups may get their own intermediate views at the same point. Each needs a distinct ID.
@@ -81,9 +81,9 @@ pub(super) fn passage(
         ring.sequence -= 1;
     }
     if (ring.sequence, sequence) <= (before.ring.sequence, before.sequence) {
-        return Passage::Broken;
+        return ViewTransition::Broken;
     }
     let hosts = both.difference(&gone).copied().collect();
     let members = together.iter().map(|(&host, joined)| (host, joined.incarnation)).collect();
-    Passage::Through(View { ring, sequence, hosts, members })
+    ViewTransition::Through(View { ring, sequence, hosts, members })
 }

@@ -39,7 +39,7 @@ fn alone() -> Group {
 }
 
 #[test]
-fn who_meets_an_older_protocol_withdraws_and_says_why() {
+fn a_member_that_meets_an_older_protocol_withdraws_with_the_reason() {
     let mut group = alone();
     let now = Now { monotonic_ms: 1, wall_ms: 1 };
     let from = Address { host: HostId(2), process: 9 };

@@ -8,7 +8,7 @@ use hafen_protocol::quorum::QuorumJoiner;
 use hafen_protocol::{Delivery, HostId, MemberId, Transmission, View};
 use hafen_sys::Signal;
 
-use super::net::{Net, NetSettings, PATIENCE, unable};
+use super::net::{Net, NetSettings, TIMEOUT, unable};
 use super::peers::{Peers, member};
 
 /// A cluster, and everything that was delivered to its daemons.
@@ -48,7 +48,7 @@ impl Observed {
         observed
     }
 
-    fn look(&mut self, milliseconds: u64) {
+    fn observe(&mut self, milliseconds: u64) {
         for (to, delivery) in self.peers.advance(milliseconds) {
             match &delivery {
                 Delivery::View(view) => {
@@ -76,7 +76,7 @@ impl Observed {
     fn wait(&mut self, what: &str, holds: impl Fn(&Observed) -> bool) {
         let begin = Instant::now();
         while !holds(self) {
-            let late = begin.elapsed() > PATIENCE;
+            let late = begin.elapsed() > TIMEOUT;
             assert!(
                 !late,
                 "never came about: {what}; views {:?}; lost {:?}\n{}",
@@ -84,7 +84,7 @@ impl Observed {
                 self.lost,
                 self.peers.net.logs()
             );
-            self.look(20);
+            self.observe(20);
         }
     }
 
@@ -176,7 +176,7 @@ fn who_starts_before_its_corosync_waits_for_it() {
 }
 
 #[test]
-fn a_daemon_of_another_host_is_told_so() {
+fn a_daemon_with_the_id_of_another_host_is_refused() {
     if unable() {
         return;
     }
@@ -188,7 +188,7 @@ fn a_daemon_of_another_host_is_told_so() {
 }
 
 #[test]
-fn the_node_list_is_told_and_its_changes() {
+fn the_node_list_and_its_changes_are_reported() {
     if unable() {
         return;
     }
@@ -204,8 +204,8 @@ fn the_node_list_is_told_and_its_changes() {
     let two_hosts: BTreeMap<HostId, String> = names(2);
     assert_eq!(observed.hosts.get(&one), Some(&two_hosts));
     let first = observed.history.of(one).iter().position(|delivery| matches!(delivery, Delivery::View(_)));
-    let told = observed.history.of(one).iter().position(|delivery| matches!(delivery, Delivery::Hosts(_)));
-    assert!(told < first, "before the first view");
+    let hosts_index = observed.history.of(one).iter().position(|delivery| matches!(delivery, Delivery::Hosts(_)));
+    assert!(hosts_index < first, "before the first view");
     // A third host joins by a reload.
     observed.peers.net.write_configuration(1..=3);
     observed.peers.net.run(HostId(1), "corosync-cfgtool", &["-R"]);

@@ -12,7 +12,7 @@ use hafen_protocol::HostId;
 use hafen_sys::{Namespaces, PidFd, spawn_in_new, spawn_inside};
 
 /// Timeout of every wait, far longer than a loaded machine needs.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Number of bridges, which limits the parts of a partition.
 const BRIDGES: usize = 8;
@@ -25,7 +25,7 @@ pub(crate) fn unable() -> bool {
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !holds() {
-        assert!(begin.elapsed() < PATIENCE, "never came about: {what}");
+        assert!(begin.elapsed() < TIMEOUT, "never came about: {what}");
         thread::sleep(Duration::from_millis(20));
     }
 }

@@ -17,7 +17,7 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
-use super::net::{Net, PATIENCE, path_in};
+use super::net::{Net, TIMEOUT, path_in};
 
 /// Environment variables of a bus process: the socket that it reports to, and its member ID.
 const SOCKET_VARIABLE: &str = "HAFEN_BUS_TEST_SOCKET";
@@ -54,7 +54,7 @@ async fn peer(socket: PathBuf, me: MemberId) {
     let streams = loop {
         match PlainTransport::listen(me.host, everywhere, PORT).await {
             Ok(streams) => break streams,
-            Err(error) => assert!(begin.elapsed() < PATIENCE, "no port: {error}"),
+            Err(error) => assert!(begin.elapsed() < TIMEOUT, "no port: {error}"),
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
@@ -129,7 +129,7 @@ impl Peers {
         command.env(INCARNATION_VARIABLE, member.incarnation.0.to_string());
         command.stdin(Stdio::null()).stdout(Stdio::null());
         let process = self.net.spawn(host, command);
-        let accepting = async { tokio::time::timeout(PATIENCE, self.accept()).await };
+        let accepting = async { tokio::time::timeout(TIMEOUT, self.accept()).await };
         let (connected, write) = self.runtime.block_on(accepting).expect("the process connects");
         assert_eq!(connected, member);
         self.peers.insert(member, Peer { process, write: Some(write) });

@@ -73,7 +73,7 @@ struct Inputs {
     guests: u64,
 }
 
-pub(crate) struct GuestWatch {
+pub(crate) struct VmWatch {
     host: String,
     socket: PathBuf,
     /// The configuration's digest, and its libvirt and Xen VMs.
@@ -95,7 +95,7 @@ fn hash(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-impl GuestWatch {
+impl VmWatch {
     pub(crate) fn new(config: &DaemonConfig) -> Self {
         let now = Instant::now();
         Self {
@@ -113,7 +113,7 @@ impl GuestWatch {
     }
 
     /// Starts the jobs that are due. Never blocks.
-    pub(crate) fn look(&mut self, node: &Node) {
+    pub(crate) fn poll(&mut self, node: &Node) {
         if !node.quorate() {
             return;
         }

@@ -37,8 +37,8 @@ const KEY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The latest findings of the background checks.
 #[derive(Debug, Clone)]
-pub(crate) struct Watch {
-    place: Arc<Mutex<MembershipStatus>>,
+pub(crate) struct MembershipWatch {
+    membership: Arc<Mutex<MembershipStatus>>,
     links: Arc<Mutex<Links>>,
     looker: Option<Thread>,
     started: Instant,
@@ -69,15 +69,15 @@ impl Links {
     }
 }
 
-impl Watch {
+impl MembershipWatch {
     /// Starts the checks, in threads that end with the process. Only a host with Corosync and certificates can query the others.
     pub(crate) fn start(config: &DaemonConfig) -> Self {
-        let place = Arc::new(Mutex::new(MembershipStatus::Member));
-        let mut watch = Self { place, links: Arc::default(), looker: None, started: Instant::now() };
+        let membership = Arc::new(Mutex::new(MembershipStatus::Member));
+        let mut watch = Self { membership, links: Arc::default(), looker: None, started: Instant::now() };
         if matches!(config.bus, BusConfig::Corosync { plain_streams: false }) {
             let found = watch.clone();
             // If a thread cannot be started, only its check is missing.
-            let thread = thread::Builder::new().name("place".to_owned()).spawn(move || found.look());
+            let thread = thread::Builder::new().name("place".to_owned()).spawn(move || found.run_checks());
             watch.looker = thread.ok().map(|thread| thread.thread().clone());
             let offering = watch.clone();
             let _ = thread::Builder::new().name("offer".to_owned()).spawn(move || offering.send_offers());
@@ -95,7 +95,7 @@ impl Watch {
         }
         if matches!(config.bus, BusConfig::Corosync { .. }) {
             let links = Arc::clone(&watch.links);
-            let _ = thread::Builder::new().name("links".to_owned()).spawn(move || look_at_links(&links));
+            let _ = thread::Builder::new().name("links".to_owned()).spawn(move || check_links(&links));
         }
         watch
     }
@@ -132,29 +132,29 @@ impl Watch {
     /// `proceed-without`.
     pub(crate) fn outdated(&self, report: &StatusReport) -> Option<Outdated> {
         self.looker.as_ref()?;
-        let place = *self.place.lock().unwrap_or_else(PoisonError::into_inner);
-        offer::outdated(&Paths::default(), place, report)
+        let membership = *self.membership.lock().unwrap_or_else(PoisonError::into_inner);
+        offer::outdated(&Paths::default(), membership, report)
     }
 
-    fn look(&self) {
-        let (mut pause, mut told) = (FIRST_INTERVAL, said(&Ok(MembershipStatus::Member)));
+    fn run_checks(&self) {
+        let (mut pause, mut last_logged) = (FIRST_INTERVAL, describe(&Ok(MembershipStatus::Member)));
         loop {
             let found = Host::this(Paths::default()).and_then(|host| match rejoin::check_membership(&host)? {
                 MembershipStatus::Member | MembershipStatus::Missing | MembershipStatus::Alone if ring_check::leave_unstable_ring(&host)? => {
                     Ok(MembershipStatus::KeptOut)
                 }
-                place => Ok(place),
+                membership => Ok(membership),
             });
-            let text = said(&found);
-            if text != told {
+            let text = describe(&found);
+            if text != last_logged {
                 tracing::warn!("{text}");
-                told = text;
+                last_logged = text;
             }
-            let place = found.unwrap_or(MembershipStatus::Alone);
-            let mut known = self.place.lock().unwrap_or_else(PoisonError::into_inner);
-            *known = after(*known, place);
+            let membership = found.unwrap_or(MembershipStatus::Alone);
+            let mut known = self.membership.lock().unwrap_or_else(PoisonError::into_inner);
+            *known = after(*known, membership);
             drop(known);
-            pause = match place {
+            pause = match membership {
                 MembershipStatus::CaughtUp => FIRST_INTERVAL,
                 MembershipStatus::KeptOut | MembershipStatus::Alone | MembershipStatus::Outdated => ALONE_INTERVAL,
                 _ => (pause * 2).min(INTERVAL_MAXIMUM),
@@ -169,7 +169,7 @@ impl Watch {
 
     /// Whether the other hosts report that this host was removed.
     pub(crate) fn is_removed(&self) -> bool {
-        *self.place.lock().unwrap_or_else(PoisonError::into_inner) == MembershipStatus::Removed
+        *self.membership.lock().unwrap_or_else(PoisonError::into_inner) == MembershipStatus::Removed
     }
 
     /// Adds the findings to a status reply. Other replies pass unchanged.
@@ -191,16 +191,16 @@ impl Watch {
                         .collect();
                 }
                 drop(links);
-                let place = *self.place.lock().unwrap_or_else(PoisonError::into_inner);
+                let membership = *self.membership.lock().unwrap_or_else(PoisonError::into_inner);
                 let outdated = self.outdated(&report);
                 if outdated.is_some() {
                     report.advice.retain(|advice| !matches!(advice, Advice::ProceedWithout { .. }));
                 }
                 Reply::Status(Box::new(match (ring_check::reason(&Paths::default()), outdated) {
                     (Some(reason), _) => staying_out(*report, &reason),
-                    (None, Some(Outdated::Removed)) => with_place(*report, MembershipStatus::Removed),
+                    (None, Some(Outdated::Removed)) => with_membership(*report, MembershipStatus::Removed),
                     (None, Some(outdated)) => with_outdated_list(*report, &outdated),
-                    (None, None) => with_place(*report, place),
+                    (None, None) => with_membership(*report, membership),
                 }))
             }
             other => other,
@@ -224,7 +224,7 @@ fn complete_key_switches() {
     }
 }
 
-fn look_at_links(links: &Mutex<Links>) {
+fn check_links(links: &Mutex<Links>) {
     loop {
         let host = Host::this(Paths::default());
         let states = host.as_ref().map(corosync_links::links).unwrap_or_default();
@@ -255,7 +255,7 @@ fn after(known: MembershipStatus, found: MembershipStatus) -> MembershipStatus {
     }
 }
 
-fn said(found: &Result<MembershipStatus, HostError>) -> String {
+fn describe(found: &Result<MembershipStatus, HostError>) -> String {
     match found {
         Ok(MembershipStatus::Member) => "this host is in the ring of its cluster".to_owned(),
         Ok(MembershipStatus::Alone) => "Corosync sees no other host".to_owned(),
@@ -277,8 +277,8 @@ fn said(found: &Result<MembershipStatus, HostError>) -> String {
 /// Warning on a removed host that still runs resources, although the others went on without it.
 const APART: &str = "Hosts that this one does not see went on without it: resources may run TWICE";
 
-fn with_place(mut report: StatusReport, place: MembershipStatus) -> StatusReport {
-    if place != MembershipStatus::Removed {
+fn with_membership(mut report: StatusReport, membership: MembershipStatus) -> StatusReport {
+    if membership != MembershipStatus::Removed {
         return report;
     }
     if report.resources.iter().any(|resource| !resource.hosts.is_empty()) {
@@ -355,12 +355,12 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_stays_out_is_told_the_reason_and_nothing_of_quorum() {
+    fn a_host_that_stays_out_reports_the_reason_and_nothing_of_quorum() {
         let report =
             StatusReport { warnings: vec!["proceed-without host1".into()], ..StatusReport::default() };
-        let told = staying_out(report, "stays out of the cluster: it cannot reach host1, and host3 can");
+        let completed = staying_out(report, "stays out of the cluster: it cannot reach host1, and host3 can");
         assert!(
-            matches!(&told.warnings[..], [one] if one.starts_with("this host stays out") && !one.contains("proceed"))
+            matches!(&completed.warnings[..], [one] if one.starts_with("this host stays out") && !one.contains("proceed"))
         );
     }
 
@@ -379,19 +379,19 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_host_is_told_that_and_nothing_else() {
+    fn a_removed_host_reports_only_its_removal() {
         let report = StatusReport {
             waiting_for: Some("quorum: it waits for host1".into()),
             warnings: vec!["no fencing".into()],
             ..StatusReport::default()
         };
-        assert_eq!(with_place(report.clone(), MembershipStatus::Alone), report);
-        let told = with_place(report.clone(), MembershipStatus::Removed);
-        assert_eq!(told.warnings, [rejoin::REMOVED]);
-        assert_eq!(told.advice, [Advice::Leave]);
-        assert!(!told.waiting_for.unwrap_or_default().contains("quorum"));
+        assert_eq!(with_membership(report.clone(), MembershipStatus::Alone), report);
+        let completed = with_membership(report.clone(), MembershipStatus::Removed);
+        assert_eq!(completed.warnings, [rejoin::REMOVED]);
+        assert_eq!(completed.advice, [Advice::Leave]);
+        assert!(!completed.waiting_for.unwrap_or_default().contains("quorum"));
         let running = ResourceReport { hosts: vec!["host2".into()], ..ResourceReport::default() };
-        let told = with_place(StatusReport { resources: vec![running], ..report }, MembershipStatus::Removed);
-        assert!(told.warnings.len() == 2 && told.warnings[0].contains("TWICE"), "{:?}", told.warnings);
+        let completed = with_membership(StatusReport { resources: vec![running], ..report }, MembershipStatus::Removed);
+        assert!(completed.warnings.len() == 2 && completed.warnings[0].contains("TWICE"), "{:?}", completed.warnings);
     }
 }

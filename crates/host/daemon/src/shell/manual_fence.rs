@@ -7,19 +7,19 @@ use hafen_api::{ErrorCode, EventKind, Failure, FenceCheck};
 
 /// An operator's confirmation that a host is off, while it waits to be checked.
 #[derive(Debug)]
-pub(super) struct Word {
+pub(super) struct ManualFenceConfirmation {
     user: Option<User>,
     body: Request,
 }
 
-impl Word {
+impl ManualFenceConfirmation {
     fn lowers_quorum(&self) -> bool {
         matches!(self.body, Request::ProceedWithout { .. })
     }
 }
 
 /// Returns the host that a request confirms as off.
-fn said_off(body: &Request) -> Option<&str> {
+fn confirmed_host(body: &Request) -> Option<&str> {
     match body {
         Request::ConfirmOff { host, .. } | Request::ProceedWithout { host, .. } => Some(host),
         _ => None,
@@ -27,8 +27,8 @@ fn said_off(body: &Request) -> Option<&str> {
 }
 
 /// Whether a request confirms that a host is off, and so must be checked against the fence devices.
-pub(super) fn is_word(body: &Request) -> bool {
-    said_off(body).is_some()
+pub(super) fn is_confirmation(body: &Request) -> bool {
+    confirmed_host(body).is_some()
 }
 
 /// Returns the refusal if a device reports that the host has power.
@@ -45,22 +45,22 @@ fn contradicted(host: &str, checks: &[FenceCheck]) -> Option<Failure> {
 
 impl Shell {
     /// Queries the fence devices for the confirmed host. If they cannot be queried, the confirmation is accepted unchecked.
-    pub(super) fn weigh(&mut self, request: u64, user: Option<User>, body: Request) {
+    pub(super) fn verify_with_devices(&mut self, request: u64, user: Option<User>, body: Request) {
         let permitted = user.as_ref().map_or(Ok(()), |user| self.node.permits(user, &body));
         if let Err(failure) = permitted {
             return self.reply(request, Reply::Failed(failure));
         }
-        let host = said_off(&body).map(str::to_owned);
-        let word = Word { user, body };
-        if word.lowers_quorum() && self.place.offers_due().is_some_and(|due| Instant::now() < due) {
+        let host = confirmed_host(&body).map(str::to_owned);
+        let confirmation = ManualFenceConfirmation { user, body };
+        if confirmation.lowers_quorum() && self.membership_watch.offers_due().is_some_and(|due| Instant::now() < due) {
             // The daemon has just started, and a newer host list may still arrive.
-            return self.deferred.push((request, word));
+            return self.deferred.push((request, confirmation));
         }
         if !self.dispatcher.is_connected() {
-            return self.word_counts(request, word);
+            return self.accept_confirmation(request, confirmation);
         }
         match self.dispatcher.drill(&self.node, request, host.as_deref()) {
-            Ok(()) => drop(self.words.insert(request, word)),
+            Ok(()) => drop(self.confirmations.insert(request, confirmation)),
             // Without the check, a wrong confirmation could run a VM twice.
             Err(message) => {
                 let hint = "The fence devices are checked first. Try again in a moment".to_owned();
@@ -71,12 +71,12 @@ impl Shell {
 
     /// Accepts or refuses a confirmation, given the devices' results. Returns `checks` if the request was not a confirmation.
     pub(super) fn devices_read(&mut self, request: u64, checks: Vec<FenceCheck>) -> Option<Vec<FenceCheck>> {
-        let Some(word) = self.words.remove(&request) else { return Some(checks) };
+        let Some(confirmation) = self.confirmations.remove(&request) else { return Some(checks) };
         if !self.askers.contains_key(&request) {
             // The client has gone without a reply, so drop its confirmation.
             return None;
         }
-        let host = said_off(&word.body).unwrap_or_default();
+        let host = confirmed_host(&confirmation.body).unwrap_or_default();
         match contradicted(host, &checks) {
             Some(failure) => {
                 let text = format!("the word that {host} is off was refused");
@@ -84,36 +84,36 @@ impl Shell {
                 self.event(EventKind::Refused, &host, text, &cause);
                 self.reply(request, Reply::Failed(failure));
             }
-            None => self.word_counts(request, word),
+            None => self.accept_confirmation(request, confirmation),
         }
         None
     }
 
     /// Returns the time at which the deferred requests are due, if there are any.
     pub(super) fn deferred_due(&self) -> Option<Instant> {
-        self.place.offers_due().filter(|_| !self.deferred.is_empty())
+        self.membership_watch.offers_due().filter(|_| !self.deferred.is_empty())
     }
 
     /// Handles the deferred requests whose clients still wait.
     pub(super) fn resume_deferred(&mut self, now: Instant) {
         if self.deferred_due().is_some_and(|due| due <= now) {
-            for (request, Word { user, body }) in std::mem::take(&mut self.deferred) {
+            for (request, ManualFenceConfirmation { user, body }) in std::mem::take(&mut self.deferred) {
                 if self.askers.contains_key(&request) {
-                    self.weigh(request, user, body);
+                    self.verify_with_devices(request, user, body);
                 }
             }
         }
     }
 
-    fn word_counts(&mut self, request: u64, word: Word) {
-        if word.lowers_quorum()
-            && let Some(outdated) = self.place.outdated(&self.node.report())
+    fn accept_confirmation(&mut self, request: u64, confirmation: ManualFenceConfirmation) {
+        if confirmation.lowers_quorum()
+            && let Some(outdated) = self.membership_watch.outdated(&self.node.report())
         {
             let message = format!("{}. Nothing was changed", outdated.cause());
             let failure = Failure { kind: ErrorCode::OutdatedHostList, message, hint: outdated.hint() };
             return self.reply(request, Reply::Failed(failure));
         }
-        let Word { user, body } = word;
+        let ManualFenceConfirmation { user, body } = confirmation;
         self.feed(match user {
             Some(user) => Input::ClientAs { request, user, body },
             None => Input::Client { request, body },
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_device_that_reads_on_counts_more_than_a_word() {
+    fn only_a_device_that_reports_power_overrules_a_confirmation() {
         let on = read("Host2", "status", true, "on");
         let failure = contradicted("host2", &[read("host2", "status", true, "off"), on]).expect("refused");
         assert!(failure.message.contains("host2 is on") && failure.hint.contains("hafen fence now host2"));
