@@ -138,7 +138,7 @@ mod tests {
             agent: agent.to_owned(),
             task: OperationName::Monitor,
             host: hafen_protocol::HostId(1),
-            place: None,
+            remote_node: None,
             resource: "vm1".to_owned(),
             interval_ms: 0,
             timeout_ms: 20_000,

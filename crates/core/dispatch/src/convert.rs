@@ -23,13 +23,13 @@ const CALL_MARGIN_MS: u64 = 15_000;
 
 /// Whether an order is for a remote node, or for the connection to one.
 pub(crate) fn calls_a_node(order: &Execute) -> bool {
-    order.place.is_some() || order.is_of_connection()
+    order.remote_node.is_some() || order.is_of_connection()
 }
 
 /// Returns the `op-status` of an operation. For a remote node, a status that the call reports takes precedence.
 fn op_status(order: &Execute, end: &wire::End) -> i32 {
     let told = end.stdout.trim().strip_prefix(STATUS_LINE).and_then(|status| status.parse().ok());
-    told.filter(|_| order.place.is_some()).unwrap_or(end.op_status.code().into())
+    told.filter(|_| order.remote_node.is_some()).unwrap_or(end.op_status.code().into())
 }
 
 /// Converts an order into the executor's operation. The order is embedded in it, and comes back with the result. An invalid agent

@@ -55,7 +55,7 @@ pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Op
     status
         .arriving
         .get(&order.resource)
-        .filter(|_| is_look && order.place.is_none() && status.claims.is_stale(order))
+        .filter(|_| is_look && order.remote_node.is_none() && status.claims.is_stale(order))
         .cloned()
 }
 

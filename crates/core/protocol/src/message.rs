@@ -404,8 +404,8 @@ pub struct Execute {
     pub host: HostId,
     /// The remote node or guest node to run the operation on, or `None` for the host itself. A node joins only when all hosts
     /// know this field.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub place: Option<String>,
+    #[serde(rename = "place", default, skip_serializing_if = "Option::is_none")]
+    pub remote_node: Option<String>,
     /// The resource's id in its host's history.
     pub resource: String,
     /// `ocf`, `stonith`, ….

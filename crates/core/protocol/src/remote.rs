@@ -139,7 +139,7 @@ impl HostStatus {
 
     /// Returns the status in which an order for this host is recorded, or `None` if the order's session has ended.
     pub fn of_order(&mut self, order: &Execute) -> Option<&mut HostStatus> {
-        let Some(place) = &order.place else { return Some(self) };
+        let Some(place) = &order.remote_node else { return Some(self) };
         let remote = self.remotes.get_mut(place)?;
         (order.session() == Some(&remote.link.session)).then_some(&mut remote.status)
     }

@@ -28,7 +28,7 @@ pub(crate) fn main() -> i32 {
         return AgentError::new(OcfCode::Arguments, "only the daemon runs this agent").report();
     };
     let link = Link::read(|name| order.meta.get(name).cloned());
-    match (order.place.clone(), link) {
+    match (order.remote_node.clone(), link) {
         (Some(node), Some(link)) => run(&node, &link, order),
         (None, Some(link)) => connection(&link, &order).map_or_else(|error| error.report(), |()| 0),
         (None, None) if order.task == OperationName::Monitor => OcfCode::NotRunning.exit_status(),
@@ -90,7 +90,7 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
     order.meta.retain(|name, _| !name.starts_with("hafen_"));
     let asked = Call::Run {
         session: link.session.clone(),
-        order: Box::new(Execute { place: None, interval_ms: 0, ..order }),
+        order: Box::new(Execute { remote_node: None, interval_ms: 0, ..order }),
     };
     let (rc, op_status, reason) = match call(node, link, &asked, limit, margin) {
         Ok(CallReply::Ended { rc, op_status, reason, output }) => {

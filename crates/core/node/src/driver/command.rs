@@ -141,7 +141,7 @@ fn execute(action: &Action, host: HostId, transition_key: String, now: Now) -> R
     }
     Ok(Command::Execute(Box::new(Execute {
         host,
-        place: action.node.as_ref().filter(|_| action.router.is_some()).map(|node| node.uname.clone()),
+        remote_node: action.node.as_ref().filter(|_| action.router.is_some()).map(|node| node.uname.clone()),
         resource: known_name(resource).to_owned(),
         class: resource.class.clone(),
         provider: resource.provider.clone(),

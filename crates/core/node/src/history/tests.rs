@@ -10,7 +10,7 @@ use super::*;
 fn order(task: &str, interval_ms: u64, action: u32, expected: i32) -> Execute {
     Execute {
         host: HostId(1),
-        place: None,
+        remote_node: None,
         resource: "vm".into(),
         class: "ocf".into(),
         provider: Some("hafen".into()),

@@ -138,7 +138,7 @@ impl Node {
         let waited = self.log.fenced.iter().filter(|_| plan.is_some() && order.task == OperationName::Start);
         let causes = plan.into_iter().chain(waited.copied()).collect();
         let number = self.log_because(
-            events::execute(order, order.place.as_ref().unwrap_or(&self.identity.uname)),
+            events::execute(order, order.remote_node.as_ref().unwrap_or(&self.identity.uname)),
             causes,
         );
         self.log.begins(&order.transition_key, number);

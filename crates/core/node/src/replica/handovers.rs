@@ -98,7 +98,7 @@ impl Replica {
     /// Applies a result to the record of broken migrations. Returns `None` if the result belongs in the operation history
     /// instead.
     pub(crate) fn handover_result(&mut self, result: &OperationResult) -> Option<Progress> {
-        let order = Some(&result.order).filter(|order| order.place.is_none())?;
+        let order = Some(&result.order).filter(|order| order.remote_node.is_none())?;
         let is_kept = handover::is_kept_by(order.provider.as_deref(), &order.agent);
         let has_failed = (result.rc, result.op_status) != (0, 0);
         let breaks =

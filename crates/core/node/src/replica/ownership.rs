@@ -68,7 +68,7 @@ impl Waiver {
 
 /// The host or remote node that an order is for.
 pub(crate) fn site_of(order: &Execute) -> HostId {
-    order.place.as_deref().map_or(order.host, HostId::of_remote)
+    order.remote_node.as_deref().map_or(order.host, HostId::of_remote)
 }
 
 /// Strips the instance number: returns `web` for `web:1`.
@@ -161,7 +161,7 @@ impl Replica {
         let base = base_name(&order.resource);
         let mut siblings = Vec::new();
         if base != order.resource {
-            let names = self.places().flat_map(|place| place.status.claims.raised());
+            let names = self.node_entries().flat_map(|place| place.status.claims.raised());
             siblings.extend(names.filter(|name| base_name(name) == base).map(str::to_owned));
             siblings.sort_unstable();
             siblings.dedup();
@@ -174,7 +174,7 @@ impl Replica {
         let packed = self.cib().resource(&order.resource).and_then(|resource| resource.meta(DEFINITION));
         match packed {
             Some(packed) => DomainId::unpack(packed)?.uuid,
-            None => self.place(site_of(order))?.status.claims.identity(&order.resource).map(str::to_owned),
+            None => self.node_entry(site_of(order))?.status.claims.identity(&order.resource).map(str::to_owned),
         }
     }
 
@@ -263,7 +263,7 @@ impl Replica {
             Closed::Lost(last) => Some(&last.status),
             Closed::Empty { .. } => None,
         });
-        let mut all = self.places().map(|place| place.status).chain(closed);
+        let mut all = self.node_entries().map(|place| place.status).chain(closed);
         self.properties().fencing_enabled && all.any(|status| status.claims.may_run(resource))
     }
 

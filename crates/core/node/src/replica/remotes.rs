@@ -41,7 +41,7 @@ pub(crate) struct Place<'a, S> {
 
 impl Replica {
     /// Returns all hosts, each followed by the remote nodes that it is connected to.
-    pub(crate) fn places(&self) -> impl Iterator<Item = Place<'_, &HostStatus>> {
+    pub(crate) fn node_entries(&self) -> impl Iterator<Item = Place<'_, &HostStatus>> {
         self.hosts.iter().flat_map(|(&host, record)| {
             let (uname, state, status) = (&record.uname, record.state(), &record.status);
             let place = move |id, name, status| Place { id, name, host, state, status };
@@ -53,13 +53,13 @@ impl Replica {
     }
 
     /// Returns a host or connected remote node by its ID.
-    pub(crate) fn place(&self, id: HostId) -> Option<Place<'_, &HostStatus>> {
-        self.places().find(|place| place.id == id)
+    pub(crate) fn node_entry(&self, id: HostId) -> Option<Place<'_, &HostStatus>> {
+        self.node_entries().find(|place| place.id == id)
     }
 
     /// Like `place`, with a mutable status.
     pub(crate) fn place_mut(&mut self, id: HostId) -> Option<Place<'_, &mut HostStatus>> {
-        let host = if self.hosts.contains_key(&id) { id } else { self.place(id)?.host };
+        let host = if self.hosts.contains_key(&id) { id } else { self.node_entry(id)?.host };
         let (uname, state, status) = self.hosts.get_mut(&host)?.parts_mut();
         if host == id {
             return Some(Place { id, name: uname, host, state, status });
@@ -157,13 +157,13 @@ impl Replica {
     pub(crate) fn is_in_vain(&self, order: &Execute, has_quorum: bool) -> bool {
         let connection =
             (!has_quorum && order.is_of_connection() && order.task == OperationName::Stop).then_some(&order.resource);
-        order.place.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
+        order.remote_node.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
     /// Whether an order would stop a connection a second time. Plans without quorum do not wait for that stop, so each would
     /// queue another one. The last would be overdue when quorum returns, and its healthy host would be fenced.
     pub(crate) fn is_under_way(&self, order: &Execute) -> bool {
-        let is_same = |other: &Execute| other.place.is_none() && other.operation_key == order.operation_key;
+        let is_same = |other: &Execute| other.remote_node.is_none() && other.operation_key == order.operation_key;
         order.task == OperationName::Stop
             && order.is_of_connection()
             && self.hosts.get(&order.host).is_some_and(|record| record.status.orders().any(is_same))
@@ -244,7 +244,7 @@ impl Replica {
     pub(crate) fn doubt_unconfirmed_copies(&mut self, order: &Execute) {
         let mut doubted = Vec::new();
         for (name, remote) in self.hosts.values_mut().flat_map(|record| &mut record.status.remotes) {
-            if order.place.as_ref() == Some(name) {
+            if order.remote_node.as_ref() == Some(name) {
                 remote.unconfirmed.remove(&order.resource);
             }
             let touched =
@@ -277,7 +277,7 @@ impl Replica {
 
     /// Whether a resource may be active anywhere but on hosts that are lost.
     pub(crate) fn may_be_active_here(&self, resource: &str) -> bool {
-        self.places()
+        self.node_entries()
             .filter(|place| !matches!(place.state, HostState::Unclean { .. }))
             .any(|place| place.status.claims.may_run(resource))
     }

@@ -12,7 +12,7 @@ fn member(host: u32, incarnation: u64) -> MemberId {
 fn order(host: u32) -> Execute {
     Execute {
         host: HostId(host),
-        place: None,
+        remote_node: None,
         resource: "vm1".into(),
         class: "ocf".into(),
         provider: Some("hafen".into()),

@@ -93,7 +93,7 @@ impl Absences {
             parts.push((absent, others));
         }
         let on_remotes =
-            replica.places().filter(|site| site.id != site.host).flat_map(|site| &site.status.resources);
+            replica.node_entries().filter(|site| site.id != site.host).flat_map(|site| &site.status.resources);
         for (id, history) in parts.iter().flat_map(|(_, others)| others).copied().chain(on_remotes) {
             let migrations = history.operations.values().filter_map(|one| one.migration.clone());
             for host in migrations.flat_map(<[String; 2]>::from) {

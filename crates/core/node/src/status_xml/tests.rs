@@ -12,7 +12,7 @@ const UUID: &str = "6149c21b-77ec-4d97-8b22-d39d97981ad1";
 fn order(task: &str, interval_ms: u64, action: u32, expected: i32) -> Execute {
     Execute {
         host: HostId(1),
-        place: None,
+        remote_node: None,
         resource: "dummy".into(),
         class: "ocf".into(),
         provider: Some("pacemaker".into()),

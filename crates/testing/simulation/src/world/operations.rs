@@ -20,7 +20,7 @@ use crate::invariants::at_most_one_active::at_most_one_active;
 use crate::story;
 
 fn place_of(order: &Execute) -> String {
-    order.place.as_ref().map(|place| format!(" on {place}")).unwrap_or_default()
+    order.remote_node.as_ref().map(|place| format!(" on {place}")).unwrap_or_default()
 }
 
 impl World {
@@ -134,7 +134,7 @@ impl World {
     /// Records a failed stop on a host as a cause for fencing.
     pub(super) fn count_failed_stop(&mut self, id: HostId, result: &OperationResult) {
         if result.order.task == OperationName::Stop
-            && result.order.place.is_none()
+            && result.order.remote_node.is_none()
             && (result.rc != 0 || result.op_status != 0)
         {
             let now_us = self.now_us;

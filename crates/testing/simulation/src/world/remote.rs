@@ -93,13 +93,13 @@ impl World {
     pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: Course) -> Course {
         let limit_ms =
             order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
-        let is_local = order.session().is_none() || order.place.is_none() && order.task == OperationName::MigrateTo;
+        let is_local = order.session().is_none() || order.remote_node.is_none() && order.task == OperationName::MigrateTo;
         let waits_ms =
             self.reached_from_ms(node, order.host).map_or(limit_ms, |ms| ms.saturating_sub(self.now_ms()));
         let waits_ms = if is_local { 0 } else { waits_ms.min(limit_ms) };
         let call_ms = self.remote_dice.within(CALL_MS);
         let own = Course { holds_after_ms: Some(call_ms), ends_after_ms: call_ms + 1, answer: Answer::Truth };
-        let course = if order.place.is_some() { course } else { own };
+        let course = if order.remote_node.is_some() { course } else { own };
         let holds_after_ms = course.holds_after_ms.map(|ms| ms + waits_ms);
         Course { holds_after_ms, ends_after_ms: course.ends_after_ms + waits_ms, ..course }
     }
@@ -110,7 +110,7 @@ impl World {
         let Some(remote) = self.remotes.get_mut(&node) else { return };
         if connects(order) && reaches {
             remote.session = order.session().map(str::to_owned);
-        } else if obeys && order.place.is_some() {
+        } else if obeys && order.remote_node.is_some() {
             self.agents.hold(&Execute { host: node, ..order.clone() }, self.now_us / 1_000, &BTreeMap::new());
         } else if obeys && order.task == OperationName::Stop {
             remote.session = None;
@@ -121,10 +121,10 @@ impl World {
     pub(super) fn call_answers(&mut self, node: HostId, order: &Execute, course: &Course) -> (i32, i32) {
         let obeys = self.obeys(node, order);
         let rc = match &order.task {
-            _ if order.place.is_some() && obeys => {
+            _ if order.remote_node.is_some() && obeys => {
                 return self.agents.end(&Execute { host: node, ..order.clone() }, course);
             }
-            _ if order.place.is_some() => return (RC_ERROR, STATUS_NOT_CONNECTED),
+            _ if order.remote_node.is_some() => return (RC_ERROR, STATUS_NOT_CONNECTED),
             OperationName::Stop | OperationName::MigrateTo => RC_OK,
             OperationName::Monitor if order.session().is_none() || !obeys && self.reaches(node, order) => {
                 RC_NOT_RUNNING

@@ -12,7 +12,7 @@ use hafen_simulation::invariants::no_fencing_storm::{Asked, Causes, no_fencing_s
 fn order(host: u32, task: &str, interval_ms: u64, key: &str) -> Execute {
     Execute {
         host: HostId(host),
-        place: None,
+        remote_node: None,
         resource: "vm1".into(),
         class: "ocf".into(),
         provider: Some("hafen".into()),

@@ -56,7 +56,7 @@ impl Node {
 
     /// Returns the recorded failures of all hosts and remote nodes, followed by the failed migrations.
     pub(crate) fn failed_operations(&self) -> Vec<FailedOperation> {
-        let records = self.replica.places().flat_map(|place| {
+        let records = self.replica.node_entries().flat_map(|place| {
             place.status.resources.iter().map(move |(id, history)| (place.name, id, history))
         });
         let failed = records.filter_map(|(host, id, history)| {

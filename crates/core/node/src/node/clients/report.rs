@@ -264,7 +264,7 @@ impl Node {
         let mut failed = None;
         let mut blocked = false;
         for place in
-            self.replica.places().filter(|place| place.id == place.host || !self.is_doubted(place.name))
+            self.replica.node_entries().filter(|place| place.id == place.host || !self.is_doubted(place.name))
         {
             let histories = place.status.resources.iter();
             let its = histories.filter(|(name, _)| {

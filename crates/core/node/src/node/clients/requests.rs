@@ -268,7 +268,7 @@ impl Node {
     /// otherwise nothing could have failed there.
     fn ask_to_fail(&mut self, request: u64, resource: String, host: &str) {
         let Some(id) = self.replica.node_by_name(host) else { return self.refuse_host(request, host) };
-        let record = self.replica.place(id);
+        let record = self.replica.node_entry(id);
         if !record.is_some_and(|record| record.status.resources.contains_key(&resource)) {
             let text = format!("{host} knows nothing of {resource}");
             return self.refuse(
@@ -291,7 +291,7 @@ impl Node {
             Some((_, found)) => found,
             None => None,
         };
-        let known = self.replica.places().any(|place| place.status.resources.contains_key(resource));
+        let known = self.replica.node_entries().any(|place| place.status.resources.contains_key(resource));
         // A clone instance without a history is accepted if the name before its number is configured.
         let number = |(_, instance): &(&str, &str)| instance.parse::<u32>().is_ok();
         let base = resource.rsplit_once(':').filter(number).map_or(resource, |(base, _)| base);
@@ -321,7 +321,7 @@ impl Node {
         let prefixes = ["fail-count", "last-failure"].map(|kind| format!("{kind}-{resource}#"));
         let records = self
             .replica
-            .places()
+            .node_entries()
             .filter(|place| only.is_none_or(|only| only == place.id) && *place.state == HostState::Member);
         let mut messages = Vec::new();
         for record in records {

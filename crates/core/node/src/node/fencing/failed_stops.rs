@@ -51,7 +51,7 @@ impl Node {
                 && self.replica.cib().resource(id).is_some()
                 && !self
                     .replica
-                    .places()
+                    .node_entries()
                     .any(|place| place.status.resources.get(*id).is_some_and(history::is_healthy))
         });
         guests
@@ -84,7 +84,7 @@ impl Node {
     /// Returns the stops that have failed on members and on connected remote nodes.
     fn failed_stops(&self) -> Vec<FailedStop<'_>> {
         let mut found = Vec::new();
-        for place in self.replica.places().filter(|place| *place.state == HostState::Member) {
+        for place in self.replica.node_entries().filter(|place| *place.state == HostState::Member) {
             // A host records each failure in an attribute, and has far fewer attributes than histories to search.
             if place.id == place.host && !place.status.attributes.keys().any(|name| name.ends_with("#stop_0"))
             {

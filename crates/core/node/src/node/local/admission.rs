@@ -223,7 +223,7 @@ impl Node {
         let is_plan_wrong =
             !may_wait && refused.obstacles.iter().any(|obstacle| self.plan_knew_of(order, obstacle));
         if is_plan_wrong || before.is_none() {
-            let site = order.place.clone().unwrap_or_else(|| self.replica.uname(order.host));
+            let site = order.remote_node.clone().unwrap_or_else(|| self.replica.uname(order.host));
             self.log(events::order_refused(order, &site, &why, is_plan_wrong));
         }
         if self.is_coordinator() {
@@ -234,7 +234,7 @@ impl Node {
 
     /// Whether the history shows the blocking copy on a member, so that no plan should have ordered another one.
     fn plan_knew_of(&self, order: &Execute, obstacle: &Obstacle<HostId>) -> bool {
-        let site = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id));
+        let site = self.replica.node_entry(obstacle.site).filter(|site| self.can_be_probed(site.id));
         let history = site.and_then(|site| site.status.resources.get(&obstacle.resource));
         let is_promote = order.act() == Some(Act::Promote);
         let shows = |history: &CopyOnChange<ResourceHistory>| {
@@ -244,7 +244,7 @@ impl Node {
     }
 
     fn can_be_probed(&self, site: HostId) -> bool {
-        self.replica.place(site).is_some_and(|site| {
+        self.replica.node_entry(site).is_some_and(|site| {
             *site.state == HostState::Member
                 && (site.id == site.host || !self.replica.connection_has_failed(site.name))
         })
@@ -252,7 +252,7 @@ impl Node {
 
     /// Probes a site whose claim the history does not explain. No plan would probe it, and the order would be refused for ever.
     fn probe_for_evidence(&mut self, refused: &Execute, obstacle: &Obstacle<HostId>) {
-        let Some(site) = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id)) else {
+        let Some(site) = self.replica.node_entry(obstacle.site).filter(|site| self.can_be_probed(site.id)) else {
             return;
         };
         let resource = &refused.resource;
@@ -267,10 +267,10 @@ impl Node {
         {
             return;
         }
-        let mut probe = Execute { host: site.host, place: None, ..refused.clone() };
+        let mut probe = Execute { host: site.host, remote_node: None, ..refused.clone() };
         probe.meta.retain(|name, _| name.starts_with("clone") || name == "globally_unique");
         if let Standing::Connected(_, _, remote) = self.replica.standing(site.name) {
-            probe.place = Some(site.name.to_owned());
+            probe.remote_node = Some(site.name.to_owned());
             remote.link.clone().write(&mut probe);
         }
         self.local.admission.probed_at.insert(key, now_ms);
@@ -331,7 +331,7 @@ impl Node {
     /// Returns the sites that may run a resource according to the ledger, but whose history has no result: it was erased, or the
     /// probe failed.
     pub(crate) fn unconfirmed_sites(&self, resource: &str) -> Vec<&str> {
-        let sites = self.replica.places().filter(|site| site.status.claims.may_run(resource));
+        let sites = self.replica.node_entries().filter(|site| site.status.claims.may_run(resource));
         let unconfirmed = sites.filter(|site| {
             let mut records =
                 site.status.resources.get(resource).into_iter().flat_map(|one| one.operations.values());
@@ -346,7 +346,7 @@ impl Node {
         let mut records = self.replica.hosts.values();
         let lost = records.find(|record| *record.state() == HostState::DaemonLost && record.outdated);
         let away = lost.map(|record| record.uname.as_str()).or_else(|| Some(self.unknown_host()?.1))?;
-        let status = self.replica.place(crate::replica::site_of(stop))?.status;
+        let status = self.replica.node_entry(crate::replica::site_of(stop))?.status;
         let has_failed =
             status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
         let is_healthy =

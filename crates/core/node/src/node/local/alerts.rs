@@ -141,7 +141,7 @@ impl Node {
             status => execution_status(status),
         };
         let facts = vec![
-            ("node", order.place.clone().unwrap_or_else(|| self.replica.uname(order.host))),
+            ("node", order.remote_node.clone().unwrap_or_else(|| self.replica.uname(order.host))),
             ("rsc", order.resource.clone()),
             ("task", order.task.to_string()),
             ("interval", order.interval_ms.to_string()),

@@ -68,7 +68,7 @@ impl Node {
         for order in lost {
             if first {
                 self.log(events::never_began(&order, &self.identity.uname));
-            } else if let Some(site) = self.replica.place(site_of(&order))
+            } else if let Some(site) = self.replica.node_entry(site_of(&order))
                 && let Some(order) = site.status.claims.readmit(order)
             {
                 self.run_here(order);

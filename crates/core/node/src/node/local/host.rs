@@ -292,7 +292,7 @@ impl Local {
     /// Cancels the recurring operations of ended sessions with remote nodes.
     fn cancel_ended_sessions(&mut self, status: &HostStatus, outputs: &mut VecDeque<Output>) {
         let is_over = |order: &Execute| {
-            let remote = status.remotes.get(order.place.as_ref().unwrap_or(&order.resource));
+            let remote = status.remotes.get(order.remote_node.as_ref().unwrap_or(&order.resource));
             order.session().is_some_and(|session| remote.is_none_or(|remote| remote.link.session != session))
         };
         self.recurring.retain(|key, order| {

@@ -34,7 +34,7 @@ impl Node {
     /// The resources that await a probe where they may run, and those with a copy that the cluster did not start.
     fn uncertain_resources(&self) -> Vec<Correction> {
         let mut found = Vec::new();
-        for site in self.replica.places() {
+        for site in self.replica.node_entries() {
             let has_no_history =
                 |id: &&str| site.status.resources.get(*id).is_none_or(|one| one.operations.is_empty());
             let unprobed = site.status.claims.raised().filter(has_no_history);

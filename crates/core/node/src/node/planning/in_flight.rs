@@ -82,7 +82,7 @@ impl Node {
             subject: order.resource.clone(),
             task: order.task.clone(),
             host: order.host,
-            nodes: order.place.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
+            nodes: order.remote_node.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
             target: order.meta.get("migrate_target").filter(|_| order.task == OperationName::MigrateTo).cloned(),
         }
     }

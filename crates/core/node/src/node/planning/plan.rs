@@ -74,7 +74,7 @@ impl Node {
             return Some(format!("{} is not promoted without quorum", order.resource));
         }
         // A host that ran nothing has kept feeding its watchdog, so it would be reset only after the other hosts' wait has ended.
-        let runs_on_host = order.place.is_none() && order.class != "stonith" && !order.is_of_connection();
+        let runs_on_host = order.remote_node.is_none() && order.class != "stonith" && !order.is_of_connection();
         if runs_on_host && properties.watchdog_device_timeout_ms > 0 {
             return Some(format!(
                 "{} does not start without quorum, since the other hosts rely on watchdogs",

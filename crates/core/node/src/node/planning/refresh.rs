@@ -27,7 +27,7 @@ impl Node {
             return;
         }
         let is_down = |id: &str| {
-            let mut histories = self.replica.places().filter_map(|site| site.status.resources.get(id));
+            let mut histories = self.replica.node_entries().filter_map(|site| site.status.resources.get(id));
             !self.planner.refreshing().any(|(_, name)| name == id) && !histories.any(history::is_healthy)
         };
         let recovers = |action: &Action| match &action.kind {

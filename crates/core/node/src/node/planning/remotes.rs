@@ -155,7 +155,7 @@ impl Node {
     fn stop_silent_guests_at_once(&self, plan: &mut Plan) {
         let is_healthy = |machine: &str| {
             self.replica
-                .places()
+                .node_entries()
                 .any(|place| place.status.resources.get(machine).is_some_and(history::is_healthy))
         };
         let is_silent = |name: &str| {
@@ -232,7 +232,7 @@ impl Node {
         if let Some(inside) = replica.and_then(|replica| replica.inside.as_ref()) {
             order.meta.insert(BUNDLE_NODE.to_owned(), inside.node.clone());
         }
-        if let Some(place) = &order.place {
+        if let Some(place) = &order.remote_node {
             let Standing::Connected(host, _, remote) = self.replica.standing(place) else {
                 return Err(format!("no host is connected to {place}"));
             };
@@ -321,7 +321,7 @@ impl Node {
                 self.replica.change(in_order).remote_is_off(&order.resource, None, result.ended_wall_ms);
             }
             self.local.mark_dirty();
-        } else if let Some(name) = order.place.as_ref().filter(|_| result.op_status == STATUS_NOT_CONNECTED) {
+        } else if let Some(name) = order.remote_node.as_ref().filter(|_| result.op_status == STATUS_NOT_CONNECTED) {
             self.note_connected(name);
             // The connection counts as failed too, so the node is fenced, or its VM or container is restarted.
             if let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) {

@@ -90,7 +90,7 @@ impl Retries {
 fn fail_counts(replica: &Replica) -> BTreeMap<&str, Vec<HostId>> {
     const PREFIX: &str = "fail-count-";
     let mut found: BTreeMap<&str, Vec<HostId>> = BTreeMap::new();
-    for site in replica.places().filter(|site| *site.state == HostState::Member) {
+    for site in replica.node_entries().filter(|site| *site.state == HostState::Member) {
         let names = site.status.attributes.range::<str, _>((Bound::Included(PREFIX), Bound::Unbounded));
         let counted = names.map_while(|(name, _)| name.strip_prefix(PREFIX));
         let counted = counted.filter_map(|name| Some(name.split_once('#')?.0));
@@ -103,7 +103,7 @@ fn fail_counts(replica: &Replica) -> BTreeMap<&str, Vec<HostId>> {
 }
 
 fn state_of(replica: &Replica, id: &str, has_fail_counts: bool) -> State {
-    let mut claimed = replica.places().filter(|site| site.status.claims.may_run(id)).peekable();
+    let mut claimed = replica.node_entries().filter(|site| site.status.claims.may_run(id)).peekable();
     let is_down = claimed.peek().is_none();
     match has_fail_counts {
         _ if !is_down
@@ -161,7 +161,7 @@ impl Node {
         let mut counts = fail_counts(&self.replica);
         counts.retain(|id, sites| {
             sites
-                .retain(|site| self.replica.place(*site).is_some_and(|site| !site.status.claims.may_run(id)));
+                .retain(|site| self.replica.node_entry(*site).is_some_and(|site| !site.status.claims.may_run(id)));
             state_of(&self.replica, id, true) == State::Healthy && !sites.is_empty()
         });
         counts

@@ -23,7 +23,7 @@ impl Node {
     /// Whether a host has capacity for its current resources plus those that the plan adds. `None` if an amount is unknown.
     fn has_room(&self, host: &str, plan: &Plan) -> Option<bool> {
         let cib = self.replica.cib();
-        let claims = &self.replica.place(self.replica.node_by_name(host)?)?.status.claims;
+        let claims = &self.replica.node_entry(self.replica.node_by_name(host)?)?.status.claims;
         let arriving = plan.actions.iter().filter_map(|action| match &action.kind {
             ActionKind::Resource { resource, task, .. }
                 if matches!(task, OperationName::Start | OperationName::MigrateFrom) =>

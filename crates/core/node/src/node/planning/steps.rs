@@ -140,7 +140,7 @@ impl Node {
                         driver.completed(&order.transition_key, Outcome::Failed(why));
                         // The plan takes the connection for started. Erase its history, or the next plan would do the same.
                         let host = order.host;
-                        order.place.is_none_or(|resource| {
+                        order.remote_node.is_none_or(|resource| {
                             self.multicast(&Message::Forget {
                                 host,
                                 resource,
@@ -206,7 +206,7 @@ impl Node {
     /// Whether a command must be skipped: it would cancel or erase operations on a host that is joining or has no daemon, or
     /// change the status of a remote node that has none.
     fn is_left_alone(&self, command: &Command) -> bool {
-        let state = |host: &HostId| self.replica.place(*host).map(|place| place.state);
+        let state = |host: &HostId| self.replica.node_entry(*host).map(|place| place.state);
         match command {
             Command::Forget { host, .. } => {
                 state(host).is_none_or(|state| matches!(state, HostState::DaemonLost | HostState::Joining))
@@ -222,7 +222,7 @@ impl Node {
         resource: &str,
         transition_key: Option<String>,
     ) -> bool {
-        let Some(record) = self.replica.place(host) else { return true };
+        let Some(record) = self.replica.node_entry(host) else { return true };
         let prefixes = [format!("fail-count-{resource}#"), format!("last-failure-{resource}#")];
         let its = |name: &&String| prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
         let mut names: BTreeSet<String> = record.status.attributes.keys().filter(its).cloned().collect();

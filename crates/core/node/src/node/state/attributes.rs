@@ -42,7 +42,7 @@ impl Node {
             return;
         }
         let mut waiting: BTreeMap<String, u64> = BTreeMap::new();
-        for (name, damped) in self.replica.places().flat_map(|place| &place.status.damped) {
+        for (name, damped) in self.replica.node_entries().flat_map(|place| &place.status.damped) {
             let wait_ms = waiting.entry(name.clone()).or_default();
             *wait_ms = damped.wait_ms.max(*wait_ms);
         }
@@ -75,7 +75,7 @@ impl Node {
     pub(crate) fn delay_warnings(&self) -> Vec<String> {
         let waiting = self
             .replica
-            .places()
+            .node_entries()
             .flat_map(|place| place.status.damped.iter().map(move |one| (place.name, one)));
         waiting
             .filter(|(_, (_, damped))| damped.wait_ms > REPORTED_DELAY_MS)
@@ -134,7 +134,7 @@ impl Node {
             return Err((text, "shorten it, or name it"));
         }
         let is_deletion = value.is_none() && dampen_ms.is_none();
-        let Some(place) = self.replica.place(node) else { return Ok(()) };
+        let Some(place) = self.replica.node_entry(node) else { return Ok(()) };
         let HostStatus { attributes, damped, dampening, .. } = place.status;
         if is_deletion && (attributes.contains_key(name) || damped.contains_key(name)) {
             return Ok(());
@@ -164,7 +164,7 @@ impl Node {
     /// remote node's applies only to that node, and only while no host has one.
     fn dampening(&self, node: HostId, name: &str, given: Option<u64>) -> Option<u64> {
         let longest = |counts: &dyn Fn(HostId, HostId) -> bool| {
-            let places = self.replica.places().filter(|place| counts(place.id, place.host));
+            let places = self.replica.node_entries().filter(|place| counts(place.id, place.host));
             places.filter_map(|place| place.status.dampening.get(name)).copied().max()
         };
         // A release without the ledger shares all delays, and all members must reach the same state.
@@ -218,7 +218,7 @@ impl Node {
         names: &BTreeSet<String>,
         position: u64,
     ) {
-        let hosts: Vec<HostId> = self.replica.places().map(|place| place.id).collect();
+        let hosts: Vec<HostId> = self.replica.node_entries().map(|place| place.id).collect();
         for host in hosts {
             let Some(record) = self.replica.change(in_order).place_mut(host) else { continue };
             let waiting = std::mem::take(&mut record.status.damped);
@@ -233,7 +233,7 @@ impl Node {
     /// Returns the latest values of attributes, including delayed ones.
     pub(crate) fn latest_attributes(&self, name: Option<&str>, host: Option<HostId>) -> Vec<AttributeReport> {
         let mut attributes = Vec::new();
-        for place in self.replica.places().filter(|place| host.is_none_or(|host| host == place.id)) {
+        for place in self.replica.node_entries().filter(|place| host.is_none_or(|host| host == place.id)) {
             let status = place.status;
             let names: BTreeSet<&String> = status.attributes.keys().chain(status.damped.keys()).collect();
             for found in names.into_iter().filter(|found| name.is_none_or(|name| name == found.as_str())) {

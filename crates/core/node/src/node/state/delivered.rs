@@ -233,7 +233,7 @@ impl Node {
         let is_for_history = !self.handover_result_delivered(in_order, position, result);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) else { return };
         record.status.results_through = result.sequence;
-        let uname = result.order.place.as_ref().unwrap_or(&record.uname).clone();
+        let uname = result.order.remote_node.as_ref().unwrap_or(&record.uname).clone();
         let was_pending = record.status.of_order(&result.order).is_some_and(|status| {
             status
                 .resources
@@ -272,7 +272,7 @@ impl Node {
             self.note_late_arrival(in_order, result);
         }
         // In a cluster with many remote nodes most results are "not running", and most of those need no check.
-        let is_absent = order.place.is_some() && result.rc == history::RC_NOT_RUNNING;
+        let is_absent = order.remote_node.is_some() && result.rc == history::RC_NOT_RUNNING;
         if !is_absent || self.replica.watches_for_double(&order.resource) {
             self.look_for_double(in_order, from.host, &order.resource, result.ended_wall_ms / 1000);
         }

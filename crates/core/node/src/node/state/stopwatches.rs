@@ -92,7 +92,7 @@ fn last_failures(status: &HostStatus) -> impl Iterator<Item = (&str, u64)> {
 /// The times from which `failure-timeout`, reconnect pauses and the limit of fencings for failed stops count.
 fn timestamps(replica: &Replica) -> Vec<Timestamp> {
     let failures = replica
-        .places()
+        .node_entries()
         .flat_map(|site| last_failures(site.status).map(move |(_, at)| (site.id, at.saturating_mul(1000))));
     let fencings = replica.fence_history.iter().map(|entry| &entry.start);
     let fencings = fencings.filter(|start| matches!(start.reason, Some(FenceReason::FailedStop(_))));
@@ -156,7 +156,7 @@ impl Node {
 
     /// Gives the scheduler the true times of a resource's failures, where a recorded one is wrong by this member's clock.
     pub(crate) fn correct_failure_times(&self, cib: &mut Cib) {
-        for site in self.replica.places() {
+        for site in self.replica.node_entries() {
             let true_time = |at: u64| {
                 self.now.wall_ms.saturating_sub(self.age_ms(site.id, at.saturating_mul(1000))) / 1000
             };

@@ -11,7 +11,7 @@ use super::World;
 fn record(status: &mut HostStatus, host: HostId, vm: &str, task: &str, rc: i32) {
     let order = Execute {
         host,
-        place: None,
+        remote_node: None,
         resource: vm.to_owned(),
         class: "ocf".to_owned(),
         provider: Some("hafen".to_owned()),

@@ -141,7 +141,7 @@ impl Node {
         let plan = hafen_scheduler::schedule(&cib, self.now.epoch_seconds());
         let orders = plan.actions.iter().filter_map(|action| driver::probe_order(action, self.now));
         let local =
-            orders.filter(|order| order.host == host && order.place.is_none() && !order.is_of_connection());
+            orders.filter(|order| order.host == host && order.remote_node.is_none() && !order.is_of_connection());
         self.local.copies.probes.orders = local.map(|order| (order.resource.clone(), order)).collect();
         self.local.copies.probes.planned = Some((self.replica.digest().to_owned(), now_ms));
         true
