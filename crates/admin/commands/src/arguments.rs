@@ -18,18 +18,18 @@ use clap::{ArgGroup, Args, Parser, Subcommand};
 use crate::target::Daemons;
 
 pub(crate) use alert::{AlertCommand, AlertMail, AlertTarget};
-pub(crate) use configuration::{Assent, ConfigCommand, NodeCommand};
+pub(crate) use configuration::{AssumeYes, ConfigCommand, NodeCommand};
 pub use console::ConsoleOptions;
 pub(crate) use safety::{
     AlarmArguments, AlarmCommand, BudgetArguments, CheckArguments, ExplainArguments, FenceAdd, FenceChange,
-    FenceCommand, QuorumArguments, QuorumCommand, Vouch,
+    FenceCommand, QuorumArguments, QuorumCommand, HostConfirmation,
 };
 pub(crate) use setup::{
     FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, SwitchOverCommand, TuneArguments,
 };
 pub(crate) use site::{SiteChange, SiteCommand, StorageCommand};
 pub(crate) use user::{RoleName, UserCommand, UserGrant};
-pub(crate) use vm::{NewDisks, Previewed, VmCommand, VmCreate, VmSetup};
+pub(crate) use vm::{NewDisks, PreviewOptions, VmCommand, VmCreate, VmSetup};
 
 /// Keeps virtual machines running when the hosts under them fail.
 #[derive(Debug, Parser)]
@@ -88,7 +88,7 @@ pub(crate) enum Command {
         #[arg(long, conflicts_with = "last")]
         removed: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Remove hosts or remote nodes from the cluster that are permanently off
     #[command(after_help = "Examples:\n  hafen remove host3\n  hafen remove host3 host4\n\n\
@@ -192,7 +192,7 @@ pub(crate) enum Command {
         #[arg(long, group = "what")]
         cancel: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Show the event log: what happened, and why
     #[command(
@@ -255,11 +255,11 @@ pub(crate) enum Command {
     /// Run a demo cluster with virtual machines on this machine, until Ctrl-C
     ///
     /// Lists what is missing, and installs nothing. Without --guest, builds the guest once in /var/cache/hafen.
-    Demo(HandedOver),
+    Demo(LabArguments),
     /// Run a test cluster on this machine
-    Lab(HandedOver),
+    Lab(LabArguments),
     /// Run test hosts with Corosync on this machine, on a network with simulated faults
-    Net(HandedOver),
+    Net(LabArguments),
     /// Run the web console (started by systemd)
     Console(ConsoleOptions),
     /// Run the cluster daemon (started by systemd or by a lab)
@@ -325,7 +325,7 @@ pub(crate) enum Command {
 // The program `hafen-lab` parses these words, and prints their help.
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
-pub(crate) struct HandedOver {
+pub(crate) struct LabArguments {
     /// Arguments for the program hafen-lab, from the package of that name
     #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "WORD")]
     words: Vec<OsString>,

@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_is_said_once() {
+    fn a_cause_is_printed_once() {
         let path = "/run/hafen/daemon.sock".into();
         let source = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
         let error = anyhow::Error::from(ClientError::Connect { path, source });

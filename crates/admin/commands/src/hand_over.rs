@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 
 use hafen_client::{SOCKET_PATH, SOCKET_VARIABLE};
-use hafen_vm_config::VmDefinition;
+use hafen_vm_config::PlainVmDefinition;
 
 use crate::arguments::{Arguments, Command, VmCommand};
 use crate::trial;
@@ -164,7 +164,7 @@ impl Arguments {
     /// Lets `define` supply the VM of `vm create --lab-guest`, from its name and its memory in MiB.
     pub fn define_lab_guest(
         &mut self,
-        define: impl FnOnce(&str, u64) -> anyhow::Result<VmDefinition>,
+        define: impl FnOnce(&str, u64) -> anyhow::Result<PlainVmDefinition>,
     ) -> anyhow::Result<()> {
         trial::check(&self.command)?;
         if let Command::Vm(VmCommand::Create(options)) = &mut self.command

@@ -10,7 +10,7 @@ use hafen_cib::{Cib, Element};
 use hafen_client::{Client, Waiting};
 use hafen_fix::Hint;
 use hafen_vm_config::{free_id, virtual_machines};
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use crate::cluster::now;
 use crate::guests::{Hosts, fill_host};
@@ -115,7 +115,7 @@ impl Cluster {
         }
         let mut unsized_vms = Vec::new();
         for vm in missing {
-            let guest = Guest::stored(&cib, &vm.id)
+            let guest = VmDefinition::stored(&cib, &vm.id)
                 .and_then(Result::ok)
                 .or_else(|| hosts.file_of(&cib, &vm).cloned());
             let sizes = guest.map(|guest| (guest.sizes.memory_mib, guest.sizes.cpus));

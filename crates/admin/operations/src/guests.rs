@@ -19,8 +19,8 @@ use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_fix::{Fix, Objection};
-use hafen_vm_config::{VmAgent, VmDefinition, virtual_machine, virtual_machines};
-use hafen_vm_definition::Guest;
+use hafen_vm_config::{VmAgent, PlainVmDefinition, virtual_machine, virtual_machines};
+use hafen_vm_definition::VmDefinition;
 
 use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};
@@ -52,9 +52,9 @@ pub struct Prepared {
     work: Cib,
     hosts: Hosts,
     /// The definitions to store, by resource.
-    guests: Vec<(String, Guest)>,
+    guests: Vec<(String, VmDefinition)>,
     /// A plain QEMU machine to add.
-    plain: Option<VmDefinition>,
+    plain: Option<PlainVmDefinition>,
     /// The host that creates files before the commit, and those files.
     files: Option<(String, Vec<NewFile>)>,
     /// The resource whose disks are copied.
@@ -108,7 +108,7 @@ fn refuse<T>(why: impl Into<Objection>) -> Result<T, Failure> {
     Err(Failure::Objected(Box::new(why.into())))
 }
 
-fn stored(cib: &Cib, vm: &str) -> Result<Guest, Failure> {
+fn stored(cib: &Cib, vm: &str) -> Result<VmDefinition, Failure> {
     if virtual_machine(cib, vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?.agent
         == VmAgent::HafenQemu
     {
@@ -117,7 +117,7 @@ fn stored(cib: &Cib, vm: &str) -> Result<Guest, Failure> {
             format!("{vm} is a plain QEMU machine. Its definition is its parameters: {command}")
         }));
     }
-    let Some(guest) = Guest::stored(cib, vm) else {
+    let Some(guest) = VmDefinition::stored(cib, vm) else {
         let import = Fix::Import { vm: Some(vm.to_owned()) };
         return refuse(import.hint(|command| {
             format!("the cluster does not keep the definition of {vm}. {command} changes that")
@@ -126,10 +126,10 @@ fn stored(cib: &Cib, vm: &str) -> Result<Guest, Failure> {
     guest.map_err(Failure::Machine)
 }
 
-fn all_stored(cib: &Cib) -> impl Iterator<Item = (String, Guest)> {
+fn all_stored(cib: &Cib) -> impl Iterator<Item = (String, VmDefinition)> {
     virtual_machines(cib)
         .into_iter()
-        .filter_map(|vm| Guest::stored(cib, &vm.id)?.ok().map(|guest| (vm.id, guest)))
+        .filter_map(|vm| VmDefinition::stored(cib, &vm.id)?.ok().map(|guest| (vm.id, guest)))
 }
 
 impl Cluster {
@@ -189,7 +189,7 @@ impl Cluster {
                 return Err(failure);
             }
         }
-        let is_imported = |(id, guest): &(String, Guest)| {
+        let is_imported = |(id, guest): &(String, VmDefinition)| {
             change.base.resource(id).is_none()
                 && change.hosts.running(&guest.name).is_ok_and(|place| place.is_some())
         };

@@ -13,7 +13,7 @@ use std::time::Duration;
 use hafen_api::ConsoleKind;
 use hafen_client::Client;
 use hafen_vm_config::WatchedVm;
-use hafen_vm_definition::{Guest, Hypervisor, Identities, Need};
+use hafen_vm_definition::{VmDefinition, Hypervisor, IdentitySeed, Requirement};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -40,29 +40,29 @@ pub enum Question {
     /// The VMs that the hypervisor has, and those defined in these files: `Vec<Found>`.
     Guests(Vec<String>),
     /// Put an empty file of this name beside each path that must be shared.
-    Mark(Vec<Need>, String),
+    Mark(Vec<Requirement>, String),
     /// How this host meets these needs, and which of these marks it sees: `Vec<Result<Offer, String>>`.
-    Offers(Vec<Need>, Vec<String>),
+    Offers(Vec<Requirement>, Vec<String>),
     /// These paths without links: `Vec<String>`.
     Resolve(Vec<String>),
     /// The backing files under each of these qcow2 images, without links: `Vec<Vec<String>>`.
     Bases(Vec<String>),
-    /// The definition as the hypervisor completes it, or its refusal: `Guest`. With `true`, unknown elements are refused too.
-    Complete(Guest, bool),
-    /// The definition with the hardware that the VM runs with: `Guest`.
-    Live(Guest),
+    /// The definition as the hypervisor completes it, or its refusal: `VmDefinition`. With `true`, unknown elements are refused too.
+    Complete(VmDefinition, bool),
+    /// The definition with the hardware that the VM runs with: `VmDefinition`.
+    Live(VmDefinition),
     /// How each of these definitions differs from its running VM: `Vec<Option<String>>`.
-    Differences(Vec<Guest>),
+    Differences(Vec<VmDefinition>),
     /// Give the running VM this definition's memory.
-    Balloon(Guest),
+    Balloon(VmDefinition),
     /// Take the hypervisor's own definition out of use.
-    Release(Guest),
+    Release(VmDefinition),
     /// Create a file, or a volume in a pool.
     Make(NewFile),
     /// The size of the VM's disk with this name, in MiB: `u64`.
-    DiskSize(Guest, String),
+    DiskSize(VmDefinition, String),
     /// Enlarge the VM's disk with this name to this size in MiB.
-    Grow(Guest, String, u64),
+    Grow(VmDefinition, String, u64),
     /// Keep the files that this session has created.
     Keep,
     /// Remove this file.
@@ -140,9 +140,9 @@ pub struct Found {
     /// Whether it runs there, or is paused.
     pub is_running: bool,
     /// The definition that it would start from.
-    pub defined: Option<Guest>,
+    pub defined: Option<VmDefinition>,
     /// The definition that it runs with, if known.
-    pub live: Option<Guest>,
+    pub live: Option<VmDefinition>,
     /// The file from the request that defines it. `None` for the hypervisor's own VMs.
     pub file: Option<String>,
     /// Why it cannot be imported, with the fix.
@@ -173,10 +173,10 @@ pub struct Offer {
 }
 
 /// Returns fresh random bits for UUIDs and MAC addresses.
-pub fn identities() -> Identities {
+pub fn identities() -> IdentitySeed {
     use std::hash::{BuildHasher, RandomState};
     let half = || u128::from(RandomState::new().hash_one(0));
-    Identities(half() << 64 | half())
+    IdentitySeed(half() << 64 | half())
 }
 
 /// A connection to one host's hypervisor.

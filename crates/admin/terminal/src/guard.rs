@@ -19,34 +19,34 @@ const NAMES_MAXIMUM: usize = 10;
 
 /// The guard's settings for a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Manner {
+pub struct GuardSettings {
     /// Whether to assume yes instead of asking.
     pub yes: bool,
     /// Whether maintenance mode may end even if a lost host is then fenced.
     pub is_forced: bool,
     /// Whether to print interruptions on standard error when there is no terminal. Pacemaker's tools stay silent there.
-    pub tells_scripts: bool,
+    pub warns_without_terminal: bool,
     /// The resources that the command names. Interrupting them is intended, and needs no confirmation.
     pub named: Vec<String>,
 }
 
 /// The guard's current settings for all tools in this process.
-static MANNER: Mutex<Manner> =
-    Mutex::new(Manner { yes: false, is_forced: false, tells_scripts: false, named: Vec::new() });
+static SETTINGS: Mutex<GuardSettings> =
+    Mutex::new(GuardSettings { yes: false, is_forced: false, warns_without_terminal: false, named: Vec::new() });
 
 /// Installs settings for this process until the returned value is dropped.
 #[must_use]
-pub fn behave(manner: Manner) -> Until {
-    let mut present = MANNER.lock().unwrap_or_else(PoisonError::into_inner);
-    Until(std::mem::replace(&mut *present, manner))
+pub fn install_settings(guard_settings: GuardSettings) -> SettingsScope {
+    let mut present = SETTINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    SettingsScope(std::mem::replace(&mut *present, guard_settings))
 }
 
 /// Marks resources as named by the command, until the returned value is dropped. `is_forced` also implies yes.
 #[must_use]
-pub fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_forced: bool) -> Until {
-    let manner = present();
+pub fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_forced: bool) -> SettingsScope {
+    let guard_settings = present();
     let named = resources.into_iter().map(str::to_owned).collect();
-    behave(Manner { yes: manner.yes || is_forced, is_forced: manner.is_forced || is_forced, named, ..manner })
+    install_settings(GuardSettings { yes: guard_settings.yes || is_forced, is_forced: guard_settings.is_forced || is_forced, named, ..guard_settings })
 }
 
 /// Returns the user who runs this process, with the current group memberships.
@@ -61,11 +61,11 @@ pub fn caller() -> User {
 }
 
 /// Holds the previous settings, and restores them when dropped.
-pub struct Until(Manner);
+pub struct SettingsScope(GuardSettings);
 
-impl Drop for Until {
+impl Drop for SettingsScope {
     fn drop(&mut self) {
-        *MANNER.lock().unwrap_or_else(PoisonError::into_inner) = std::mem::take(&mut self.0);
+        *SETTINGS.lock().unwrap_or_else(PoisonError::into_inner) = std::mem::take(&mut self.0);
     }
 }
 
@@ -77,7 +77,7 @@ pub fn at_terminal() -> bool {
 
 /// Asks a yes/no question at the terminal.
 #[must_use]
-pub fn asked(question: &str) -> bool {
+pub fn ask_yes_no(question: &str) -> bool {
     eprint!("{question} (y/n) ");
     let _ = std::io::stderr().flush();
     let mut answer = String::new();
@@ -90,22 +90,22 @@ pub fn asked(question: &str) -> bool {
 
 /// Confirms an inherently dangerous action. Returns `true` without asking if yes is assumed or there is no terminal.
 pub fn agrees(question: &str) -> bool {
-    present().yes || !at_terminal() || asked(question)
+    present().yes || !at_terminal() || ask_yes_no(question)
 }
 
-fn present() -> Manner {
-    MANNER.lock().unwrap_or_else(PoisonError::into_inner).clone()
+fn present() -> GuardSettings {
+    SETTINGS.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// A [`Consent`] that previews a change to a running cluster and asks the user at the terminal.
 #[derive(Clone, Debug, Default)]
-pub struct Asks(Option<Manner>);
+pub struct TerminalConsent(Option<GuardSettings>);
 
-impl Asks {
+impl TerminalConsent {
     /// Creates one with fixed settings.
     #[must_use]
-    pub fn with(manner: Manner) -> Self {
-        Self(Some(manner))
+    pub fn with(guard_settings: GuardSettings) -> Self {
+        Self(Some(guard_settings))
     }
 
     /// Creates one that uses this process's settings at the time of each change.
@@ -113,22 +113,22 @@ impl Asks {
         Self(None)
     }
 
-    fn manner(&self) -> Manner {
+    fn guard_settings(&self) -> GuardSettings {
         self.0.clone().unwrap_or_else(present)
     }
 }
 
-impl Consent for Asks {
+impl Consent for TerminalConsent {
     fn is_asked(&self) -> bool {
-        !says_nothing(&self.manner())
+        !is_silent(&self.guard_settings())
     }
 
     fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool {
-        permits(before, preview, &self.manner())
+        permits(before, preview, &self.guard_settings())
     }
 
     fn may_fence(&self) -> bool {
-        self.manner().is_forced
+        self.guard_settings().is_forced
     }
 
     fn user(&self) -> Option<User> {
@@ -137,20 +137,20 @@ impl Consent for Asks {
 }
 
 /// Whether the guard would neither ask nor print, so that no preview is needed.
-fn says_nothing(manner: &Manner) -> bool {
-    !manner.tells_scripts && (manner.yes || !at_terminal())
+fn is_silent(guard_settings: &GuardSettings) -> bool {
+    !guard_settings.warns_without_terminal && (guard_settings.yes || !at_terminal())
 }
 
-fn permits(before: &Cib, preview: &Preview, manner: &Manner) -> bool {
-    let Some(danger) = danger(preview, &named_parts(before, &manner.named)) else {
+fn permits(before: &Cib, preview: &Preview, guard_settings: &GuardSettings) -> bool {
+    let Some(danger) = danger(preview, &named_parts(before, &guard_settings.named)) else {
         // Print the warnings. A start or move that has to wait would otherwise seem to have done nothing.
-        if !manner.named.is_empty() {
+        if !guard_settings.named.is_empty() {
             preview.warnings.iter().take(LINES_MAXIMUM).for_each(|warning| eprintln!("warning: {warning}"));
         }
         return true;
     };
     lines(preview).iter().for_each(|line| eprintln!("{line}"));
-    manner.yes || !at_terminal() || asked(&format!("{} Go on?", danger.as_str()))
+    guard_settings.yes || !at_terminal() || ask_yes_no(&format!("{} Go on?", danger.as_str()))
 }
 
 /// Returns an error text if the file was saved before the latest changes, and so should not replace the configuration.

@@ -10,7 +10,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// The program's current activity.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Doing {
+pub enum Activity {
     /// No special handling: a signal ends the program.
     Anything,
     /// An editor has the terminal and handles Ctrl-C itself.
@@ -23,7 +23,7 @@ pub enum Doing {
     Sending,
 }
 
-static DOING: AtomicU8 = AtomicU8::new(Doing::Anything as u8);
+static ACTIVITY: AtomicU8 = AtomicU8::new(Activity::Anything as u8);
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 /// Exit status of a program that SIGINT ended.
 pub const EXIT: u8 = 130;
@@ -61,19 +61,19 @@ pub fn listen() {
 /// Handles `SIGTERM` or `SIGHUP`. Exits at once, except during a wait, which may have changes to roll back first.
 fn ended(kind: SignalKind) {
     INTERRUPTED.store(true, Ordering::SeqCst);
-    if DOING.load(Ordering::SeqCst) != Doing::Waiting as u8 {
+    if ACTIVITY.load(Ordering::SeqCst) != Activity::Waiting as u8 {
         std::process::exit(128 + kind.as_raw_value());
     }
 }
 
 fn interrupted() {
-    let doing = DOING.load(Ordering::SeqCst);
+    let activity = ACTIVITY.load(Ordering::SeqCst);
     let again = INTERRUPTED.swap(true, Ordering::SeqCst);
-    let last_words = if doing == Doing::Editing as u8 || doing == Doing::Waiting as u8 {
+    let message = if activity == Activity::Editing as u8 || activity == Activity::Waiting as u8 {
         return;
-    } else if doing == Doing::Preparing as u8 {
+    } else if activity == Activity::Preparing as u8 {
         "interrupted: nothing is committed"
-    } else if doing != Doing::Sending as u8 {
+    } else if activity != Activity::Sending as u8 {
         "interrupted"
     } else if again {
         "left without an answer: `hafen crm configure show` tells whether the changes count"
@@ -83,23 +83,23 @@ fn interrupted() {
         );
         return;
     };
-    eprintln!("\ncrm: {last_words}");
+    eprintln!("\ncrm: {message}");
     std::process::exit(i32::from(EXIT));
 }
 
-/// Runs `act` with `doing` as the current activity.
-pub fn while_doing<T>(doing: Doing, act: impl FnOnce() -> T) -> T {
+/// Runs `act` with `activity` as the current activity.
+pub fn while_doing<T>(activity: Activity, act: impl FnOnce() -> T) -> T {
     INTERRUPTED.store(false, Ordering::SeqCst);
-    let before = DOING.swap(doing as u8, Ordering::SeqCst);
+    let before = ACTIVITY.swap(activity as u8, Ordering::SeqCst);
     let value = act();
-    DOING.store(before, Ordering::SeqCst);
+    ACTIVITY.store(before, Ordering::SeqCst);
     value
 }
 
 /// Runs a prompt. A wait that is still asking for confirmation has changed nothing yet, so a signal may end the program.
 pub fn while_asking<T>(ask: impl FnOnce() -> T) -> T {
-    match DOING.load(Ordering::SeqCst) == Doing::Waiting as u8 {
-        true => while_doing(Doing::Anything, ask),
+    match ACTIVITY.load(Ordering::SeqCst) == Activity::Waiting as u8 {
+        true => during(Activity::Anything, ask),
         false => ask(),
     }
 }
@@ -113,7 +113,7 @@ impl Interrupt {
     #[expect(clippy::new_without_default, reason = "it changes the state of the process")]
     pub fn new() -> Self {
         INTERRUPTED.store(false, Ordering::SeqCst);
-        Self { before: DOING.swap(Doing::Waiting as u8, Ordering::SeqCst) }
+        Self { before: ACTIVITY.swap(Activity::Waiting as u8, Ordering::SeqCst) }
     }
 
     /// Discards the signals received so far.
@@ -133,7 +133,7 @@ impl Interrupt {
 
 impl Drop for Interrupt {
     fn drop(&mut self) {
-        DOING.store(self.before, Ordering::SeqCst);
+        ACTIVITY.store(self.before, Ordering::SeqCst);
     }
 }
 

@@ -13,14 +13,14 @@ use hafen_operations::{Cluster, Failure, Forget, Named, Picture, Wish, failure_w
 use hafen_tui::{Events, Feed};
 
 use super::guard;
-use super::guard::{Asks, Manner};
+use super::guard::{TerminalConsent, GuardSettings};
 
 pub use hafen_tui::View;
 
 /// Client name of the terminal UI in the change history.
 const APPLET: &str = "crm_mon";
 /// Message after alarms are acknowledged or fencings are cleared on all hosts.
-const ALL_TOLD: &str = "All hosts have been told.";
+const ALL_NOTIFIED: &str = "All hosts have been told.";
 /// Value of `TERM` for a terminal without capabilities.
 const DUMB: &str = "dumb";
 
@@ -48,7 +48,7 @@ pub fn run(
     let feed = Daemon { connect: Box::new(connect), failure_text, cluster: None, seen: None };
     let view = View { offset_seconds: jiff::Zoned::now().offset().seconds(), ..view };
     // The UI previews and confirms its actions itself, so the guard must not ask.
-    let _asks = guard::behave(Manner { yes: true, ..Manner::default() });
+    let _asks = guard::install_settings(GuardSettings { yes: true, ..GuardSettings::default() });
     hafen_tui::run(Box::new(feed), view, interval)
 }
 
@@ -58,10 +58,10 @@ struct Daemon {
     failure_text: FailureText,
     cluster: Option<Cluster>,
     /// The last snapshot. Previews and explanations use it, so that they match the screen.
-    seen: Option<Seen>,
+    seen: Option<LastState>,
 }
 
-struct Seen {
+struct LastState {
     cib: Cib,
     failed: Vec<FailedOperation>,
 }
@@ -71,20 +71,20 @@ impl Daemon {
     fn cluster(&mut self) -> Result<&mut Cluster, String> {
         let mut cluster = match self.cluster.take() {
             Some(cluster) => cluster,
-            None => Cluster::of_daemon((self.connect)()?).asking(Asks::as_the_tools()),
+            None => Cluster::of_daemon((self.connect)()?).asking(TerminalConsent::as_the_tools()),
         };
         cluster.set_origin(crate::origin(APPLET));
         Ok(self.cluster.insert(cluster))
     }
 
-    fn seen(&self) -> Result<&Seen, String> {
+    fn seen(&self) -> Result<&LastState, String> {
         self.seen.as_ref().ok_or_else(|| "nothing has been seen of the cluster yet".to_owned())
     }
 
-    fn try_look(&mut self) -> Result<Picture, String> {
+    fn try_snapshot(&mut self) -> Result<Picture, String> {
         let (picture, cib) = self.cluster()?.look().map_err(self.failure_text)?;
         let failed = picture.status.failed_operations.clone();
-        self.seen = Some(Seen { cib, failed });
+        self.seen = Some(LastState { cib, failed });
         Ok(picture)
     }
 }
@@ -102,7 +102,7 @@ fn consequences(before: &Cib, after: &Cib, nothing: &str) -> Vec<String> {
 
 impl Feed for Daemon {
     fn look(&mut self) -> Result<Picture, String> {
-        let seen = self.try_look();
+        let seen = self.try_snapshot();
         if seen.is_err() {
             self.cluster = None;
         }
@@ -166,12 +166,12 @@ impl Feed for Daemon {
 
     fn acknowledge(&mut self, resource: &str) -> Result<String, String> {
         self.cluster()?.acknowledge_alarms(resource).map_err(self.failure_text)?;
-        Ok(ALL_TOLD.to_owned())
+        Ok(ALL_NOTIFIED.to_owned())
     }
 
     fn forget_fencings(&mut self, host: &str) -> Result<String, String> {
         self.cluster()?.forget_fencings(host).map_err(self.failure_text)?;
-        Ok(ALL_TOLD.to_owned())
+        Ok(ALL_NOTIFIED.to_owned())
     }
 }
 
@@ -215,7 +215,7 @@ mod tests {
             rc: 1,
             ..FailedOperation::default()
         };
-        let seen = Seen { cib: Cib::parse(&xml).expect("a CIB"), failed: vec![failure] };
+        let seen = LastState { cib: Cib::parse(&xml).expect("a CIB"), failed: vec![failure] };
         Daemon {
             connect: Box::new(|| Err("nobody".to_owned())),
             failure_text: |failure| format!("{failure:?}"),
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_forgetting_failures_leads_to_is_told_before() {
+    fn clearing_failures_is_previewed() {
         let lines = daemon().preview_clean_up("vm").expect("a preview");
         let text = lines.join("\n");
         assert!(text.starts_with("Clears the failure: start of vm on host2"), "{text}");
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_move_leads_to_is_told_before() {
+    fn a_move_is_previewed() {
         let mut daemon = daemon();
         let lines = daemon.preview_move("vm", "host2").expect("a preview");
         assert!(

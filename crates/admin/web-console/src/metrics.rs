@@ -173,7 +173,7 @@ mod tests {
         let xml = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/><nodes/>
             <resources><primitive id="vm1" class="ocf" provider="hafen" type="qemu"/></resources><constraints/></configuration><status/></cib>"#;
         let cib = hafen_cib::Cib::parse(xml).expect("a CIB");
-        for (paused, state) in [(None, "running"), (Some(hafen_vm_config::Pause::User), "paused")] {
+        for (paused, state) in [(None, "running"), (Some(hafen_vm_config::PauseReason::User), "paused")] {
             let vm = ResourceReport {
                 id: "vm1".into(),
                 state: "running".into(),

@@ -9,7 +9,7 @@ use hafen_cib::views::ResourceKind;
 use hafen_operations::{Considered, Proposal};
 use hafen_scheduler::Verb;
 use hafen_validation::editors;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -169,7 +169,7 @@ fn deleted_along(Considered { before, after, .. }: &Considered, proposals: &[Pro
     };
     let left: BTreeSet<String> = hafen_crm_language::objects(after).into_iter().map(|one| one.id).collect();
     let gone = hafen_crm_language::objects(before).into_iter().filter(|one| !left.contains(&one.id));
-    let told = gone.filter_map(|one| match Guest::stored(before, &one.id) {
+    let told = gone.filter_map(|one| match VmDefinition::stored(before, &one.id) {
         Some(_) => Some(format!("the definition of {} is deleted. Its disks stay", one.id)),
         None => (!names(&one.id)).then(|| format!("the {} {} is deleted, too", one.word, one.id)),
     });

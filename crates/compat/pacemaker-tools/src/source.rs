@@ -109,7 +109,7 @@ impl Source {
 
     /// Wraps a connection to a running cluster. Changes pass through the guard.
     pub(super) fn of(client: Client) -> Self {
-        Self(Cluster::of_daemon(client).asking(guard::Asks::as_the_tools()))
+        Self(Cluster::of_daemon(client).asking(guard::TerminalConsent::as_the_tools()))
     }
 
     /// Returns the cluster, with `applet` as the origin of its changes.

@@ -249,7 +249,7 @@ pub struct ResourceReport {
     pub reason: String,
     /// Why a VM in the state `running` is paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub paused: Option<hafen_vm_config::Pause>,
+    pub paused: Option<hafen_vm_config::PauseReason>,
     /// The operation, fencing or pause that delays its start: `the stop of db on host2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,

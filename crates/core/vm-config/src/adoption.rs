@@ -28,7 +28,7 @@ pub struct Adoption {
     /// The id of the primitive or template that names the agent.
     pub holder: String,
     /// The resources whose agent changes.
-    pub machines: Vec<String>,
+    pub vms: Vec<String>,
     /// The new agent.
     pub agent: VmAgent,
     /// Whether the configuration has the new agent already.
@@ -81,11 +81,11 @@ impl Adoption {
             Some(VmAgent::HafenQemu) | None => return Err(AdoptionError::OtherAgent),
         };
         let holder = resource.template().and_then(Element::id).unwrap_or(vm);
-        let machines =
+        let vms =
             cib.primitives().filter(|one| one.template().and_then(Element::id).unwrap_or(one.id()) == holder);
         let mut adoption = Self {
             holder: holder.to_owned(),
-            machines: machines.map(|one| one.id().to_owned()).collect(),
+            vms: vms.map(|one| one.id().to_owned()).collect(),
             agent,
             is_rewritten: now == Some(agent),
             dropped: Vec::new(),
@@ -109,13 +109,13 @@ impl Adoption {
         let owners = cib.resources().into_iter().flat_map(Element::descendants);
         let (ours, others): (Vec<_>, Vec<_>) =
             owners.filter(|element| matches!(element.name(), "primitive" | "template")).partition(|owner| {
-                owner.id().is_some_and(|id| id == self.holder || self.machines.iter().any(|one| one == id))
+                owner.id().is_some_and(|id| id == self.holder || self.vms.iter().any(|one| one == id))
             });
         let shared: BTreeSet<_> =
             others.into_iter().flat_map(parameters).map(|pair| resolved(pair).id()).collect();
         for pair in ours.into_iter().flat_map(parameters) {
-            let said = |key| pair.attribute(key).or(resolved(pair).attribute(key)).unwrap_or_default();
-            let (name, value) = (said("name"), said("value"));
+            let attribute_of = |key| pair.attribute(key).or(resolved(pair).attribute(key)).unwrap_or_default();
+            let (name, value) = (attribute_of("name"), attribute_of("value"));
             let new = match (name, value) {
                 ("migration_transport", "tls" | "ssh") | ("OCF_CHECK_LEVEL", _) => continue,
                 _ if SAME.contains(&name) || self.pairs.iter().any(|(node, _)| *node == pair.node()) => {
@@ -154,7 +154,7 @@ impl Adoption {
                 document.remove(*pair);
             }
         }
-        for id in self.machines.iter().filter(|id| on_xen.contains(id)) {
+        for id in self.vms.iter().filter(|id| on_xen.contains(id)) {
             let lacking = cib.resource(id).filter(|resource| resource.instance_attribute("uri").is_none());
             if let Some(resource) = lacking.map(|resource| resource.element().node()) {
                 let set = free_id(cib.document(), &format!("{id}-instance_attributes"));
@@ -208,8 +208,8 @@ impl Adoption {
     }
 
     /// Whether a VM was running when it was put in maintenance.
-    pub fn was_running(cib: &Cib, machine: &str) -> bool {
-        cib.resource(machine).is_some_and(|resource| resource.meta(WAS_RUNNING).is_some())
+    pub fn was_running(cib: &Cib, vm: &str) -> bool {
+        cib.resource(vm).is_some_and(|resource| resource.meta(WAS_RUNNING).is_some())
     }
 
     /// Ends the maintenance. Pairs that a user has added to the adoption's sets are kept.
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn all_machines_of_a_template_change_together() {
+    fn all_vms_of_a_template_change_together() {
         let set = set(&[
             ("config", "/a"),
             ("hypervisor", "xen:///"),
@@ -267,7 +267,7 @@ mod tests {
             <group id="g"><primitive id="b" template="t"/></group><primitive id="c" {OLD}/>"#
         ));
         let adoption = Adoption::of(&cib, "b").expect("possible");
-        assert_eq!(adoption.machines, ["a", "b"]);
+        assert_eq!(adoption.vms, ["a", "b"]);
         assert_eq!(adoption.dropped, ["migration_transport=tcp", "snapshot=/s"]);
         adoption.rewrite(&mut cib, &[]);
         let a = cib.resource("a").expect("there");

@@ -9,7 +9,7 @@ use crate::sets::{append_operations, append_set, values};
 
 /// A VM that `ocf:hafen:qemu` runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct VmDefinition {
+pub struct PlainVmDefinition {
     /// The VM's name, which is also the resource's id.
     pub name: String,
     pub memory_mib: u64,
@@ -81,7 +81,7 @@ pub fn check_name(name: &str) -> Result<(), DefinitionError> {
     Ok(())
 }
 
-impl VmDefinition {
+impl PlainVmDefinition {
     /// Returns a definition with one CPU and no other settings.
     pub fn new(name: &str, memory_mib: u64) -> Self {
         Self { name: name.to_owned(), memory_mib, cpus: 1, ..Self::default() }
@@ -206,8 +206,8 @@ fn owned(pairs: Vec<(&str, &str)>) -> BTreeMap<String, String> {
 mod tests {
     use super::*;
 
-    pub(crate) fn sample() -> VmDefinition {
-        VmDefinition {
+    pub(crate) fn sample() -> PlainVmDefinition {
+        PlainVmDefinition {
             kernel: Some("/srv/kernel".into()),
             initrd: Some("/srv/initrd".into()),
             append: Some("console=ttyS0 quiet".into()),
@@ -217,7 +217,7 @@ mod tests {
             other_parameters: BTreeMap::from([("accel".into(), "tcg".into())]),
             meta: BTreeMap::from([("target-role".into(), "Stopped".into())]),
             cpus: 2,
-            ..VmDefinition::new("vm1", 96)
+            ..PlainVmDefinition::new("vm1", 96)
         }
     }
 
@@ -228,12 +228,12 @@ mod tests {
         definition.add_to(&mut cib).expect("sound");
         let cib = Cib::parse(&cib.to_xml()).expect("a CIB");
         let primitive = cib.resources().and_then(|resources| resources.child("primitive")).expect("there");
-        assert_eq!(VmDefinition::from_element(primitive), Some(definition));
+        assert_eq!(PlainVmDefinition::from_element(primitive), Some(definition));
     }
 
     #[test]
     fn the_resource_looks_like_this() {
-        let xml = VmDefinition { disks: vec!["/d".into()], ..VmDefinition::new("web", 256) }.to_xml();
+        let xml = PlainVmDefinition { disks: vec!["/d".into()], ..PlainVmDefinition::new("web", 256) }.to_xml();
         let wanted = r#"<primitive id="web" class="ocf" provider="hafen" type="qemu">
   <meta_attributes id="web-meta_attributes">
     <nvpair id="web-meta_attributes-allow-migrate" name="allow-migrate" value="false"/>
@@ -260,15 +260,15 @@ mod tests {
         sample().add_to(&mut cib).expect("sound");
         assert_eq!(sample().add_to(&mut cib), Err(DefinitionError::Exists("vm1".into())));
         for name in ["", "1vm", "a/b", "a b", &"x".repeat(65)] {
-            let definition = VmDefinition { name: name.into(), ..sample() };
+            let definition = PlainVmDefinition { name: name.into(), ..sample() };
             assert_eq!(definition.check(), Err(DefinitionError::Name(name.into())));
         }
         let wrong = [
-            VmDefinition { memory_mib: 0, ..sample() },
-            VmDefinition { cpus: 0, ..sample() },
-            VmDefinition { disks: vec!["/a b".into()], ..sample() },
-            VmDefinition { kernel: None, ..sample() },
-            VmDefinition::new("empty", 64),
+            PlainVmDefinition { memory_mib: 0, ..sample() },
+            PlainVmDefinition { cpus: 0, ..sample() },
+            PlainVmDefinition { disks: vec!["/a b".into()], ..sample() },
+            PlainVmDefinition { kernel: None, ..sample() },
+            PlainVmDefinition::new("empty", 64),
         ];
         for definition in wrong {
             assert!(definition.check().is_err(), "{definition:?}");
@@ -279,6 +279,6 @@ mod tests {
     fn other_resources_are_no_definitions() {
         let xml = "<primitive id=\"x\" class=\"ocf\" provider=\"heartbeat\" type=\"Dummy\"/>";
         let document = Document::parse(xml).expect("XML");
-        assert_eq!(VmDefinition::from_element(document.root()), None);
+        assert_eq!(PlainVmDefinition::from_element(document.root()), None);
     }
 }

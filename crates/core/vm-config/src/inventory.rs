@@ -2,7 +2,7 @@
 
 use hafen_cib::{Cib, Element};
 
-use crate::definition::VmDefinition;
+use crate::definition::PlainVmDefinition;
 use crate::sets::values;
 
 /// An agent that runs VMs.
@@ -68,13 +68,13 @@ pub fn agent_name(cib: &Cib, primitive: Element<'_>) -> String {
 pub fn process_name(cib: &Cib, primitive: Element<'_>) -> Option<String> {
     let agent = VmAgent::named(&agent_name(cib, primitive))?;
     let parameters = values(primitive, "instance_attributes");
-    let told = |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
+    let parameter = |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
     // Both libvirt's and xl's files are usually named after their VM.
-    let named = agent.file_parameter().and_then(told).and_then(|path| {
+    let named = agent.file_parameter().and_then(parameter).and_then(|path| {
         let name = path.rsplit('/').next()?;
         Some(name.strip_suffix(".xml").or_else(|| name.strip_suffix(".cfg")).unwrap_or(name))
     });
-    told("name").or(named).or_else(|| primitive.id()).map(str::to_owned)
+    parameter("name").or(named).or_else(|| primitive.id()).map(str::to_owned)
 }
 
 /// A VM resource in a CIB.
@@ -90,7 +90,7 @@ pub struct VirtualMachine {
     /// The meta attribute `is-managed`. Maintenance mode is not considered.
     pub is_managed: bool,
     /// The definition, if the agent is `ocf:hafen:qemu`.
-    pub definition: Option<VmDefinition>,
+    pub definition: Option<PlainVmDefinition>,
 }
 
 /// Whether a value is true in one of Pacemaker's spellings.
@@ -133,7 +133,7 @@ fn view(cib: &Cib, primitive: Element<'_>) -> Option<VirtualMachine> {
         allow_migrate: meta("allow-migrate").is_some_and(is_true),
         should_run: meta("target-role").is_none_or(|role| !role.eq_ignore_ascii_case("Stopped")),
         is_managed: meta("is-managed").is_none_or(is_true),
-        definition: VmDefinition::from_element(primitive),
+        definition: PlainVmDefinition::from_element(primitive),
     })
 }
 
@@ -164,7 +164,7 @@ mod tests {
     </configuration><status/></cib>"#;
 
     #[test]
-    fn a_machine_s_process_has_the_name_that_its_agent_was_told() {
+    fn a_vm_s_process_has_the_name_from_its_agent_s_parameters() {
         let set = |name: &str, value: &str| {
             format!(
                 r#"<instance_attributes id="i"><nvpair id="n" name="{name}" value="{value}"/></instance_attributes>"#
@@ -195,7 +195,7 @@ mod tests {
     fn all_virtual_machines_are_found_wherever_they_are() {
         let cib = Cib::parse(CIB).expect("a CIB");
         let found = virtual_machines(&cib);
-        let told: Vec<_> = found
+        let summary: Vec<_> = found
             .iter()
             .map(|vm| (vm.id.as_str(), vm.agent, vm.allow_migrate, vm.should_run, vm.is_managed))
             .collect();
@@ -204,7 +204,7 @@ mod tests {
             ("old", VmAgent::Xen, true, false, true),
             ("dom", VmAgent::VirtualDomain, false, true, false),
         ];
-        assert_eq!(told, wanted);
+        assert_eq!(summary, wanted);
         assert_eq!(found[0].definition.as_ref().map(|definition| definition.memory_mib), Some(96));
         assert_eq!(virtual_machine(&cib, "ip"), None);
     }

@@ -15,10 +15,10 @@ mod until;
 mod xl;
 
 pub use adoption::{Adoption, AdoptionError};
-pub use definition::{DefinitionError, VmDefinition, check_name};
+pub use definition::{DefinitionError, PlainVmDefinition, check_name};
 pub use hafen_cib::free_id;
 pub use inventory::{VirtualMachine, VmAgent, agent_name, process_name, virtual_machine, virtual_machines};
-pub use listing::{DomainId, Listing, Pause, VmCopy, WatchedVm};
+pub use listing::{DomainId, DomainListing, PauseReason, VmCopy, WatchedVm};
 pub use packed::{DEFINITION, DEFINITION_BYTES_MAXIMUM, pack, unpack};
 pub use recovery::{RETRY_PAUSE, recovery_defaults};
 pub use sets::{append_operations, append_set};

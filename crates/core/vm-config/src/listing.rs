@@ -88,7 +88,7 @@ pub struct VmCopy {
 /// The reason why a VM is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Pause {
+pub enum PauseReason {
     /// By a command such as `virsh suspend`.
     User,
     /// By the hypervisor, after a write has failed. Usually the storage is full.
@@ -98,7 +98,7 @@ pub enum Pause {
     Other,
 }
 
-impl Pause {
+impl PauseReason {
     /// Returns the rest of a sentence that begins with "it is paused".
     pub fn cause(self) -> &'static str {
         match self {
@@ -111,7 +111,7 @@ impl Pause {
 
 /// The result of listing a host's domains.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listing {
+pub struct DomainListing {
     /// The copies by resource, except those that the request left out.
     pub copies: BTreeMap<String, VmCopy>,
     /// The resources whose state could not be read.
@@ -120,5 +120,5 @@ pub struct Listing {
     pub unprotected: BTreeSet<String>,
     /// The resources whose domains are paused, including those that the request left out. Pauses of a start or a migration do not count.
     #[serde(default)]
-    pub paused: BTreeMap<String, Pause>,
+    pub paused: BTreeMap<String, PauseReason>,
 }

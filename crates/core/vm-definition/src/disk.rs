@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_cib::Element;
 
-use crate::Role;
+use crate::PathRole;
 use crate::domain::attribute;
 
 /// A drive with a medium in it.
@@ -16,8 +16,8 @@ pub struct Disk {
     pub source: String,
     /// The image format that the definition gives, such as `raw` or `qcow2`.
     pub format: String,
-    /// [`Role::Disk`] if the guest writes it.
-    pub role: Role,
+    /// [`PathRole::Disk`] if the guest writes it.
+    pub role: PathRole,
     /// Whether several VMs are meant to write it.
     pub is_shareable: bool,
     /// Its address, if the hypervisor itself reaches it over the network.
@@ -28,12 +28,12 @@ impl Disk {
     /// Creates a raw disk that one VM writes.
     pub fn raw(target: &str, source: &str) -> Self {
         let (target, source, format) = (target.to_owned(), source.to_owned(), "raw".to_owned());
-        Self { target, source, format, role: Role::Disk, is_shareable: false, remote: None }
+        Self { target, source, format, role: PathRole::Disk, is_shareable: false, remote: None }
     }
 
     /// Whether no other VM may use it.
     pub fn is_exclusive(&self) -> bool {
-        self.role == Role::Disk && !self.is_shareable
+        self.role == PathRole::Disk && !self.is_shareable
     }
 
     /// Whether it is opened as qcow or qcow2, so that its header can name further files.
@@ -57,9 +57,9 @@ impl Disk {
     /// Parses libvirt's `<disk>`. `None` for an empty drive.
     pub(crate) fn read(disk: Element<'_>) -> Option<Self> {
         let role = match (disk.attribute("device"), disk.child("readonly")) {
-            (Some("cdrom"), _) => Role::Iso,
-            (_, Some(_)) => Role::File,
-            _ => Role::Disk,
+            (Some("cdrom"), _) => PathRole::Iso,
+            (_, Some(_)) => PathRole::File,
+            _ => PathRole::Disk,
         };
         Some(Self {
             format: attribute(disk, "driver", "type").unwrap_or("raw").to_owned(),

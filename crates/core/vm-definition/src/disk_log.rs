@@ -6,7 +6,7 @@
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Document, Element};
 
-use crate::Guest;
+use crate::VmDefinition;
 use crate::disk::source_of;
 use crate::domain::{attribute, devices, metadata, parse, set_metadata};
 use crate::hardware::set_source;
@@ -121,7 +121,7 @@ impl DiskLog {
     }
 }
 
-impl Guest {
+impl VmDefinition {
     /// The block jobs of a running domain.
     pub fn running_jobs(&self) -> Vec<BlockJob> {
         parse(&self.text).map(|document| DiskLog::jobs_of(document.root())).unwrap_or_default()

@@ -3,7 +3,7 @@
 use hafen_cib::{Document, Element, NodeId};
 
 use crate::disk::source_of;
-use crate::{Disk, DiskLog, Guest, Hypervisor, Identities, Sizes, requirements};
+use crate::{Disk, DiskLog, VmDefinition, Hypervisor, IdentitySeed, Sizes, requirements};
 
 pub(crate) fn parse(text: &str) -> Result<Document, String> {
     Document::parse(text).map_err(|error| error.to_string())
@@ -84,7 +84,7 @@ fn sizes(domain: Element<'_>) -> Option<Sizes> {
     })
 }
 
-pub(crate) fn read(text: &str) -> Result<Guest, String> {
+pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
     let document = parse(text)?;
     let domain = document.root();
     let kind = domain.attribute("type").unwrap_or_default();
@@ -94,14 +94,14 @@ pub(crate) fn read(text: &str) -> Result<Guest, String> {
         ("domain", _) => return Err(format!("the domain's type is '{kind}', not kvm, qemu or xen")),
         (other, _) => return Err(format!("it holds <{other}>, not <domain>")),
     };
-    let mut guest = Guest {
+    let mut guest = VmDefinition {
         hypervisor,
         name: text_of(domain, "name").ok_or("the domain has no <name>")?,
         uuid: text_of(domain, "uuid"),
         sizes: sizes(domain).ok_or("<memory> or <vcpu> holds no whole number")?,
         disks: devices(domain).filter(|one| one.name() == "disk").filter_map(Disk::read).collect(),
         disk_log: DiskLog::read(domain),
-        ..Guest::default()
+        ..VmDefinition::default()
     };
     requirements::read(domain, &mut guest);
     Ok(guest)
@@ -116,7 +116,7 @@ pub(crate) fn put(document: &mut Document, parent: NodeId, name: &str, text: &st
     node
 }
 
-pub(crate) fn resized(guest: &Guest, sizes: Sizes) -> Result<String, String> {
+pub(crate) fn resized(guest: &VmDefinition, sizes: Sizes) -> Result<String, String> {
     let mut document = parse(&guest.text)?;
     let root = document.root().node();
     for (name, mib) in [("memory", sizes.max_memory_mib), ("currentMemory", sizes.memory_mib)] {
@@ -131,10 +131,10 @@ pub(crate) fn resized(guest: &Guest, sizes: Sizes) -> Result<String, String> {
 }
 
 pub(crate) fn cloned(
-    guest: &Guest,
+    guest: &VmDefinition,
     name: &str,
     files: &[(String, String)],
-    identities: Identities,
+    identities: IdentitySeed,
 ) -> Result<String, String> {
     let old = parse(&guest.text)?;
     let (mut new, root) = (old.clone(), old.root());
@@ -189,7 +189,7 @@ pub(crate) fn cloned(
     Ok(new.to_xml())
 }
 
-impl Guest {
+impl VmDefinition {
     /// Returns the domain's XML with another name and UUID.
     pub fn renamed(&self, name: &str, uuid: &str) -> Result<String, String> {
         let old = parse(&self.text)?;

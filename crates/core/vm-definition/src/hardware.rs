@@ -12,21 +12,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::disk::{chain_of, source_of};
 use crate::domain::{attribute, devices, metadata, parse, remove_child, set_metadata};
-use crate::{DiskLog, Guest};
+use crate::{DiskLog, VmDefinition};
 
 /// The XML namespace of the baseline.
 pub const BASELINE_NAMESPACE: &str = "urn:hafen:hardware:1";
 
 /// The changes that are carried over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
+pub enum ChangeScope {
     /// Changes of disks, excluding CDs. Missing them would lose data.
     Disks,
     /// All devices, the CPUs and the memory.
     All,
 }
 
-impl Scope {
+impl ChangeScope {
     fn covers(self, key: &str) -> bool {
         self == Self::All || matches!(key.split(' ').next(), Some("disk" | "chain" | "job"))
     }
@@ -62,7 +62,7 @@ fn part(device: Element<'_>) -> Option<(String, String)> {
 }
 
 impl Hardware {
-    fn of(guest: &Guest, domain: Element<'_>) -> Self {
+    fn of(guest: &VmDefinition, domain: Element<'_>) -> Self {
         let mut parts: BTreeMap<String, String> = devices(domain).filter_map(part).collect();
         for disk in devices(domain).filter(|one| one.name() == "disk") {
             let target = attribute(disk, "target", "dev").unwrap_or_default();
@@ -91,7 +91,7 @@ impl Hardware {
         format!("<baseline>{}</baseline>", self.0.iter().map(part).collect::<String>())
     }
 
-    fn changed_keys<'a>(&'a self, other: &'a Self, scope: Scope) -> BTreeSet<&'a str> {
+    fn changed_keys<'a>(&'a self, other: &'a Self, scope: ChangeScope) -> BTreeSet<&'a str> {
         let keys = self.0.keys().chain(other.0.keys()).map(String::as_str);
         keys.filter(|key| scope.covers(key) && self.0.get(*key) != other.0.get(*key)).collect()
     }
@@ -99,13 +99,13 @@ impl Hardware {
 
 /// A definition with the changes of its running domain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Followed {
-    pub definition: Guest,
+pub struct UpdatedDefinition {
+    pub definition: VmDefinition,
     /// The domain's baseline, once that definition is stored.
     pub baseline: Hardware,
 }
 
-impl Guest {
+impl VmDefinition {
     /// The hardware of a running domain, as its first baseline.
     pub fn hardware(&self) -> Result<Hardware, String> {
         Ok(Hardware::of(self, parse(&self.text)?.root()))
@@ -115,7 +115,7 @@ impl Guest {
     pub fn has_unrecorded_disks(&self) -> Option<bool> {
         let document = parse(&self.text).ok()?;
         let baseline = Hardware::baseline(document.root())?;
-        Some(!baseline.changed_keys(&Hardware::of(self, document.root()), Scope::Disks).is_empty())
+        Some(!baseline.changed_keys(&Hardware::of(self, document.root()), ChangeScope::Disks).is_empty())
     }
 
     /// Returns this definition with the changes that were made to the running domain. `modified_ms` gives a file's modification
@@ -123,9 +123,9 @@ impl Guest {
     pub fn following(
         &self,
         running: &Self,
-        scope: Scope,
+        scope: ChangeScope,
         modified_ms: impl Fn(&str) -> Option<u64>,
-    ) -> Result<Followed, String> {
+    ) -> Result<UpdatedDefinition, String> {
         let (mut own, live) = (parse(&self.text)?, parse(&running.text)?);
         let now = Hardware::of(running, live.root());
         let mut baseline = Hardware::baseline(live.root())
@@ -143,24 +143,24 @@ impl Guest {
         }
         log.jobs = DiskLog::jobs_of(live.root());
         if changed.is_empty() && log == self.disk_log {
-            return Ok(Followed { definition: self.clone(), baseline });
+            return Ok(UpdatedDefinition { definition: self.clone(), baseline });
         }
         log.write(&mut own);
         set_metadata(&mut own, BASELINE_NAMESPACE, None);
-        Ok(Followed { definition: Self::parse(&own.to_xml())?, baseline })
+        Ok(UpdatedDefinition { definition: Self::parse(&own.to_xml())?, baseline })
     }
 }
 
 /// Returns a baseline for a domain that has none, because it was imported or an earlier release started it. Disks that differ
 /// count as changed in the domain, since a start from an old disk would lose data. A disk that only the definition has may be an
 /// edit for the next start, so it is kept unless the scope is `All`.
-fn assumed_baseline(defined: Hardware, now: &Hardware, scope: Scope) -> Hardware {
+fn assumed_baseline(defined: Hardware, now: &Hardware, scope: ChangeScope) -> Hardware {
     let is_comparable = |key: &str| {
         matches!(key.split(' ').next(), Some("disk" | "medium" | "card" | "hostdev" | "cpus" | "memory"))
     };
     let mut parts = defined.0;
     parts.retain(|key, _| {
-        is_comparable(key) && (scope == Scope::All || !key.starts_with("disk ") || now.0.contains_key(key))
+        is_comparable(key) && (scope == ChangeScope::All || !key.starts_with("disk ") || now.0.contains_key(key))
     });
     parts.extend(
         now.0.iter().filter(|(key, _)| !is_comparable(key)).map(|(key, state)| (key.clone(), state.clone())),

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Guest;
+use crate::VmDefinition;
 
 /// The role of a path in a definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Role {
+pub enum PathRole {
     /// A disk that the VM writes.
     Disk,
     /// The folder of the VM's UEFI variables.
@@ -27,7 +27,7 @@ pub enum Role {
     OwnFolder,
 }
 
-impl Role {
+impl PathRole {
     /// Whether all hosts must reach the very same data. Otherwise a copy will do.
     pub fn is_written(self) -> bool {
         matches!(self, Self::Disk | Self::Uefi | Self::Tpm | Self::Folder)
@@ -36,9 +36,9 @@ impl Role {
 
 /// A requirement that can tie a VM to a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Need {
+pub enum Requirement {
     /// An absolute path, or libvirt's `POOL/VOLUME`.
-    Path(Role, String),
+    Path(PathRole, String),
     /// A path that is opened as qcow or qcow2, with the files that its header names. In any other disk, a header is the guest's own data.
     Qcow(String),
     /// A bridge or another network device.
@@ -86,7 +86,7 @@ pub enum Need {
     XenHvm,
 }
 
-impl Need {
+impl Requirement {
     /// Whether only a live migration needs this. The VM can start without it.
     pub fn is_for_migration(&self) -> bool {
         matches!(self, Self::HostCpu | Self::TpmMigration)
@@ -95,8 +95,8 @@ impl Need {
     /// The nearest need that a host of the previous release can check.
     pub fn for_previous_release(&self) -> Option<Self> {
         match self {
-            Self::Path(Role::Base, path) => Some(Self::Path(Role::File, path.clone())),
-            Self::Path(Role::OwnFolder, _) => None,
+            Self::Path(PathRole::Base, path) => Some(Self::Path(PathRole::File, path.clone())),
+            Self::Path(PathRole::OwnFolder, _) => None,
             Self::Path(..) | Self::Bridge(_) | Self::Network(_) | Self::Secret(_) | Self::Device(_) => {
                 Some(self.clone())
             }
@@ -108,12 +108,12 @@ impl Need {
     /// The need as the subject of a sentence.
     pub fn subject(&self) -> String {
         match self {
-            Self::Path(Role::Disk, path) => format!("the disk {path}"),
-            Self::Path(Role::Uefi, path) => format!("the folder of its UEFI variables, {path},"),
-            Self::Path(Role::Tpm, path) => format!("its TPM state in {path}"),
-            Self::Path(Role::Folder | Role::OwnFolder, path) => format!("the folder {path}"),
-            Self::Path(Role::Iso, path) => format!("the ISO image {path}"),
-            Self::Path(Role::File | Role::Base, path) => format!("the file {path}"),
+            Self::Path(PathRole::Disk, path) => format!("the disk {path}"),
+            Self::Path(PathRole::Uefi, path) => format!("the folder of its UEFI variables, {path},"),
+            Self::Path(PathRole::Tpm, path) => format!("its TPM state in {path}"),
+            Self::Path(PathRole::Folder | PathRole::OwnFolder, path) => format!("the folder {path}"),
+            Self::Path(PathRole::Iso, path) => format!("the ISO image {path}"),
+            Self::Path(PathRole::File | PathRole::Base, path) => format!("the file {path}"),
             Self::Qcow(path) => format!("the image {path}"),
             Self::Bridge(name) => format!("the bridge {name}"),
             Self::Network(name) => format!("libvirt's network {name}"),
@@ -144,21 +144,21 @@ impl Need {
             Self::Path(_, volume) if !volume.starts_with('/') => {
                 "Its pool must be on shared storage, and be defined, started and refreshed there (`virsh pool-refresh`)"
             }
-            Self::Path(Role::Disk | Role::Folder, _) | Self::Qcow(_) => {
+            Self::Path(PathRole::Disk | PathRole::Folder, _) | Self::Qcow(_) => {
                 "Put it on shared storage, with the same path on all hosts"
             }
-            Self::Path(Role::Uefi, _) => {
+            Self::Path(PathRole::Uefi, _) => {
                 "Shut the VM down, move its file to shared storage, and set that path in <nvram>"
             }
-            Self::Path(Role::Tpm, _) => {
+            Self::Path(PathRole::Tpm, _) => {
                 "Shut the VM down, move that folder to shared storage, and mount it there on all hosts"
             }
-            Self::Path(Role::Iso, _) => {
+            Self::Path(PathRole::Iso, _) => {
                 "Copy it to all hosts, or take it out of both the definition and the running guest"
             }
-            Self::Path(Role::File, _) => "Copy or install it there",
-            Self::Path(Role::Base, _) => "Put it on shared storage, or copy it there",
-            Self::Bridge(_) | Self::DefaultBridge | Self::Path(Role::OwnFolder, _) => "Create it there",
+            Self::Path(PathRole::File, _) => "Copy or install it there",
+            Self::Path(PathRole::Base, _) => "Put it on shared storage, or copy it there",
+            Self::Bridge(_) | Self::DefaultBridge | Self::Path(PathRole::OwnFolder, _) => "Create it there",
             Self::Address(_) => {
                 "Let the VM listen on 127.0.0.1, which `hafen vm screen` reaches from any host"
             }
@@ -183,22 +183,22 @@ impl Need {
 }
 
 /// Methods by which the parsers of definitions record requirements.
-impl Guest {
-    pub(crate) fn need_path(&mut self, role: Role, path: &str) {
-        self.needs.insert(Need::Path(role, path.to_owned()));
+impl VmDefinition {
+    pub(crate) fn need_path(&mut self, role: PathRole, path: &str) {
+        self.needs.insert(Requirement::Path(role, path.to_owned()));
     }
 
     /// Records a need for a file, a socket or a device. A name without a path is left to the hypervisor to find.
     pub(crate) fn need_file(&mut self, path: &str) {
         if path.starts_with('/') {
-            self.need_path(Role::File, path);
+            self.need_path(PathRole::File, path);
         }
     }
 
     /// Records a need for the folder of a file that the hypervisor creates.
     pub(crate) fn need_folder_of(&mut self, path: &str) {
         if let Some((folder, _)) = path.rsplit_once('/').filter(|(folder, _)| folder.starts_with('/')) {
-            self.need_path(Role::OwnFolder, folder);
+            self.need_path(PathRole::OwnFolder, folder);
         }
     }
 
@@ -207,12 +207,12 @@ impl Guest {
         let is_anywhere =
             address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback() || address.is_unspecified());
         if !is_anywhere && !matches!(address, "" | "localhost") {
-            self.needs.insert(Need::Address(address.to_owned()));
+            self.needs.insert(Requirement::Address(address.to_owned()));
         }
     }
 
     pub(crate) fn need_huge_pages(&mut self, size_kib: Option<u64>, mib: u64) {
-        self.needs.insert(Need::HugePages(size_kib, mib));
+        self.needs.insert(Requirement::HugePages(size_kib, mib));
     }
 
     pub(crate) fn claim_port(&mut self, port: &str) {
@@ -226,7 +226,7 @@ impl Guest {
         let part = format!("the passed-through {kind} device");
         let number = self.devices.iter().filter(|one| one.starts_with(&part)).count() + 1;
         self.devices.insert(format!("{part} {number}"));
-        self.needs.insert(Need::Device(kind.to_owned()));
+        self.needs.insert(Requirement::Device(kind.to_owned()));
         self.forbid_migration("it has a passed-through device");
     }
 
@@ -241,6 +241,6 @@ impl Guest {
 
     /// The memory that the VM takes from its host's huge pages, in MiB.
     pub fn huge_pages_mib(&self) -> u64 {
-        self.needs.iter().map(|need| if let Need::HugePages(_, mib) = need { *mib } else { 0 }).sum()
+        self.needs.iter().map(|need| if let Requirement::HugePages(_, mib) = need { *mib } else { 0 }).sum()
     }
 }

@@ -5,7 +5,7 @@ use hafen_fix::Objection;
 use hafen_vm_config::check_name;
 
 use crate::xl::{list, quoted};
-use crate::{Guest, Hypervisor, Sizes};
+use crate::{VmDefinition, Hypervisor, Sizes};
 
 /// Disks are named by one letter, and one is kept for the CD.
 const DISKS_MAXIMUM: usize = 24;
@@ -14,9 +14,9 @@ const SPARE_PORTS: usize = 8;
 
 /// Random bits from which a VM's UUID and MAC addresses are derived.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Identities(pub u128);
+pub struct IdentitySeed(pub u128);
 
-impl Identities {
+impl IdentitySeed {
     /// Returns a version 4 UUID.
     pub fn uuid(self) -> String {
         let digits = format!("{:032x}", self.0);
@@ -38,7 +38,7 @@ impl Identities {
 
 /// The options of `hafen vm create`.
 #[derive(Debug, Clone, Default)]
-pub struct Recipe {
+pub struct DefinitionSpec {
     pub name: String,
     pub sizes: Sizes,
     /// A CD image, booted while the first disk is empty.
@@ -57,16 +57,16 @@ pub struct Recipe {
     pub discards: bool,
 }
 
-impl Recipe {
+impl DefinitionSpec {
     /// Builds the definition. `disks` are paths with their formats. `has_hardware` is whether the hosts have hardware
     /// virtualization.
-    pub fn guest(
+    pub fn definition(
         &self,
         hypervisor: Hypervisor,
         has_hardware: bool,
         disks: &[(String, String)],
-        identities: Identities,
-    ) -> Result<Guest, Objection> {
+        identities: IdentitySeed,
+    ) -> Result<VmDefinition, Objection> {
         check_name(&self.name).map_err(|error| error.to_string())?;
         self.sizes.check()?;
         if disks.len() > DISKS_MAXIMUM {
@@ -85,13 +85,13 @@ impl Recipe {
         if let Some(name) = self.bridges.iter().find(is_odd) {
             return Err(format!("'{name}' is not the name of a bridge").into());
         }
-        Ok(Guest::parse(&match hypervisor {
+        Ok(VmDefinition::parse(&match hypervisor {
             Hypervisor::Xl => self.for_xl(has_hardware, disks, identities)?,
             _ => self.for_libvirt(has_hardware, disks, identities),
         })?)
     }
 
-    fn for_libvirt(&self, has_kvm: bool, disks: &[(String, String)], identities: Identities) -> String {
+    fn for_libvirt(&self, has_kvm: bool, disks: &[(String, String)], identities: IdentitySeed) -> String {
         let drive = |path: &str, device: &str, rest: &str| {
             let (kind, source) = if path.starts_with("/dev/") { ("block", "dev") } else { ("file", "file") };
             format!(
@@ -147,7 +147,7 @@ impl Recipe {
         &self,
         has_hvm: bool,
         disks: &[(String, String)],
-        identities: Identities,
+        identities: IdentitySeed,
     ) -> Result<String, Objection> {
         let kind = match (&self.kernel, has_hvm) {
             _ if self.serial.is_some() => return Err("--serial is not available with Xen".into()),

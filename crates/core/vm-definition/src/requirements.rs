@@ -7,7 +7,7 @@ use hafen_cib::Element;
 
 use crate::disk::{chain_of, source_of};
 use crate::domain::{attribute, devices, kib, text_of};
-use crate::{Guest, Hypervisor, Need, Role};
+use crate::{VmDefinition, Hypervisor, Requirement, PathRole};
 
 const NVRAM_FOLDER: &str = "/var/lib/libvirt/qemu/nvram";
 const TPM_FOLDER: &str = "/var/lib/libvirt/swtpm";
@@ -28,7 +28,7 @@ fn is_in(list: &str, name: &str) -> bool {
     list.split_whitespace().any(|one| one == name)
 }
 
-pub(crate) fn read(domain: Element<'_>, guest: &mut Guest) {
+pub(crate) fn read(domain: Element<'_>, guest: &mut VmDefinition) {
     for element in domain.children() {
         match element.name() {
             "os" => boot(element, guest),
@@ -65,7 +65,7 @@ pub(crate) fn read(domain: Element<'_>, guest: &mut Guest) {
     devices(domain).for_each(|one| device(one, guest));
 }
 
-fn boot(os: Element<'_>, guest: &mut Guest) {
+fn boot(os: Element<'_>, guest: &mut VmDefinition) {
     let kind = os.parent().and_then(|domain| domain.attribute("type")).unwrap_or_default();
     let files =
         ["kernel", "initrd", "dtb", "shim", "loader"].into_iter().filter_map(|name| text_of(os, name));
@@ -81,7 +81,7 @@ fn boot(os: Element<'_>, guest: &mut Guest) {
     }
     // Only the folder must exist: the file is created at the first start.
     match guest.nvram.clone().as_deref().map(|path| (path, path.rsplit_once('/'))) {
-        Some((path, Some((folder, _)))) if path.starts_with('/') => guest.need_path(Role::Uefi, folder),
+        Some((path, Some((folder, _)))) if path.starts_with('/') => guest.need_path(PathRole::Uefi, folder),
         Some((other, _)) => guest.skip(format!("the UEFI variables {other}")),
         None => {}
     }
@@ -92,7 +92,7 @@ fn boot(os: Element<'_>, guest: &mut Guest) {
     guest.needs.extend(
         arch.clone()
             .zip(machine.clone())
-            .map(|(arch, machine)| Need::Machine(kind.to_owned(), arch, machine)),
+            .map(|(arch, machine)| Requirement::Machine(kind.to_owned(), arch, machine)),
     );
     if is_automatic && text_of(os, "loader").is_none() {
         let mut features = os.children_named("firmware").flat_map(Element::children);
@@ -100,20 +100,20 @@ fn boot(os: Element<'_>, guest: &mut Guest) {
             || features.any(|one| {
                 one.attribute("name") == Some("secure-boot") && one.attribute("enabled") == Some("yes")
             });
-        guest.needs.insert(Need::Firmware { kind: kind.to_owned(), arch, machine, is_secure });
+        guest.needs.insert(Requirement::Firmware { kind: kind.to_owned(), arch, machine, is_secure });
     }
 }
 
-fn cpu(cpu: Element<'_>, domain: Element<'_>, guest: &mut Guest) {
+fn cpu(cpu: Element<'_>, domain: Element<'_>, guest: &mut VmDefinition) {
     let is_custom = matches!(cpu.attribute("mode"), None | Some("custom"));
     // The `qemu` models run anywhere, although libvirt lists features for them that many CPUs lack.
     let is_special = text_of(cpu, "model").is_some_and(|model| !model.starts_with("qemu"));
     if !is_custom {
-        guest.needs.insert(Need::HostCpu);
+        guest.needs.insert(Requirement::HostCpu);
     } else if guest.hypervisor == Hypervisor::Kvm && is_special && cpu.attribute("check") != Some("none") {
         guest
             .needs
-            .insert(Need::Cpu(domain.attribute("type").unwrap_or_default().to_owned(), cpu.to_xml_compact()));
+            .insert(Requirement::Cpu(domain.attribute("type").unwrap_or_default().to_owned(), cpu.to_xml_compact()));
     } else if is_special {
         guest.skip("its CPU model");
     }
@@ -137,19 +137,19 @@ pub(crate) fn highest(set: &str) -> Option<u32> {
     included.filter_map(|part| part.rsplit('-').next()?.trim().parse().ok()).max()
 }
 
-fn pinning(element: Element<'_>, guest: &mut Guest) {
+fn pinning(element: Element<'_>, guest: &mut VmDefinition) {
     for one in std::iter::once(element).chain(element.children()) {
-        guest.needs.extend(one.attribute("cpuset").and_then(highest).map(Need::CpuNumber));
-        guest.needs.extend(one.attribute("nodeset").and_then(highest).map(Need::NumaNode));
+        guest.needs.extend(one.attribute("cpuset").and_then(highest).map(Requirement::CpuNumber));
+        guest.needs.extend(one.attribute("nodeset").and_then(highest).map(Requirement::NumaNode));
         if matches!(one.name(), "cachetune" | "memorytune") {
             guest.skip(format!("<{}>", one.name()));
         } else if one.attribute("placement") == Some("auto") {
-            guest.needs.insert(Need::Program("numad".to_owned()));
+            guest.needs.insert(Requirement::Program("numad".to_owned()));
         }
     }
 }
 
-fn memory_backing(backing: Element<'_>, guest: &mut Guest) {
+fn memory_backing(backing: Element<'_>, guest: &mut VmDefinition) {
     let Some(huge) = backing.child("hugepages") else {
         if attribute(backing, "source", "type") == Some("file") {
             guest.skip("the room for its memory in libvirt's memory_backing_dir");
@@ -169,7 +169,7 @@ fn memory_backing(backing: Element<'_>, guest: &mut Guest) {
     }
 }
 
-fn device(device: Element<'_>, guest: &mut Guest) {
+fn device(device: Element<'_>, guest: &mut VmDefinition) {
     let kind = device.attribute("type").unwrap_or_default();
     for part in device.descendants() {
         let secret = match part.name() {
@@ -177,7 +177,7 @@ fn device(device: Element<'_>, guest: &mut Guest) {
             "encryption" => part.attribute("secret"),
             _ => None,
         };
-        guest.needs.extend(secret.map(|key| Need::Secret(key.to_owned())));
+        guest.needs.extend(secret.map(|key| Requirement::Secret(key.to_owned())));
         part.attribute("rendernode").into_iter().for_each(|path| guest.need_file(path));
     }
     attribute(device, "rom", "file").into_iter().for_each(|path| guest.need_file(path));
@@ -196,7 +196,7 @@ fn device(device: Element<'_>, guest: &mut Guest) {
         "filesystem" => {
             let folder = attribute(device, "source", "dir");
             guest.devices.extend(folder.map(|folder| format!("the folder {folder}")));
-            folder.into_iter().for_each(|folder| guest.need_path(Role::Folder, folder));
+            folder.into_iter().for_each(|folder| guest.need_path(PathRole::Folder, folder));
             let helpers = [attribute(device, "binary", "path"), attribute(device, "source", "socket")];
             helpers.into_iter().flatten().for_each(|path| guest.need_file(path));
             guest.forbid_migration("it mounts a folder of its host");
@@ -207,7 +207,7 @@ fn device(device: Element<'_>, guest: &mut Guest) {
     }
 }
 
-fn other_device(device: Element<'_>, name: &str, kind: &str, guest: &mut Guest) {
+fn other_device(device: Element<'_>, name: &str, kind: &str, guest: &mut VmDefinition) {
     match (name, device.child("backend"), device.child("source")) {
         ("video", ..) if device.descendants().any(|one| one.attribute("accel3d") == Some("yes")) => {
             guest.forbid_migration("it has 3D acceleration");
@@ -226,9 +226,9 @@ fn other_device(device: Element<'_>, name: &str, kind: &str, guest: &mut Guest) 
             // The file of an NVDIMM holds its content, like a disk.
             match text_of(source, "path") {
                 Some(path) if path.starts_with("/dev/") => guest.pass_through("NVDIMM"),
-                path => path.into_iter().for_each(|path| guest.need_path(Role::Disk, &path)),
+                path => path.into_iter().for_each(|path| guest.need_path(PathRole::Disk, &path)),
             }
-            guest.needs.extend(text_of(source, "nodemask").as_deref().and_then(highest).map(Need::NumaNode));
+            guest.needs.extend(text_of(source, "nodemask").as_deref().and_then(highest).map(Requirement::NumaNode));
             if source.child("pagesize").is_some() {
                 guest.skip("the huge pages of its memory modules");
             }
@@ -250,10 +250,10 @@ fn other_device(device: Element<'_>, name: &str, kind: &str, guest: &mut Guest) 
     }
 }
 
-fn disk(disk: Element<'_>, guest: &mut Guest) {
+fn disk(disk: Element<'_>, guest: &mut VmDefinition) {
     for base in chain_of(disk) {
         if base.starts_with('/') {
-            guest.need_path(Role::Base, &base);
+            guest.need_path(PathRole::Base, &base);
         } else {
             guest.skip(format!("the backing file {base}"));
         }
@@ -270,16 +270,16 @@ fn disk(disk: Element<'_>, guest: &mut Guest) {
     }
 }
 
-fn interface(card: Element<'_>, kind: &str, guest: &mut Guest) {
+fn interface(card: Element<'_>, kind: &str, guest: &mut VmDefinition) {
     let source = |name| attribute(card, "source", name).map(str::to_owned);
     let mac = attribute(card, "mac", "address").map(str::to_lowercase);
     let link = source("bridge").or(source("dev")).filter(|_| kind != "vdpa");
-    let need = source("network").map(Need::Network).or(link.map(Need::Bridge));
+    let need = source("network").map(Requirement::Network).or(link.map(Requirement::Bridge));
     let place = need.as_ref().map(|need| format!(" on {}", need.subject())).unwrap_or_default();
     guest.devices.extend(mac.as_ref().map(|mac| format!("the network card {mac}{place}")));
     guest.macs.extend(mac);
     guest.needs.extend(need);
-    guest.needs.extend(attribute(card, "filterref", "filter").map(|name| Need::Filter(name.to_owned())));
+    guest.needs.extend(attribute(card, "filterref", "filter").map(|name| Requirement::Filter(name.to_owned())));
     let files = [("script", "path"), ("downscript", "path"), ("backend", "tap"), ("backend", "vhost")];
     files
         .into_iter()
@@ -289,11 +289,11 @@ fn interface(card: Element<'_>, kind: &str, guest: &mut Guest) {
     if let Some(name) = attribute(card, "target", "dev").filter(is_own) {
         guest.claims.insert(format!("the network device {name}"));
         guest.needs.extend(
-            (attribute(card, "target", "managed") == Some("no")).then(|| Need::Bridge(name.to_owned())),
+            (attribute(card, "target", "managed") == Some("no")).then(|| Requirement::Bridge(name.to_owned())),
         );
     }
     if attribute(card, "backend", "type") == Some("passt") {
-        guest.needs.insert(Need::Program("passt".to_owned()));
+        guest.needs.insert(Requirement::Program("passt".to_owned()));
     }
     match kind {
         "hostdev" | "vdpa" => guest.pass_through("network"),
@@ -311,7 +311,7 @@ fn interface(card: Element<'_>, kind: &str, guest: &mut Guest) {
 }
 
 /// Records a Unix socket that QEMU creates or connects to.
-fn endpoint(path: Option<&str>, is_server: bool, guest: &mut Guest) {
+fn endpoint(path: Option<&str>, is_server: bool, guest: &mut VmDefinition) {
     match path.filter(|path| !LIBVIRT_FOLDERS.iter().any(|folder| path.starts_with(folder))) {
         Some(path) if is_server => {
             guest.need_folder_of(path);
@@ -323,7 +323,7 @@ fn endpoint(path: Option<&str>, is_server: bool, guest: &mut Guest) {
 }
 
 /// Records the host's end of a character device.
-fn stream(device: Element<'_>, kind: &str, guest: &mut Guest) {
+fn stream(device: Element<'_>, kind: &str, guest: &mut VmDefinition) {
     attribute(device, "log", "file").into_iter().for_each(|path| guest.need_folder_of(path));
     for source in device.children_named("source") {
         let (path, is_server) = (source.attribute("path"), source.attribute("mode") == Some("bind"));
@@ -344,21 +344,21 @@ fn stream(device: Element<'_>, kind: &str, guest: &mut Guest) {
     }
 }
 
-fn tpm(device: Element<'_>, guest: &mut Guest) {
+fn tpm(device: Element<'_>, guest: &mut VmDefinition) {
     let Some(backend) = device.child("backend").filter(|one| one.attribute("type") == Some("emulator"))
     else {
         return guest.pass_through("TPM");
     };
     match attribute(backend, "source", "path") {
         Some(file) if attribute(backend, "source", "type") == Some("file") => {
-            guest.need_path(Role::Tpm, file.rsplit_once('/').map_or(file, |(folder, _)| folder));
+            guest.need_path(PathRole::Tpm, file.rsplit_once('/').map_or(file, |(folder, _)| folder));
         }
-        folder => guest.need_path(Role::Tpm, folder.unwrap_or(TPM_FOLDER)),
+        folder => guest.need_path(PathRole::Tpm, folder.unwrap_or(TPM_FOLDER)),
     }
-    guest.needs.extend([Need::Program("swtpm".to_owned()), Need::TpmMigration]);
+    guest.needs.extend([Requirement::Program("swtpm".to_owned()), Requirement::TpmMigration]);
 }
 
-fn graphics(device: Element<'_>, kind: &str, guest: &mut Guest) {
+fn graphics(device: Element<'_>, kind: &str, guest: &mut VmDefinition) {
     endpoint(device.attribute("socket"), true, guest);
     device.attribute("listen").into_iter().for_each(|address| guest.need_address(address));
     for listen in device.children_named("listen") {
@@ -367,7 +367,7 @@ fn graphics(device: Element<'_>, kind: &str, guest: &mut Guest) {
                 listen.attribute("address").into_iter().for_each(|address| guest.need_address(address))
             }
             Some("network") => {
-                guest.needs.extend(listen.attribute("network").map(|name| Need::Network(name.to_owned())))
+                guest.needs.extend(listen.attribute("network").map(|name| Requirement::Network(name.to_owned())))
             }
             _ => endpoint(listen.attribute("socket"), true, guest),
         }

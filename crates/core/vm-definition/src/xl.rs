@@ -3,7 +3,7 @@
 use hafen_vm_config::XlConfig;
 
 use crate::{
-    Disk, Followed, Guest, Hardware, Hypervisor, Identities, RemoteImage, Role, Sizes, xl_requirements,
+    Disk, UpdatedDefinition, VmDefinition, Hardware, Hypervisor, IdentitySeed, RemoteImage, PathRole, Sizes, xl_requirements,
 };
 
 /// The prefixes of paths in old disk specifications.
@@ -45,11 +45,11 @@ fn disk(specification: &str) -> Option<Disk> {
     let is_cd = target.ends_with(":cdrom")
         || head.split(',').any(|word| matches!(word.trim(), "cdrom" | "devtype=cdrom"));
     let role = if is_cd {
-        Role::Iso
+        PathRole::Iso
     } else if access.contains('w') {
-        Role::Disk
+        PathRole::Disk
     } else {
-        Role::File
+        PathRole::File
     };
     let provider = option(head, "script").filter(|script| *script != "block").or(option(head, "backend"));
     let full = match provider {
@@ -66,7 +66,7 @@ fn disk(specification: &str) -> Option<Disk> {
     })
 }
 
-pub(crate) fn read(text: &str) -> Result<Guest, String> {
+pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
     let config = XlConfig::parse(text);
     let name = config
         .value("name")
@@ -78,19 +78,19 @@ pub(crate) fn read(text: &str) -> Result<Guest, String> {
         })
     };
     let memory_mib = number("memory", 32)?;
-    let mut guest = Guest {
+    let mut guest = VmDefinition {
         hypervisor: Hypervisor::Xl,
         name: name.to_owned(),
         uuid: config.value("uuid").map(str::to_owned),
         sizes: Sizes { memory_mib, max_memory_mib: number("maxmem", memory_mib)?, cpus: number("vcpus", 1)? },
         disks: config.values("disk").into_iter().filter_map(disk).collect(),
-        ..Guest::default()
+        ..VmDefinition::default()
     };
     xl_requirements::read(&config, &mut guest);
     Ok(guest)
 }
 
-pub(crate) fn resized(guest: &Guest, sizes: Sizes) -> String {
+pub(crate) fn resized(guest: &VmDefinition, sizes: Sizes) -> String {
     let values = [("memory", sizes.memory_mib), ("maxmem", sizes.max_memory_mib), ("vcpus", sizes.cpus)];
     values
         .iter()
@@ -99,10 +99,10 @@ pub(crate) fn resized(guest: &Guest, sizes: Sizes) -> String {
 }
 
 pub(crate) fn cloned(
-    guest: &Guest,
+    guest: &VmDefinition,
     name: &str,
     files: &[(String, String)],
-    identities: Identities,
+    identities: IdentitySeed,
 ) -> String {
     let config = XlConfig::parse(&guest.text);
     let disks = list(config.values("disk").into_iter().map(|one| {
@@ -142,16 +142,16 @@ fn running_drives(running: &[String]) -> Hardware {
 impl Hardware {
     /// The disks of a running domain of xl, given as specifications, without its CDs.
     pub fn of_xl(running: &[String]) -> Self {
-        let disks = running.iter().filter_map(|one| disk(one)).filter(|disk| disk.role != Role::Iso);
+        let disks = running.iter().filter_map(|one| disk(one)).filter(|disk| disk.role != PathRole::Iso);
         Self(disks.map(|disk| (disk.target, disk.source)).collect())
     }
 }
 
-impl Guest {
+impl VmDefinition {
     /// This definition for xl with the disks that were attached, replaced or detached since the baseline.
-    pub fn following_xl(&self, running: &[String], baseline: &Hardware) -> Result<Followed, String> {
+    pub fn following_xl(&self, running: &[String], baseline: &Hardware) -> Result<UpdatedDefinition, String> {
         let now = Hardware::of_xl(running);
-        Ok(Followed { definition: self.with_xl_changes(running, baseline, &now)?, baseline: now })
+        Ok(UpdatedDefinition { definition: self.with_xl_changes(running, baseline, &now)?, baseline: now })
     }
 
     /// Returns the disks and CDs on which this definition and its running domain last matched. Without `before`, it starts from
@@ -168,7 +168,7 @@ impl Guest {
     /// before its baseline. A disk that the domain was never seen with may be an edit, so dropping it is refused.
     pub fn accepting_xl(&self, running: &[String], agreed: &Hardware) -> Result<Self, String> {
         let new = self.with_xl_changes(running, agreed, &running_drives(running))?;
-        match self.disks.iter().find(|disk| disk.role != Role::Iso && !new.disks.contains(disk)) {
+        match self.disks.iter().find(|disk| disk.role != PathRole::Iso && !new.disks.contains(disk)) {
             None => Ok(new),
             Some(Disk { source, target, .. }) => Err(format!(
                 "{0} runs without {source} as {target}, which may be an edit for its next start. \

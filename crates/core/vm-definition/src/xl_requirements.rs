@@ -4,7 +4,7 @@ use hafen_vm_config::XlConfig;
 
 use crate::requirements::highest;
 use crate::xl::option;
-use crate::{Guest, Need, Role};
+use crate::{VmDefinition, Requirement, PathRole};
 
 const SCRIPTS_FOLDER: &str = "/etc/xen/scripts";
 /// The port of VNC's display 0.
@@ -25,9 +25,9 @@ const DEVICES: [(&str, &str); 6] = [
 const UNCHECKED: &str = "seclabel init_seclabel device_model_stubdomain_seclabel vtpm pvcalls channel vdispl vsnd vkb virtio cpuid \
     device_model_args device_model_args_pv device_model_args_hvm device_model_user display";
 
-pub(crate) fn read(config: &XlConfig, guest: &mut Guest) {
-    guest.needs.insert(Need::HostCpu);
-    guest.needs.extend((!config.is_pv()).then_some(Need::XenHvm));
+pub(crate) fn read(config: &XlConfig, guest: &mut VmDefinition) {
+    guest.needs.insert(Requirement::HostCpu);
+    guest.needs.extend((!config.is_pv()).then_some(Requirement::XenHvm));
     FILES.split_whitespace().filter_map(|key| config.value(key)).for_each(|path| guest.need_file(path));
     // With a boot loader, these are paths in the guest. xl ignores the kernel that xm needed for HVM guests.
     let direct = ["kernel", "ramdisk"].into_iter().filter_map(|key| config.value(key));
@@ -40,7 +40,7 @@ pub(crate) fn read(config: &XlConfig, guest: &mut Guest) {
         pinning(&config.values(key).join(","), guest);
     }
     let nodes = config.values("vnuma").into_iter().filter_map(|one| option(one, "pnode")?.parse().ok());
-    guest.needs.extend(nodes.map(Need::NumaNode));
+    guest.needs.extend(nodes.map(Requirement::NumaNode));
     DEVICES
         .iter()
         .filter(|(key, _)| config.value(key).is_some())
@@ -57,7 +57,7 @@ pub(crate) fn read(config: &XlConfig, guest: &mut Guest) {
         }
     }
     for share in config.values("p9") {
-        option(share, "path").into_iter().for_each(|folder| guest.need_path(Role::Folder, folder));
+        option(share, "path").into_iter().for_each(|folder| guest.need_path(PathRole::Folder, folder));
         guest.forbid_migration("it mounts a folder of its host");
     }
     if config.value("nomigrate").is_some_and(|value| value != "0") {
@@ -71,7 +71,7 @@ pub(crate) fn read(config: &XlConfig, guest: &mut Guest) {
     }
 }
 
-fn network_card(card: &str, guest: &mut Guest) {
+fn network_card(card: &str, guest: &mut VmDefinition) {
     guest.macs.extend(option(card, "mac").map(str::to_lowercase));
     guest.claims.extend(option(card, "vifname").map(|name| format!("the network device {name}")));
     if let Some(domain) = option(card, "backend").filter(|domain| !matches!(*domain, "0" | "Domain-0")) {
@@ -80,20 +80,20 @@ fn network_card(card: &str, guest: &mut Guest) {
     let script = option(card, "script");
     match (script.and_then(|path| path.rsplit('/').next()), option(card, "bridge")) {
         (None | Some("vif-bridge" | "vif-openvswitch"), None) => {
-            guest.needs.insert(Need::DefaultBridge);
+            guest.needs.insert(Requirement::DefaultBridge);
         }
         (None | Some("vif-bridge"), Some(bridge)) => {
-            guest.needs.insert(Need::Bridge(bridge.to_owned()));
+            guest.needs.insert(Requirement::Bridge(bridge.to_owned()));
         }
         // VLAN ids follow the bridge's name.
         (Some("vif-openvswitch"), Some(bridge)) => {
-            guest.needs.extend(bridge.split(['.', ':']).next().map(|name| Need::Bridge(name.to_owned())));
+            guest.needs.extend(bridge.split(['.', ':']).next().map(|name| Requirement::Bridge(name.to_owned())));
         }
         (Some("vif-route" | "vif-nat"), _) => {
             guest.needs.extend(
                 option(card, "gatewaydev")
                     .or(option(card, "netdev"))
-                    .map(|name| Need::Bridge(name.to_owned())),
+                    .map(|name| Requirement::Bridge(name.to_owned())),
             );
         }
         (Some(name), _) => {
@@ -108,14 +108,14 @@ fn network_card(card: &str, guest: &mut Guest) {
 }
 
 /// Records the needs of a pinning list such as `0-3,^2,nodes:1`.
-fn pinning(list: &str, guest: &mut Guest) {
+fn pinning(list: &str, guest: &mut VmDefinition) {
     let (nodes, cpus): (Vec<&str>, Vec<&str>) =
         list.split(',').map(str::trim).partition(|part| part.starts_with("node"));
-    guest.needs.extend(highest(&cpus.join(",")).map(Need::CpuNumber));
-    guest.needs.extend(nodes.iter().filter_map(|part| highest(part.split_once(':')?.1)).map(Need::NumaNode));
+    guest.needs.extend(highest(&cpus.join(",")).map(Requirement::CpuNumber));
+    guest.needs.extend(nodes.iter().filter_map(|part| highest(part.split_once(':')?.1)).map(Requirement::NumaNode));
 }
 
-fn screen<'a>(value: impl Fn(&str) -> Option<&'a str>, guest: &mut Guest) {
+fn screen<'a>(value: impl Fn(&str) -> Option<&'a str>, guest: &mut VmDefinition) {
     // `vnclisten` is ADDRESS[:DISPLAY].
     let listen =
         value("vnclisten").map(|text| match text.split_once(':').filter(|(_, rest)| !rest.contains(':')) {

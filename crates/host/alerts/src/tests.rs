@@ -277,7 +277,7 @@ fn a_danger_on_a_host_and_a_vm_that_waits_for_space_are_reported_until_they_end(
     world.snapshot.status.hosts[1].attributes.clear();
     assert_eq!(world.pass(600), ["RESOLVED: b is healthy again"]);
 
-    let paused = Some(hafen_vm_config::Pause::IoError);
+    let paused = Some(hafen_vm_config::PauseReason::IoError);
     world.snapshot.status.resources.push(ResourceReport {
         id: "vm0".into(),
         hosts: vec!["b".into()],

@@ -13,7 +13,7 @@ use hafen_node::api::{CopyCommand, CopyResult};
 use hafen_operations::hypervisor::Question;
 use hafen_protocol::message::Execute;
 use hafen_sys::Signal;
-use hafen_vm_config::{Listing, VmAgent, WatchedVm};
+use hafen_vm_config::{DomainListing, VmAgent, WatchedVm};
 use serde::de::DeserializeOwned;
 use tokio::io::BufReader;
 use tokio::net::UnixStream;
@@ -122,7 +122,7 @@ impl Helper {
                 Question::Pause(ref resource, _) => {
                     CopyResult::Paused(resource.clone(), self.ask(&request).await)
                 }
-                _ if !self.may_have_domains() => CopyResult::Listed(Some(Listing::default())),
+                _ if !self.may_have_domains() => CopyResult::Listed(Some(DomainListing::default())),
                 _ => {
                     let listing = self.ask(&request).await;
                     CopyResult::Listed(

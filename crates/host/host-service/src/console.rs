@@ -56,7 +56,7 @@ fn connect(endpoint: Endpoint) -> io::Result<File> {
 }
 
 /// Copies bytes in both directions until one side closes.
-pub(crate) fn carry(console: File, input: impl Read + Send + 'static, output: File) -> io::Result<()> {
+pub(crate) fn relay(console: File, input: impl Read + Send + 'static, output: File) -> io::Result<()> {
     let (ended, end) = mpsc::channel();
     let ways: [(Box<dyn Read + Send>, File); 2] =
         [(Box::new(input), console.try_clone()?), (Box::new(console), output)];

@@ -11,20 +11,20 @@ use hafen_hypervisor::images;
 use hafen_operations::hypervisor::NewFile;
 use hafen_storage::volumes::named;
 use hafen_vm_config::format_mib;
-use hafen_vm_definition::{Need, Role};
+use hafen_vm_definition::{Requirement, PathRole};
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 
 use crate::merge::Merge;
-use crate::volumes::{self, Active, NewVolume};
+use crate::volumes::{self, ActivationGuard, NewVolume};
 
 const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
 const COPY_BYTES: usize = 1 << 20;
 
 /// A file that is removed when this is dropped.
-pub(crate) struct Scratch(pub(crate) PathBuf);
+pub(crate) struct TemporaryFile(pub(crate) PathBuf);
 
-impl Scratch {
+impl TemporaryFile {
     /// Writes a private temporary file for a tool that reads only files. The text may contain a password.
     pub(crate) fn with(text: &str) -> Result<Self, String> {
         Self::in_folder(Path::new(SCRATCH_DIR), text)
@@ -44,7 +44,7 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for TemporaryFile {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.0);
     }
@@ -69,26 +69,26 @@ pub(crate) fn remove(path: &str) -> Result<(), String> {
 #[derive(Default)]
 pub(crate) struct Files {
     /// This host's marker file in each folder, or the error from creating it.
-    marks: BTreeMap<PathBuf, io::Result<Scratch>>,
-    made: Vec<Scratch>,
+    marks: BTreeMap<PathBuf, io::Result<TemporaryFile>>,
+    made: Vec<TemporaryFile>,
     volumes: Vec<NewVolume>,
 }
 
 impl Files {
-    pub(crate) fn mark(&mut self, needs: &[Need], name: &str) -> Result<(), String> {
+    pub(crate) fn mark(&mut self, needs: &[Requirement], name: &str) -> Result<(), String> {
         if !name.starts_with(".hafen-") || name.contains('/') {
             return Err(format!("'{name}' is not the name of a mark"));
         }
         self.marks.clear();
         for need in needs {
-            let Need::Path(role, path) = need else { continue };
-            let Some(image) = real(path).ok().filter(|_| role.is_written() || *role == Role::Base) else {
+            let Requirement::Path(role, path) = need else { continue };
+            let Some(image) = real(path).ok().filter(|_| role.is_written() || *role == PathRole::Base) else {
                 continue;
             };
-            let layers = images::layers(&image, needs.contains(&Need::Qcow(path.clone())));
+            let layers = images::layers(&image, needs.contains(&Requirement::Qcow(path.clone())));
             for folder in layers.iter().flat_map(images::Layer::files).filter_map(|file| marked_folder(file))
             {
-                let mark = || Scratch::create(&folder.join(name)).map(|(mark, _)| mark);
+                let mark = || TemporaryFile::create(&folder.join(name)).map(|(mark, _)| mark);
                 self.marks.entry(folder.to_owned()).or_insert_with(mark);
             }
         }
@@ -101,14 +101,14 @@ impl Files {
 
     pub(crate) fn make(&mut self, wanted: &NewFile) -> Result<(), String> {
         let path = &wanted.path;
-        let _original = wanted.original.as_deref().map(Active::of).transpose()?;
+        let _original = wanted.original.as_deref().map(ActivationGuard::of).transpose()?;
         let merge = Merge::of(wanted).map_err(|why| format!("cannot make {path}: {why}"))?;
         if let Some(volume) = named(path) {
             return self
                 .make_volume(&volume, wanted, merge)
                 .map_err(|why| format!("cannot make {path}: {why}"));
         }
-        let (scratch, file) = Scratch::create(path.as_ref()).map_err(|error| match error.kind() {
+        let (scratch, file) = TemporaryFile::create(path.as_ref()).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
                 format!("{path} exists already. Delete it, or choose another name")
             }
@@ -224,7 +224,7 @@ mod tests {
         use std::os::unix::fs::MetadataExt;
 
         let folder = tempfile::tempdir().expect("a folder");
-        let scratch = Scratch::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
+        let scratch = TemporaryFile::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
         assert_eq!(fs::metadata(&scratch.0).expect("a file").mode() & 0o777, 0o600);
     }
 

@@ -8,7 +8,7 @@ use hafen_hypervisor::files::real;
 use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::program;
 use hafen_storage::volumes::named;
-use hafen_vm_definition::{Disk, Guest, Hypervisor};
+use hafen_vm_definition::{Disk, VmDefinition, Hypervisor};
 
 use crate::files::reserve;
 use crate::{deadline, running, volumes};
@@ -16,7 +16,7 @@ use crate::{deadline, running, volumes};
 /// Offset of the virtual disk size in a qcow2 header.
 const QCOW2_SIZE_OFFSET: u64 = 24;
 
-fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
+fn disk<'g>(guest: &'g VmDefinition, target: &str) -> Result<&'g Disk, String> {
     guest
         .disks
         .iter()
@@ -35,7 +35,7 @@ fn image(disk: &Disk) -> Result<(String, &'static str), String> {
 }
 
 /// Returns a disk's size as the guest sees it.
-pub(crate) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
+pub(crate) fn size_mib(guest: &VmDefinition, target: &str) -> Result<u64, String> {
     let disk = disk(guest, target)?;
     if let Some(volume) = named(&disk.source) {
         return volumes::size_mib(&volume);
@@ -51,23 +51,23 @@ pub(crate) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
     Ok(bytes.map_err(|error| format!("cannot read {path}: {error}"))?.div_ceil(1 << 20))
 }
 
-pub(crate) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> {
+pub(crate) fn grow(guest: &VmDefinition, target: &str, mib: u64) -> Result<(), String> {
     if mib < size_mib(guest, target)? {
         return Err("a disk cannot shrink".to_owned());
     }
     let (disk, runs) = (disk(guest, target)?, running(guest)?.is_some());
-    let tell = |mib: u64| {
+    let notify_qemu = |mib: u64| {
         virsh(&["blockresize", "--domain", &guest.name, "--path", target, "--size", &format!("{mib}MiB")])
             .map(drop)
     };
-    let is_told = runs && guest.hypervisor == Hypervisor::Kvm;
+    let notifies_qemu = runs && guest.hypervisor == Hypervisor::Kvm;
     if let Some(volume) = named(&disk.source) {
         // Xen's backend detects the new size by itself.
         return volumes::grow(&volume, mib)
-            .and_then(|()| if is_told { tell(volumes::size_mib(&volume)?) } else { Ok(()) });
+            .and_then(|()| if notifies_qemu { notify_qemu(volumes::size_mib(&volume)?) } else { Ok(()) });
     }
     let (path, format) = image(disk)?;
-    if runs && !is_told {
+    if runs && !notifies_qemu {
         return Err("Xen cannot enlarge an image while its guest runs. Stop the guest first".to_owned());
     }
     if format == "raw" {
@@ -79,7 +79,7 @@ pub(crate) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> 
             .open(&path)
             .and_then(enlarge)
             .map_err(|error| format!("cannot enlarge {path}: {error}"))?;
-    } else if !is_told {
+    } else if !notifies_qemu {
         let resized = program::run(
             Command::new("qemu-img").args(["resize", "-f", format, &path, &format!("{mib}M")]),
             deadline(),
@@ -87,5 +87,5 @@ pub(crate) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> 
         resized
             .map_err(|why| format!("qemu-img, of the package qemu-utils, cannot enlarge {path}: {why}"))?;
     }
-    if is_told { tell(mib) } else { Ok(()) }
+    if notifies_qemu { notify_qemu(mib) } else { Ok(()) }
 }

@@ -9,7 +9,7 @@ mod console;
 mod files;
 mod grow;
 mod hardware;
-mod inquiry;
+mod host_requests;
 mod libvirt;
 mod listing;
 mod merge;
@@ -27,7 +27,7 @@ use hafen_hypervisor::files::{definition, real, resolved};
 use hafen_hypervisor::{identify, images, overlays};
 use hafen_operations::hypervisor::{DiskQuestion, Facts, Found, LEVEL, LINE_BYTES_MAXIMUM, Question};
 use hafen_sys::Deadline;
-use hafen_vm_definition::{Guest, Hypervisor, Scope};
+use hafen_vm_definition::{VmDefinition, Hypervisor, ChangeScope};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -66,7 +66,7 @@ pub fn serve() -> io::Result<()> {
         };
         output.write_all(format!("{}\n", serde_json::to_string(&answer)?).as_bytes())?;
         if let Some(console) = attached {
-            return console::carry(console, input, output);
+            return console::relay(console, input, output);
         }
     }
 }
@@ -75,7 +75,7 @@ fn json(answer: Result<impl Serialize, String>) -> Result<Value, String> {
     serde_json::to_value(answer?).map_err(|error| error.to_string())
 }
 
-fn is_xl(guest: &Guest) -> bool {
+fn is_xl(guest: &VmDefinition) -> bool {
     guest.hypervisor == Hypervisor::Xl
 }
 
@@ -102,10 +102,10 @@ fn answer(
         Question::Complete(guest, is_strict) => json(Libvirt::of(&guest)?.complete(&guest, is_strict)),
         Question::Live(guest) if is_xl(&guest) => json(xl_disks::accept(&guest)),
         Question::Live(guest) => {
-            json(Libvirt::of(&guest)?.follow(&guest, Scope::All).map(|followed| followed.definition))
+            json(Libvirt::of(&guest)?.follow(&guest, ChangeScope::All).map(|followed| followed.definition))
         }
         Question::Differences(guests) => {
-            let differs = |guest: &Guest| Ok(running(guest)?.and_then(|live| guest.against(&live)));
+            let differs = |guest: &VmDefinition| Ok(running(guest)?.and_then(|live| guest.against(&live)));
             json(guests.iter().map(differs).collect::<Result<Vec<_>, String>>())
         }
         Question::Balloon(guest) if is_xl(&guest) => json(xl::balloon(&guest)),
@@ -115,7 +115,7 @@ fn answer(
         Question::Make(file) => json(files.make(&file)),
         Question::DiskSize(guest, target) => json(grow::size_mib(&guest, &target)),
         Question::Grow(guest, target, mib) => json(grow::grow(&guest, &target, mib)),
-        Question::Host(asked) => inquiry::answer(asked),
+        Question::Host(asked) => host_requests::answer(asked),
         Question::Keep => {
             files.keep();
             Ok(Value::Null)
@@ -147,8 +147,8 @@ fn about_disks(question: DiskQuestion) -> Result<Value, String> {
         DiskQuestion::SetBaseline(guest, baseline) if is_xl(&guest) => {
             json(xl_disks::set_baseline(&guest, &baseline))
         }
-        DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::Disks)),
-        DiskQuestion::Accept(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::All)),
+        DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, ChangeScope::Disks)),
+        DiskQuestion::Accept(guest) => json(Libvirt::of(&guest)?.follow(&guest, ChangeScope::All)),
         DiskQuestion::SetBaseline(guest, baseline) => {
             json(Libvirt::of(&guest)?.set_baseline(&guest, &baseline))
         }
@@ -164,7 +164,7 @@ fn about_disks(question: DiskQuestion) -> Result<Value, String> {
 }
 
 /// Returns a VM's live definition, or `None` if it does not run on this host.
-fn running(guest: &Guest) -> Result<Option<Guest>, String> {
+fn running(guest: &VmDefinition) -> Result<Option<VmDefinition>, String> {
     match guest.hypervisor {
         Hypervisor::Xl => xl::running(guest),
         _ => Libvirt::of(guest)?.running(&guest.name),

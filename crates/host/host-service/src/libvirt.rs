@@ -7,12 +7,12 @@ use hafen_cib::xml::escaped_value;
 use hafen_cib::{Document, Element};
 use hafen_hypervisor::libvirt::client::{Client, Domain, SOCKET, XML_DEFINED, XML_LIVE, XML_MIGRATABLE};
 use hafen_hypervisor::libvirt::identity::Identity;
-use hafen_hypervisor::libvirt::state::State;
+use hafen_hypervisor::libvirt::state::DomainState;
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, disks, qemu};
 use hafen_hypervisor::xen::xl::is_no_xen_host;
 use hafen_operations::hypervisor::{Found, identities};
-use hafen_vm_definition::{Followed, Guest, Hardware, Hypervisor, Scope, keeping_tpm_state};
+use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hardware, Hypervisor, ChangeScope, keeping_tpm_state};
 
 use crate::console::Endpoint;
 use crate::deadline;
@@ -41,7 +41,7 @@ pub(crate) fn connections() -> Result<Vec<(Hypervisor, Libvirt)>, String> {
 }
 
 impl Libvirt {
-    pub(crate) fn of(guest: &Guest) -> Result<Self, String> {
+    pub(crate) fn of(guest: &VmDefinition) -> Result<Self, String> {
         let driver = if guest.hypervisor == Hypervisor::Kvm { Driver::Qemu } else { Driver::Xen };
         Ok(Self(Client::open(driver.uri(), deadline())?))
     }
@@ -52,15 +52,15 @@ impl Libvirt {
 
     /// Returns a domain's XML, or `None` if it is not running.
     fn live_xml(&mut self, domain: &Domain, flags: u32) -> Result<Option<String>, String> {
-        match self.0.state(domain)?.map(State::of) {
-            None | Some(State::Off) => Ok(None),
+        match self.0.state(domain)?.map(DomainState::of) {
+            None | Some(DomainState::Off) => Ok(None),
             Some(_) => Ok(self.0.xml(domain, flags)?),
         }
     }
 
-    pub(crate) fn running(&mut self, name: &str) -> Result<Option<Guest>, String> {
+    pub(crate) fn running(&mut self, name: &str) -> Result<Option<VmDefinition>, String> {
         let Some(domain) = self.find(name)? else { return Ok(None) };
-        self.live_xml(&domain, XML_MIGRATABLE)?.as_deref().map(Guest::parse).transpose()
+        self.live_xml(&domain, XML_MIGRATABLE)?.as_deref().map(VmDefinition::parse).transpose()
     }
 
     pub(crate) fn guests(&mut self) -> Result<Vec<Found>, String> {
@@ -73,7 +73,7 @@ impl Libvirt {
                 }
             } else if let Some(defined) = self.0.xml(&domain, XML_DEFINED)? {
                 let live = self.live_xml(&domain, XML_MIGRATABLE)?;
-                let defined = Guest::parse(&defined);
+                let defined = VmDefinition::parse(&defined);
                 let obstacle = match &defined {
                     Ok(_) => self.obstacle(&domain, live.as_deref()),
                     Err(why) => Some(format!("cannot be read: {why}")),
@@ -82,7 +82,7 @@ impl Libvirt {
                     busy: live.as_ref().and_then(|_| self.why_busy(&domain)),
                     is_running: live.is_some(),
                     defined: defined.ok(),
-                    live: live.and_then(|xml| Guest::parse(&xml).ok()),
+                    live: live.and_then(|xml| VmDefinition::parse(&xml).ok()),
                     file: None,
                     obstacle,
                     name: domain.name,
@@ -111,12 +111,12 @@ impl Libvirt {
     }
 
     /// Returns the definition, updated with the changes of its running domain.
-    pub(crate) fn follow(&mut self, guest: &Guest, scope: Scope) -> Result<Followed, String> {
+    pub(crate) fn follow(&mut self, guest: &VmDefinition, scope: ChangeScope) -> Result<UpdatedDefinition, String> {
         let domain = self.find(&guest.name)?.ok_or_else(|| format!("{} is not running", guest.name))?;
         disks::follow(&mut self.0, &domain, guest, scope)
     }
 
-    pub(crate) fn set_baseline(&mut self, guest: &Guest, baseline: &Hardware) -> Result<(), String> {
+    pub(crate) fn set_baseline(&mut self, guest: &VmDefinition, baseline: &Hardware) -> Result<(), String> {
         let domain = self.find(&guest.name)?.ok_or("it is not here any more")?;
         disks::set_baseline(&mut self.0, &domain, baseline)
     }
@@ -136,7 +136,7 @@ impl Libvirt {
 
     /// Returns the definition as libvirt would store it. Defines a temporary domain, because libvirt has no call that only
     /// validates.
-    pub(crate) fn complete(&mut self, guest: &Guest, is_strict: bool) -> Result<Guest, String> {
+    pub(crate) fn complete(&mut self, guest: &VmDefinition, is_strict: bool) -> Result<VmDefinition, String> {
         let name = format!("{TRIAL}{}", std::process::id());
         let trial = guest.renamed(&name, &identities().uuid())?;
         let trial = keeping_tpm_state(&trial).unwrap_or(trial);
@@ -147,16 +147,16 @@ impl Libvirt {
         // The name is also in the paths that libvirt has chosen.
         let xml = xml?.ok_or("libvirt has lost the definition")?.replace(&name, &escaped_value(&guest.name));
         let uuid = guest.uuid.clone().unwrap_or_else(|| identities().uuid());
-        Guest::parse(&Guest::parse(&xml)?.renamed(&guest.name, &uuid)?)
+        VmDefinition::parse(&VmDefinition::parse(&xml)?.renamed(&guest.name, &uuid)?)
     }
 
-    pub(crate) fn balloon(&mut self, guest: &Guest) -> Result<(), String> {
+    pub(crate) fn balloon(&mut self, guest: &VmDefinition) -> Result<(), String> {
         let domain = self.find(&guest.name)?.ok_or("it is not here any more")?;
         Ok(self.0.set_memory(&domain, guest.sizes.memory_mib << 10)?)
     }
 
     /// Removes libvirt's own definition and autostart flag, and keeps a backup of the file. A running VM keeps running.
-    pub(crate) fn release(&mut self, guest: &Guest) -> Result<(), String> {
+    pub(crate) fn release(&mut self, guest: &VmDefinition) -> Result<(), String> {
         let Some(domain) = self.find(&guest.name)? else { return Ok(()) };
         self.0.disable_autostart(&domain)?;
         let folder = if guest.hypervisor == Hypervisor::Kvm { "qemu" } else { "libxl" };

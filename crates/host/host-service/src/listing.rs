@@ -5,10 +5,10 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-use hafen_hypervisor::qemu::instance::{Instance, Note};
+use hafen_hypervisor::qemu::instance::{Instance, StateFile};
 use hafen_hypervisor::{identify, libvirt, qemu, xen};
 use hafen_sys::{Deadline, ProcessIdentity};
-use hafen_vm_config::{DomainId, Listing, Pause, VmAgent, VmCopy, WatchedVm};
+use hafen_vm_config::{DomainId, DomainListing, PauseReason, VmAgent, VmCopy, WatchedVm};
 use rustix::time::{ClockId, clock_gettime};
 
 /// The timeout for the hypervisor, for a whole listing or for one pause.
@@ -27,7 +27,7 @@ const PID_BITS: u32 = 22;
 enum Backend {
     /// The domain's name.
     Libvirt(String),
-    Xen(String, Option<Pause>),
+    Xen(String, Option<PauseReason>),
     Qemu(Instance),
 }
 
@@ -62,7 +62,7 @@ impl Inventory {
     }
 
     /// Lists the domains. The state of the resources in `skip` is not read.
-    pub(crate) fn list(&mut self, skip: &BTreeSet<String>) -> Result<Listing, String> {
+    pub(crate) fn list(&mut self, skip: &BTreeSet<String>) -> Result<DomainListing, String> {
         let (copies, mut unprotected) = self.match_domains()?;
         // A VM keeps the name that it was started with.
         for resource in skip.iter().filter(|resource| !copies.contains_key(*resource)) {
@@ -75,9 +75,9 @@ impl Inventory {
         let paused = copies.iter().filter_map(|(id, (backend, _))| match backend {
             Backend::Libvirt(name) => Some((id.clone(), libvirt::foreign::pause_of(name)?)),
             Backend::Xen(_, pause) => Some((id.clone(), (*pause)?)),
-            Backend::Qemu(instance) => Some((id.clone(), instance.note(Note::Pause)?)),
+            Backend::Qemu(instance) => Some((id.clone(), instance.note(StateFile::Pause)?)),
         });
-        let mut listing = Listing { unprotected, paused: paused.collect(), ..Listing::default() };
+        let mut listing = DomainListing { unprotected, paused: paused.collect(), ..DomainListing::default() };
         if self.reader.is_some() {
             // Until the files are read, an unmatched domain could be any of their VMs.
             let unread = self.vms_with_files().filter(|(id, _)| !self.from_files.contains_key(*id));

@@ -1,4 +1,4 @@
-//! Checks whether this host meets a VM's requirements (`Need`). An error text completes a sentence about the requirement: "the
+//! Checks whether this host meets a VM's requirements (`Requirement`). An error text completes a sentence about the requirement: "the
 //! bridge br0 is missing".
 
 use std::fs;
@@ -14,9 +14,9 @@ use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::{images, program};
 use hafen_operations::hypervisor::{INCOMPATIBLE_CPU, Offer, Part};
 use hafen_vm_config::{XlConfig, format_mib};
-use hafen_vm_definition::{Need, Role};
+use hafen_vm_definition::{Requirement, PathRole};
 
-use crate::files::{Files, Scratch, marked_folder};
+use crate::files::{Files, TemporaryFile, marked_folder};
 use crate::{deadline, hardware};
 
 /// The magic numbers of NFS, GFS2, OCFS2, AFS, SMB, CIFS, Ceph and GPFS.
@@ -28,41 +28,41 @@ const XL_CONF: &str = "/etc/xen/xl.conf";
 const MISSING: &str = "is missing";
 
 /// Checks one requirement. `all` has every requirement of the same request.
-pub(crate) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) -> Result<Offer, String> {
+pub(crate) fn offer(need: &Requirement, all: &[Requirement], marks: &[String], files: &Files) -> Result<Offer, String> {
     let lists =
         |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
     let (is_met, otherwise) = match need {
-        Need::Path(role, path) => {
-            let is_qcow = all.contains(&Need::Qcow(path.clone()));
+        Requirement::Path(role, path) => {
+            let is_qcow = all.contains(&Requirement::Qcow(path.clone()));
             return super::volumes::offer(path)
                 .unwrap_or_else(|| of_path(*role, path, is_qcow, marks, files));
         }
-        Need::HostCpu => return Ok(hardware::cpu_offer()),
-        Need::Device(_) | Need::Qcow(_) => (true, ""),
-        Need::Bridge(name) => (has_link(name), MISSING),
-        Need::DefaultBridge => return default_bridge(),
-        Need::Network(name) => {
+        Requirement::HostCpu => return Ok(hardware::cpu_offer()),
+        Requirement::Device(_) | Requirement::Qcow(_) => (true, ""),
+        Requirement::Bridge(name) => (has_link(name), MISSING),
+        Requirement::DefaultBridge => return default_bridge(),
+        Requirement::Network(name) => {
             (lists(&["net-list", "--name"], &|line| line.trim() == name), "is not running")
         }
-        Need::Secret(key) => (
+        Requirement::Secret(key) => (
             lists(&["secret-list"], &|line| {
                 line.starts_with(&format!(" {key} ")) || line.trim_end().ends_with(key)
             }),
             MISSING,
         ),
-        Need::Filter(name) => {
+        Requirement::Filter(name) => {
             (lists(&["nwfilter-list"], &|line| line.split_whitespace().nth(1) == Some(name)), MISSING)
         }
-        Need::Machine(kind, arch, machine) => {
+        Requirement::Machine(kind, arch, machine) => {
             (capabilities(kind, Some(arch), Some(machine)).is_some(), "is not available")
         }
-        Need::Firmware { kind, arch, machine, is_secure } => (
+        Requirement::Firmware { kind, arch, machine, is_secure } => (
             capabilities(kind, arch.as_ref(), machine.as_ref())
                 .is_some_and(|all| has_uefi(all.root(), *is_secure)),
             MISSING,
         ),
-        Need::Cpu(kind, xml) => {
-            let file = Scratch::with(xml)?;
+        Requirement::Cpu(kind, xml) => {
+            let file = TemporaryFile::with(xml)?;
             let words = ["hypervisor-cpu-compare", "--error", "--virttype", kind, &file.0.to_string_lossy()];
             match virsh(&words) {
                 Ok(_) => (true, ""),
@@ -73,18 +73,18 @@ pub(crate) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) 
                 Err(_) => (false, "cannot be checked by libvirt"),
             }
         }
-        Need::Address(address) => (UdpSocket::bind((address.as_str(), 0)).is_ok(), MISSING),
-        Need::HugePages(size_kib, mib) => {
+        Requirement::Address(address) => (UdpSocket::bind((address.as_str(), 0)).is_ok(), MISSING),
+        Requirement::HugePages(size_kib, mib) => {
             let reserved = hardware::huge_pages_mib(*size_kib);
             let lack = || format!("has {}, and the VM needs {}", format_mib(reserved), format_mib(*mib));
             return (reserved >= *mib).then(Offer::default).ok_or_else(lack);
         }
-        Need::CpuNumber(number) => (hardware::has_cpu(*number)?, MISSING),
-        Need::NumaNode(number) => (hardware::has_numa_node(*number)?, MISSING),
-        Need::Program(name) => {
+        Requirement::CpuNumber(number) => (hardware::has_cpu(*number)?, MISSING),
+        Requirement::NumaNode(number) => (hardware::has_numa_node(*number)?, MISSING),
+        Requirement::Program(name) => {
             (PROGRAM_FOLDERS.iter().any(|folder| Path::new(folder).join(name).exists()), MISSING)
         }
-        Need::TpmMigration => {
+        Requirement::TpmMigration => {
             let answer =
                 program::run(Command::new("swtpm").args(["socket", "--print-capabilities"]), deadline());
             (
@@ -92,7 +92,7 @@ pub(crate) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) 
                 "cannot hand over a TPM in a live migration",
             )
         }
-        Need::XenHvm => (crate::xl::facts()?.is_some_and(|facts| facts.has_hardware), MISSING),
+        Requirement::XenHvm => (crate::xl::facts()?.is_some_and(|facts| facts.has_hardware), MISSING),
     };
     if is_met { Ok(Offer::default()) } else { Err(otherwise.to_owned()) }
 }
@@ -167,27 +167,27 @@ fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String>
     Ok(Part { path: path.display().to_string(), place: place(path, marks).map_err(failed)?, content })
 }
 
-fn of_path(role: Role, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
+fn of_path(role: PathRole, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
     let real = real(path).map_err(unusable)?;
     let found = fs::metadata(&real).map_err(unusable)?;
     let mut offer = Offer { path: real.display().to_string(), ..Offer::default() };
     match role {
-        Role::Iso | Role::File | Role::Base if found.is_dir() => return Err("is a folder".to_owned()),
-        Role::Uefi | Role::Tpm | Role::Folder | Role::OwnFolder if !found.is_dir() => {
+        PathRole::Iso | PathRole::File | PathRole::Base if found.is_dir() => return Err("is a folder".to_owned()),
+        PathRole::Uefi | PathRole::Tpm | PathRole::Folder | PathRole::OwnFolder if !found.is_dir() => {
             return Err("is not a folder".to_owned());
         }
-        Role::Iso | Role::File | Role::OwnFolder => return Ok(offer),
+        PathRole::Iso | PathRole::File | PathRole::OwnFolder => return Ok(offer),
         _ if !found.is_dir() && !found.is_file() && !found.file_type().is_block_device() => {
             return Err("is neither a file nor a block device".to_owned());
         }
         _ => {}
     }
     for (depth, layer) in images::layers(&real, is_qcow).iter().enumerate() {
-        for file in layer.files().filter(|file| **file != real || role == Role::Base) {
-            offer.parts.push(part(file, depth == 0 && role == Role::Disk, marks)?);
+        for file in layer.files().filter(|file| **file != real || role == PathRole::Base) {
+            offer.parts.push(part(file, depth == 0 && role == PathRole::Disk, marks)?);
         }
     }
-    if role == Role::Base {
+    if role == PathRole::Base {
         return Ok(offer);
     }
     offer.identity = place(&real, marks).map_err(unusable)?;

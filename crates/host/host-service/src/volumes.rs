@@ -8,12 +8,12 @@ use hafen_storage::volumes::{Lock, change, extend, is_pool, lvm, named, zero};
 use hafen_system::HostError;
 use hafen_vm_config::format_mib;
 
-fn told<T>(outcome: Result<T, HostError>) -> Result<T, String> {
+fn error_as_text<T>(outcome: Result<T, HostError>) -> Result<T, String> {
     outcome.map_err(|error| error.to_string())
 }
 
 fn run(words: &[&str]) -> Result<String, String> {
-    told(lvm(words)).map(|text| text.trim().to_owned())
+    error_as_text(lvm(words)).map(|text| text.trim().to_owned())
 }
 
 fn mib(tool: &str, field: &str, of: &str) -> Result<u64, String> {
@@ -23,7 +23,7 @@ fn mib(tool: &str, field: &str, of: &str) -> Result<u64, String> {
 
 fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
     let group = match Volume::of(volume) {
-        Some(replicated) => told(replicated.pool())?.group,
+        Some(replicated) => error_as_text(replicated.pool())?.group,
         None => volume.split('/').next().unwrap_or_default().to_owned(),
     };
     let free = mib("vgs", "vg_free", &group)?;
@@ -49,18 +49,18 @@ pub(crate) fn offer(path: &str) -> Option<Result<Offer, String>> {
 }
 
 /// A guard that keeps a volume active on this host, and deactivates it when dropped.
-pub(crate) struct Active(Option<String>);
+pub(crate) struct ActivationGuard(Option<String>);
 
-impl Active {
+impl ActivationGuard {
     /// Activates a volume exclusively. Does nothing for other paths, or for a volume that is already active.
     pub(crate) fn of(path: &str) -> Result<Self, String> {
         let volume = named(path).filter(|_| !Path::new(path).exists());
-        told(change(Some(Lock::Exclusive), volume.as_slice()))?;
+        error_as_text(change(Some(Lock::Exclusive), volume.as_slice()))?;
         Ok(Self(volume))
     }
 }
 
-impl Drop for Active {
+impl Drop for ActivationGuard {
     fn drop(&mut self) {
         let _ = change(None, self.0.as_slice());
     }
@@ -70,13 +70,13 @@ impl Drop for Active {
 pub(crate) struct NewVolume(String);
 
 impl NewVolume {
-    /// Creates a zeroed volume. It stays active until the returned [`Active`] is dropped.
-    pub(crate) fn create(volume: &str, size_mib: u64) -> Result<(Self, Active), String> {
+    /// Creates a zeroed volume. It stays active until the returned [`ActivationGuard`] is dropped.
+    pub(crate) fn create(volume: &str, size_mib: u64) -> Result<(Self, ActivationGuard), String> {
         if let Some(replicated) = Volume::of(volume) {
             must_have_room(volume, size_mib)?;
-            told(replicated.create(size_mib))?;
+            error_as_text(replicated.create(size_mib))?;
             let new = Self(volume.to_owned());
-            return Ok((new, Active::of(&format!("/dev/{volume}"))?));
+            return Ok((new, ActivationGuard::of(&format!("/dev/{volume}"))?));
         }
         let (group, name) = volume.split_once('/').unwrap_or_default();
         if run(&["lvs", volume]).is_ok() {
@@ -96,8 +96,8 @@ impl NewVolume {
             group,
         ])?;
         let new = Self(volume.to_owned());
-        let active = Active(Some(volume.to_owned()));
-        told(zero(volume))?;
+        let active = ActivationGuard(Some(volume.to_owned()));
+        error_as_text(zero(volume))?;
         Ok((new, active))
     }
 }
@@ -111,22 +111,22 @@ impl Drop for NewVolume {
 /// Removes a volume. Fails while it is open here, or active on another host.
 pub(crate) fn remove(volume: &str) -> Result<(), String> {
     Volume::of(volume)
-        .map_or_else(|| run(&["lvremove", "--yes", volume]).map(drop), |replicated| told(replicated.remove()))
+        .map_or_else(|| run(&["lvremove", "--yes", volume]).map(drop), |replicated| error_as_text(replicated.remove()))
 }
 
 pub(crate) fn size_mib(volume: &str) -> Result<u64, String> {
-    Volume::of(volume).map_or_else(|| mib("lvs", "lv_size", volume), |replicated| told(replicated.size_mib()))
+    Volume::of(volume).map_or_else(|| mib("lvs", "lv_size", volume), |replicated| error_as_text(replicated.size_mib()))
 }
 
 pub(crate) fn grow(volume: &str, to_mib: u64) -> Result<(), String> {
     let more = to_mib.saturating_sub(size_mib(volume)?);
     if more > 0 {
         must_have_room(volume, more)?;
-        let _active = Active::of(&format!("/dev/{volume}"))?;
+        let _active = ActivationGuard::of(&format!("/dev/{volume}"))?;
         if let Some(replicated) = Volume::of(volume) {
-            return told(replicated.grow(to_mib));
+            return error_as_text(replicated.grow(to_mib));
         }
-        told(extend(volume, to_mib))?;
+        error_as_text(extend(volume, to_mib))?;
     }
     Ok(())
 }

@@ -17,11 +17,11 @@ use hafen_libvirt_setup::xen_autostart::{self, MOVED_ASIDE};
 use hafen_operations::hypervisor::{Facts, Found};
 use hafen_system::Paths;
 use hafen_vm_config::XlConfig;
-use hafen_vm_definition::{Guest, Hypervisor};
+use hafen_vm_definition::{VmDefinition, Hypervisor};
 use serde_json::Value;
 
 use crate::console::Endpoint;
-use crate::files::Scratch;
+use crate::files::TemporaryFile;
 use crate::{deadline, xl_disks};
 
 const FOLDERS: [&str; 3] = ["/etc/xen/auto", "/etc/xen/vm", "/etc/xen"];
@@ -66,7 +66,7 @@ fn files_in(folder: PathBuf) -> impl Iterator<Item = PathBuf> {
 }
 
 /// Parses a file as a VM's configuration. A name is not enough to recognize one, since a CPU pool's file has one too.
-fn guest_in(path: &Path) -> Option<Guest> {
+fn guest_in(path: &Path) -> Option<VmDefinition> {
     let boots = |text| {
         ["disk", "kernel", "bootloader", "vif"].iter().any(|key| XlConfig::parse(text).value(key).is_some())
     };
@@ -79,7 +79,7 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
         return Ok(Vec::new());
     }
     let domains = xl().guests()?;
-    let started: Vec<(PathBuf, Guest)> = Watcher::all()?
+    let started: Vec<(PathBuf, VmDefinition)> = Watcher::all()?
         .iter()
         .filter_map(Watcher::file)
         .filter_map(|path| Some((path.clone(), guest_in(&path)?)))
@@ -133,7 +133,7 @@ pub(crate) fn find(name: &str) -> Result<Option<Domain>, String> {
 }
 
 /// Returns the definition with the running domain's disks, or `None` if there is no domain. Also renews the baseline.
-pub(crate) fn running(guest: &Guest) -> Result<Option<Guest>, String> {
+pub(crate) fn running(guest: &VmDefinition) -> Result<Option<VmDefinition>, String> {
     let Some(domain) = find(&guest.name)? else { return Ok(None) };
     let running = live_disks(&domain)?;
     let live = guest.with_xl_disks(&running)?;
@@ -141,19 +141,19 @@ pub(crate) fn running(guest: &Guest) -> Result<Option<Guest>, String> {
     Ok(Some(live))
 }
 
-pub(crate) fn check(guest: &Guest) -> Result<(), String> {
+pub(crate) fn check(guest: &VmDefinition) -> Result<(), String> {
     parse_name("name", &guest.name)?;
-    let file = Scratch::with(&guest.text)?;
+    let file = TemporaryFile::with(&guest.text)?;
     Ok(xl().run("create", &["--dryrun", "--quiet", &file.0.to_string_lossy()]).map(drop)?)
 }
 
-pub(crate) fn balloon(guest: &Guest) -> Result<(), String> {
+pub(crate) fn balloon(guest: &VmDefinition) -> Result<(), String> {
     let domain = find(&guest.name)?.ok_or("it is not here any more")?;
     Ok(xl().on(&domain, "mem-set", &[&format!("{}m", guest.sizes.memory_mib)])?)
 }
 
 /// Removes the VM's files from the autostart folder.
-pub(crate) fn release(guest: &Guest) -> Result<(), String> {
+pub(crate) fn release(guest: &VmDefinition) -> Result<(), String> {
     xen_autostart::remove(&Paths::default(), &guest.name).map_err(|error| error.to_string())?;
     // Record the baseline of its disks. Otherwise the next comparison does.
     drop(running(guest));

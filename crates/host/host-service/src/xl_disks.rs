@@ -6,7 +6,7 @@
 
 use hafen_hypervisor::xen::notes::{Note, Notes};
 use hafen_hypervisor::xen::xl::Domain;
-use hafen_vm_definition::{Followed, Guest, Hardware};
+use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hardware};
 
 use crate::xl::{find, live_disks};
 
@@ -19,14 +19,14 @@ fn store(domain: &Domain, note: Note, hardware: &Hardware) {
     Notes::of(&domain.name).try_write(note, &serde_json::json!([domain.id, hardware]).to_string());
 }
 
-fn renew_agreed(domain: &Domain, guest: &Guest, running: &[String]) -> Hardware {
+fn renew_agreed(domain: &Domain, guest: &VmDefinition, running: &[String]) -> Hardware {
     let agreed = guest.agreed_xl(running, read(domain, Note::Agreed));
     store(domain, Note::Agreed, &agreed);
     agreed
 }
 
 /// Records a domain's disks as its baseline, if it has none or they match its definition.
-pub(crate) fn renew_baseline(domain: &Domain, guest: &Guest, running: &[String], agrees: bool) {
+pub(crate) fn renew_baseline(domain: &Domain, guest: &VmDefinition, running: &[String], agrees: bool) {
     if !domain.is_running() {
         return;
     }
@@ -37,12 +37,12 @@ pub(crate) fn renew_baseline(domain: &Domain, guest: &Guest, running: &[String],
 }
 
 /// Returns the VM's domain if it is running. `xl` lists only some disks of a domain that it is creating or destroying.
-fn running_domain(guest: &Guest) -> Result<Domain, String> {
+fn running_domain(guest: &VmDefinition) -> Result<Domain, String> {
     find(&guest.name)?.filter(Domain::is_running).ok_or_else(|| format!("{} is not running", guest.name))
 }
 
 /// Returns the updated definition, the domain's disks, and the disks on which both last agreed.
-fn compare(guest: &Guest) -> Result<(Followed, Vec<String>, Hardware), String> {
+fn compare(guest: &VmDefinition) -> Result<(UpdatedDefinition, Vec<String>, Hardware), String> {
     let domain = running_domain(guest)?;
     let running = live_disks(&domain)?;
     if running_domain(guest)?.id != domain.id || running.is_empty() {
@@ -54,16 +54,16 @@ fn compare(guest: &Guest) -> Result<(Followed, Vec<String>, Hardware), String> {
     Ok((followed, running, agreed))
 }
 
-pub(crate) fn follow(guest: &Guest) -> Result<Followed, String> {
+pub(crate) fn follow(guest: &VmDefinition) -> Result<UpdatedDefinition, String> {
     Ok(compare(guest)?.0)
 }
 
 /// Returns the definition for `hafen vm accept`. Edits that wait for the next start are kept.
-pub(crate) fn accept(guest: &Guest) -> Result<Guest, String> {
+pub(crate) fn accept(guest: &VmDefinition) -> Result<VmDefinition, String> {
     let (followed, running, agreed) = compare(guest)?;
     followed.definition.accepting_xl(&running, &agreed)
 }
 
-pub(crate) fn set_baseline(guest: &Guest, hardware: &Hardware) -> Result<(), String> {
+pub(crate) fn set_baseline(guest: &VmDefinition, hardware: &Hardware) -> Result<(), String> {
     running_domain(guest).map(|domain| store(&domain, Note::Disks, hardware))
 }

@@ -5,13 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use hafen_storage::volumes::named;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use crate::libvirt::virsh;
 
 /// Reads a VM's definition from a file.
-pub fn definition(path: &Path) -> Option<Guest> {
-    Guest::read(File::open(Some(path).filter(|path| path.is_file())?).ok()?).ok()
+pub fn definition(path: &Path) -> Option<VmDefinition> {
+    VmDefinition::read(File::open(Some(path).filter(|path| path.is_file())?).ok()?).ok()
 }
 
 /// Resolves a path, or libvirt's `POOL/VOLUME`, to a canonical path.

@@ -79,7 +79,7 @@ pub fn newer_bases(disk: &Disk) -> Vec<PathBuf> {
 mod tests {
     use std::time::Duration;
 
-    use hafen_vm_definition::Guest;
+    use hafen_vm_definition::VmDefinition;
 
     use super::*;
 
@@ -95,8 +95,8 @@ mod tests {
             "<domain type='kvm'><name>a</name><memory>65536</memory><devices><disk><source file='{}'/><target dev='vda'/></disk></devices></domain>",
             base.display()
         );
-        let newer = |guest: &Guest| newer(&guest.disks, &guest.disk_log);
-        let guest = Guest::parse(&xml).expect("a domain");
+        let newer = |guest: &VmDefinition| newer(&guest.disks, &guest.disk_log);
+        let guest = VmDefinition::parse(&xml).expect("a domain");
         touch(&base, 20);
         images::tests::qcow2(&top, "base", "");
         touch(&top, 10);

@@ -94,9 +94,9 @@ impl Qmp {
     pub fn connect(path: &Path, deadline: Deadline) -> Result<Self, QmpError> {
         let stream = connect(path, deadline).map_err(QmpError::of)?;
         let mut qmp = Self { stream, received: Vec::new(), events: VecDeque::new() };
-        let greeting = qmp.receive(deadline)?;
-        if greeting.get("QMP").is_none() {
-            return Err(QmpError::Protocol(format!("the greeting is {greeting}")));
+        let hello = qmp.receive(deadline)?;
+        if hello.get("QMP").is_none() {
+            return Err(QmpError::Protocol(format!("the greeting is {hello}")));
         }
         qmp.execute("qmp_capabilities", Value::Null, deadline)?;
         Ok(qmp)
@@ -231,10 +231,10 @@ mod tests {
 
     #[test]
     fn what_is_not_qmp_is_refused() {
-        for greeting in ["hello\n", "{\"hello\": 1}\n"] {
+        for hello in ["hello\n", "{\"hello\": 1}\n"] {
             let folder = tempfile::tempdir().expect("folder");
             let path = folder.path().join("q");
-            let server = scripted(&path, greeting, &[]);
+            let server = scripted(&path, hello, &[]);
             let error = Qmp::connect(&path, soon()).expect_err("not QMP");
             assert!(matches!(error, QmpError::Protocol(_)), "{error}");
             server.join().expect("server");

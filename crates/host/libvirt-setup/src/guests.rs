@@ -67,14 +67,14 @@ pub(crate) trait VmFiles {
 impl VmFiles for ManagedVm {
     fn text(&self, paths: &Paths) -> Option<String> {
         if let Some(packed) = &self.stored {
-            return hafen_vm_definition::Guest::unpack(packed).ok().map(|guest| guest.text);
+            return hafen_vm_definition::VmDefinition::unpack(packed).ok().map(|guest| guest.text);
         }
         let bytes = hafen_cib::text::plain(disk::read(&paths.at(&self.file)).ok()?).ok()?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
     fn disks(&self, paths: &Paths) -> Vec<String> {
-        let guest = self.text(paths).and_then(|text| hafen_vm_definition::Guest::parse(&text).ok());
+        let guest = self.text(paths).and_then(|text| hafen_vm_definition::VmDefinition::parse(&text).ok());
         let written =
             guest.into_iter().flat_map(|guest| guest.disks).filter(hafen_vm_definition::Disk::is_exclusive);
         written.map(|disk| disk.source).collect()
@@ -220,7 +220,7 @@ mod tests {
         let paths = Paths::new(root.path());
         let xml = "<domain type='kvm'><name>a</name><uuid>0c9f5c1e-7a52-4b6e-8d51-3f0a1b2c3d4e</uuid><memory>65536</memory>\
                    <devices><tpm><backend type='emulator'/></tpm></devices></domain>";
-        let stored = Some(hafen_vm_definition::Guest::parse(xml).unwrap().packed());
+        let stored = Some(hafen_vm_definition::VmDefinition::parse(xml).unwrap().packed());
         let vms = [ManagedVm { id: "a".into(), file: String::new(), stored, is_xl: false, name: None }];
         let (file, status) = (paths.at("/etc/libvirt/qemu/a.xml"), paths.at("/run/libvirt/qemu/a.xml"));
         let keeping = hafen_vm_definition::keeping_tpm_state(xml).unwrap();

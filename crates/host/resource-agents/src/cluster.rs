@@ -13,7 +13,7 @@ use hafen_operations::Cluster;
 use hafen_operations::hypervisor::Overlay;
 use hafen_site_config::Site;
 use hafen_vm_config::virtual_machines;
-use hafen_vm_definition::{Disk, DiskLog, Guest, Role};
+use hafen_vm_definition::{Disk, DiskLog, VmDefinition, PathRole};
 
 fn daemon() -> Option<Cluster> {
     Client::connect(SOCKET_PATH.as_ref(), SHORT_REPLY_TIMEOUT).ok().map(Cluster::of_daemon)
@@ -56,7 +56,7 @@ pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
     let mut all = Vec::new();
     for vm in virtual_machines(cib) {
         let stored =
-            Guest::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
+            VmDefinition::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
         let format =
             cib.resource(&vm.id).and_then(|one| one.instance_attribute("disk_format")).unwrap_or("raw");
         let plain = vm
@@ -64,7 +64,7 @@ pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
             .iter()
             .flat_map(|plain| &plain.disks)
             .map(|file| Disk { format: format.to_owned(), ..Disk::raw("", file) });
-        let written = stored.chain(plain).filter(|disk| disk.role == Role::Disk);
+        let written = stored.chain(plain).filter(|disk| disk.role == PathRole::Disk);
         all.extend(written.map(|disk| (vm.id.clone(), disk)));
     }
     all

@@ -20,7 +20,7 @@ fn folder(resource: &str) -> Option<PathBuf> {
 }
 
 /// Replaces the console links of a resource with these.
-pub(crate) fn offer(resource: &str, sockets: &[(&str, PathBuf)]) -> io::Result<()> {
+pub(crate) fn publish(resource: &str, sockets: &[(&str, PathBuf)]) -> io::Result<()> {
     let Some(folder) = folder(resource) else { return Ok(()) };
     match fs::remove_dir_all(&folder) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

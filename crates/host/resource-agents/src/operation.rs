@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_vm_config::{DEFINITION, SHUTDOWN_LIMIT};
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 /// Returns the VM's definition that the cluster sends with a start, if it stores one.
 pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, AgentError> {
     let found = match std::env::var(format!("OCF_RESKEY_CRM_meta_{DEFINITION}")) {
-        Ok(packed) => Guest::unpack(&packed).map(|guest| Some(guest.text)),
+        Ok(packed) => VmDefinition::unpack(&packed).map(|guest| Some(guest.text)),
         Err(_) if is_required => {
             Err("the guest has no definition. Give it one with `hafen vm import FILE`".to_owned())
         }

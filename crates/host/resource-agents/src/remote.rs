@@ -1,6 +1,6 @@
 //! The agent by which a host calls a remote node: for the connection itself, and for each operation there.
 
-mod questions;
+mod requests;
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Time that the node gets beyond an operation's timeout, to end the agent and report that.
 const ANSWER_MARGIN: Duration = Duration::from_secs(8);
 /// Timeout of a stop's attempt to notify the node. The stop succeeds even if that fails.
-const CLOSE_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn main() -> i32 {
     let order = std::env::var(format!("{PARAMETER}CRM_meta_{ORDER}")).unwrap_or_default();
@@ -53,7 +53,7 @@ fn connection(link: &Link, order: &Execute) -> Result<(), AgentError> {
                 node,
                 link,
                 &Call::Close { session, empty: order.meta.contains_key(LEAVES_EMPTY) },
-                CLOSE_PATIENCE,
+                CLOSE_TIMEOUT,
                 Duration::ZERO,
             );
             return Ok(());
@@ -107,20 +107,20 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
     rc
 }
 
-/// Retries a call until the node replies or `patience` has passed. The reply may take `margin` longer.
+/// Retries a call until the node replies or `timeout` has passed. The reply may take `margin` longer.
 fn call(
     node: &str,
     link: &Link,
     asked: &Call,
-    patience: Duration,
+    timeout: Duration,
     margin: Duration,
 ) -> Result<CallReply, String> {
-    let end = Instant::now() + patience;
+    let end = Instant::now() + timeout;
     let left = || end.saturating_duration_since(Instant::now()).max(RETRY_PAUSE);
     let host = Host::this(Paths::default()).map_err(|error| error.to_string())?;
     loop {
         let line = RemoteConnection::open(&host, node, link, left().min(CONNECT_TIMEOUT));
-        let reply = |request| questions::reply(node, request);
+        let reply = |request| requests::reply(node, request);
         let why = match line.and_then(|line| line.call(asked, left() + margin, reply)) {
             Ok(CallReply::Refused { why }) => format!("{node} refuses: {why}"),
             Ok(answer) => return Ok(answer),

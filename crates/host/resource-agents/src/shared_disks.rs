@@ -16,7 +16,7 @@ use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_operations::is_unfit;
 use hafen_sys::Deadline;
 use hafen_vm_config::DEFINITION;
-use hafen_vm_definition::{Disk, Role};
+use hafen_vm_definition::{Disk, PathRole};
 
 use crate::cluster;
 
@@ -34,7 +34,7 @@ pub(crate) fn refuse_disks_in_use(disks: &[Disk], deadline: Deadline) -> Result<
     let is_stored = |id: &str| cib.resource(id).is_some_and(|one| one.meta(DEFINITION).is_some());
     let mut others = cluster::configured_disks(&cib);
     others.retain(|(other, _)| other != vm && (is_stored(vm) || is_stored(other)));
-    let own = disks.iter().filter(|disk| disk.role == Role::Disk).cloned().collect();
+    let own = disks.iter().filter(|disk| disk.role == PathRole::Disk).cloned().collect();
     for (other, disk) in shared(own, others) {
         loop {
             match cluster::status().map_or(Verdict::Wait, |status| verdict(&cib, &status, vm, &other)) {

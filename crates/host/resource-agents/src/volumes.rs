@@ -17,7 +17,7 @@ use hafen_storage::volumes::{self, POOLS_DIR};
 use hafen_sys::Deadline;
 use hafen_system::HostError;
 use hafen_vm_config::DEFINITION;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use crate::operation::Operation;
 
@@ -27,8 +27,8 @@ const AFTERWARDS: Duration = Duration::from_secs(20);
 /// Returns the volumes in a VM's definition, and those that were activated for it.
 fn of(resource: &str, file_parameter: &str) -> Vec<String> {
     let variable = |name: &str| std::env::var(format!("{}{name}", crate::PARAMETER)).ok();
-    let sent = variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| Guest::unpack(&packed).ok());
-    let stored = || Guest::stored(&crate::cluster::configuration()?, resource)?.ok();
+    let sent = variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| VmDefinition::unpack(&packed).ok());
+    let stored = || VmDefinition::stored(&crate::cluster::configuration()?, resource)?.ok();
     let guest =
         sent.or_else(stored).or_else(|| definition(variable(file_parameter)?.as_ref())).unwrap_or_default();
     volumes::with_noted(
@@ -39,7 +39,7 @@ fn of(resource: &str, file_parameter: &str) -> Vec<String> {
 
 /// Runs an agent's action, with the volume changes before and after it. `file_parameter` is the parameter that has the path of
 /// the VM's definition file.
-pub(crate) fn around(
+pub(crate) fn with_volumes(
     action: &str,
     file_parameter: &str,
     act: fn(&str) -> Result<i32, AgentError>,

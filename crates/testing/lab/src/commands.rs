@@ -14,7 +14,7 @@ use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches, Subcommand
 use hafen_commands::arguments::{Arguments, Connection};
 use hafen_commands::exit::{self, WrongInput};
 use hafen_commands::{Services, hand_over};
-use hafen_vm_config::VmDefinition;
+use hafen_vm_config::PlainVmDefinition;
 
 use crate::{Lab, LabError, Layout, fence_agent, guests};
 use arguments::{LabCommand, LabDemo, NetCommand};
@@ -80,7 +80,7 @@ pub fn report(outcome: anyhow::Result<ExitCode>) -> ExitCode {
 }
 
 /// Creates the disk of a VM for `vm create --lab-guest`, and returns its definition.
-fn lab_guest(layout: &Layout, name: &str, memory_mib: u64) -> anyhow::Result<VmDefinition> {
+fn lab_guest(layout: &Layout, name: &str, memory_mib: u64) -> anyhow::Result<PlainVmDefinition> {
     Lab::open(layout)?;
     if !layout.guest().join("kernel").exists() {
         let text = "this lab has no guest's kernel: start it with `hafen lab up --guest FOLDER`";

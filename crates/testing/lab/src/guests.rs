@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use hafen_cib::{Cib, Document, NodeId};
-use hafen_vm_config::VmDefinition;
+use hafen_vm_config::PlainVmDefinition;
 
 use crate::net::address::GATEWAY_ADDRESS;
 use crate::spec::{RECORDERS_MAXIMUM, VMS_MAXIMUM};
@@ -35,9 +35,9 @@ fn recorders(spec: &LabSpec) -> Vec<String> {
 }
 
 /// Defines a lab VM: the guest kernel, a disk and a serial port in the shared directory, and live migration.
-pub fn definition(layout: &Layout, name: &str, memory_mib: u32) -> VmDefinition {
+pub fn definition(layout: &Layout, name: &str, memory_mib: u32) -> PlainVmDefinition {
     let text = |path: std::path::PathBuf| path.display().to_string();
-    let mut definition = VmDefinition::new(name, u64::from(memory_mib));
+    let mut definition = PlainVmDefinition::new(name, u64::from(memory_mib));
     definition.kernel = Some(text(layout.guest().join("kernel")));
     definition.initrd = Some(text(layout.guest().join("initrd")));
     // Without self-tests and KASLR, an emulated kernel boots a sixth sooner.

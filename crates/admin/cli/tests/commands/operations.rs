@@ -11,7 +11,7 @@ use hafen_operations::{
     Attendant, Cause, Cluster, Failure, Fence, Forget, HostMode, Proposal, ResourceValue, Restart, Scope,
     Step, Switch, Transient, ValueOf, Wish,
 };
-use hafen_vm_config::VmDefinition;
+use hafen_vm_config::PlainVmDefinition;
 
 /// `vm1` runs on host1, and was moved there once.
 const CIB: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0" admin_epoch="0" epoch="7" num_updates="0" have-quorum="1"
@@ -36,7 +36,7 @@ const OF_THE_CONFIGURATION: [(&str, Act); 18] = [
         cluster.carry_out(&all, &considered).map(drop)
     }),
     ("create a machine", |cluster| {
-        let mut machine = VmDefinition::new("vm2", 512);
+        let mut machine = PlainVmDefinition::new("vm2", 512);
         machine.disks = vec!["/srv/vms/vm2.img".to_owned()];
         cluster.create_machine(&machine)
     }),

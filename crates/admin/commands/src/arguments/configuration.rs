@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 
 /// The answer to a question, given beforehand.
 #[derive(Debug, Args)]
-pub(crate) struct Assent {
+pub(crate) struct AssumeYes {
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub(crate) yes: bool,
@@ -24,14 +24,14 @@ pub(crate) enum NodeCommand {
         #[arg(long)]
         dry_run: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Let a host carry resources again
     Online {
         /// Name
         node: String,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Leave alone what runs on a host: it is neither monitored nor recovered
     ///
@@ -43,14 +43,14 @@ pub(crate) enum NodeCommand {
         /// Name
         node: String,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// End the maintenance of a host
     Ready {
         /// Name
         node: String,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
 }
 
@@ -74,7 +74,7 @@ pub(crate) enum ConfigCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
         /// Change it without quorum. Use this only if the other hosts are off
         #[arg(long)]
         without_quorum: bool,
@@ -99,7 +99,7 @@ pub(crate) enum ConfigCommand {
         /// administrator that is not undone yet)
         version: Option<String>,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Replace old names of agents, parameters and options with the current ones
     #[command(

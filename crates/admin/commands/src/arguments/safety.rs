@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 /// The word for scripts, where a person would be asked.
 #[derive(Debug, Args)]
-pub(crate) struct Vouch {
+pub(crate) struct HostConfirmation {
     /// For scripts: vouch for this host instead of typing its name
     #[arg(long, value_name = "HOST")]
     pub(crate) yes_host: Option<String>,
@@ -37,7 +37,7 @@ pub(crate) enum FenceCommand {
         #[arg(long)]
         off: bool,
         #[command(flatten)]
-        vouch: Vouch,
+        confirmation: HostConfirmation,
     },
     /// Vouch that a host is off, when no device could prove it (asks twice)
     #[command(after_help = "Go and look first: pull its plugs, or see that it has no power.\n\n\
@@ -46,7 +46,7 @@ pub(crate) enum FenceCommand {
         /// Its name
         target: String,
         #[command(flatten)]
-        vouch: Vouch,
+        confirmation: HostConfirmation,
     },
     /// Look whether the fence devices would do their work, without harm; --real fences the host to see it
     #[command(
@@ -63,7 +63,7 @@ pub(crate) enum FenceCommand {
         #[arg(long)]
         json: bool,
         #[command(flatten)]
-        vouch: Vouch,
+        confirmation: HostConfirmation,
     },
     /// Add a fence device once it answers, with the rule that keeps it off its host and the delay that lets one of two win
     #[command(
@@ -193,7 +193,7 @@ pub(crate) enum QuorumCommand {
         /// Its name
         target: String,
         #[command(flatten)]
-        vouch: Vouch,
+        confirmation: HostConfirmation,
     },
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::Assent;
+use super::AssumeYes;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SiteCommand {
@@ -30,7 +30,7 @@ pub(crate) enum SiteCommand {
         #[arg(long)]
         overwrite: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Compare the hosts with the stored site file, and look for lost cables and paths
     #[command(after_help = "Exit status 1: a host differs from the site file.")]
@@ -96,6 +96,6 @@ pub(crate) enum StorageCommand {
         #[arg(long, value_name = "HOST")]
         keep: String,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
 }

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::Assent;
+use super::AssumeYes;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
@@ -21,7 +21,7 @@ pub(crate) enum UserCommand {
         #[arg(long)]
         role: RoleName,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// List users and groups with their roles
     List {

@@ -6,7 +6,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use hafen_operations::DiskWish;
 use hafen_vm_config::parse_mib;
 
-use super::Assent;
+use super::AssumeYes;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VmCommand {
@@ -37,7 +37,7 @@ pub(crate) enum VmCommand {
         #[arg(long, conflicts_with = "guests")]
         all: bool,
         #[command(flatten)]
-        how: Previewed,
+        how: PreviewOptions,
     },
     /// Print the definition of a virtual machine
     Show {
@@ -55,7 +55,7 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         file: Option<String>,
         #[command(flatten)]
-        how: Previewed,
+        how: PreviewOptions,
     },
     /// Change the memory or the CPUs of a virtual machine, or enlarge a disk
     ///
@@ -77,7 +77,7 @@ pub(crate) enum VmCommand {
         #[arg(long, group = "size", value_name = "[NAME=]SIZE", value_parser = growth, conflicts_with_all = ["memory", "max_memory", "cpus"])]
         disk: Option<(Option<String>, u64)>,
         #[command(flatten)]
-        how: Previewed,
+        how: PreviewOptions,
     },
     /// Take the hardware that a virtual machine runs with into its definition, such as a hot-plugged network card
     ///
@@ -86,7 +86,7 @@ pub(crate) enum VmCommand {
         /// Name
         vm: String,
         #[command(flatten)]
-        how: Previewed,
+        how: PreviewOptions,
     },
     /// Choose the file that a virtual machine starts from, after a failure during a snapshot or the move of a disk
     ///
@@ -99,7 +99,7 @@ pub(crate) enum VmCommand {
         #[arg(long, value_name = "FILE")]
         keep: String,
         #[command(flatten)]
-        how: Previewed,
+        how: PreviewOptions,
     },
     /// Copy a stopped virtual machine and its disks. The copy gets its own UUID and MAC addresses, and stays off
     Clone {
@@ -110,7 +110,7 @@ pub(crate) enum VmCommand {
         #[command(flatten)]
         storage: NewDisks,
         #[command(flatten)]
-        how: Previewed,
+        how: PreviewOptions,
     },
     /// Shut a virtual machine down, and remove it with its constraints
     ///
@@ -128,7 +128,7 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         dry_run: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
     /// Connect to the serial port of a virtual machine, from any host. Leave with Ctrl-]
     Console {
@@ -212,7 +212,7 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         clear: bool,
         #[command(flatten)]
-        assent: Assent,
+        assume_yes: AssumeYes,
     },
 }
 
@@ -231,7 +231,7 @@ pub(crate) struct VmSetup {
 
 /// Of a change that is shown first.
 #[derive(Debug, Args)]
-pub(crate) struct Previewed {
+pub(crate) struct PreviewOptions {
     /// Only show what would be done
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -239,7 +239,7 @@ pub(crate) struct Previewed {
     #[arg(long)]
     pub(crate) restrict: bool,
     #[command(flatten)]
-    pub(crate) assent: Assent,
+    pub(crate) assume_yes: AssumeYes,
 }
 
 #[derive(Debug, Args)]
@@ -344,9 +344,9 @@ pub(crate) struct VmCreate {
     pub(crate) lab_guest: bool,
     /// A complete definition that the program supplies, in place of the options.
     #[arg(skip)]
-    pub(crate) template: Option<hafen_vm_config::VmDefinition>,
+    pub(crate) template: Option<hafen_vm_config::PlainVmDefinition>,
     #[command(flatten)]
-    pub(crate) how: Previewed,
+    pub(crate) how: PreviewOptions,
 }
 
 impl VmCreate {

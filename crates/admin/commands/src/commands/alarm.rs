@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_api::StatusReport;
 use jiff::Timestamp;
 
-use super::editing::{cluster, manner};
+use super::editing::{cluster, guard_settings};
 use super::text::wrapped;
 use crate::arguments::{AlarmArguments, AlarmCommand, Connection};
 use crate::target;
@@ -18,7 +18,7 @@ pub(super) fn run(arguments: AlarmArguments, connection: &Connection) -> anyhow:
     if let Some(AlarmCommand::Ack { resource, .. }) = arguments.command {
         let resource = resource.unwrap_or_else(|| ALL.to_owned());
         let what = format!("alarm ack {resource}");
-        cluster(client, manner(true, &[]), &what).acknowledge_alarms(&resource)?;
+        cluster(client, guard_settings(true, &[]), &what).acknowledge_alarms(&resource)?;
         outln!("Acknowledged. `hafen events` keeps what happened.");
         return Ok(ExitCode::SUCCESS);
     }

@@ -44,7 +44,7 @@ fn open(connection: &Connection) -> anyhow::Result<Cluster> {
 fn change(edit: Edit, what: &str, connection: &Connection) -> anyhow::Result<()> {
     let mut cluster = open(connection)?.by(target::origin(&format!("alert {what}")));
     cluster.edit(vec![edit], false)?;
-    editing::tell(&mut cluster);
+    editing::print_note(&mut cluster);
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use hafen_operations::{Cluster, shortening};
 use hafen_system::{Host, Paths};
 use serde_json::json;
 
-use super::fence::known;
+use super::fence::check_host;
 use super::table::Column::Right;
 use super::text::{span, wrapped};
 use crate::arguments::{BudgetArguments, Connection};
@@ -18,7 +18,7 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &Connection) -> anyho
     let mut client = target::connect(connection)?;
     let status = client.status()?;
     if let Some(host) = &arguments.target {
-        known(&status, host)?;
+        check_host(&status, host)?;
     }
     let hosts = status.hosts.iter().map(|host| host.name.as_str());
     let wanted: Vec<&str> = arguments.target.as_deref().map_or_else(|| hosts.collect(), |name| vec![name]);

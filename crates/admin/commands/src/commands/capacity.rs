@@ -7,7 +7,7 @@ use hafen_analysis::explain::names;
 use hafen_operations::CapacityReport;
 use serde_json::{Value, json};
 
-use super::editing::{cluster, manner};
+use super::editing::{cluster, guard_settings};
 use super::table::Column::{Left, Right};
 use super::text::wrapped;
 use crate::arguments::Connection;
@@ -19,11 +19,11 @@ pub(super) fn capacity(
     json: bool,
 ) -> anyhow::Result<ExitCode> {
     let report =
-        cluster(target::connect(connection)?, manner(false, &[]), "capacity").capacity(hosts_lost)?;
+        cluster(target::connect(connection)?, guard_settings(false, &[]), "capacity").capacity(hosts_lost)?;
     if json {
         outln!("{:#}", to_json(&report));
     } else {
-        tell(&report);
+        print_report(&report);
     }
     Ok(ExitCode::from(u8::from(!report.holds())))
 }
@@ -57,7 +57,7 @@ fn tell_unsized(vms: &[String]) {
     }
 }
 
-fn tell(report: &CapacityReport) {
+fn print_report(report: &CapacityReport) {
     outln!("{} {} {}", Left(16).pad("HOST"), Right(20).pad("MEMORY (MiB)"), Right(14).pad("VIRTUAL CPUS"));
     for host in &report.hosts {
         outln!(
@@ -89,7 +89,7 @@ fn tell(report: &CapacityReport) {
 }
 
 pub(super) fn balance(connection: &Connection, apply: bool, json: bool) -> anyhow::Result<ExitCode> {
-    let mut cluster = cluster(target::connect(connection)?, manner(false, &[]), "balance");
+    let mut cluster = cluster(target::connect(connection)?, guard_settings(false, &[]), "balance");
     let (balance, unsized_vms) = cluster.balance()?;
     if json {
         let moves = balance

@@ -12,12 +12,12 @@ use crate::arguments::CheckArguments;
 pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
     // Require root. For any other user, everything that is checked would seem broken.
     let host = this_host()?;
-    let mut tell = |text: &str| {
+    let mut progress = |text: &str| {
         if !arguments.json {
             eprintln!("{text}");
         }
     };
-    let situation = collect(&host, !arguments.no_fencing, &mut tell);
+    let situation = collect(&host, !arguments.no_fencing, &mut progress);
     let mut lines = judge(&situation);
     let misread = situation.cib.iter().flat_map(hafen_validation::misread_values);
     let fix = "Correct it with `hafen crm configure edit`";
@@ -74,7 +74,7 @@ mod tests {
     use hafen_check::Topic;
 
     #[test]
-    fn each_line_tells_its_mend_within_80_columns() {
+    fn each_line_shows_its_hint_within_80_columns() {
         let line = |level, hint: &str| CheckResult {
             topic: Topic::SinglePoint,
             level,

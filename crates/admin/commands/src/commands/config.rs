@@ -13,7 +13,7 @@ use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
 use hafen_terminal::guard;
 
 use super::alarm::utc;
-use super::editing::{cluster, guarded, manner, tell};
+use super::editing::{cluster, guarded, guard_settings, print_note};
 use super::table::Column::Left;
 use super::text::wrapped;
 use crate::arguments::{ConfigCommand, Connection};
@@ -30,11 +30,11 @@ pub(super) fn run(command: ConfigCommand, connection: &Connection) -> anyhow::Re
             let mut out = std::io::stdout().lock();
             writeln!(out, "{}", xml.trim_end())?;
         }
-        ConfigCommand::Load { file, force, assent, without_quorum } => {
-            load(&file, force, assent.yes, without_quorum, connection)?;
+        ConfigCommand::Load { file, force, assume_yes, without_quorum } => {
+            load(&file, force, assume_yes.yes, without_quorum, connection)?;
         }
         ConfigCommand::History { last, json } => history(last, json, connection)?,
-        ConfigCommand::Undo { version, assent } => undo(version.as_deref(), assent.yes, connection)?,
+        ConfigCommand::Undo { version, assume_yes } => undo(version.as_deref(), assume_yes.yes, connection)?,
         ConfigCommand::Translate { file, dry_run, without_quorum } => match file.or_else(trial::file) {
             Some(file) => translate_file(&file, dry_run)?,
             None => translate_cluster(dry_run, without_quorum, connection)?,
@@ -70,7 +70,7 @@ fn load(
         .for_each(|loss| eprintln!("warning: {name}: {loss}"));
     let edits = vec![Edit::ReplaceAll { xml }];
     let what = format!("config load {name}");
-    let note = guarded(client, edits, manner(yes, &[]), without_quorum, &what)?;
+    let note = guarded(client, edits, guard_settings(yes, &[]), without_quorum, &what)?;
     outln!("{}", note.unwrap_or_else(|| "the configuration is replaced".to_owned()));
     Ok(())
 }
@@ -94,8 +94,8 @@ fn lost_by_loading(given: &Document, present: &str) -> Vec<Loss> {
 
 /// Returns the parts that a schema upgrade would still drop after the translation, except those that an open note covers.
 fn left(after: &Cib, notes: &[TranslationNote]) -> Vec<Loss> {
-    let is_told = |loss: &Loss| notes.iter().any(|note| !note.done && note.id == loss.id);
-    losses(after).into_iter().filter(|loss| !is_told(loss)).collect()
+    let is_reported = |loss: &Loss| notes.iter().any(|note| !note.done && note.id == loss.id);
+    losses(after).into_iter().filter(|loss| !is_reported(loss)).collect()
 }
 
 fn history(last: usize, json: bool, connection: &Connection) -> anyhow::Result<()> {
@@ -118,9 +118,9 @@ fn history(last: usize, json: bool, connection: &Connection) -> anyhow::Result<(
 }
 
 fn undo(version: Option<&str>, yes: bool, connection: &Connection) -> anyhow::Result<()> {
-    let mut cluster = cluster(target::connect(connection)?, manner(yes, &[]), "config undo");
+    let mut cluster = cluster(target::connect(connection)?, guard_settings(yes, &[]), "config undo");
     let record = cluster.undo(version)?;
-    tell(&mut cluster);
+    print_note(&mut cluster);
     outln!("The change to {} is undone ({}).", record.version, record.origin);
     Ok(())
 }
@@ -156,7 +156,7 @@ fn translate_cluster(dry_run: bool, without_quorum: bool, connection: &Connectio
     } else if notes.iter().any(|note| note.done) {
         let xml = Patchset::diff(&before, &after).to_xml_compact();
         let edits = vec![Edit::Patch { xml }];
-        guarded(client, edits, manner(false, &[]), without_quorum, "config translate")?;
+        guarded(client, edits, guard_settings(false, &[]), without_quorum, "config translate")?;
     }
     tell_notes(&notes, &left(&after, &notes), dry_run);
     Ok(())
@@ -211,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn loading_tells_what_the_cluster_drops() {
+    fn loading_reports_what_the_cluster_drops() {
         let configuration = "<configuration><crm_config/><nodes/><resources><primitive id=\"web\" class=\"upstart\" type=\"web\"/>\
                              </resources><constraints/></configuration>";
         let cib =

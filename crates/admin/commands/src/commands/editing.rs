@@ -3,38 +3,38 @@
 use hafen_api::{Edit, ErrorCode};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
-use hafen_terminal::guard::{Asks, Manner, asked, at_terminal};
+use hafen_terminal::guard::{TerminalConsent, GuardSettings, ask_yes_no, at_terminal};
 
 use crate::target;
 
 /// Returns how a `hafen` command previews and confirms changes. `named` lists the resources that the user named in the command.
-pub(super) fn manner(yes: bool, named: &[&str]) -> Manner {
+pub(super) fn guard_settings(yes: bool, named: &[&str]) -> GuardSettings {
     let named = named.iter().map(|name| (*name).to_owned()).collect();
-    Manner { yes, is_forced: false, tells_scripts: true, named }
+    GuardSettings { yes, is_forced: false, warns_without_terminal: true, named }
 }
 
 /// Opens the cluster for changes, which are recorded as made by `hafen WHAT`.
-pub(super) fn cluster(client: Client, manner: Manner, what: &str) -> Cluster {
-    Cluster::of_daemon(client).by(target::origin(what)).asking(Asks::with(manner))
+pub(super) fn cluster(client: Client, guard_settings: GuardSettings, what: &str) -> Cluster {
+    Cluster::of_daemon(client).by(target::origin(what)).asking(TerminalConsent::with(guard_settings))
 }
 
 /// Asks for confirmation, unless `yes` is set or there is no terminal.
-pub(super) fn agree(yes: bool, question: &str) -> Result<(), Failure> {
-    if yes || !at_terminal() || asked(question) { Ok(()) } else { Err(Failure::Declined) }
+pub(super) fn confirm_or_decline(yes: bool, question: &str) -> Result<(), Failure> {
+    if yes || !at_terminal() || ask_yes_no(question) { Ok(()) } else { Err(Failure::Declined) }
 }
 
 /// Prints the daemon's note on the last change, if there is one.
-pub(super) fn tell(cluster: &mut Cluster) {
+pub(super) fn print_note(cluster: &mut Cluster) {
     if let Some(note) = cluster.take_note() {
         outln!("{note}");
     }
 }
 
 /// Applies edits to the configuration and prints the daemon's note.
-pub(super) fn change(client: Client, edits: Vec<Edit>, manner: Manner, what: &str) -> anyhow::Result<()> {
-    let mut cluster = cluster(client, manner, what);
+pub(super) fn change(client: Client, edits: Vec<Edit>, guard_settings: GuardSettings, what: &str) -> anyhow::Result<()> {
+    let mut cluster = cluster(client, guard_settings, what);
     cluster.edit(edits, false)?;
-    tell(&mut cluster);
+    print_note(&mut cluster);
     Ok(())
 }
 
@@ -42,11 +42,11 @@ pub(super) fn change(client: Client, edits: Vec<Edit>, manner: Manner, what: &st
 pub(super) fn guarded(
     client: Client,
     edits: Vec<Edit>,
-    manner: Manner,
+    guard_settings: GuardSettings,
     without_quorum: bool,
     what: &str,
 ) -> anyhow::Result<Option<String>> {
-    let mut cluster = cluster(client, manner, what);
+    let mut cluster = cluster(client, guard_settings, what);
     cluster.edit(edits, without_quorum).map_err(|error| match error {
         Failure::Daemon(ClientError::Refused(mut failure)) if failure.kind == ErrorCode::NoQuorum => {
             failure.hint += ". If you know that the others are off, add --without-quorum";

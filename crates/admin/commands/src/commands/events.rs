@@ -12,7 +12,7 @@ use crate::target;
 
 /// Output format of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum EventFormat {
     /// Time, host and text.
     Short,
     /// Also the number, the kind and the full cause.
@@ -29,7 +29,7 @@ pub(super) fn run(
     follow: bool,
     after: Option<u64>,
     last: Option<usize>,
-    form: Form,
+    form: EventFormat,
 ) -> anyhow::Result<ExitCode> {
     let mut out = std::io::stdout().lock();
     let after = match last {
@@ -43,9 +43,9 @@ pub(super) fn run(
     for event in target::connect(connection)?.events(after, follow)? {
         let event = event?;
         let line = match form {
-            Form::Short => short(&event),
-            Form::Whole => whole(&event),
-            Form::Json => serde_json::to_string(&event)?,
+            EventFormat::Short => short(&event),
+            EventFormat::Whole => whole(&event),
+            EventFormat::Json => serde_json::to_string(&event)?,
         };
         writeln!(out, "{line}")?;
         if follow {
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn who_changed_the_configuration_is_always_told() {
+    fn the_author_of_a_change_is_always_shown() {
         let who = "root: hafen vm migrate a-machine-with-a-long-name host2 on host1";
         let change = Event { kind: "change".into(), ..event("", "the configuration is now 0.14.0", who) };
         assert!(short(&change).ends_with(&format!("[{who}]")), "{}", short(&change));

@@ -24,8 +24,8 @@ pub(super) fn run(arguments: &ExplainArguments, connection: &Connection) -> anyh
     };
     let mut cib = Cib::parse(&source).map_err(|error| WrongInput(error.to_string()))?;
     hafen_cib::upgrade::upgrade(&mut cib);
-    let said = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
-    let now = date.or(said).unwrap_or(clock);
+    let recorded = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
+    let now = date.or(recorded).unwrap_or(clock);
     let explanation = explain(&cib, now, &arguments.resource, arguments.host.as_deref())
         .map_err(|unknown| WrongInput(unknown.to_string()))?;
     if arguments.json {

@@ -14,9 +14,9 @@ use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, HostReport, NodeState, St
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Fence};
 
-use super::editing::{cluster, manner};
+use super::editing::{cluster, guard_settings};
 use super::text::{confirm, wrapped};
-use crate::arguments::{Connection, FenceCommand, Vouch};
+use crate::arguments::{Connection, FenceCommand, HostConfirmation};
 use crate::exit::WrongInput;
 use crate::target;
 
@@ -28,10 +28,10 @@ pub(super) fn run(command: FenceCommand, connection: &Connection) -> anyhow::Res
         FenceCommand::History { target, verbose, json } => {
             history::run(target, verbose, json, connection)?;
         }
-        FenceCommand::Now { target, off, vouch } => return now(&target, off, &vouch, connection),
-        FenceCommand::Confirm { target, vouch } => confirm_off(&target, &vouch, connection)?,
-        FenceCommand::Drill { target, real, json, vouch } => {
-            return drill::run(target, real, json, &vouch, connection);
+        FenceCommand::Now { target, off, confirmation } => return now(&target, off, &confirmation, connection),
+        FenceCommand::Confirm { target, confirmation } => confirm_off(&target, &confirmation, connection)?,
+        FenceCommand::Drill { target, real, json, confirmation } => {
+            return drill::run(target, real, json, &confirmation, connection);
         }
         FenceCommand::Add(options) => add::run(&options, connection)?,
         FenceCommand::Change(options) => change::change(&options, connection)?,
@@ -42,7 +42,7 @@ pub(super) fn run(command: FenceCommand, connection: &Connection) -> anyhow::Res
 }
 
 /// Connects with a timeout that is long enough for a fencing.
-pub(super) fn patient(connection: &Connection) -> anyhow::Result<Client> {
+pub(super) fn connect_for_fencing(connection: &Connection) -> anyhow::Result<Client> {
     let seconds = u32::try_from(FENCING_TIMEOUT.as_secs()).unwrap_or(u32::MAX);
     let patient =
         Connection { timeout_seconds: connection.timeout_seconds.max(seconds), ..connection.clone() };
@@ -50,7 +50,7 @@ pub(super) fn patient(connection: &Connection) -> anyhow::Result<Client> {
 }
 
 /// Fails unless the cluster has a host or remote node of this name.
-pub(super) fn known(status: &StatusReport, host: &str) -> anyhow::Result<()> {
+pub(super) fn check_host(status: &StatusReport, host: &str) -> anyhow::Result<()> {
     if status.node_names().any(|known| known == host) {
         return Ok(());
     }
@@ -136,7 +136,7 @@ fn unclean(client: &mut Client) -> anyhow::Result<BTreeSet<String>> {
 
 /// Opens the cluster for a fencing command, without a further confirmation prompt.
 fn cluster_of(client: Client, what: &str) -> Cluster {
-    cluster(client, manner(true, &[]), what)
+    cluster(client, guard_settings(true, &[]), what)
 }
 
 /// Prints how a fencing ended.
@@ -157,42 +157,42 @@ fn tell_end(cluster: &mut Cluster, host: &str, record: Option<FenceRecord>) -> a
     }
 }
 
-fn now(host: &str, off: bool, vouch: &Vouch, connection: &Connection) -> anyhow::Result<ExitCode> {
-    let mut client = patient(connection)?;
+fn now(host: &str, off: bool, confirmation: &HostConfirmation, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
-    known(&status, host)?;
+    check_host(&status, host)?;
     let fate = if off { "switched off" } else { "switched off and on again" };
     let question =
         format!("{} {host} is {fate} at once, without stopping anything.", what_runs(&status, host));
-    confirm(vouch, host, &question, host)?;
+    confirm(confirmation, host, &question, host)?;
     let how = if off { Fence::Off } else { Fence::Reboot };
     let mut cluster = cluster_of(client, &format!("fence now {host}"));
     let record = cluster.fence(host, how, FENCING_TIMEOUT)?;
     tell_end(&mut cluster, host, record)
 }
 
-fn confirm_off(host: &str, vouch: &Vouch, connection: &Connection) -> anyhow::Result<()> {
-    let mut client = patient(connection)?;
+fn confirm_off(host: &str, confirmation: &HostConfirmation, connection: &Connection) -> anyhow::Result<()> {
+    let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
-    known(&status, host)?;
+    check_host(&status, host)?;
     let question = format!(
         "{} {} The cluster then starts that elsewhere. If {host} still has power, its machines run twice, and destroy their disks.",
         read_power(connection, host)?,
         what_runs(&status, host)
     );
-    confirm(vouch, host, &question, host)?;
+    confirm(confirmation, host, &question, host)?;
     let second = format!("Have you seen that {host} has no power, or pulled its plugs yourself?");
-    confirm(vouch, host, &second, &format!("{host} is off"))?;
+    confirm(confirmation, host, &second, &format!("{host} is off"))?;
     let mut cluster = cluster_of(client, &format!("fence confirm {host}"));
     let record = cluster.confirm_off(host)?;
-    tell_word(&mut cluster, host, record)
+    print_confirmation(&mut cluster, host, record)
 }
 
 /// Clears the fencing history of a host, or of all hosts for `None`.
 fn forget(host: Option<String>, connection: &Connection) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     if let Some(host) = &host {
-        known(&client.status()?, host)?;
+        check_host(&client.status()?, host)?;
     }
     let host = host.unwrap_or_else(|| super::alarm::ALL.to_owned());
     cluster_of(client, &format!("fence forget {host}")).forget_fencings(&host)?;
@@ -201,7 +201,7 @@ fn forget(host: Option<String>, connection: &Connection) -> anyhow::Result<()> {
 }
 
 /// Prints the history record of a manual confirmation that a host is off.
-pub(super) fn tell_word(
+pub(super) fn print_confirmation(
     cluster: &mut Cluster,
     host: &str,
     record: Option<FenceRecord>,

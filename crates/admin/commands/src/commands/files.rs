@@ -25,12 +25,12 @@ pub(super) fn run(command: Option<FilesCommand>) -> anyhow::Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
         Some(FilesCommand::Add { pattern }) => {
-            let (new, told) = files::add(&host, &pattern)?;
+            let (new, pushed) = files::add(&host, &pattern)?;
             outln!("{pattern} is {}.", if new { "agreed from now on" } else { "agreed already" });
             let failed: Vec<PushResult> =
-                told.into_iter().filter(|one| one.outcome != PushOutcome::Written).collect();
+                pushed.into_iter().filter(|one| one.outcome != PushOutcome::Written).collect();
             if !failed.is_empty() {
-                return tell(&failed);
+                return print_results(&failed);
             }
             outln!("Bring what is here to the other hosts with: hafen files push");
             Ok(ExitCode::SUCCESS)
@@ -104,11 +104,11 @@ fn push(host: &Host, how: &PushOptions) -> anyhow::Result<ExitCode> {
     if pushed.is_empty() {
         outln!("All hosts have the same files.");
     }
-    tell(&pushed)
+    print_results(&pushed)
 }
 
 /// Prints the result of a push for each file and host. The exit status is 1 unless all were written.
-fn tell(pushed: &[PushResult]) -> anyhow::Result<ExitCode> {
+fn print_results(pushed: &[PushResult]) -> anyhow::Result<ExitCode> {
     let mut wrong = false;
     let mut out = std::io::stdout().lock();
     for one in pushed {

@@ -14,7 +14,7 @@ mod files;
 mod manual;
 mod node;
 mod pki;
-mod prospects;
+mod vm_hosts;
 mod quorum;
 mod secret;
 mod setup;
@@ -47,7 +47,7 @@ pub fn run(
         Command::Join(options) => setup::join(options),
         Command::SwitchOver(command) => switch_over::run(command, connection),
         Command::Token { lifetime, remote } => setup::token(&lifetime, remote),
-        Command::Leave { last, removed, assent } => setup::leave(last, removed, assent.yes),
+        Command::Leave { last, removed, assume_yes } => setup::leave(last, removed, assume_yes.yes),
         Command::Remove { targets, keep_keys } => setup::remove(&targets, keep_keys, connection),
         Command::Link { command: LinkCommand::Add { network, addresses } } => {
             setup::add_link(&network, addresses)
@@ -63,14 +63,14 @@ pub fn run(
         Command::Capacity { hosts_lost, json } => capacity::capacity(connection, hosts_lost, json),
         Command::Balance { apply, json } => capacity::balance(connection, apply, json),
         Command::Shutdown { cancel: true, .. } => shutdown::cancel(connection),
-        Command::Shutdown { keep_on, within, assent, .. } => {
-            shutdown::all(connection, !keep_on, within, assent.yes)
+        Command::Shutdown { keep_on, within, assume_yes, .. } => {
+            shutdown::all(connection, !keep_on, within, assume_yes.yes)
         }
         Command::Events { follow, after, last, verbose, json } => {
             let form = match (json, verbose) {
-                (true, _) => events::Form::Json,
-                (false, true) => events::Form::Whole,
-                (false, false) => events::Form::Short,
+                (true, _) => events::EventFormat::Json,
+                (false, true) => events::EventFormat::Whole,
+                (false, false) => events::EventFormat::Short,
             };
             events::run(connection, follow, after, last, form)
         }

@@ -5,21 +5,21 @@ use std::process::ExitCode;
 use hafen_operations::HostMode;
 use hafen_terminal::guard;
 
-use super::editing::{cluster, manner, tell};
+use super::editing::{cluster, guard_settings, print_note};
 use crate::arguments::{Connection, NodeCommand};
 use crate::target;
 
 pub(super) fn run(command: NodeCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     let dry_run = matches!(command, NodeCommand::Standby { dry_run: true, .. });
-    let (word, mode, node, assent) = match command {
-        NodeCommand::Standby { node, assent, .. } => ("standby", HostMode::Standby, node, assent),
-        NodeCommand::Online { node, assent } => ("online", HostMode::Online, node, assent),
-        NodeCommand::Maintenance { node, assent } => ("maintenance", HostMode::Maintenance, node, assent),
-        NodeCommand::Ready { node, assent } => ("ready", HostMode::Ready, node, assent),
+    let (word, mode, node, assume_yes) = match command {
+        NodeCommand::Standby { node, assume_yes, .. } => ("standby", HostMode::Standby, node, assume_yes),
+        NodeCommand::Online { node, assume_yes } => ("online", HostMode::Online, node, assume_yes),
+        NodeCommand::Maintenance { node, assume_yes } => ("maintenance", HostMode::Maintenance, node, assume_yes),
+        NodeCommand::Ready { node, assume_yes } => ("ready", HostMode::Ready, node, assume_yes),
     };
     let mut client = target::connect(connection)?;
-    super::fence::known(&client.status()?, &node)?;
-    let mut cluster = cluster(client, manner(assent.yes, &[]), &format!("node {word} {node}"));
+    super::fence::check_host(&client.status()?, &node)?;
+    let mut cluster = cluster(client, guard_settings(assume_yes.yes, &[]), &format!("node {word} {node}"));
     if dry_run {
         let ((), preview) = cluster.forecast(|draft| draft.set_host_mode(&[&node], mode))?;
         guard::lines(&preview).iter().for_each(|line| outln!("{line}"));
@@ -27,7 +27,7 @@ pub(super) fn run(command: NodeCommand, connection: &Connection) -> anyhow::Resu
         return Ok(ExitCode::SUCCESS);
     }
     cluster.set_host_mode(&[&node], mode)?;
-    tell(&mut cluster);
+    print_note(&mut cluster);
     match mode {
         HostMode::Standby => {
             outln!(

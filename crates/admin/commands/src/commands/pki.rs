@@ -7,7 +7,7 @@ use hafen_membership::renewal::corosync::{KeyOutcome, renew_key};
 use hafen_peer::pki::Authority;
 use hafen_system::Host;
 
-use super::setup::{tell, this_host};
+use super::setup::{print_notes, this_host};
 use crate::arguments::PkiCommand;
 
 pub(super) fn run(command: PkiCommand) -> anyhow::Result<ExitCode> {
@@ -29,7 +29,7 @@ pub(super) fn run(command: PkiCommand) -> anyhow::Result<ExitCode> {
 pub(super) fn renew(host: &Host, without: Vec<String>) -> anyhow::Result<()> {
     let without = without.into_iter().collect();
     let report = renewal::renew(host, &without)?;
-    tell(&hafen_libvirt_setup::refresh_all(host));
+    print_notes(&hafen_libvirt_setup::refresh_all(host));
     if report.was_interrupted {
         eprintln!("note: an earlier renewal was interrupted; it is completed, and all was renewed once more");
     }

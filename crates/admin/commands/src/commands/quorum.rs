@@ -10,11 +10,11 @@ use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{Host, HostError, Paths};
 use serde_json::json;
 
-use super::editing::{cluster, manner};
-use super::fence::{known, patient, read_power, tell_word, what_runs};
+use super::editing::{cluster, guard_settings};
+use super::fence::{check_host, connect_for_fencing, read_power, print_confirmation, what_runs};
 use super::table::Column::Left;
 use super::text::{confirm, wrapped};
-use crate::arguments::{Connection, QuorumArguments, QuorumCommand, Vouch};
+use crate::arguments::{Connection, QuorumArguments, QuorumCommand, HostConfirmation};
 use crate::target;
 
 /// Timeout for Corosync to recount its votes.
@@ -26,8 +26,8 @@ pub(super) fn run(arguments: QuorumArguments, connection: &Connection) -> anyhow
     match arguments.command {
         None => status(arguments.json, connection),
         Some(QuorumCommand::Tune(options)) => super::setup::tune(&options),
-        Some(QuorumCommand::ProceedWithout { target, vouch }) => {
-            proceed_without(&target, &vouch, connection)?;
+        Some(QuorumCommand::ProceedWithout { target, confirmation }) => {
+            proceed_without(&target, &confirmation, connection)?;
             Ok(ExitCode::SUCCESS)
         }
     }
@@ -74,8 +74,8 @@ impl Corosync {
             return Self { conf: None, votes: Votes::default() };
         };
         let conf = host.corosync_conf().ok();
-        let said = conf.as_ref().and_then(|_| host.services.ask("corosync-quorumtool", &["-s"]).ok());
-        Self { conf, votes: said.map(|said| Votes::parse(&said.text)).unwrap_or_default() }
+        let output = conf.as_ref().and_then(|_| host.services.ask("corosync-quorumtool", &["-s"]).ok());
+        Self { conf, votes: output.map(|output| Votes::parse(&output.text)).unwrap_or_default() }
     }
 
     fn flag(&self, key: &str, flag: &str) -> bool {
@@ -158,8 +158,8 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
     if !status.quorate {
         let mut hint = "Without quorum nothing is started and nothing is changed.".to_owned();
         // Print the same advice as the status, unless the "Waiting for" text contains it already.
-        let told = status.waiting_for.as_deref().unwrap_or_default();
-        for advice in status.advice.iter().map(Advice::text).filter(|advice| !told.contains(advice.as_str()))
+        let waiting_for = status.waiting_for.as_deref().unwrap_or_default();
+        for advice in status.advice.iter().map(Advice::text).filter(|advice| !waiting_for.contains(advice.as_str()))
         {
             hint += &format!(" {advice}");
         }
@@ -168,20 +168,20 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
     text
 }
 
-fn proceed_without(host: &str, vouch: &Vouch, connection: &Connection) -> anyhow::Result<()> {
-    let mut client = patient(connection)?;
+fn proceed_without(host: &str, confirmation: &HostConfirmation, connection: &Connection) -> anyhow::Result<()> {
+    let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
-    known(&status, host)?;
+    check_host(&status, host)?;
     let question = format!(
         "{} {} If {host} still has power, its machines run twice, and destroy their disks. Go on only if you have seen that it \
          is off, and it stays off.",
         read_power(connection, host)?,
         what_runs(&status, host)
     );
-    confirm(vouch, host, &question, host)?;
-    let mut cluster = cluster(client, manner(true, &[]), &format!("quorum proceed-without {host}"));
+    confirm(confirmation, host, &question, host)?;
+    let mut cluster = cluster(client, guard_settings(true, &[]), &format!("quorum proceed-without {host}"));
     let record = cluster.proceed_without(host)?;
-    tell_word(&mut cluster, host, record)?;
+    print_confirmation(&mut cluster, host, record)?;
     goes_on(cluster.running()?, host)?;
     outln!(
         "The cluster goes on. Keep {host} off. To have it go on without {host} after a restart, too: `hafen remove {host}`."
@@ -207,7 +207,7 @@ fn goes_on(client: &mut Client, host: &str) -> anyhow::Result<()> {
 
 /// Builds the error that explains why there is still no quorum, and what to do next.
 fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> HostError {
-    let mut is_vouched_for = |name: &str| {
+    let mut is_confirmed_off = |name: &str| {
         let records = client.fence_history(Some(name)).unwrap_or_default();
         records.last().is_some_and(|record| record.proof == Some(ProofLevel::Human))
     };
@@ -216,7 +216,7 @@ fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> HostErr
         name != host && status.advice.contains(&Advice::ProceedWithout { host: name.to_owned() })
     };
     let missing = status.hosts.iter().filter(|one| !is_here(one)).map(|one| one.name.as_str());
-    let missing: Vec<&str> = missing.filter(|name| is_advised(name) || !is_vouched_for(name)).collect();
+    let missing: Vec<&str> = missing.filter(|name| is_advised(name) || !is_confirmed_off(name)).collect();
     let what = format!("the cluster does not wait for {host} any more, but it still has no quorum");
     match missing.first() {
         Some(next) => HostError::state(

@@ -104,9 +104,9 @@ fn asked(name: &str) -> anyhow::Result<String> {
 }
 
 /// Guard that ends the terminal's raw mode (no echo) on drop.
-struct Silent;
+struct RawModeGuard;
 
-impl Drop for Silent {
+impl Drop for RawModeGuard {
     fn drop(&mut self) {
         // Ignore errors: the terminal may be gone.
         let _ = terminal::disable_raw_mode();
@@ -116,7 +116,7 @@ impl Drop for Silent {
 fn typed(name: &str) -> anyhow::Result<String> {
     // Turn echo off first, because the user may type as soon as the prompt appears.
     terminal::enable_raw_mode()?;
-    let _silent = Silent;
+    let _silent = RawModeGuard;
     eprint!("{name}: ");
     std::io::stderr().flush()?;
     let mut line = String::new();

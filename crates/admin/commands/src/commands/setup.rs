@@ -12,9 +12,9 @@ use hafen_membership::{init, join, leave, link, remote_admit, ring_check, tune};
 use hafen_operations::{Cluster, Consent, HostMode};
 use hafen_peer::token;
 use hafen_system::{Host, Paths};
-use hafen_terminal::guard::{self, Asks};
+use hafen_terminal::guard::{self, TerminalConsent};
 
-use super::editing::manner;
+use super::editing::guard_settings;
 use super::secret;
 use super::token::given;
 use crate::arguments::{Connection, InitArguments, JoinArguments};
@@ -39,7 +39,7 @@ pub(super) fn this_host() -> anyhow::Result<Host> {
     Ok(Host::this(Paths::default())?)
 }
 
-pub(super) fn tell(notes: &[String]) {
+pub(super) fn print_notes(notes: &[String]) {
     for note in notes {
         eprintln!("note: {note}");
     }
@@ -64,8 +64,8 @@ pub(super) fn init(arguments: InitArguments) -> anyhow::Result<ExitCode> {
     };
     let host = this_host()?;
     let report = init::init(&host, &options)?;
-    tell(&report.notes);
-    tell(&hafen_libvirt_setup::set_up_new_host(&host));
+    print_notes(&report.notes);
+    print_notes(&hafen_libvirt_setup::set_up_new_host(&host));
     if !report.was_there {
         eprintln!("'{}' is a new cluster, and runs. On the next host, within an hour:", report.cluster);
     }
@@ -114,7 +114,7 @@ pub(super) fn join(arguments: JoinArguments) -> anyhow::Result<ExitCode> {
         return join_remote(&Host { name: arguments.name.unwrap_or(host.name.clone()), ..host }, &options);
     }
     let report = join::join(&host, &options)?;
-    tell(&report.notes);
+    print_notes(&report.notes);
     if !report.was_there {
         outln!("{} is in the cluster '{}': {}", host.name, report.cluster, report.hosts.join(", "));
         propose(&host);
@@ -181,11 +181,11 @@ fn assent_to_leaving(host: &Host) -> anyhow::Result<()> {
         let standby = |draft: &mut Cluster| draft.set_host_mode(&[&host.name], HostMode::Standby);
         if let (Ok(before), Ok(((), preview))) = (cluster.cib(true), cluster.forecast(standby)) {
             // Only print the preview. The prompt follows below in any case.
-            Asks::with(manner(true, &[])).agrees(&before, &preview);
+            TerminalConsent::with(guard_settings(true, &[])).agrees(&before, &preview);
         }
     }
     let cluster = conf.cluster_name().unwrap_or_default();
-    if guard::asked(&format!("This takes {} out of the cluster '{cluster}'. Go on?", host.name)) {
+    if guard::ask_yes_no(&format!("This takes {} out of the cluster '{cluster}'. Go on?", host.name)) {
         return Ok(());
     }
     Err(WrongInput("nothing was changed".to_owned()).into())
@@ -246,7 +246,7 @@ pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection)
         return Ok(ExitCode::SUCCESS);
     }
     leave::remove(&host, &names)?;
-    tell(&hafen_libvirt_setup::refresh_all(&host));
+    print_notes(&hafen_libvirt_setup::refresh_all(&host));
     for name in &names {
         leave::forget(&host, name)?;
     }
@@ -270,7 +270,7 @@ pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection)
 pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     let added = link::add(&host, network, &addresses.into_iter().collect())?;
-    tell(&hafen_libvirt_setup::refresh_all(&host));
+    print_notes(&hafen_libvirt_setup::refresh_all(&host));
     let each: Vec<String> =
         added.addresses.iter().map(|(host, address)| format!("{host} {address}")).collect();
     outln!("Link {} is in use on all hosts: {}.", added.link, each.join(", "));

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_analysis::explain::names;
 use hafen_terminal::guard::at_terminal;
 
-use super::editing::{agree, cluster, manner};
+use super::editing::{confirm_or_decline, cluster, guard_settings};
 use crate::arguments::Connection;
 use crate::exit::WrongInput;
 use crate::target;
@@ -19,7 +19,7 @@ pub(super) fn all(
     if !yes && !at_terminal() {
         return Err(WrongInput("this shuts down the whole cluster. Scripts give --yes".to_owned()).into());
     }
-    let mut cluster = cluster(target::connect(connection)?, manner(yes, &[]), "shutdown --all");
+    let mut cluster = cluster(target::connect(connection)?, guard_settings(yes, &[]), "shutdown --all");
     let then = if power_off { "power off all hosts" } else { "stop Hafen on all hosts" };
     // A UPS may be running out, so a failure to warn must not prevent the shutdown.
     let unmanaged = cluster.unmanaged_by_host().unwrap_or_default();
@@ -33,7 +33,7 @@ pub(super) fn all(
     if let Some(limit_ms) = limit_ms {
         outln!("Each guest gets {} s to shut down, and is then powered off.", limit_ms / 1000);
     }
-    agree(yes, &format!("Shut down all virtual machines and resources, and {then}?"))?;
+    confirm_or_decline(yes, &format!("Shut down all virtual machines and resources, and {then}?"))?;
     let missed = cluster.shut_down_all(power_off, limit_ms)?;
     if !missed.is_empty() {
         eprintln!("warning: not in the cluster now, and not shut down: {}", names(&missed));
@@ -48,7 +48,7 @@ pub(super) fn all(
 
 pub(super) fn cancel(connection: &Connection) -> anyhow::Result<ExitCode> {
     let missed =
-        cluster(target::connect(connection)?, manner(true, &[]), "shutdown --cancel").cancel_shutdown()?;
+        cluster(target::connect(connection)?, guard_settings(true, &[]), "shutdown --cancel").cancel_shutdown()?;
     outln!("The cluster is not shutting down.");
     if !missed.is_empty() {
         outln!("Not in the cluster now: {}. Power on, or run `systemctl start hafen` there.", names(&missed));

@@ -17,7 +17,7 @@ use hafen_system::{Host, disk, local_daemon};
 use hafen_terminal::guard;
 
 use super::alarm::utc;
-use super::editing::agree;
+use super::editing::confirm_or_decline;
 use super::setup::this_host;
 use super::text::{difference, wrapped};
 use crate::arguments::{SiteChange, SiteCommand};
@@ -42,8 +42,8 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
     match command {
         SiteCommand::Init { file } => init(&host, &file)?,
         SiteCommand::Plan(change) => of_command_line(&host, &change, false, None)?,
-        SiteCommand::Apply { change, overwrite, assent } => {
-            of_command_line(&host, &change, overwrite, Some(assent.yes))?
+        SiteCommand::Apply { change, overwrite, assume_yes } => {
+            of_command_line(&host, &change, overwrite, Some(assume_yes.yes))?
         }
         SiteCommand::Check { file, json } => return check(&host, file.as_deref(), json),
         SiteCommand::Show { history: false } => {
@@ -164,7 +164,7 @@ fn of_command_line(
     host: &Host,
     change: &SiteChange,
     overwrite: bool,
-    assent: Option<bool>,
+    assume_yes: Option<bool>,
 ) -> anyhow::Result<()> {
     let file = change.file.as_deref().or(Some(Path::new(DEFAULT_FILE)).filter(|file| file.exists()));
     let (given, name) = (file.map(read).transpose()?, file.map(name_of));
@@ -174,33 +174,33 @@ fn of_command_line(
         origin: target::origin("site apply"),
         ..SiteOrder::default()
     };
-    plan_and_apply(host, given.zip(name.as_deref()), &order, assent)
+    plan_and_apply(host, given.zip(name.as_deref()), &order, assume_yes)
 }
 
 /// Prints the plan for a site, and applies it. `given` is the site with its name for messages, or `None` for the stored one.
-/// `assent` is the value of `--yes`, or `None` to plan only.
+/// `assume_yes` is the value of `--yes`, or `None` to plan only.
 fn plan_and_apply(
     host: &Host,
     given: Option<(Site, &str)>,
     order: &SiteOrder,
-    assent: Option<bool>,
+    assume_yes: Option<bool>,
 ) -> anyhow::Result<()> {
-    let mut tell = |text: &str| outln!("{text}");
-    if assent.is_some() {
-        hafen_site_apply::await_changes(host, &mut tell)?;
+    let mut progress = |text: &str| outln!("{text}");
+    if assume_yes.is_some() {
+        hafen_site_apply::await_changes(host, &mut progress)?;
     }
     let mut summary = PlanSummary::default();
     let planned = plan(host, given, order, &mut summary);
     out!("{}", summary.details);
     let (site, plan) = planned?;
-    let Some(yes) = assent.filter(|_| summary.effect != PlanEffect::Nothing) else {
+    let Some(yes) = assume_yes.filter(|_| summary.effect != PlanEffect::Nothing) else {
         outln!("{}", conclusion(summary.effect));
         return Ok(());
     };
     let apply = apply(host, &site, order);
     apply.admit(&plan)?;
-    agree(yes || summary.effect == PlanEffect::Stores, "Go on?")?;
-    apply.run(plan, &mut tell)?;
+    confirm_or_decline(yes || summary.effect == PlanEffect::Stores, "Go on?")?;
+    apply.run(plan, &mut progress)?;
     outln!("Done. The hosts are as the site file says.");
     Ok(())
 }

@@ -7,10 +7,10 @@ use hafen_operations::{Cluster, Failure, Forget};
 use hafen_site_config::{Site, Space, pools};
 use hafen_storage::{drbd, space, volumes};
 use hafen_system::HostError;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 use serde::Serialize;
 
-use super::editing::agree;
+use super::editing::confirm_or_decline;
 use super::setup::this_host;
 use super::table::fitted;
 use crate::arguments::{Connection, StorageCommand};
@@ -32,13 +32,13 @@ pub(super) fn run(command: StorageCommand, connection: &Connection) -> anyhow::R
     match command {
         StorageCommand::List { json } => list(json, connection),
         StorageCommand::Unlock { vm } => unlock(&vm, connection).map(|()| ExitCode::SUCCESS),
-        StorageCommand::Resolve { name, keep, assent } => {
+        StorageCommand::Resolve { name, keep, assume_yes } => {
             let name = name
                 .trim_start_matches("/dev/hafen/")
                 .trim_start_matches("/dev/mapper/")
                 .replacen('/', ".", 1);
-            agree(
-                assent.yes,
+            confirm_or_decline(
+                assume_yes.yes,
                 &format!("Keep the copy of {name} on {keep}, and lose what only the other host has written?"),
             )?;
             outln!("{}", drbd::resolve(&this_host()?, &name, &keep)?);
@@ -66,7 +66,7 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
         let what = format!("{} is lost, and keeps its locks until it is fenced", lost.name);
         return Err(HostError::state(what, "See `hafen status`").into());
     }
-    let guest = Guest::stored(&cib, vm).and_then(Result::ok);
+    let guest = VmDefinition::stored(&cib, vm).and_then(Result::ok);
     let disks: Vec<String> =
         guest.into_iter().flat_map(|guest| guest.disks).map(|disk| disk.source).collect();
     let mut failures = volumes::unlock(&this_host()?, vm, &disks)?;
@@ -84,12 +84,12 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
 
 fn list(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
     let mut cluster = Cluster::of_daemon(target::connect(connection)?);
-    let (cib, told) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
+    let (cib, reported) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
     let (site, may_measure) =
         (Site::stored(&cib).map_err(WrongInput)?.unwrap_or_default(), this_host().is_ok());
     let rows = site.pools.iter().map(|(name, pool)| {
         // Fall back to the reported space: a host in standby has no active pools to measure.
-        let space = may_measure.then(|| space(pool).ok()).flatten().or(told.get(name).copied());
+        let space = may_measure.then(|| space(pool).ok()).flatten().or(reported.get(name).copied());
         let warning = space.and_then(|space| space.warning(name, pool)).map(|(what, _)| what);
         Row {
             name,

@@ -3,7 +3,7 @@
 use std::io::{BufRead, Write};
 
 use super::table::width;
-use crate::arguments::Vouch;
+use crate::arguments::HostConfirmation;
 use crate::exit::WrongInput;
 
 /// Width at which text is wrapped.
@@ -42,20 +42,20 @@ pub(super) fn span(ms: u64) -> String {
 }
 
 /// Calls [`confirm_to`] with the action "go on".
-pub(super) fn confirm(vouch: &Vouch, host: &str, question: &str, wanted: &str) -> anyhow::Result<()> {
-    confirm_to("go on", vouch, host, question, wanted)
+pub(super) fn confirm(confirmation: &HostConfirmation, host: &str, question: &str, wanted: &str) -> anyhow::Result<()> {
+    confirm_to("go on", confirmation, host, question, wanted)
 }
 
 /// Prints `question` and requires the user to type `wanted`. `deed` names the action in the prompt. With `--yes-host` there is no
 /// prompt: it must name `host`, or the command is refused.
 pub(super) fn confirm_to(
     deed: &str,
-    vouch: &Vouch,
+    confirmation: &HostConfirmation,
     host: &str,
     question: &str,
     wanted: &str,
 ) -> anyhow::Result<()> {
-    if let Some(named) = &vouch.yes_host {
+    if let Some(named) = &confirmation.yes_host {
         if named == host {
             return Ok(());
         }
@@ -106,9 +106,9 @@ mod tests {
     }
 
     #[test]
-    fn another_host_is_not_vouched_for() {
-        let vouch = |host: &str| Vouch { yes_host: Some(host.to_owned()) };
-        assert!(confirm(&vouch("host2"), "host2", "", "host2").is_ok());
-        assert!(confirm(&vouch("host1"), "host2", "", "host2").is_err());
+    fn a_confirmation_for_another_host_is_refused() {
+        let confirmation = |host: &str| HostConfirmation { yes_host: Some(host.to_owned()) };
+        assert!(confirm(&confirmation("host2"), "host2", "", "host2").is_ok());
+        assert!(confirm(&confirmation("host1"), "host2", "", "host2").is_err());
     }
 }

@@ -46,7 +46,7 @@ fn asked() -> anyhow::Result<String> {
         input.lock().take(BYTES_MAXIMUM).read_line(&mut line)?;
         return Ok(line);
     }
-    let silent = Silent::begin();
+    let silent = EchoGuard::begin();
     eprint!("Token (as 'hafen init' or 'hafen token' printed it): ");
     std::io::stderr().flush()?;
     let typed = input.lock().take(BYTES_MAXIMUM).read_line(&mut line);
@@ -57,9 +57,9 @@ fn asked() -> anyhow::Result<String> {
 }
 
 /// Guard that turns the terminal's echo off until it is dropped.
-struct Silent(Option<Termios>);
+struct EchoGuard(Option<Termios>);
 
-impl Silent {
+impl EchoGuard {
     fn begin() -> Self {
         let before = tcgetattr(std::io::stdin()).ok();
         if let Some(mut modes) = before.clone() {
@@ -70,7 +70,7 @@ impl Silent {
     }
 }
 
-impl Drop for Silent {
+impl Drop for EchoGuard {
     fn drop(&mut self) {
         if let Some(before) = &self.0 {
             let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, before);

@@ -20,7 +20,7 @@ const NAME_BYTES_MAXIMUM: usize = 200;
 pub(super) fn run(command: UserCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     let mut cluster = Cluster::of_daemon(target::connect(connection)?);
     match command {
-        UserCommand::Add { grant, role, assent } => add(&mut cluster, &grant, role, assent.yes)?,
+        UserCommand::Add { grant, role, assume_yes } => add(&mut cluster, &grant, role, assume_yes.yes)?,
         UserCommand::List { json } => list(&mut cluster, json)?,
         UserCommand::Remove(grant) => remove(&mut cluster, &grant)?,
     }
@@ -126,7 +126,7 @@ fn add(cluster: &mut Cluster, given: &UserGrant, role: RoleName, yes: bool) -> a
         if !accounts.unknown.is_empty() {
             outln!("The users on these hosts could not be checked: {}", accounts.unknown.join(", "));
         }
-        editing::agree(yes || losers.is_empty() && accounts.unknown.is_empty(), "Go on?")?;
+        editing::confirm_or_decline(yes || losers.is_empty() && accounts.unknown.is_empty(), "Go on?")?;
     }
     cluster.set_origin(target::origin(&format!("user add {}", grantee.name)));
     cluster.change(|cib| {

@@ -12,13 +12,13 @@ use hafen_api::{Edit, ResourceState};
 use hafen_cib::Cib;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Prospect, Resize, Switch, Way, Wish};
-use hafen_terminal::guard::Asks;
+use hafen_terminal::guard::TerminalConsent;
 use hafen_vm_config::{parse_until, virtual_machine, virtual_machines};
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use super::alarm::utc;
-use super::editing::{self, manner};
-use super::prospects;
+use super::editing::{self, guard_settings};
+use super::vm_hosts;
 use super::table::Column::{Left, Right};
 use crate::arguments::{Connection, VmCommand};
 use crate::exit::WrongInput;
@@ -48,11 +48,11 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
         }
         VmCommand::Resolve { vm, keep, how } => life::resolve(&vm, &keep, &how, connection)?,
         VmCommand::Clone { vm, name, storage, how } => life::clone(&vm, &name, &storage, &how, connection)?,
-        VmCommand::Delete { vm, delete_disks, keep_disks, dry_run, assent } => {
+        VmCommand::Delete { vm, delete_disks, keep_disks, dry_run, assume_yes } => {
             life::delete(
                 &vm,
                 (delete_disks || keep_disks).then_some(delete_disks),
-                assent.yes,
+                assume_yes.yes,
                 dry_run,
                 connection,
             )?;
@@ -71,11 +71,11 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
         }
         VmCommand::Stop { vm, .. } => switch(&vm, Switch::Stop, "stop", connection)?,
         VmCommand::Hosts { vm, json } => {
-            prospects::show(&mut cluster_of(&vm, connection, "vm hosts")?, &vm, json)?;
+            vm_hosts::show(&mut cluster_of(&vm, connection, "vm hosts")?, &vm, json)?;
         }
         VmCommand::Migrate { vm, clear: true, .. } => clear(&vm, connection)?,
-        VmCommand::Migrate { vm, to, until, assent, .. } => {
-            migrate(&vm, &to.unwrap_or_default(), until.as_deref(), assent.yes, connection)?;
+        VmCommand::Migrate { vm, to, until, assume_yes, .. } => {
+            migrate(&vm, &to.unwrap_or_default(), until.as_deref(), assume_yes.yes, connection)?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -83,7 +83,7 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
 
 /// Applies edits for a command that names no particular resource.
 pub(super) fn change(client: Client, edits: Vec<Edit>, what: &str) -> anyhow::Result<()> {
-    editing::change(client, edits, manner(false, &[]), what)
+    editing::change(client, edits, guard_settings(false, &[]), what)
 }
 
 fn configuration(client: &mut Client) -> anyhow::Result<Cib> {
@@ -122,7 +122,7 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
         let report = status.resources.iter().find(|one| one.id == machine.id);
         let state = report.map_or(ResourceState::Unknown, |report| report.resource_state());
         let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
-        let stored = Guest::stored(&cib, &machine.id)
+        let stored = VmDefinition::stored(&cib, &machine.id)
             .and_then(Result::ok)
             .map(|one| (one.sizes.memory_mib, one.sizes.cpus));
         let sizes = stored.or(machine.definition.map(|one| (one.memory_mib, one.cpus.into())));
@@ -144,13 +144,13 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
 fn cluster_of(vm: &str, connection: &Connection, what: &str) -> anyhow::Result<Cluster> {
     let mut client = target::connect(connection)?;
     known(&configuration(&mut client)?, vm)?;
-    Ok(editing::cluster(client, manner(false, &[vm]), what))
+    Ok(editing::cluster(client, guard_settings(false, &[vm]), what))
 }
 
 fn switch(vm: &str, to: Switch, what: &str, connection: &Connection) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm {what} {vm}"))?;
     cluster.switch(&[vm], to)?;
-    editing::tell(&mut cluster);
+    editing::print_note(&mut cluster);
     Ok(())
 }
 
@@ -166,15 +166,15 @@ fn migrate(
     let until = until.map(|text| parse_until(text, now)).transpose();
     let until = until.map_err(|error| WrongInput(format!("--until: {error}")))?;
     let cluster = cluster_of(vm, connection, &format!("vm migrate {vm} {to}"))?;
-    let mut cluster = cluster.asking(Asks::with(manner(yes, &[vm])));
+    let mut cluster = cluster.asking(TerminalConsent::with(guard_settings(yes, &[vm])));
     let prospect = cluster.prospect(vm, to)?;
     if matches!(&prospect, Prospect::Yes(outcome) if outcome.way == Way::Restart) {
         cluster.check_move(vm, to)?;
         eprintln!("warning: {vm} cannot migrate live. It is shut down, and started on {to}");
-        editing::agree(yes, "Go on?")?;
+        editing::confirm_or_decline(yes, "Go on?")?;
     }
     let made = cluster.move_to(vm, to, &Wish { until, keeps: true, ..Wish::default() })?;
-    editing::tell(&mut cluster);
+    editing::print_note(&mut cluster);
     let end = made.end.unwrap_or_else(|| format!("`hafen vm migrate {vm} --clear`"));
     match prospect {
         Prospect::No(why) => {
@@ -192,6 +192,6 @@ fn clear(vm: &str, connection: &Connection) -> anyhow::Result<()> {
         [] => outln!("nothing is left over from moves of {vm}"),
         ids => outln!("removes {}", ids.join(", ")),
     }
-    editing::tell(&mut cluster);
+    editing::print_note(&mut cluster);
     Ok(())
 }

@@ -5,7 +5,7 @@ use hafen_api::ChangeRecord;
 use hafen_cib::Cib;
 use hafen_fix::Objection;
 use hafen_vm_config::format_mib;
-use hafen_vm_definition::{Followed, Guest, Hypervisor, Sizes};
+use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor, Sizes};
 
 use super::create::sizes_in_words;
 use super::resource::Ban;
@@ -37,9 +37,9 @@ impl Prepared {
     pub(super) fn complete(
         &mut self,
         host: &str,
-        mut guest: Guest,
+        mut guest: VmDefinition,
         is_strict: bool,
-    ) -> Result<Guest, Failure> {
+    ) -> Result<VmDefinition, Failure> {
         if let Some(uuid) = guest.uuid.as_ref().filter(|_| guest.hypervisor != Hypervisor::Xl) {
             guest.text = guest.renamed(&guest.name, uuid).map_err(Failure::Machine)?;
         }
@@ -67,10 +67,10 @@ impl Prepared {
     pub(super) fn redefine(
         &mut self,
         vm: &str,
-        mut new: Guest,
+        mut new: VmDefinition,
         is_strict: bool,
         restrict: bool,
-    ) -> Result<Guest, Failure> {
+    ) -> Result<VmDefinition, Failure> {
         let old = stored(&self.base, vm)?;
         new.uuid = new.uuid.or(old.uuid.clone());
         if (&new.name, new.hypervisor) != (&old.name, old.hypervisor)
@@ -102,7 +102,7 @@ impl Prepared {
 
     /// Removes a VM's dependencies on storage that its new definition does not need. The old files are not opened, since their
     /// server may be gone. A running VM still uses them, so the periodic check removes its dependencies later.
-    fn leave_storage(&mut self, vm: &str, (old, new): (&Guest, &Guest), fit: &Fit, is_running: bool) {
+    fn leave_storage(&mut self, vm: &str, (old, new): (&VmDefinition, &VmDefinition), fit: &Fit, is_running: bool) {
         let mut before = old_storage(&self.base, vm);
         before.extend(named_by(&self.base, old).into_iter().map(str::to_owned));
         let is_deferred = is_running || fit.partly_checked.contains(&fit.home);
@@ -116,7 +116,7 @@ impl Prepared {
 
 impl Prepared {
     /// The host that can enlarge a disk, and the disk's size in MiB.
-    fn disk_size(&mut self, vm: &str, guest: &Guest, disk: &str) -> Result<(String, u64), Failure> {
+    fn disk_size(&mut self, vm: &str, guest: &VmDefinition, disk: &str) -> Result<(String, u64), Failure> {
         self.hosts.must_be_complete()?;
         let host = match self.hosts.running(&guest.name)? {
             Some((host, _)) => host,
@@ -129,7 +129,7 @@ impl Prepared {
 
 impl Cluster {
     /// Returns the stored definition that a VM starts from.
-    pub fn definition(&mut self, vm: &str) -> Result<Guest, Failure> {
+    pub fn definition(&mut self, vm: &str) -> Result<VmDefinition, Failure> {
         stored(&self.cib(false)?, vm)
     }
 
@@ -201,8 +201,8 @@ impl Cluster {
     pub fn prepare_edit(
         &mut self,
         vm: &str,
-        old: &Guest,
-        new: Guest,
+        old: &VmDefinition,
+        new: VmDefinition,
         restrict: bool,
     ) -> Result<Prepared, Failure> {
         let mut change = self.prepare()?;
@@ -251,7 +251,7 @@ impl Cluster {
             return refuse(format!("{vm} is not running"));
         };
         let live = if old.hypervisor != Hypervisor::Xl && change.hosts.is_current(&host) {
-            let Followed { definition, baseline } =
+            let UpdatedDefinition { definition, baseline } =
                 change.hosts.ask(&host, &Question::Disks(DiskQuestion::Accept(old.clone())))?;
             let meaning = format!("the next `hafen vm accept {vm}` takes these changes again");
             change.afterwards.push((
@@ -277,7 +277,7 @@ impl Cluster {
         reported: &[String; 2],
     ) -> Result<(), Failure> {
         let (ids, guests): (Vec<_>, Vec<_>) =
-            running.iter().filter_map(|(id, packed)| Some((id, Guest::unpack(packed).ok()?))).unzip();
+            running.iter().filter_map(|(id, packed)| Some((id, VmDefinition::unpack(packed).ok()?))).unzip();
         let mut session = Session::open(self.running()?, host)?;
         let found: Vec<Option<String>> = session.ask(&Question::Differences(guests.clone()))?;
         for ((id, guest), how) in ids.iter().zip(&guests).zip(&found) {

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use hafen_fix::Objection;
-use hafen_vm_config::{VmDefinition, check_name, format_mib, virtual_machine};
-use hafen_vm_definition::{Disk, Guest, Hypervisor, Need, Recipe, Role};
+use hafen_vm_config::{PlainVmDefinition, check_name, format_mib, virtual_machine};
+use hafen_vm_definition::{Disk, VmDefinition, Hypervisor, Requirement, DefinitionSpec, PathRole};
 
 use super::ties::Fit;
 use super::{Prepared, all_stored, refuse, stored};
@@ -63,7 +63,7 @@ fn describe_existing(
     format: &str,
     fit: &Fit,
 ) -> Result<Vec<String>, Failure> {
-    let offer = fit.offers.get(&Need::Path(Role::Disk, path.to_owned()));
+    let offer = fit.offers.get(&Requirement::Path(PathRole::Disk, path.to_owned()));
     let parts: Vec<String> =
         offer.iter().flat_map(|offer| &offer.parts).map(|part| part.path.clone()).collect();
     let is_guessed = format == "qcow2" && given.is_none() && !path.to_lowercase().ends_with(".qcow2");
@@ -99,14 +99,14 @@ pub enum VmKind {
         migrate_dir: Option<String>,
     },
     /// Plain QEMU with a complete definition, which replaces the rest of the spec.
-    Template(Box<VmDefinition>),
+    Template(Box<PlainVmDefinition>),
 }
 
 /// The spec of a VM for `hafen vm create`.
 #[derive(Debug, Clone, Default)]
 pub struct NewGuest {
     /// Everything but the disks.
-    pub recipe: Recipe,
+    pub recipe: DefinitionSpec,
     /// In the order in which the guest sees them.
     pub disks: Vec<DiskWish>,
     /// For new disks.
@@ -118,7 +118,7 @@ pub struct NewGuest {
     pub is_stopped: bool,
 }
 
-pub(super) fn sizes_in_words(guest: &Guest) -> String {
+pub(super) fn sizes_in_words(guest: &VmDefinition) -> String {
     let sizes = guest.sizes;
     let most = if sizes.max_memory_mib > sizes.memory_mib {
         format!(" (up to {})", format_mib(sizes.max_memory_mib))
@@ -196,10 +196,10 @@ impl Prepared {
     }
 
     /// Checks on the hosts whether they can run a VM, some of whose files do not exist yet.
-    fn fit_new(&mut self, guest: &Guest, files: &[NewFile]) -> Result<Fit, Failure> {
+    fn fit_new(&mut self, guest: &VmDefinition, files: &[NewFile]) -> Result<Fit, Failure> {
         let needs = guest.needs.iter().map(|need| match need {
-            Need::Path(_, path) if files.iter().any(|file| file.path == *path) => {
-                Need::Path(Role::Folder, folder_of(path).to_owned())
+            Requirement::Path(_, path) if files.iter().any(|file| file.path == *path) => {
+                Requirement::Path(PathRole::Folder, folder_of(path).to_owned())
             }
             other => other.clone(),
         });
@@ -208,12 +208,12 @@ impl Prepared {
 
     fn add_new(
         &mut self,
-        guest: Guest,
+        guest: VmDefinition,
         fit: &Fit,
         files: Vec<NewFile>,
         meta: &[(&str, &str)],
     ) -> Result<(), Failure> {
-        let guest: Guest = self.hosts.ask(&fit.home, &Question::Complete(guest, false))?;
+        let guest: VmDefinition = self.hosts.ask(&fit.home, &Question::Complete(guest, false))?;
         self.lines.insert(0, format!("Create {} with {}.", guest.name, sizes_in_words(&guest)));
         self.lines.extend(files.iter().map(|file| match &file.original {
             Some(original) => format!("  Copy {original} to {}.", file.path),
@@ -283,12 +283,12 @@ impl Cluster {
         }
         let identities = identities();
         // A discard would release the reserved space of a preallocated disk.
-        let recipe = Recipe { discards: wish.storage.is_thin, ..wish.recipe.clone() };
+        let recipe = DefinitionSpec { discards: wish.storage.is_thin, ..wish.recipe.clone() };
         let define = |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities);
         let mut fit = change.fit_new(&define(&disks)?, &files)?;
         let mut existing = Vec::new();
         for ((path, format), disk) in disks.iter_mut().zip(&wish.disks) {
-            let offer = fit.offers.get(&Need::Path(Role::Disk, path.clone()));
+            let offer = fit.offers.get(&Requirement::Path(PathRole::Disk, path.clone()));
             if let (DiskWish::Existing(_, given), Some(offer)) = (disk, offer) {
                 *format = format_of(path, *given, &offer.format)?;
                 existing.push((path.clone(), *given, format.clone()));

@@ -2,7 +2,7 @@
 
 use hafen_cib::{Cib, Element};
 use hafen_vm_config::virtual_machine;
-use hafen_vm_definition::{Guest, Need, Role};
+use hafen_vm_definition::{VmDefinition, Requirement, PathRole};
 
 use super::{Prepared, refuse};
 use crate::hypervisor::Question;
@@ -16,10 +16,10 @@ const STOP_SECONDS: u64 = 1800;
 impl Prepared {
     /// Returns a host that can reach the VM's files, and the files that only this VM uses.
     fn own_files(&mut self, vm: &str) -> Result<(String, Vec<String>), Failure> {
-        let Some(Ok(guest)) = Guest::stored(&self.base, vm) else { return Ok(Default::default()) };
+        let Some(Ok(guest)) = VmDefinition::stored(&self.base, vm) else { return Ok(Default::default()) };
         let disks = guest.disks.iter().filter(|disk| disk.is_exclusive()).map(|disk| disk.source.clone());
         let mut files: Vec<String> = disks.chain(guest.nvram.clone()).collect();
-        let need = |path: &String| Need::Path(Role::File, path.clone());
+        let need = |path: &String| Requirement::Path(PathRole::File, path.clone());
         let fit = self.hosts.fit(
             &self.base,
             guest.hypervisor,
@@ -32,7 +32,7 @@ impl Prepared {
             let needed = other
                 .needs
                 .into_iter()
-                .filter_map(|need| if let Need::Path(_, path) = need { Some(path) } else { None });
+                .filter_map(|need| if let Requirement::Path(_, path) = need { Some(path) } else { None });
             needed.chain(other.disks.into_iter().map(|disk| disk.source)).chain(other.nvram)
         });
         let used = self.hosts.resolve(&fit.home, others.chain(bases.into_keys()))?;
@@ -84,7 +84,7 @@ impl Cluster {
         })?;
         let status = self.quiet(&format!("{vm} to shut down"), STOP_SECONDS)?;
         let mut change = self.prepare()?;
-        let name = Guest::stored(&change.base, vm).and_then(Result::ok).unwrap_or_default().name;
+        let name = VmDefinition::stored(&change.base, vm).and_then(Result::ok).unwrap_or_default().name;
         if status.resources.iter().any(|one| one.id == vm && !one.hosts.is_empty())
             || change.hosts.running(&name)?.is_some()
         {

@@ -2,7 +2,7 @@
 
 use hafen_cib::Cib;
 use hafen_vm_config::{DEFINITION, VmAgent, virtual_machine};
-use hafen_vm_definition::{Followed, Guest, Hypervisor, Need};
+use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor, Requirement};
 
 use super::storage::{left_by, order_after, remove_order, storage_of};
 use super::{Prepared, refuse, stored};
@@ -32,7 +32,7 @@ impl Cluster {
             return Ok(());
         };
         // A VM that starts from a file gets a stored definition when its disks change. That takes precedence over the file.
-        let old = match (Guest::stored(&cib, vm), resource.instance_attribute("config")) {
+        let old = match (VmDefinition::stored(&cib, vm), resource.instance_attribute("config")) {
             (None, Some(file)) => {
                 let found: Vec<Found> = session.ask(&Question::Guests(vec![file.to_owned()]))?;
                 found.into_iter().filter(|one| one.file.is_some()).find_map(|one| one.defined)
@@ -40,7 +40,7 @@ impl Cluster {
             (stored, _) => stored.and_then(Result::ok),
         };
         let Some(old) = old else { return Ok(()) };
-        let Followed { definition, baseline } =
+        let UpdatedDefinition { definition, baseline } =
             session.ask(&Question::Disks(DiskQuestion::Follow(old.clone())))?;
         if definition != old {
             self.record(|now| {
@@ -72,11 +72,11 @@ impl Cluster {
         &mut self,
         base: &Cib,
         vm: &str,
-        needs: impl Iterator<Item = &'a Need>,
+        needs: impl Iterator<Item = &'a Requirement>,
     ) -> Result<(), Failure> {
         let mut work = base.clone();
         for storage in needs
-            .filter_map(|need| if let Need::Path(_, path) = need { storage_of(base, path) } else { None })
+            .filter_map(|need| if let Requirement::Path(_, path) = need { storage_of(base, path) } else { None })
         {
             order_after(&mut work, vm, storage.id());
         }
@@ -113,10 +113,10 @@ impl Prepared {
     fn choose_file(
         &mut self,
         vm: &str,
-        old: &Guest,
+        old: &VmDefinition,
         home: &str,
         keep: &str,
-    ) -> Result<(Guest, String), Failure> {
+    ) -> Result<(VmDefinition, String), Failure> {
         if let Some(job) = old.disk_log.jobs.iter().find(|job| job.from == keep || job.to == keep) {
             if job.to == keep && !job.is_ready {
                 self.lines.push(format!("Warning: {keep} was not seen to be complete. Keep it only if virsh has reported the pivot."));

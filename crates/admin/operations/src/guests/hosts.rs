@@ -7,7 +7,7 @@ use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_vm_config::{VirtualMachine, virtual_machines};
-use hafen_vm_definition::{Disk, Guest, Role};
+use hafen_vm_definition::{Disk, VmDefinition, PathRole};
 use serde::de::DeserializeOwned;
 
 use super::{all_stored, refuse};
@@ -131,13 +131,13 @@ impl Hosts {
     }
 
     /// The definition in a resource's file.
-    pub(crate) fn file_of(&self, cib: &Cib, vm: &VirtualMachine) -> Option<&Guest> {
+    pub(crate) fn file_of(&self, cib: &Cib, vm: &VirtualMachine) -> Option<&VmDefinition> {
         let path = file(cib, vm)?;
         self.found().find(|(_, found)| found.file.as_deref() == Some(path))?.1.defined.as_ref()
     }
 
     /// Returns every VM that the cluster or a host knows, except the one with this name, each with a label for messages.
-    pub(super) fn others(&self, cib: &Cib, name: &str) -> Vec<(String, Guest)> {
+    pub(super) fn others(&self, cib: &Cib, name: &str) -> Vec<(String, VmDefinition)> {
         let mut all: Vec<_> = all_stored(cib).collect();
         for (host, found) in self.found() {
             all.extend(
@@ -149,7 +149,7 @@ impl Hosts {
             );
         }
         for plain in virtual_machines(cib).into_iter().filter_map(|vm| vm.definition) {
-            let mut guest = Guest::default();
+            let mut guest = VmDefinition::default();
             guest.disks.extend(plain.disks.iter().map(|source| Disk::raw("", source)));
             all.push((plain.name, guest));
         }
@@ -172,7 +172,7 @@ impl Hosts {
     pub(super) fn bases(
         &mut self,
         host: &str,
-        guests: &[(String, Guest)],
+        guests: &[(String, VmDefinition)],
     ) -> Result<BTreeMap<String, String>, Failure> {
         let disks = guests.iter().flat_map(|(words, guest)| {
             guest.disks.iter().filter(|disk| disk.is_qcow()).map(move |disk| (words, disk.source.clone()))
@@ -206,7 +206,7 @@ impl Hosts {
     }
 
     /// Refuses a VM that shares a disk, MAC address, UUID or port with another one.
-    pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
+    pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &VmDefinition) -> Result<(), Failure> {
         let others = self.others(cib, &guest.name);
         let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);
         let footprints = self.footprints(home, disks)?;
@@ -231,8 +231,8 @@ impl Hosts {
     fn must_differ(
         &self,
         cib: &Cib,
-        guest: &Guest,
-        others: &[(String, Guest)],
+        guest: &VmDefinition,
+        others: &[(String, VmDefinition)],
         footprints: &BTreeMap<String, Footprint>,
     ) -> Result<(), Failure> {
         let name = &guest.name;
@@ -240,7 +240,7 @@ impl Hosts {
         let overlap =
             |one: &str, other: &str| both(one, other).is_some_and(|(one, other)| one.overlaps(other));
         let is_base_of = |disk: &Disk, upper: &Disk| {
-            disk.role == Role::Disk
+            disk.role == PathRole::Disk
                 && both(&disk.source, &upper.source)
                     .is_some_and(|(own, upper)| !own.own.is_disjoint(&upper.bases))
         };

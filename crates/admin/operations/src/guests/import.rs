@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_fix::Objection;
 use hafen_vm_config::{VirtualMachine, VmAgent, process_name, virtual_machine, virtual_machines};
-use hafen_vm_definition::{Followed, Guest, Hypervisor};
+use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor};
 
 use super::create::sizes_in_words;
 use super::ties::needs_of;
@@ -20,13 +20,13 @@ pub enum Import {
     /// A domain, or a resource that starts from a file.
     Named(String),
     /// A definition that the user supplies.
-    Given(Box<Guest>),
+    Given(Box<VmDefinition>),
 }
 
 impl Prepared {
     fn domain_of(&self, vm: &VirtualMachine) -> Option<String> {
         let resource = self.work.resource(&vm.id)?;
-        let stored = || Some(Guest::stored(&self.work, &vm.id)?.ok()?.name);
+        let stored = || Some(VmDefinition::stored(&self.work, &vm.id)?.ok()?.name);
         let in_file = || self.hosts.file_of(&self.work, vm).map(|guest| guest.name.clone());
         let named = resource.instance_attribute("name").map(str::to_owned);
         named.or_else(stored).or_else(in_file).or_else(|| process_name(&self.work, resource.element()))
@@ -42,7 +42,7 @@ impl Prepared {
         name: &str,
         running: Option<&(String, Found)>,
         is_resource: bool,
-    ) -> Result<Guest, Failure> {
+    ) -> Result<VmDefinition, Failure> {
         let counts = |host: &str, found: &Found| {
             found.name == name
                 && found.file.is_some() == is_resource
@@ -74,7 +74,7 @@ impl Prepared {
         }
     }
 
-    fn import(&mut self, name: &str, given: Option<&Guest>, restrict: bool) -> Result<(), Failure> {
+    fn import(&mut self, name: &str, given: Option<&VmDefinition>, restrict: bool) -> Result<(), Failure> {
         let (running, resource) = (self.hosts.running(name)?, self.resource_of(name));
         if let Some((host, why)) = self
             .hosts
@@ -84,7 +84,7 @@ impl Prepared {
         {
             return refuse(format!("{name} on {host} {why}"));
         }
-        let stored = resource.as_ref().and_then(|vm| Guest::stored(&self.work, &vm.id)?.ok());
+        let stored = resource.as_ref().and_then(|vm| VmDefinition::stored(&self.work, &vm.id)?.ok());
         match resource.as_ref().map(|vm| (&vm.id, vm.agent)) {
             Some((id, VmAgent::HafenQemu)) => {
                 return refuse(format!("{id} is run by ocf:hafen:qemu, which has no definition to import"));
@@ -114,7 +114,7 @@ impl Prepared {
         guest.uuid = guest.uuid.or(live.and_then(|live| live.uuid.clone()));
         let own: Vec<_> =
             self.hosts.found().filter(|(_, found)| found.name == name && found.file.is_none()).collect();
-        let is_another = |other: &Guest| {
+        let is_another = |other: &VmDefinition| {
             other.uuid != guest.uuid
                 && other.clash(&guest, |_, _| false).is_none()
                 && other.disks != guest.disks
@@ -130,7 +130,7 @@ impl Prepared {
             .as_ref()
             .filter(|(host, _)| guest.hypervisor != Hypervisor::Xl && self.hosts.is_current(host))
         {
-            let Followed { definition, baseline } =
+            let UpdatedDefinition { definition, baseline } =
                 self.hosts.ask(host, &Question::Disks(DiskQuestion::Follow(guest.clone())))?;
             let meaning = format!("changes of the disks of {name} are compared with its definition");
             self.afterwards.push((

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use hafen_api::Edit;
-use hafen_vm_config::VmDefinition;
+use hafen_vm_config::PlainVmDefinition;
 
 use super::{DiskWish, Hosts, NewGuest, Prepared, VmKind, refuse};
 use crate::{Cluster, Failure};
@@ -30,12 +30,12 @@ impl NewGuest {
     }
 
     /// Returns the validated definition of a plain QEMU machine, and `None` for other kinds.
-    pub(super) fn plain_definition(&self) -> Result<Option<VmDefinition>, Failure> {
+    pub(super) fn plain_definition(&self) -> Result<Option<PlainVmDefinition>, Failure> {
         let recipe = &self.recipe;
         let definition = match &self.kind {
             VmKind::Detected | VmKind::Hypervisor(_) => return Ok(None),
             VmKind::Template(definition) => (**definition).clone(),
-            VmKind::PlainQemu { migrate_dir } => VmDefinition {
+            VmKind::PlainQemu { migrate_dir } => PlainVmDefinition {
                 cpus: u32::try_from(recipe.sizes.cpus).unwrap_or(u32::MAX),
                 disks: self.disks.iter().filter_map(DiskWish::path).map(str::to_owned).collect(),
                 kernel: recipe.kernel.clone(),
@@ -43,7 +43,7 @@ impl NewGuest {
                 append: recipe.append.clone(),
                 serial: recipe.serial.clone(),
                 migrate_dir: migrate_dir.clone(),
-                ..VmDefinition::new(&recipe.name, recipe.sizes.memory_mib)
+                ..PlainVmDefinition::new(&recipe.name, recipe.sizes.memory_mib)
             },
         };
         definition.check().map_err(Failure::NoMachine)?;
@@ -58,12 +58,12 @@ impl NewGuest {
 
 impl Cluster {
     /// Prepares a plain QEMU machine. It has no preview yet: like any edit, its commit shows one if it disturbs other resources.
-    pub(super) fn prepare_plain(&mut self, definition: VmDefinition) -> Result<Prepared, Failure> {
+    pub(super) fn prepare_plain(&mut self, definition: PlainVmDefinition) -> Result<Prepared, Failure> {
         Ok(Prepared { plain: Some(definition), ..Prepared::unchanged(self.cib(false)?, Hosts::default()) })
     }
 
     /// Adds a VM to the cluster, which then starts it.
-    pub fn create_machine(&mut self, machine: &VmDefinition) -> Result<(), Failure> {
+    pub fn create_machine(&mut self, machine: &PlainVmDefinition) -> Result<(), Failure> {
         let mut machine = machine.clone();
         for (name, value) in hafen_vm_config::recovery_defaults(&self.cib(false)?) {
             machine.meta.entry(name.to_owned()).or_insert_with(|| value.to_owned());

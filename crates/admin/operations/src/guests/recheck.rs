@@ -10,7 +10,7 @@ use hafen_analysis::preview;
 use hafen_cib::Cib;
 use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, Obstacle};
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
-use hafen_vm_definition::{Guest, Hypervisor, Need};
+use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement};
 
 use super::Prepared;
 use super::resource::{Ban, is_banned};
@@ -30,14 +30,14 @@ const REASON_LETTERS_MAXIMUM: usize = 300;
 /// A VM to check, with its definition and where it runs.
 struct Subject {
     vm: VirtualMachine,
-    definition: Guest,
+    definition: VmDefinition,
     /// Whether the cluster stores the definition. Only then does the VM get bans, since a file can differ between hosts.
     is_stored: bool,
     running: Option<(String, Found)>,
 }
 
 impl Subject {
-    fn live(&self) -> Option<&Guest> {
+    fn live(&self) -> Option<&VmDefinition> {
         self.running.as_ref()?.1.live.as_ref()
     }
 }
@@ -45,7 +45,7 @@ impl Subject {
 impl Prepared {
     fn subjects(&self) -> Vec<Subject> {
         let subject = |vm: VirtualMachine| {
-            let stored = Guest::stored(&self.base, &vm.id).and_then(Result::ok);
+            let stored = VmDefinition::stored(&self.base, &vm.id).and_then(Result::ok);
             let definition = stored.clone().or_else(|| self.hosts.file_of(&self.base, &vm).cloned())?;
             // A migrating VM is on two hosts. It is checked later.
             let running = self.hosts.running(&definition.name).ok()?;
@@ -107,7 +107,7 @@ impl Prepared {
         let (home, _) = subject.running.as_ref()?;
         let fit =
             self.reference(subject, answers).filter(|fit| fit.unfit().len() + 1 == self.hosts.all.len())?;
-        let is_chosen = fit.ties.keys().any(|(need, _)| matches!(need, Need::Device(_)));
+        let is_chosen = fit.ties.keys().any(|(need, _)| matches!(need, Requirement::Device(_)));
         let ((need, how), hosts) =
             fit.ties.iter().find(|((need, _), _)| !need.is_for_migration() && !is_chosen)?;
         let (id, hosts) = (&subject.vm.id, hosts.join(", "));
@@ -129,7 +129,7 @@ impl Prepared {
         };
         let fit = answers.fit(&self.base, &needs_of(definition, live), &homes)?;
         // The backing files of a file that was not examined could be anywhere.
-        let is_unknown = |need: &Need| matches!(need, Need::Path(..)) && !fit.offers.contains_key(need);
+        let is_unknown = |need: &Requirement| matches!(need, Requirement::Path(..)) && !fit.offers.contains_key(need);
         if fit.partly_checked.contains(&fit.home)
             || live.is_some_and(|live| live.needs.iter().any(is_unknown))
         {
@@ -162,7 +162,7 @@ impl Prepared {
         let mut all = Vec::from_iter(found.busy.clone().map(|why| obstacle(&[], why)));
         for ((need, how), hosts) in fit.ties.iter().filter(|(_, hosts)| !hosts.contains(home)) {
             let reason = format!("on {}, {} {}", hosts.join(", "), need.subject(), how.text());
-            if need.is_for_migration() || matches!(need, Need::Cpu(..)) && how.text() == INCOMPATIBLE_CPU {
+            if need.is_for_migration() || matches!(need, Requirement::Cpu(..)) && how.text() == INCOMPATIBLE_CPU {
                 all.push(obstacle(hosts, reason));
             } else if !subject.definition.needs.contains(need) && hosts.len() + 1 == self.hosts.all.len() {
                 // Such as a CD that was inserted from a local folder. Ejecting it is better than a restart.
@@ -188,7 +188,7 @@ impl Cluster {
             if own.is_empty() {
                 continue;
             }
-            let needs: BTreeSet<Need> =
+            let needs: BTreeSet<Requirement> =
                 own.iter().flat_map(|one| needs_of(&one.definition, one.live())).collect();
             let answers = change.hosts.answers(hypervisor, &needs)?;
             for subject in own {

@@ -10,7 +10,7 @@ use hafen_cib::{Cib, Element};
 use hafen_fix::{Fix, Objection};
 use hafen_scheduler::{Verb, parameters_digest};
 use hafen_vm_config::{DEFINITION, XlConfig, format_mib, free_id};
-use hafen_vm_definition::{Guest, Hypervisor, Need, Role};
+use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
 
 use super::storage::order_after;
 use super::ties::Fit;
@@ -80,7 +80,7 @@ impl Prepared {
     pub(super) fn judge(
         &mut self,
         id: &str,
-        guest: &Guest,
+        guest: &VmDefinition,
         fit: &Fit,
         restrict: bool,
     ) -> Result<(), Failure> {
@@ -130,9 +130,9 @@ impl Prepared {
     }
 
     /// Compares the format of each image with the one in the definition. That of a device is not known.
-    fn check_formats(&mut self, guest: &Guest, fit: &Fit) -> Result<(), Failure> {
+    fn check_formats(&mut self, guest: &VmDefinition, fit: &Fit) -> Result<(), Failure> {
         for disk in &guest.disks {
-            let offer = fit.offers.get(&Need::Path(Role::Disk, disk.source.clone()));
+            let offer = fit.offers.get(&Requirement::Path(PathRole::Disk, disk.source.clone()));
             let Some(offer) =
                 offer.filter(|offer| !offer.path.is_empty() && !offer.path.starts_with("/dev/"))
             else {
@@ -157,7 +157,7 @@ impl Prepared {
         Ok(())
     }
 
-    pub(super) fn why_immovable(&self, guest: &Guest, fit: &Fit) -> Option<String> {
+    pub(super) fn why_immovable(&self, guest: &VmDefinition, fit: &Fit) -> Option<String> {
         let is_pv = guest.hypervisor == Hypervisor::Xl && XlConfig::parse(&guest.text).is_pv();
         let pv = (is_pv && self.hosts.all.iter().all(|host| !host.facts.migrates_pv))
             .then_some("this Xen cannot migrate PV guests");
@@ -168,13 +168,13 @@ impl Prepared {
         let has_old_swtpm = fit
             .ties
             .iter()
-            .any(|((need, _), hosts)| *need == Need::TpmMigration && hosts.contains(&fit.home));
+            .any(|((need, _), hosts)| *need == Requirement::TpmMigration && hosts.contains(&fit.home));
         let tpm = has_old_swtpm.then_some("swtpm before 0.8 cannot hand over its TPM");
         guest.immovable.clone().or(pv.or(tpm).map(str::to_owned)).or(single)
     }
 
     /// Adds a resource for a VM.
-    pub(super) fn add(&mut self, guest: &Guest, meta: &[(&str, &str)]) {
+    pub(super) fn add(&mut self, guest: &VmDefinition, meta: &[(&str, &str)]) {
         let id = guest.id();
         let mut all: Vec<(&str, &str)> = hafen_vm_config::recovery_defaults(&self.work);
         all.retain(|(name, _)| meta.iter().all(|(given, _)| given != name));
@@ -200,7 +200,7 @@ impl Prepared {
     }
 
     /// Stores a resource's definition, with the sizes, constraints and settings derived from it.
-    pub(super) fn store(&mut self, id: &str, guest: Guest, fit: &Fit) {
+    pub(super) fn store(&mut self, id: &str, guest: VmDefinition, fit: &Fit) {
         let Some(resource) = self.work.resource(id) else { return };
         let primitive = resource.element().node();
         let old_default = resource.operation("migrate_to", 0).map(|one| one.element());
@@ -246,7 +246,7 @@ impl Prepared {
         self.guests.push((id.to_owned(), guest));
     }
 
-    fn set_bans(&mut self, id: &str, guest: &Guest, fit: &Fit) {
+    fn set_bans(&mut self, id: &str, guest: &VmDefinition, fit: &Fit) {
         let mut banned = Vec::new();
         for host in &self.hosts.all {
             if !host.facts.hypervisors.contains(&guest.hypervisor) || fit.unfit().contains(host.name()) {

@@ -2,7 +2,7 @@
 
 use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_cib::{Cib, NodeId};
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use super::Prepared;
 use crate::capacity::set_value;
@@ -69,11 +69,11 @@ pub(super) fn measure(cib: &mut Cib, host: &str, facts: &Facts) {
 impl Prepared {
     /// Returns the memory that a VM takes as huge pages. Hosts of the previous release do not report theirs, so with such a host
     /// it counts as ordinary memory.
-    pub(super) fn huge_pages_of(&self, guest: &Guest) -> u64 {
+    pub(super) fn huge_pages_of(&self, guest: &VmDefinition) -> u64 {
         if self.hosts.all.iter().all(|host| host.facts.is_current()) { guest.huge_pages_mib() } else { 0 }
     }
 
-    pub(super) fn set_guest_sizes(&mut self, primitive: NodeId, guest: &Guest) {
+    pub(super) fn set_guest_sizes(&mut self, primitive: NodeId, guest: &VmDefinition) {
         let huge_mib = self.huge_pages_of(guest);
         let pairs = self
             .work
@@ -102,7 +102,7 @@ impl Prepared {
     }
 
     /// Measures the hosts, and adds the huge pages of VMs that an earlier release has stored.
-    pub(super) fn update_sizes(&mut self, stored: &[(&str, &Guest)]) {
+    pub(super) fn update_sizes(&mut self, stored: &[(&str, &VmDefinition)]) {
         if stored.is_empty() || self.hosts.all.iter().any(|host| !host.facts.is_current()) {
             return;
         }

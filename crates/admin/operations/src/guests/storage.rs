@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hafen_cib::Cib;
 use hafen_cib::views::Resource;
-use hafen_vm_definition::{Guest, Need, Role};
+use hafen_vm_definition::{VmDefinition, Requirement, PathRole};
 
 use super::resource::constrain;
 use super::ties::Fit;
@@ -42,7 +42,7 @@ pub(super) fn leave<'a>(
 }
 
 /// The storage that a VM has files on, as far as the reference host could examine them.
-pub(super) fn needed_by(cib: &Cib, guest: &Guest, fit: &Fit) -> BTreeSet<String> {
+pub(super) fn needed_by(cib: &Cib, guest: &VmDefinition, fit: &Fit) -> BTreeSet<String> {
     let found = guest.needs.iter().flat_map(|need| fit.storage(cib, need)).map(Resource::id);
     found.chain(named_by(cib, guest)).map(str::to_owned).collect()
 }
@@ -69,8 +69,8 @@ pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {
 }
 
 /// The resources that provide a path, as written or as resolved, and those that provide a disk's backing files.
-pub(super) fn providers<'c>(cib: &'c Cib, need: &Need, offer: Option<&Offer>) -> Vec<Resource<'c>> {
-    let Need::Path(_, path) = need else { return Vec::new() };
+pub(super) fn providers<'c>(cib: &'c Cib, need: &Requirement, offer: Option<&Offer>) -> Vec<Resource<'c>> {
+    let Requirement::Path(_, path) = need else { return Vec::new() };
     let own = storage_of(cib, path).or_else(|| storage_of(cib, &offer?.path));
     let parts =
         offer.into_iter().flat_map(|offer| &offer.parts).filter_map(|part| storage_of(cib, &part.path));
@@ -105,14 +105,14 @@ pub(super) fn remove_order(cib: &mut Cib, vm: &str, storage: &str) -> bool {
 }
 
 /// The files of a definition, with both files of each block job.
-fn files_of(guest: &Guest) -> BTreeSet<Need> {
+fn files_of(guest: &VmDefinition) -> BTreeSet<Requirement> {
     let of_jobs = guest.disk_log.jobs.iter().flat_map(|job| [&job.from, &job.to]);
-    let own = guest.needs.iter().filter(|need| matches!(need, Need::Path(..) | Need::Qcow(_))).cloned();
-    own.chain(of_jobs.map(|path| Need::Path(Role::Disk, path.clone()))).collect()
+    let own = guest.needs.iter().filter(|need| matches!(need, Requirement::Path(..) | Requirement::Qcow(_))).cloned();
+    own.chain(of_jobs.map(|path| Requirement::Path(PathRole::Disk, path.clone()))).collect()
 }
 
 /// The storage that the paths of a definition name. No file is opened.
-pub(super) fn named_by<'c>(cib: &'c Cib, guest: &Guest) -> BTreeSet<&'c str> {
+pub(super) fn named_by<'c>(cib: &'c Cib, guest: &VmDefinition) -> BTreeSet<&'c str> {
     files_of(guest).iter().flat_map(|need| providers(cib, need, None)).map(Resource::id).collect()
 }
 
@@ -121,8 +121,8 @@ pub(super) fn named_by<'c>(cib: &'c Cib, guest: &Guest) -> BTreeSet<&'c str> {
 pub(super) fn left_by<'c>(
     session: &mut Session,
     cib: &'c Cib,
-    old: &Guest,
-    new: &Guest,
+    old: &VmDefinition,
+    new: &VmDefinition,
 ) -> Result<Vec<&'c str>, Failure> {
     let (before, mut after) = (files_of(old), files_of(new));
     if before.is_subset(&after) {
@@ -131,7 +131,7 @@ pub(super) fn left_by<'c>(
     let found: Vec<Found> = session.ask(&Question::Guests(Vec::new()))?;
     let running = found.iter().filter(|one| one.name == new.name && one.is_running);
     after.extend(running.flat_map(|one| files_of(one.live.as_ref().unwrap_or(old))));
-    let mut examine = |needs: BTreeSet<Need>| -> Result<(BTreeSet<&'c str>, bool), Failure> {
+    let mut examine = |needs: BTreeSet<Requirement>| -> Result<(BTreeSet<&'c str>, bool), Failure> {
         let needs = Vec::from_iter(needs);
         let offers: Vec<Result<Offer, String>> = session.ask(&Question::Offers(needs.clone(), Vec::new()))?;
         let all =

@@ -6,7 +6,7 @@ use hafen_analysis::explain::names;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_vm_config::virtual_machine;
-use hafen_vm_definition::{Guest, Hypervisor, Need, Role};
+use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
 
 use super::hosts::{Hosts, in_parallel};
 use super::refuse;
@@ -35,9 +35,9 @@ pub(super) struct Fit {
     /// The reference host, which the others are compared with.
     pub(super) home: String,
     /// The offers of the reference host.
-    pub(super) offers: BTreeMap<Need, Offer>,
+    pub(super) offers: BTreeMap<Requirement, Offer>,
     /// The hosts that do not meet a need, by need and shortfall.
-    pub(super) ties: BTreeMap<(Need, Shortfall), Vec<String>>,
+    pub(super) ties: BTreeMap<(Requirement, Shortfall), Vec<String>>,
     /// The hosts whose release cannot check all of the needs.
     pub(super) partly_checked: BTreeSet<String>,
     /// The hosts that cannot be compared at present: a cloned file system looks local, and may not be mounted there.
@@ -58,14 +58,14 @@ impl Fit {
 
     /// Formats each unmet need with its fix, on an indented line.
     pub(super) fn words(&self) -> String {
-        let line = |((need, how), hosts): (&(Need, Shortfall), &Vec<String>)| {
+        let line = |((need, how), hosts): (&(Requirement, Shortfall), &Vec<String>)| {
             format!("\n  On {}, {} {}. {}.", names(hosts), need.subject(), how.text(), need.fix())
         };
         self.ties.iter().map(line).collect()
     }
 
     /// The resources that mount or activate the files of a need, however the definition spells them.
-    pub(super) fn storage<'c>(&self, cib: &'c Cib, need: &Need) -> Vec<Resource<'c>> {
+    pub(super) fn storage<'c>(&self, cib: &'c Cib, need: &Requirement) -> Vec<Resource<'c>> {
         providers(cib, need, self.offers.get(need))
     }
 }
@@ -81,11 +81,11 @@ fn lacking_features(wanted: &Offer, offer: &Offer) -> Vec<String> {
 }
 
 /// Describes how a host's offer differs from that of the reference host.
-fn difference(need: &Need, home: &str, wanted: &Offer, offer: &Offer) -> Option<String> {
+fn difference(need: &Requirement, home: &str, wanted: &Offer, offer: &Offer) -> Option<String> {
     let not_the_one = format!("is not the one that {home} has");
     match need {
-        Need::Device(_) => Some("is missing".to_owned()),
-        Need::HostCpu => {
+        Requirement::Device(_) => Some("is missing".to_owned()),
+        Requirement::HostCpu => {
             let lacking = lacking_features(wanted, offer);
             (!lacking.is_empty())
                 .then(|| format!("lacks {} for a live migration from {home}", names(&lacking)))
@@ -101,13 +101,13 @@ fn difference(need: &Need, home: &str, wanted: &Offer, offer: &Offer) -> Option<
 /// The hosts' replies about needs. Needs that a host's release cannot check have no entry.
 pub(super) struct Answers(Vec<(String, Offers)>);
 
-type Offers = BTreeMap<Need, Result<Offer, String>>;
+type Offers = BTreeMap<Requirement, Result<Offer, String>>;
 
 impl Answers {
     /// Returns the fit of a VM with a subset of these needs. The reference host is the first of `homes`, or else of all hosts,
     /// that meets the most needs.
-    pub(super) fn fit(&self, cib: &Cib, needs: &BTreeSet<Need>, homes: &[String]) -> Option<Fit> {
-        let failures = |offers: &BTreeMap<Need, Result<_, _>>| {
+    pub(super) fn fit(&self, cib: &Cib, needs: &BTreeSet<Requirement>, homes: &[String]) -> Option<Fit> {
+        let failures = |offers: &BTreeMap<Requirement, Result<_, _>>| {
             needs.iter().filter(|need| offers.get(need).is_some_and(Result::is_err)).count()
         };
         let (home, own) =
@@ -123,7 +123,7 @@ impl Answers {
         for need in needs {
             // The cluster activates its own storage wherever the VM runs. But a clone can mount a different local disk on each
             // host.
-            let storage = if let Need::Path(_, path) = need { storage_of(cib, path) } else { None };
+            let storage = if let Requirement::Path(_, path) = need { storage_of(cib, path) } else { None };
             let may_be_local = storage.is_some_and(|one| one.kind() == ResourceKind::Clone)
                 && fit.offers.get(need).is_some_and(|offer| offer.looks_local);
             let is_compared = storage.is_none() || may_be_local;
@@ -142,7 +142,7 @@ impl Answers {
                 let Some(how) = how else { continue };
                 // Without the mount, a file appears missing and a folder appears different.
                 let is_other_disk =
-                    matches!((need, &how), (Need::Path(Role::Disk, _), Shortfall::Differs(_)));
+                    matches!((need, &how), (Requirement::Path(PathRole::Disk, _), Shortfall::Differs(_)));
                 if may_be_local && !is_other_disk {
                     fit.unconfirmed.insert(host.clone());
                 } else {
@@ -159,15 +159,15 @@ impl Hosts {
     pub(super) fn answers(
         &mut self,
         hypervisor: Hypervisor,
-        needs: &BTreeSet<Need>,
+        needs: &BTreeSet<Requirement>,
     ) -> Result<Answers, Failure> {
         let able = self.all.iter_mut().filter(|host| host.facts.hypervisors.contains(&hypervisor));
         let mut able: Vec<_> = able
             .map(|host| {
-                let asked = |need: &Need| {
+                let asked = |need: &Requirement| {
                     if host.facts.is_current() { Some(need.clone()) } else { need.for_previous_release() }
                 };
-                let (own, asked): (Vec<&Need>, Vec<Need>) =
+                let (own, asked): (Vec<&Requirement>, Vec<Requirement>) =
                     needs.iter().filter_map(|need| Some((need, asked(need)?))).unzip();
                 (host, own, asked)
             })
@@ -190,7 +190,7 @@ impl Hosts {
         &mut self,
         cib: &Cib,
         hypervisor: Hypervisor,
-        needs: &BTreeSet<Need>,
+        needs: &BTreeSet<Requirement>,
         homes: &[String],
     ) -> Result<Fit, Failure> {
         match self.answers(hypervisor, needs)?.fit(cib, needs, homes) {
@@ -203,7 +203,7 @@ impl Hosts {
 }
 
 /// Returns the needs of a VM, both as it runs and after its next start.
-pub(super) fn needs_of(defined: &Guest, live: Option<&Guest>) -> BTreeSet<Need> {
+pub(super) fn needs_of(defined: &VmDefinition, live: Option<&VmDefinition>) -> BTreeSet<Requirement> {
     defined.needs.iter().chain(live.into_iter().flat_map(|live| &live.needs)).cloned().collect()
 }
 
@@ -211,7 +211,7 @@ impl Cluster {
     /// The features of this host's CPU that another host lacks.
     pub fn cpu_features_lacking_on(&mut self, target: &str) -> Result<Vec<String>, Failure> {
         let client = self.running()?;
-        let (here, question) = (client.status()?.host, Question::Offers(vec![Need::HostCpu], Vec::new()));
+        let (here, question) = (client.status()?.host, Question::Offers(vec![Requirement::HostCpu], Vec::new()));
         let offer = |host: &str| {
             let offers: Vec<Result<Offer, String>> = Session::open(client, host)?.ask(&question)?;
             offers
@@ -227,7 +227,7 @@ impl Cluster {
     /// not block the move.
     pub fn check_move(&mut self, vm: &str, to: &str) -> Result<(), Failure> {
         let cib = self.cib(false)?;
-        let (Some(Ok(guest)), Some(client)) = (Guest::stored(&cib, vm), self.client()) else { return Ok(()) };
+        let (Some(Ok(guest)), Some(client)) = (VmDefinition::stored(&cib, vm), self.client()) else { return Ok(()) };
         let from = client
             .status()?
             .resources
@@ -274,14 +274,14 @@ mod tests {
     }
 
     /// Returns the fit of a disk on a cloned mount that libvirt considers local. `identity` is host2's reply.
-    fn on_cloned_mount(role: Role, identity: Result<&str, &str>) -> Fit {
+    fn on_cloned_mount(role: PathRole, identity: Result<&str, &str>) -> Fit {
         let cib = Cib::parse(
             r#"<cib><configuration><resources><clone id="mounts">
                <primitive id="mount" class="ocf" provider="heartbeat" type="Filesystem"><instance_attributes id="all">
                <nvpair id="folder" name="directory" value="/srv/vms"/>
                </instance_attributes></primitive></clone></resources></configuration></cib>"#,
         );
-        let need = Need::Path(role, "/srv/vms/web".to_owned());
+        let need = Requirement::Path(role, "/srv/vms/web".to_owned());
         let offer =
             |identity: &str| Offer { identity: identity.to_owned(), looks_local: true, ..Offer::default() };
         let answer = |host: &str, identity: Result<&str, &str>| {
@@ -297,10 +297,10 @@ mod tests {
             let fit = on_cloned_mount(role, identity);
             (fit.unfit().contains("host2"), fit.unconfirmed.contains("host2"))
         };
-        assert_eq!(verdict(Role::Disk, Ok("one")), (false, false));
-        assert_eq!(verdict(Role::Disk, Ok("another")), (true, false));
-        assert_eq!(verdict(Role::Disk, Err("is missing")), (false, true));
-        assert_eq!(verdict(Role::Folder, Ok("another")), (false, true));
+        assert_eq!(verdict(PathRole::Disk, Ok("one")), (false, false));
+        assert_eq!(verdict(PathRole::Disk, Ok("another")), (true, false));
+        assert_eq!(verdict(PathRole::Disk, Err("is missing")), (false, true));
+        assert_eq!(verdict(PathRole::Folder, Ok("another")), (false, true));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_vm_definition::{Guest, Hardware};
+use hafen_vm_definition::{VmDefinition, Hardware};
 use serde::{Deserialize, Serialize};
 
 /// A request about disks. Each variant names the type of its reply, if it has one.
@@ -11,13 +11,13 @@ pub enum DiskQuestion {
     /// The files and devices behind each of these sources, with `true` for a qcow2 image: `Vec<Footprint>`.
     Footprints(Vec<(String, bool)>),
     /// The definition, updated with the running domain's disk changes: `Followed`.
-    Follow(Guest),
+    Follow(VmDefinition),
     /// The definition, updated with all changes of the running domain: `Followed`.
-    Accept(Guest),
+    Accept(VmDefinition),
     /// Set the running domain's baseline.
-    SetBaseline(Guest, Hardware),
+    SetBaseline(VmDefinition, Hardware),
     /// The overlays that are newer than the definition's disks: `Vec<Overlay>`.
-    Overlays(Guest),
+    Overlays(VmDefinition),
     /// When this file was last changed, in milliseconds since the Unix epoch: `Option<u64>`.
     Modified(String),
     /// The domains that temporarily cannot migrate: `Vec<String>`.

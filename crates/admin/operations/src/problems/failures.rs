@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hafen_api::FailedOperation;
 use hafen_fix::Fix;
 use hafen_scheduler::{execution_status, exit_status, readable};
-use hafen_vm_config::Pause;
+use hafen_vm_config::PauseReason;
 
 use super::{Act, Problem, Urgency, names, remotes};
 use crate::{Condition, Picture};
@@ -21,7 +21,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
             && status
                 .resources
                 .iter()
-                .any(|one| one.id == failure.resource && one.paused == Some(Pause::IoError))
+                .any(|one| one.id == failure.resource && one.paused == Some(PauseReason::IoError))
     };
     for failures in
         alike(status.failed_operations.iter().filter(is_own).filter(|failure| !is_paused(failure)))

@@ -3,7 +3,7 @@
 use hafen_api::{NodeState, ResourceReport};
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::ResourceStatus;
-use hafen_vm_config::Pause;
+use hafen_vm_config::PauseReason;
 
 use super::{Act, Problem, Urgency, explain, names};
 use crate::picture::is_fence_device;
@@ -61,7 +61,7 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
 fn paused(vm: &ResourceReport) -> Option<Problem> {
     let (pause, id, host) = (vm.paused?, &vm.id, vm.hosts.first()?);
     let (urgency, condition, fix) = match pause {
-        Pause::IoError => (
+        PauseReason::IoError => (
             Urgency::Human,
             Condition::Wrong,
             "Free some space or enlarge the pool. The VM then continues by itself".to_owned(),

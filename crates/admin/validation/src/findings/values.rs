@@ -2,7 +2,7 @@
 
 use hafen_cib::{Cib, Element, checks};
 use hafen_scheduler::date;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 const NO_DATE: &str = "is not a date; write one such as 2026-12-31 18:00:00";
 
@@ -12,7 +12,7 @@ pub(crate) fn errors(cib: &Cib) -> Vec<String> {
     for vm in cib.primitives() {
         let id = vm.id();
         if matches!((vm.class(), vm.provider(), vm.agent_type()), ("ocf", "hafen", "libvirt" | "xen"))
-            && Guest::stored(cib, id).is_some_and(|guest| guest.is_err())
+            && VmDefinition::stored(cib, id).is_some_and(|guest| guest.is_err())
         {
             all.push(format!("error: {id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
         }

@@ -13,7 +13,7 @@ use hafen_operations::{
 };
 use hafen_site_config::{Kind, Site};
 use hafen_vm_config::parse_mib;
-use hafen_vm_definition::{Guest, Need, Recipe, Sizes};
+use hafen_vm_definition::{VmDefinition, Requirement, DefinitionSpec, Sizes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -207,7 +207,7 @@ impl NewMachine {
             kind: VmKind::Detected,
             priority: self.priority,
             is_stopped: self.is_stopped,
-            recipe: Recipe {
+            recipe: DefinitionSpec {
                 name: self.name.clone(),
                 sizes: Sizes { memory_mib, max_memory_mib, cpus: self.cpus },
                 iso: absolute(self.iso.as_ref())?,
@@ -223,7 +223,7 @@ impl NewMachine {
 }
 
 fn prepare(cluster: &mut Cluster, Wished { wish, restrict, .. }: &Wished) -> Result<Ready, Failure> {
-    let (restrict, parsed) = (*restrict, |text: &String| Guest::parse(text).map_err(Failure::Machine));
+    let (restrict, parsed) = (*restrict, |text: &String| VmDefinition::parse(text).map_err(Failure::Machine));
     let change = match wish {
         Wish::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
         Wish::Import { names, definition } => {
@@ -400,8 +400,8 @@ pub(crate) async fn definition(
 ) -> Result<Json<Definition>, Refused> {
     let guest = console.work(&user, move |cluster| Ok(cluster.definition(&id)?)).await?;
     let disks = guest.disks.iter().filter(|disk| disk.is_exclusive());
-    let network = |need: &Need| {
-        if let Need::Bridge(name) | Need::Network(name) = need { Some(name.clone()) } else { None }
+    let network = |need: &Requirement| {
+        if let Requirement::Bridge(name) | Requirement::Network(name) = need { Some(name.clone()) } else { None }
     };
     Ok(Json(Definition {
         disks: disks.map(|disk| DiskView { name: disk.target.clone(), path: disk.source.clone() }).collect(),

@@ -9,7 +9,7 @@ use hafen_cib::Cib;
 use hafen_operations::{ChangedObject, PastChange};
 use hafen_site_config::Site;
 use hafen_vm_config::virtual_machines;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -73,7 +73,7 @@ pub(crate) async fn difference(
     let found = console.work(&user, move |cluster| {
         let (before, after) = cluster.around(&version)?;
         let text = |cib: &Cib| {
-            let guests = virtual_machines(cib).into_iter().filter_map(|vm| Guest::stored(cib, &vm.id)?.ok());
+            let guests = virtual_machines(cib).into_iter().filter_map(|vm| VmDefinition::stored(cib, &vm.id)?.ok());
             let site = Site::stored(cib).ok().flatten().unwrap_or_default().text;
             shown(cib, []) + &site + &guests.map(|guest| guest.text + "\n").collect::<String>()
         };

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_cib::Cib;
 use hafen_cib::merge::Conflict;
 use hafen_operations::{Failure, conforms, merged};
-use hafen_terminal::guard::{self, LINES_MAXIMUM, Manner};
+use hafen_terminal::guard::{self, LINES_MAXIMUM, GuardSettings};
 use hafen_validation::new_errors;
 
 use super::commit;
@@ -237,7 +237,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
 
 fn replace_live(shell: &Shell, name: &str, copy: &Cib) -> Outcome {
     confirmed(shell, copy)?;
-    let _said = guard::behave(Manner { yes: true, is_forced: shell.settings.force, ..Manner::default() });
+    let _said = guard::install_settings(GuardSettings { yes: true, is_forced: shell.settings.force, ..GuardSettings::default() });
     crm_shadow(shell, COMMIT, name)
 }
 

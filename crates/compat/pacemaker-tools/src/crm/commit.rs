@@ -9,8 +9,8 @@ use hafen_cib::{Cib, Document, Element, merge};
 use hafen_operations::{
     Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
 };
-use hafen_terminal::guard::{Asks, LINES_MAXIMUM, lines};
-use hafen_terminal::interrupt::Doing;
+use hafen_terminal::guard::{TerminalConsent, LINES_MAXIMUM, lines};
+use hafen_terminal::interrupt::Activity;
 use hafen_terminal::{guard, interrupt};
 use hafen_validation::Findings;
 
@@ -34,12 +34,12 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
     let (base, mut work, status) = (draft.base.clone(), draft.work.clone(), draft.status.clone());
     hafen_vm_config::secrets::restore(&base, &mut work);
     let status = status.as_ref().map(Document::root);
-    if !interrupt::while_doing(Doing::Preparing, || check_and_confirm(shell, &base, &work, status, force))? {
+    if !interrupt::during(Activity::Preparing, || check_and_confirm(shell, &base, &work, status, force))? {
         outln!("nothing is committed");
         return Err(ExitCode::FAILURE);
     }
     let _forced = guard::acting_on(None, force);
-    let made = interrupt::while_doing(Doing::Sending, || {
+    let made = interrupt::during(Activity::Sending, || {
         shell.source()?.cluster("crm").commit(&base, &work).map_err(|failure| match failure {
             Failure::Conflicts(conflicts) => shell.report_failure(&conflict_error(&conflicts)),
             other => shell.report_failure(&other.into()),
@@ -68,7 +68,7 @@ fn check_and_confirm(
         return Err(shell.report_failure(&conflict_error(&conflicts)));
     }
     if shell.source()?.daemon().is_some() {
-        refuse_beyond_role(&present, &wanted, &Asks::as_the_tools())
+        refuse_beyond_role(&present, &wanted, &TerminalConsent::as_the_tools())
             .map_err(|failure| shell.report_failure(&failure.into()))?;
     }
     for (touch, object) in merge::touched(base, &present).into_iter().take(LINES_MAXIMUM) {

@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode, ExitStatus, Stdio};
 use hafen_cib::{Cib, Document};
 use hafen_crm_language::{Filter, Mode, RewriteError, Statement};
 use hafen_terminal::guard;
-use hafen_terminal::interrupt::{self, Doing};
+use hafen_terminal::interrupt::{self, Activity};
 
 use super::shell::{Outcome, Shell, report_mistakes};
 use super::{saved, script};
@@ -269,7 +269,7 @@ pub(super) fn edit(shell: &mut Shell, words: &[String]) -> Outcome {
     }
     let mut command = Command::new("sh");
     command.arg("-c").arg(format!("{editor} \"$0\"")).arg(file.path());
-    let status = interrupt::while_doing(Doing::Editing, || command.status());
+    let status = interrupt::during(Activity::Editing, || command.status());
     match status {
         Ok(status) if status.success() => {}
         Ok(status) => return shell.fail(&format!("{editor} ended with {status}: nothing is changed")),
@@ -367,7 +367,7 @@ pub(super) fn filter(shell: &mut Shell, words: &[String]) -> Outcome {
     if chosen.form == Form::Text {
         before = one_line_each(&before);
     }
-    let after = match interrupt::while_doing(Doing::Editing, || filtered(program, &before)) {
+    let after = match interrupt::during(Activity::Editing, || filtered(program, &before)) {
         Ok((status, after)) if status.success() => after,
         Ok((status, _)) => return shell.fail(&format!("{program}: {status}: nothing is changed")),
         Err(error) => {

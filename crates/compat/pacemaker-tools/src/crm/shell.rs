@@ -6,7 +6,7 @@ use std::thread::JoinHandle;
 
 use hafen_cib::Cib;
 use hafen_crm_language::Diagnostic;
-use hafen_terminal::guard::{self, Manner};
+use hafen_terminal::guard::{self, GuardSettings};
 
 use super::cibstatus;
 use super::commit;
@@ -102,7 +102,7 @@ pub(super) struct Shell {
     /// The simulated status of the level `cibstatus`.
     pub(super) status: cibstatus::State,
     /// Keeps the guard's settings in effect for the tools that the shell calls.
-    _manner: guard::Until,
+    _manner: guard::SettingsScope,
 }
 
 impl Shell {
@@ -111,7 +111,7 @@ impl Shell {
         let mut settings = settings;
         preferences.apply(&mut settings);
         let manner =
-            Manner { yes: settings.yes, is_forced: settings.force, tells_scripts: true, ..Manner::default() };
+            GuardSettings { yes: settings.yes, is_forced: settings.force, warns_without_terminal: true, ..GuardSettings::default() };
         Self {
             settings,
             asked,
@@ -126,7 +126,7 @@ impl Shell {
             line: 1,
             history: history::State::default(),
             status: cibstatus::State::default(),
-            _manner: guard::behave(manner),
+            _manner: guard::install_settings(manner),
         }
     }
 
@@ -220,7 +220,7 @@ impl Shell {
             return true;
         }
         if self.mode != Mode::Terminal {
-            return self.can_ask() && guard::asked(question);
+            return self.can_ask() && guard::ask_yes_no(question);
         }
         let answer = script::typed(&format!("{question} (y/n) "));
         matches!(answer.as_deref().map(str::trim), Some("y" | "Y" | "yes"))

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use hafen_cib::Cib;
 use hafen_crm_language::Candidate;
-use hafen_terminal::interrupt::{self, Doing};
+use hafen_terminal::interrupt::{self, Activity};
 use hafen_validation::Installed;
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
@@ -45,7 +45,7 @@ pub(super) fn run(shell: &mut Shell) -> Outcome {
         }
         let prompt = editor.helper().map_or_else(String::new, |typing| typing.shell.borrow().prompt());
         // A terminal without line editing delivers Ctrl-C as a signal. It must only discard the line there too.
-        let read = interrupt::while_doing(Doing::Editing, || editor.readline(&prompt));
+        let read = interrupt::during(Activity::Editing, || editor.readline(&prompt));
         // Pasted text may contain several lines.
         let line = match read {
             Ok(line) => line,

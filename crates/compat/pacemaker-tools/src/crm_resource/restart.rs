@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hafen_client::{Client, ClientError, Waiting};
 use hafen_operations::{Attendant, Cause, ResourceValue, Restart, Restored, Step, Stop, Unfinished, ValueOf};
-use hafen_terminal::guard::{self, Manner};
+use hafen_terminal::guard::{self, GuardSettings};
 use hafen_terminal::interrupt::{self, Interrupt};
 
 use super::super::output::{self, CrmExit, Failed, Printed};
@@ -23,7 +23,7 @@ struct Caller<'a> {
     interrupt: Interrupt,
     waiting: Waiting,
     /// Disables the guard's confirmations during the rollback.
-    silence: Option<guard::Until>,
+    silence: Option<guard::SettingsScope>,
 }
 
 impl Caller<'_> {
@@ -66,7 +66,7 @@ impl Attendant for Caller<'_> {
     fn puts_right(&mut self) {
         // A second signal also ends the rollback.
         self.interrupt.forget();
-        self.silence = Some(guard::behave(Manner { yes: true, ..Manner::default() }));
+        self.silence = Some(guard::install_settings(GuardSettings { yes: true, ..GuardSettings::default() }));
     }
 }
 

@@ -11,7 +11,7 @@ use hafen_ownership::{Claim, Claims, Evidence, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{OperationRecord, ResourceHistory};
 use hafen_operation_name::OperationName;
-use hafen_vm_config::{Pause, VmAgent, agent_name};
+use hafen_vm_config::{PauseReason, VmAgent, agent_name};
 use serde::{Deserialize, Serialize};
 
 use super::ownership::configured_promoted_max;
@@ -45,7 +45,7 @@ pub(crate) struct CopyReport {
     pub unprotected: BTreeSet<String>,
     /// The VMs that the cluster runs there, and that are paused.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub paused: BTreeMap<String, Pause>,
+    pub paused: BTreeMap<String, PauseReason>,
 }
 
 /// A copy that the cluster did not start. For a promotable clone, it is an instance that the cluster did not promote.

@@ -4,7 +4,7 @@ use hafen_api::{AttributeMode, Edit, Request};
 use hafen_node::api::{CopyResult, Input};
 use hafen_protocol::HostId;
 use hafen_scheduler::SHUTDOWN_ALL;
-use hafen_vm_config::{Listing, Pause};
+use hafen_vm_config::{DomainListing, PauseReason};
 
 use crate::world::World;
 use crate::{running_on, settled};
@@ -187,12 +187,12 @@ fn a_vm_does_not_arrive_before_one_that_it_must_avoid_has_left() {
 fn every_host_shows_a_paused_vm_as_paused() {
     let mut world = running(&[]);
     world.input(HostId(1), Input::Copies(CopyResult::Ready));
-    for pause in [Some(Pause::User), None] {
+    for pause in [Some(PauseReason::User), None] {
         world.pass(6000);
         let paused = pause.map(|pause| ("plain".to_owned(), pause)).into_iter().collect();
         world.input(
             HostId(1),
-            Input::Copies(CopyResult::Listed(Some(Listing { paused, ..Listing::default() }))),
+            Input::Copies(CopyResult::Listed(Some(DomainListing { paused, ..DomainListing::default() }))),
         );
         world.pass(1000);
         let shown: Vec<_> =

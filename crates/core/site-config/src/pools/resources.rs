@@ -6,7 +6,7 @@ use std::path::Path;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_vm_config::virtual_machines;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use crate::finding::listed;
 use crate::san::{self, GROUP, INITIATOR};
@@ -134,9 +134,9 @@ pub fn resource<'c>(cib: &'c Cib, kind: &PoolKind) -> Option<Resource<'c>> {
 
 /// The VMs with a disk in a folder.
 pub fn users(cib: &Cib, folder: &str) -> Vec<String> {
-    let has_disk = |guest: Guest| guest.disks.iter().any(|disk| Path::new(&disk.source).starts_with(folder));
+    let has_disk = |guest: VmDefinition| guest.disks.iter().any(|disk| Path::new(&disk.source).starts_with(folder));
     let all = virtual_machines(cib).into_iter().map(|vm| vm.id);
-    all.filter(|vm| Guest::stored(cib, vm).and_then(Result::ok).is_some_and(has_disk)).collect()
+    all.filter(|vm| VmDefinition::stored(cib, vm).and_then(Result::ok).is_some_and(has_disk)).collect()
 }
 
 /// Adds the resources of the pools, and removes those of pools that are gone. Their data stays.

@@ -8,7 +8,7 @@ const SECOND: &str =
 const CARD: &str =
     "<interface type='bridge'><mac address='52:54:00:00:00:01'/><source bridge='br0'/></interface>";
 
-fn domain(cpus: u32, devices: &str, baseline: Option<&Hardware>) -> Guest {
+fn domain(cpus: u32, devices: &str, baseline: Option<&Hardware>) -> VmDefinition {
     let baseline = baseline.map(|one| {
         one.to_xml().replace("<baseline", &format!("<baseline xmlns:hafen='{BASELINE_NAMESPACE}'"))
     });
@@ -16,29 +16,29 @@ fn domain(cpus: u32, devices: &str, baseline: Option<&Hardware>) -> Guest {
     let xml = format!(
         "<domain type='kvm'><name>a</name>{metadata}<memory>65536</memory><vcpu>{cpus}</vcpu><devices>{devices}</devices></domain>"
     );
-    Guest::parse(&xml).expect("a domain")
+    VmDefinition::parse(&xml).expect("a domain")
 }
 
 fn started() -> Hardware {
     domain(1, OLD, None).hardware().expect("read")
 }
 
-fn follow(defined: &Guest, running: &Guest, scope: Scope) -> Followed {
+fn follow(defined: &VmDefinition, running: &VmDefinition, scope: ChangeScope) -> UpdatedDefinition {
     defined.following(running, scope, |_| Some(7)).expect("followed")
 }
 
-fn disks(guest: &Guest) -> Vec<String> {
+fn disks(guest: &VmDefinition) -> Vec<String> {
     guest.disks.iter().map(|disk| format!("{} {} {}", disk.target, disk.source, disk.format)).collect()
 }
 
 #[test]
 fn a_changed_disk_is_followed_and_edits_for_the_next_start_stay() {
     let edited = domain(4, &format!("{}{SECOND}", OLD.replace("none", "directsync")), None);
-    assert_eq!(follow(&edited, &domain(1, OLD, Some(&started())), Scope::Disks).definition, edited);
+    assert_eq!(follow(&edited, &domain(1, OLD, Some(&started())), ChangeScope::Disks).definition, edited);
 
     let running = domain(1, &format!("{OVERLAY}{CARD}"), Some(&started()));
     assert_eq!(running.has_unrecorded_disks(), Some(true));
-    let Followed { definition, baseline } = follow(&edited, &running, Scope::Disks);
+    let UpdatedDefinition { definition, baseline } = follow(&edited, &running, ChangeScope::Disks);
     assert_eq!(disks(&definition), ["vda /top qcow2", "vdb /dev/b raw"]);
     assert!(
         definition.text.contains("directsync") && !definition.text.contains("index"),
@@ -49,25 +49,25 @@ fn a_changed_disk_is_followed_and_edits_for_the_next_start_stay() {
 
     let running = domain(1, &format!("{OVERLAY}{CARD}"), Some(&baseline));
     assert_eq!(running.has_unrecorded_disks(), Some(false));
-    let accepted = follow(&definition, &running, Scope::All).definition;
+    let accepted = follow(&definition, &running, ChangeScope::All).definition;
     assert_eq!((accepted.sizes.cpus, accepted.macs.len(), accepted.disks.len()), (4, 1, 2));
 }
 
 #[test]
 fn plugged_and_unplugged_disks_are_followed() {
     let plugged =
-        follow(&domain(1, OLD, None), &domain(1, &format!("{OLD}{SECOND}"), Some(&started())), Scope::Disks);
+        follow(&domain(1, OLD, None), &domain(1, &format!("{OLD}{SECOND}"), Some(&started())), ChangeScope::Disks);
     assert!(plugged.definition.disks.len() == 2 && !plugged.definition.text.contains("alias"));
-    let unplugged = follow(&plugged.definition, &domain(1, OLD, Some(&plugged.baseline)), Scope::Disks);
+    let unplugged = follow(&plugged.definition, &domain(1, OLD, Some(&plugged.baseline)), ChangeScope::Disks);
     assert_eq!(disks(&unplugged.definition), ["vda /old raw"]);
 }
 
 #[test]
 fn without_a_baseline_a_moved_disk_is_followed_and_none_is_removed() {
     let defined = domain(1, &format!("{OLD}{SECOND}"), None);
-    assert_eq!(follow(&defined, &domain(1, OLD, None), Scope::Disks).definition, defined);
+    assert_eq!(follow(&defined, &domain(1, OLD, None), ChangeScope::Disks).definition, defined);
     assert_eq!(
-        disks(&follow(&defined, &domain(1, OVERLAY, None), Scope::Disks).definition),
+        disks(&follow(&defined, &domain(1, OVERLAY, None), ChangeScope::Disks).definition),
         ["vda /top qcow2", "vdb /dev/b raw"]
     );
 }
@@ -78,9 +78,9 @@ fn a_block_job_is_recorded_until_it_is_seen_to_end() {
     let copying = follow(
         &domain(1, OLD, None),
         &domain(1, &OLD.replace("<target", mirror), Some(&started())),
-        Scope::Disks,
+        ChangeScope::Disks,
     );
-    let stored = Guest::unpack(&copying.definition.packed()).expect("read");
+    let stored = VmDefinition::unpack(&copying.definition.packed()).expect("read");
     let [job] = &stored.disk_log.jobs[..] else { panic!("{}", stored.text) };
     assert_eq!((&*job.target, &*job.from, &*job.to, job.is_ready), ("vda", "/old", "/new", true));
     for (has_switched, disk) in [(true, "vda /new qcow2"), (false, "vda /old raw")] {
@@ -89,7 +89,7 @@ fn a_block_job_is_recorded_until_it_is_seen_to_end() {
     }
 
     let switched =
-        follow(&stored, &domain(1, &OLD.replace("/old", "/new"), Some(&copying.baseline)), Scope::Disks)
+        follow(&stored, &domain(1, &OLD.replace("/old", "/new"), Some(&copying.baseline)), ChangeScope::Disks)
             .definition;
     assert_eq!((disks(&switched), switched.disk_log.jobs.len()), (vec!["vda /new raw".to_owned()], 0));
     assert_eq!(Vec::from_iter(switched.disk_log.retired()), [("/old", 7)]);

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Document;
-use hafen_vm_definition::{BASELINE_NAMESPACE, Disk, Followed, Guest as Definition, Hardware, Scope};
+use hafen_vm_definition::{BASELINE_NAMESPACE, Disk, UpdatedDefinition, VmDefinition as Definition, Hardware, ChangeScope};
 
 use super::client::{Client, Domain, XML_LIVE, XML_SECURE};
 use super::identity::{Identity, STATE_DIR};
@@ -57,8 +57,8 @@ pub fn follow(
     client: &mut Client,
     domain: &Domain,
     definition: &Definition,
-    scope: Scope,
-) -> Result<Followed, String> {
+    scope: ChangeScope,
+) -> Result<UpdatedDefinition, String> {
     definition.following(&running(client, domain)?, scope, overlays::modified_ms)
 }
 

@@ -4,11 +4,11 @@
 //! that hangs. libvirtd is asked only about a domain whose state matters.
 
 use hafen_sys::{Deadline, ProcessIdentity};
-use hafen_vm_config::{DomainId, Pause};
+use hafen_vm_config::{DomainId, PauseReason};
 
 use super::client::Client;
 use super::identity::{Identity, Uuid};
-use super::state::{Mark, State};
+use super::state::{MigrationMark, DomainState};
 use super::{Driver, qemu};
 
 pub fn domain_id(name: String, uuid: Option<Uuid>) -> DomainId {
@@ -30,12 +30,12 @@ pub fn domains() -> Result<Vec<(DomainId, ProcessIdentity)>, String> {
 
 /// Returns the reason why a QEMU domain is paused, from libvirtd's status file. Ignores the short pauses of a start, a migration,
 /// a snapshot or a shutdown.
-pub fn pause_of(name: &str) -> Option<Pause> {
+pub fn pause_of(name: &str) -> Option<PauseReason> {
     match qemu::pause_reason(name)?.as_str() {
-        "user" => Some(Pause::User),
-        "ioerror" => Some(Pause::IoError),
+        "user" => Some(PauseReason::User),
+        "ioerror" => Some(PauseReason::IoError),
         "migration" | "starting up" | "shutdown" | "snapshot" => None,
-        _ => Some(Pause::Other),
+        _ => Some(PauseReason::Other),
     }
 }
 
@@ -44,7 +44,7 @@ pub fn inspect(name: &str, deadline: Deadline) -> Result<(bool, bool), String> {
     let identity = Identity { name: name.to_owned(), uuid: None };
     let mut client = Client::open(Driver::Qemu.uri(), deadline)?;
     let domain = client.find(&identity)?.ok_or("libvirtd does not know the domain")?;
-    let is_running = client.state(&domain)?.map(State::of) == Some(State::Running);
+    let is_running = client.state(&domain)?.map(DomainState::of) == Some(DomainState::Running);
     Ok((is_running, qemu::is_migrating(&identity)))
 }
 
@@ -55,7 +55,7 @@ pub fn pause(resource: &str, name: &str, is_xen: bool, deadline: Deadline) -> Re
     let identity = Identity { name: name.to_owned(), uuid: None };
     let domain = client.find(&identity)?.ok_or("libvirtd does not know the domain")?;
     Identity::forget(resource);
-    let marked = client.set_metadata(&domain, Some(Mark::FOREIGN_XML));
+    let marked = client.set_metadata(&domain, Some(MigrationMark::FOREIGN_XML));
     client.suspend(&domain)?;
     marked.map_err(|error| format!("it is paused, but could not be marked: {error}"))
 }

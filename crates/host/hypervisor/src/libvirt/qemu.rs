@@ -10,7 +10,7 @@ use hafen_sys::{Deadline, PidFd, Signal};
 
 use super::client::NAMESPACE;
 use super::identity::{Identity, Uuid};
-use super::state::{Mark, State};
+use super::state::{MigrationMark, DomainState};
 use crate::qmp::Qmp;
 
 pub(crate) const STATUS_DIR: &str = "/run/libvirt/qemu";
@@ -40,9 +40,9 @@ impl Status {
         Identity::of(self.0.root().child("domain")?).ok()?.uuid
     }
 
-    fn mark(&self) -> Option<Mark> {
+    fn mark(&self) -> Option<MigrationMark> {
         let mut elements = self.0.root().child("domain")?.child("metadata")?.children();
-        elements.find(|element| element.attribute("xmlns:hafen") == Some(NAMESPACE)).map(Mark::of)
+        elements.find(|element| element.attribute("xmlns:hafen") == Some(NAMESPACE)).map(MigrationMark::of)
     }
 }
 
@@ -131,12 +131,12 @@ pub fn resident_bytes(identity: &Identity) -> u64 {
 
 /// Returns the state and mark from libvirtd's status file. The state is off without a process, and running for a process without
 /// a status file.
-pub fn look(identity: &Identity) -> io::Result<(State, Option<Mark>)> {
+pub fn probe(identity: &Identity) -> io::Result<(DomainState, Option<MigrationMark>)> {
     if processes(identity)?.is_empty() {
-        return Ok((State::Off, None));
+        return Ok((DomainState::Off, None));
     }
     Ok(Status::of(identity)
-        .map_or((State::Running, None), |status| (State::recorded(status.0.root()), status.mark())))
+        .map_or((DomainState::Running, None), |status| (DomainState::recorded(status.0.root()), status.mark())))
 }
 
 /// Presses the power button, and returns whether the guest has shut down. Returns `None` if QEMU's monitor cannot be reached: it

@@ -1,7 +1,7 @@
 //! Maps libvirt's domain states to their meaning for the cluster.
 //!
 //! libvirt reports the same state for a VM that a user has paused and for a copy that a migration has delivered. So the agent
-//! puts a [`Mark`] into the domain before it migrates, and derives the [`Presence`] from both. Without the mark, a copy that
+//! puts a [`MigrationMark`] into the domain before it migrates, and derives the [`Presence`] from both. Without the mark, a copy that
 //! arrived could count as the running VM while the source still owns it.
 
 use hafen_cib::Element;
@@ -10,7 +10,7 @@ use hafen_cib::xml::escaped_value;
 
 /// A domain's state with its reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum State {
+pub enum DomainState {
     Off,
     Running,
     /// Paused by a user, or at the end of a migration to this host.
@@ -23,7 +23,7 @@ pub enum State {
     Broken(&'static str),
 }
 
-impl State {
+impl DomainState {
     /// Converts the codes of `virDomainState` and `virDomainPausedReason`.
     pub fn of((state, reason): (u32, u32)) -> Self {
         match (state, reason) {
@@ -53,7 +53,7 @@ impl State {
 /// An element in the metadata of a domain that the cluster migrates. It travels with the domain, and distinguishes a copy that
 /// has arrived from a VM that a user has paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Mark {
+pub struct MigrationMark {
     /// This host is not the source.
     pub has_arrived: bool,
     /// A user had paused the VM before the migration, so it stays paused.
@@ -67,7 +67,7 @@ fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-impl Mark {
+impl MigrationMark {
     pub(crate) const FOREIGN_XML: &str = "<foreign/>";
 
     pub fn xml(was_suspended: bool) -> String {
@@ -98,15 +98,15 @@ pub enum Presence {
 }
 
 impl Presence {
-    pub fn of(state: State, mark: Option<Mark>) -> Self {
+    pub fn of(state: DomainState, mark: Option<MigrationMark>) -> Self {
         match (state, mark.map(|mark| mark.has_arrived)) {
-            (State::Off, _) => Self::Absent,
-            (State::Suspended | State::Paused, _) if mark.is_some_and(|mark| mark.is_foreign) => {
+            (DomainState::Off, _) => Self::Absent,
+            (DomainState::Suspended | DomainState::Paused, _) if mark.is_some_and(|mark| mark.is_foreign) => {
                 Self::Incoming
             }
-            (State::PausedByMigration, Some(false)) => Self::Outgoing,
-            (State::Suspended, Some(true)) => Self::Arrived,
-            (State::PausedByMigration | State::Paused, Some(true)) => Self::Incoming,
+            (DomainState::PausedByMigration, Some(false)) => Self::Outgoing,
+            (DomainState::Suspended, Some(true)) => Self::Arrived,
+            (DomainState::PausedByMigration | DomainState::Paused, Some(true)) => Self::Incoming,
             _ => Self::Owned,
         }
     }

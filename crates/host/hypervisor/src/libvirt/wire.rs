@@ -185,11 +185,11 @@ mod tests {
     fn answered(bytes: &[u8], closes: bool) -> Result<String, CallError> {
         let (ours, mut theirs) = UnixStream::pair().expect("a pair");
         theirs.write_all(bytes).expect("written");
-        let patience = Duration::from_millis(if closes { 60_000 } else { 50 });
+        let timeout = Duration::from_millis(if closes { 60_000 } else { 50 });
         if closes {
             theirs.shutdown(std::net::Shutdown::Write).expect("closed");
         }
-        Wire::new(ours, Deadline::after(patience)).call(1, Arguments::default())?.text()
+        Wire::new(ours, Deadline::after(timeout)).call(1, Arguments::default())?.text()
     }
 
     #[test]
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_silence_an_end_and_garbage_are_told_apart() {
+    fn a_refusal_silence_an_end_and_garbage_are_distinguished() {
         let refusal = packet(REPLY, 1, &Arguments::default().number(42).number(10).optional(Some("none")));
         assert!(
             matches!(answered(&refusal, true), Err(CallError::Refused { code: 42, text }) if text == "none")

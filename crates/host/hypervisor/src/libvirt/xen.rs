@@ -5,7 +5,7 @@ use std::io;
 use hafen_sys::Deadline;
 
 use super::identity::Identity;
-use super::state::State;
+use super::state::DomainState;
 use crate::xen::xl::{Domain, Xl};
 
 fn find(identity: &Identity, deadline: Deadline) -> io::Result<Option<Domain>> {
@@ -13,11 +13,11 @@ fn find(identity: &Identity, deadline: Deadline) -> io::Result<Option<Domain>> {
     Ok(guests.into_iter().find(|domain| domain.name == identity.name))
 }
 
-pub fn look(identity: &Identity, deadline: Deadline) -> io::Result<State> {
+pub fn probe(identity: &Identity, deadline: Deadline) -> io::Result<DomainState> {
     Ok(match find(identity, deadline)? {
-        None => State::Off,
-        Some(domain) if domain.is_paused() => State::Paused,
-        Some(_) => State::Running,
+        None => DomainState::Off,
+        Some(domain) if domain.is_paused() => DomainState::Paused,
+        Some(_) => DomainState::Running,
     })
 }
 
@@ -29,9 +29,9 @@ pub fn press_button(identity: &Identity, deadline: Deadline) -> Option<bool> {
 
 pub fn destroy(identity: &Identity, deadline: Deadline) -> io::Result<()> {
     let Some(domain) = find(identity, deadline)? else { return Ok(()) };
-    let said = Xl { deadline }.on(&domain, "destroy", &[]).map_err(io::Error::other);
+    let destroyed = Xl { deadline }.on(&domain, "destroy", &[]).map_err(io::Error::other);
     match find(identity, deadline)? {
         None => Ok(()),
-        Some(_) => said.and(Err(io::Error::other("Xen still lists it"))),
+        Some(_) => destroyed.and(Err(io::Error::other("Xen still lists it"))),
     }
 }

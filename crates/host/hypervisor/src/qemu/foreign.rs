@@ -5,7 +5,7 @@ use hafen_vm_config::WatchedVm;
 use serde_json::Value;
 
 use super::STATE_DIR;
-use super::instance::{Instance, Note};
+use super::instance::{Instance, StateFile};
 use crate::qmp::{Qmp, QmpError};
 
 /// Returns a VM's instance and process, if it has a process on this host.
@@ -25,10 +25,10 @@ pub fn inspect(instance: &Instance, deadline: Deadline) -> Result<(bool, bool), 
     Ok((qmp.run_state(deadline)? == "running", !is_idle))
 }
 
-/// Pauses the VM. The note [`Note::Foreign`] makes later probes report this copy as not running.
+/// Pauses the VM. The note [`StateFile::Foreign`] makes later probes report this copy as not running.
 pub fn pause(instance: &Instance, deadline: Deadline) -> Result<(), String> {
     let _lock = instance.lock(deadline)?;
-    instance.write_note(Note::Foreign, &true)?;
+    instance.write_note(StateFile::Foreign, &true)?;
     let qmp = Qmp::connect(&instance.control_socket(), deadline);
     qmp.and_then(|mut qmp| qmp.execute("stop", Value::Null, deadline))
         .map(drop)

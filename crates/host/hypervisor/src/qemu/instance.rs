@@ -43,7 +43,7 @@ pub struct Instance {
 /// The state of an incoming live migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Fate {
+pub enum ArrivalState {
     /// The migration is in progress, and the VM must not run here yet.
     Waiting,
     /// The migration was committed: the VM was allowed to run here.
@@ -58,7 +58,7 @@ pub enum Fate {
 pub struct Arriving {
     /// Distinguishes this migration from all others of the same VM.
     pub token: String,
-    pub fate: Fate,
+    pub fate: ArrivalState,
 }
 
 /// The record of a live migration from this host whose result is not settled yet.
@@ -72,7 +72,7 @@ pub struct Outgoing {
 
 /// A JSON state file in an instance's folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Note {
+pub enum StateFile {
     /// The settings with which the agent started the VM.
     Launch,
     /// An [`Arriving`].
@@ -85,7 +85,7 @@ pub enum Note {
     Pause,
 }
 
-impl Note {
+impl StateFile {
     fn file_name(self) -> &'static str {
         match self {
             Self::Launch => "launch.json",
@@ -103,7 +103,7 @@ pub struct Lock(#[expect(dead_code, reason = "held for its lock")] File);
 
 /// The result of inspecting an instance.
 #[derive(Debug)]
-pub enum Sight {
+pub enum InstanceStatus {
     /// There is no QEMU.
     Absent,
     /// QEMU's process exists, but does not answer.
@@ -175,23 +175,23 @@ impl Instance {
     }
 
     /// Reads a note. Returns `None` if it is missing or invalid.
-    pub fn note<T: DeserializeOwned>(&self, note: Note) -> Option<T> {
+    pub fn note<T: DeserializeOwned>(&self, note: StateFile) -> Option<T> {
         let text = fs::read(self.folder.join(note.file_name())).ok()?;
         serde_json::from_slice(&text).ok()
     }
 
     /// Whether a migration to this host is in progress, so that the VM must not run yet.
     pub fn awaits_arrival(&self) -> bool {
-        self.note::<Arriving>(Note::Arrival).is_some_and(|arrival| arrival.fate == Fate::Waiting)
+        self.note::<Arriving>(StateFile::Arrival).is_some_and(|arrival| arrival.fate == ArrivalState::Waiting)
     }
 
     /// Whether the copy in this run state must not be resumed: it is still arriving, or it is a paused foreign copy.
     pub fn must_not_run(&self, run_state: &str) -> bool {
-        self.awaits_arrival() || run_state == "paused" && self.note(Note::Foreign) == Some(true)
+        self.awaits_arrival() || run_state == "paused" && self.note(StateFile::Foreign) == Some(true)
     }
 
     /// Writes a note atomically.
-    pub fn write_note<T: Serialize>(&self, note: Note, content: &T) -> Result<(), AgentError> {
+    pub fn write_note<T: Serialize>(&self, note: StateFile, content: &T) -> Result<(), AgentError> {
         let path = self.folder.join(note.file_name());
         let write =
             |json: Vec<u8>| write_atomic(&path, &path.with_extension("new"), 0o600, Fsync::Nothing, &json);
@@ -200,7 +200,7 @@ impl Instance {
     }
 
     /// Removes a note, if it exists.
-    pub fn remove_note(&self, note: Note) -> Result<(), AgentError> {
+    pub fn remove_note(&self, note: StateFile) -> Result<(), AgentError> {
         self.remove_file(note.file_name())
     }
 
@@ -216,15 +216,15 @@ impl Instance {
     /// Removes the files of a QEMU that has exited, except its log and the arrival note. Marks an arrival in progress as
     /// abandoned.
     pub fn clean(&self) -> Result<(), AgentError> {
-        if let Some(arrival) = self.note::<Arriving>(Note::Arrival)
-            && arrival.fate == Fate::Waiting
+        if let Some(arrival) = self.note::<Arriving>(StateFile::Arrival)
+            && arrival.fate == ArrivalState::Waiting
         {
-            self.write_note(Note::Arrival, &Arriving { fate: Fate::Abandoned, ..arrival })?;
+            self.write_note(StateFile::Arrival, &Arriving { fate: ArrivalState::Abandoned, ..arrival })?;
         }
-        self.remove_note(Note::Launch)?;
-        self.remove_note(Note::Outgoing)?;
-        self.remove_note(Note::Foreign)?;
-        self.remove_note(Note::Pause)?;
+        self.remove_note(StateFile::Launch)?;
+        self.remove_note(StateFile::Outgoing)?;
+        self.remove_note(StateFile::Foreign)?;
+        self.remove_note(StateFile::Pause)?;
         let left = ["control.sock", "monitor.sock", "serial.sock", "screen.sock", "process"];
         left.into_iter().try_for_each(|name| self.remove_file(name))
     }
@@ -257,35 +257,35 @@ impl Instance {
     }
 
     /// Reads the VM's run state over one of the QMP sockets. Waits for a QEMU that has not created its sockets yet.
-    pub fn look(&self, socket: &Path, deadline: Deadline) -> Result<Sight, AgentError> {
+    pub fn probe(&self, socket: &Path, deadline: Deadline) -> Result<InstanceStatus, AgentError> {
         let mut last = None;
         let answer = deadline.poll(|| {
             let process = match self.process() {
                 Ok(Some(process)) => process,
-                Ok(None) => return Some(Ok(Sight::Absent)),
+                Ok(None) => return Some(Ok(InstanceStatus::Absent)),
                 Err(error) => return Some(Err(error)),
             };
             let seen = Qmp::connect(socket, deadline)
                 .and_then(|mut qmp| qmp.run_state(deadline).map(|state| (state, qmp)));
             match seen {
-                Ok((state, qmp)) => Some(Ok(Sight::Seen(process, state, qmp))),
+                Ok((state, qmp)) => Some(Ok(InstanceStatus::Seen(process, state, qmp))),
                 // The socket does not exist yet, or QEMU has just exited. The next attempt shows which.
                 Err(error @ QmpError::Io(_)) => {
                     last = Some((process, error));
                     None
                 }
-                Err(error) => Some(Ok(Sight::Unreachable(process, error))),
+                Err(error) => Some(Ok(InstanceStatus::Unreachable(process, error))),
             }
         });
         match (answer, last) {
             (Some(answer), _) => answer,
-            (None, Some((process, error))) => Ok(Sight::Unreachable(process, error)),
+            (None, Some((process, error))) => Ok(InstanceStatus::Unreachable(process, error)),
             (None, None) => Err(AgentError::generic(format!("{}: no time to look", self.name))),
         }
     }
 
     /// Returns the end of QEMU's log as one line.
-    pub fn last_words(&self) -> String {
+    pub fn log_tail(&self) -> String {
         let log = fs::read(self.folder.join("qemu.log")).unwrap_or_default();
         let tail = &log[log.len().saturating_sub(LOG_TAIL_BYTES)..];
         let text = String::from_utf8_lossy(tail);

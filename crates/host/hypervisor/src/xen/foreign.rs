@@ -1,11 +1,11 @@
 //! Lists Xen's domains, and pauses a copy that the cluster did not start.
 
 use hafen_sys::Deadline;
-use hafen_vm_config::{DomainId, Pause, VmCopy};
+use hafen_vm_config::{DomainId, PauseReason, VmCopy};
 
 use super::names::base_name;
 use super::notes::{Note, Notes};
-use super::state::State;
+use super::state::CopyState;
 use super::xl::{Xl, is_no_xen_host};
 
 /// Returns the domain that the agent last identified as this resource.
@@ -15,21 +15,21 @@ pub fn noted(resource: &str) -> Option<DomainId> {
 
 /// Returns the domains that can still run, including libvirt's, each with the reason of its pause, if any. Ignores the pauses of
 /// a start, a reboot or a migration.
-pub fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy, Option<Pause>)>, String> {
+pub fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy, Option<PauseReason>)>, String> {
     if is_no_xen_host() {
         return Ok(Vec::new());
     }
-    let living = Xl { deadline }.guests()?.into_iter().filter(|domain| State::of(domain) != State::Ended);
+    let living = Xl { deadline }.guests()?.into_iter().filter(|domain| CopyState::of(domain) != CopyState::Ended);
     let listed = living.map(|domain| {
         let name = base_name(&domain.name).to_owned();
         let copy = VmCopy {
             instance: domain.id.into(),
-            is_running: State::of(&domain) == State::Running && !domain.is_paused(),
+            is_running: CopyState::of(&domain) == CopyState::Running && !domain.is_paused(),
             is_migrating: name != domain.name,
             started: None,
         };
-        let is_paused = State::of(&domain) == State::Running && domain.is_paused() && !copy.is_migrating;
-        (DomainId { name, uuid: None }, copy, is_paused.then_some(Pause::Other))
+        let is_paused = CopyState::of(&domain) == CopyState::Running && domain.is_paused() && !copy.is_migrating;
+        (DomainId { name, uuid: None }, copy, is_paused.then_some(PauseReason::Other))
     });
     Ok(listed.collect())
 }

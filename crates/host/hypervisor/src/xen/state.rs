@@ -5,7 +5,7 @@ use super::xl::Domain;
 
 /// The state of a copy. If there are several copies, the one with the earliest variant counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
+pub enum CopyState {
     /// Running, or paused by a user.
     Running,
     /// The source's copy at the end of a transfer.
@@ -19,7 +19,7 @@ pub enum State {
     Incoming,
 }
 
-impl State {
+impl CopyState {
     pub fn of(domain: &Domain) -> Self {
         let is_incoming = domain.name.ends_with(INCOMING);
         match domain.flags {

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::identity::{Definition, Identity};
-use hafen_hypervisor::libvirt::state::{Presence, State};
+use hafen_hypervisor::libvirt::state::{Presence, DomainState};
 use hafen_hypervisor::libvirt::{Driver, disks, qemu, xen};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_sys::Deadline;
 
-use super::guest::{Guest, Sight};
+use super::vm::{VmContext, VmStatus};
 use super::naming;
 use super::settle::settle_disks;
 use crate::operation::stored_definition;
@@ -32,7 +32,7 @@ const REPORT_RESERVE: Duration = Duration::from_secs(5);
 const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
+pub(super) fn start(guest: &mut VmContext) -> Result<(), AgentError> {
     let stored = stored_definition(guest.parameters.config.as_os_str().is_empty())?;
     let is_stored = stored.is_some();
     let definition = match stored {
@@ -43,13 +43,13 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
             .inspect_err(|_| naming::mark_reported(&guest.parameters))?,
     };
     guest.identity = definition.identity;
-    let mut sight = guest.look()?;
-    let is_there = sight.state == State::Running || guest.is_noted && sight.presence() == Presence::Owned;
+    let mut status = guest.probe()?;
+    let is_there = status.state == DomainState::Running || guest.is_noted && status.presence() == Presence::Owned;
     if !is_there {
         // A paused copy here may be older than its disks.
-        guest.destroy(&mut sight)?;
-        let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
-        if let Ok(defined) = hafen_vm_definition::Guest::of_running(&definition.xml) {
+        guest.destroy(&mut status)?;
+        let (mut client, _) = status.libvirt.map_err(AgentError::generic)?;
+        if let Ok(defined) = hafen_vm_definition::VmDefinition::of_running(&definition.xml) {
             shared_disks::refuse_disks_in_use(&defined.disks, guest.deadline)?;
             cluster::refuse_stale_disks(
                 &guest.parameters.resource,
@@ -80,7 +80,7 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
     }
 }
 
-fn create_paused(guest: &Guest, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
+fn create_paused(guest: &VmContext, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
     let offset = qemu::log_length(&guest.identity);
     client.until(guest.deadline).create_paused(xml).map_err(|error| {
         let has_run = qemu::log_length(&guest.identity) != offset;
@@ -96,41 +96,41 @@ fn stop_reserves(timeout: Duration, resident_bytes: u64) -> (Duration, Duration)
     (force.min(timeout / 2), REPORT_RESERVE.min(timeout / 10))
 }
 
-pub(super) fn stop(guest: &mut Guest) -> Result<(), AgentError> {
+pub(super) fn stop(guest: &mut VmContext) -> Result<(), AgentError> {
     let timeout = guest.operation.timeout;
     let left = guest.deadline.left() + (timeout - guest.operation.own_limit());
     let (force, report) = stop_reserves(timeout, qemu::resident_bytes(&guest.identity));
     let latest = Deadline::after(left.saturating_sub(force));
     guest.deadline = Deadline::after(left.saturating_sub(report));
-    let mut sight = guest.look()?;
-    if sight.presence() == Presence::Owned {
+    let mut status = guest.probe()?;
+    if status.presence() == Presence::Owned {
         settle_disks(guest);
     }
-    let patience =
+    let shutdown_deadline =
         latest.at_most(guest.operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(timeout)));
-    if sight.state == State::Running
+    if status.state == DomainState::Running
         && !guest.parameters.force_stop
-        && !shut_down(guest, &mut sight, patience)
+        && !shut_down(guest, &mut status, shutdown_deadline)
     {
         eprintln!("WARNING: {} did not shut down; powering it off", guest.identity.name);
     }
-    guest.destroy(&mut sight)
+    guest.destroy(&mut status)
 }
 
 /// Presses the power button until the guest has shut down. Returns whether it did so in time.
-fn shut_down(guest: &Guest, sight: &mut Sight, patience: Deadline) -> bool {
-    while !patience.has_passed() {
-        let round = patience.at_most(BUTTON_INTERVAL);
-        if let Ok((client, domain)) = sight.domain() {
+fn shut_down(guest: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadline) -> bool {
+    while !shutdown_deadline.has_passed() {
+        let round = shutdown_deadline.at_most(BUTTON_INTERVAL);
+        if let Ok((client, domain)) = status.domain() {
             // libvirt refuses the call while the guest is shutting down.
-            let _ = client.until(patience).shut_down(domain);
+            let _ = client.until(shutdown_deadline).shut_down(domain);
             let ended = round.poll(|| match client.until(guest.soon()).state(domain) {
-                Ok(state) => state.is_none_or(|state| State::of(state) == State::Off).then_some(Ok(())),
+                Ok(state) => state.is_none_or(|state| DomainState::of(state) == DomainState::Off).then_some(Ok(())),
                 Err(error) => Some(Err(error)),
             });
             match ended {
                 Some(Ok(())) => return true,
-                Some(Err(error)) => sight.libvirt = Err(error.to_string()),
+                Some(Err(error)) => status.libvirt = Err(error.to_string()),
                 None => {}
             }
             continue;
@@ -144,7 +144,7 @@ fn shut_down(guest: &Guest, sight: &mut Sight, patience: Deadline) -> bool {
             Some(false) => thread::sleep(round.left()),
             // libvirtd may be back, and hold QEMU's monitor again.
             None => match guest.ask(round) {
-                Ok(again) if matches!(again.libvirt, Ok((_, Some(_)))) => *sight = again,
+                Ok(again) if matches!(again.libvirt, Ok((_, Some(_)))) => *status = again,
                 _ => return false,
             },
         }
@@ -154,29 +154,29 @@ fn shut_down(guest: &Guest, sight: &mut Sight, patience: Deadline) -> bool {
 
 /// Whether a Xen VM that libvirtd has reported as off gets a new domain. libvirtd reports that one only when it is built, which takes long for a large VM.
 /// Until then, Xen lists it as paused.
-fn is_rebooting(guest: &Guest) -> bool {
+fn is_rebooting(guest: &VmContext) -> bool {
     let wait = guest.deadline.at_most(XEN_REBOOT_WAIT);
     let outcome = wait.poll(|| match guest.ask(guest.soon()).map(|again| again.state) {
-        Ok(State::Off) => {
-            matches!(xen::look(&guest.identity, guest.soon()), Ok(State::Paused)).then_some(true)
+        Ok(DomainState::Off) => {
+            matches!(xen::probe(&guest.identity, guest.soon()), Ok(DomainState::Paused)).then_some(true)
         }
-        Ok(State::Broken(_)) | Err(_) => Some(false),
+        Ok(DomainState::Broken(_)) | Err(_) => Some(false),
         Ok(_) => Some(true),
     });
     outcome.unwrap_or(false)
 }
 
-pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentError> {
+pub(super) fn monitor(guest: &VmContext, is_probe: bool) -> Result<OcfCode, AgentError> {
     let degraded = |reason: String| AgentError::new(OcfCode::Degraded, reason);
     // A VM that ran here counts as running until the opposite is known.
-    let mut sight =
-        guest.look().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
-    let is_in_doubt = sight.state == State::Off || sight.libvirt.is_err();
+    let mut status =
+        guest.probe().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
+    let is_in_doubt = status.state == DomainState::Off || status.libvirt.is_err();
     if is_in_doubt && guest.is_noted && guest.parameters.driver == Driver::Xen && is_rebooting(guest) {
         return Ok(OcfCode::Success);
     }
-    let presence = sight.presence();
-    if let Ok((client, domain)) = sight.domain() {
+    let presence = status.presence();
+    if let Ok((client, domain)) = status.domain() {
         if is_probe && let Err(error) = client.until(guest.soon()).disable_autostart(domain) {
             eprintln!("WARNING: cannot turn autostart off: {error}");
         }
@@ -184,7 +184,7 @@ pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentErr
             guest.note(domain);
         }
     }
-    match (presence, sight.state) {
+    match (presence, status.state) {
         (Presence::Absent | Presence::Incoming, _) => {
             Identity::forget(&guest.parameters.resource);
             return Ok(OcfCode::NotRunning);
@@ -192,14 +192,14 @@ pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentErr
         (Presence::Arrived, _) => {
             return Err(AgentError::generic("a broken migration left a paused copy here"));
         }
-        (_, State::Broken(why)) => return Err(AgentError::generic(why)),
-        (_, State::PausedByIoError) => return Err(after_io_error(guest, &mut sight, is_probe)),
-        (_, State::Running) if !is_probe => {
+        (_, DomainState::Broken(why)) => return Err(AgentError::generic(why)),
+        (_, DomainState::PausedByIoError) => return Err(after_io_error(guest, &mut status, is_probe)),
+        (_, DomainState::Running) if !is_probe => {
             monitor_scripts::run(&guest.parameters.monitor_scripts, guest.deadline)?
         }
         _ => {}
     }
-    sight.libvirt.map(|_| OcfCode::Success).map_err(|why| degraded(format!("the VM runs, but {why}")))
+    status.libvirt.map(|_| OcfCode::Success).map_err(|why| degraded(format!("the VM runs, but {why}")))
 }
 
 /// Handles a VM that QEMU has paused for an I/O error.
@@ -207,7 +207,7 @@ pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentErr
 /// A restart or another host does not help with full storage, and powering off would lose the unwritten data. So the monitor
 /// resumes the VM, and QEMU pauses it again until there is space. Any other error may affect only this host, and counts as a
 /// failure.
-fn after_io_error(guest: &Guest, sight: &mut Sight, is_probe: bool) -> AgentError {
+fn after_io_error(guest: &VmContext, status: &mut VmStatus, is_probe: bool) -> AgentError {
     let degraded = |reason| AgentError::new(OcfCode::Degraded, reason);
     let resume_if_full = |(client, domain): (&mut Client, &Domain)| {
         let (full, has_other) = client.until(guest.soon()).disk_errors(domain)?;
@@ -222,7 +222,7 @@ fn after_io_error(guest: &Guest, sight: &mut Sight, is_probe: bool) -> AgentErro
             "the VM is paused because its storage is full ({disks}). It continues when there is space"
         )))
     };
-    let outcome: Result<_, AgentError> = sight.domain().and_then(resume_if_full);
+    let outcome: Result<_, AgentError> = status.domain().and_then(resume_if_full);
     outcome.unwrap_or_else(|error| {
         degraded(format!("the VM is paused by an unknown I/O error: {}", error.reason))
     })

@@ -11,20 +11,20 @@ use std::time::Duration;
 
 use hafen_hypervisor::libvirt::client::{self, Client, Domain, Route, XML_LIVE};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
-use hafen_hypervisor::libvirt::state::{Mark, Presence, State};
+use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{Found, Step};
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
-use hafen_vm_definition::{Disk, Need};
+use hafen_vm_definition::{Disk, Requirement};
 
 use super::daemon;
-use super::guest::{Guest, Sight};
+use super::vm::{VmContext, VmStatus};
 use super::parameters::Parameters;
 use super::settle::settle_disks;
-use super::transfer::{self, Ending};
+use super::transfer::{self, TransferEnd};
 use crate::cluster;
 
 /// The default number of connections for the memory. A single one is limited by the CPU core that encrypts it.
@@ -74,7 +74,7 @@ fn route(parameters: &Parameters, target: &str, address: &str, network: Option<I
     Route { speed: Some(parameters.migration_speed_mib).filter(|speed| *speed > 0), ..route }
 }
 
-pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
+pub(super) fn migrate_to(guest: &VmContext) -> Result<(), AgentError> {
     let parameters = &guest.parameters;
     let target =
         guest.operation.migrate_target.as_deref().ok_or_else(|| AgentError::generic("no target is given"))?;
@@ -84,13 +84,13 @@ pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
         address_of(target).as_deref().unwrap_or(target),
         cluster::migration_address(target),
     );
-    let mut sight = guest.look()?;
+    let mut status = guest.probe()?;
     let _protected = daemon::protect_migration().map_err(|error| AgentError::generic(error.to_string()))?;
-    let is_suspended = sight.state == State::Suspended;
-    let (client, domain) = sight.domain()?;
+    let is_suspended = status.state == DomainState::Suspended;
+    let (client, domain) = status.domain()?;
     let running = client.until(guest.soon()).xml(domain, XML_LIVE)?;
-    let running = running.and_then(|xml| hafen_vm_definition::Guest::of_running(&xml).ok());
-    if running.as_ref().is_some_and(|running| running.needs.contains(&Need::HostCpu)) {
+    let running = running.and_then(|xml| hafen_vm_definition::VmDefinition::of_running(&xml).ok());
+    if running.as_ref().is_some_and(|running| running.needs.contains(&Requirement::HostCpu)) {
         cluster::refuse_lesser_cpu(target)?;
     }
     if parameters.driver == Driver::Qemu && cluster::is_draining() {
@@ -100,15 +100,15 @@ pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
         return Err(AgentError::generic("libvirt is busy with another job on this VM, such as a backup"));
     }
     route.streams = streams(guest).filter(|_| route.flags & client::MIGRATE_TLS != 0);
-    client.until(guest.soon()).set_metadata(domain, Some(&Mark::xml(is_suspended)))?;
+    client.until(guest.soon()).set_metadata(domain, Some(&MigrationMark::xml(is_suspended)))?;
     if parameters.migration_downtime_ms > 0 && parameters.driver == Driver::Qemu {
         client.set_downtime(domain, parameters.migration_downtime_ms)?;
     }
-    if transfer::run(guest, domain, route)? == Ending::SourceKilled {
+    if transfer::run(guest, domain, route)? == TransferEnd::SourceKilled {
         return Ok(());
     }
-    match client.until(guest.soon()).state(domain)?.map(State::of) {
-        None | Some(State::Off) => Ok(()),
+    match client.until(guest.soon()).state(domain)?.map(DomainState::of) {
+        None | Some(DomainState::Off) => Ok(()),
         Some(_) => Err(AgentError::generic("libvirt reports success, but the VM is still here")),
     }
 }
@@ -116,7 +116,7 @@ pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
 /// Cancels the jobs and removes the snapshot records that make libvirt refuse a migration. A drain would otherwise stop the VM,
 /// which ends them too. Waiting for a job would hold up the host's other VMs.
 fn cancel_hindrances(
-    guest: &Guest,
+    guest: &VmContext,
     client: &mut Client,
     domain: &Domain,
     disks: &[Disk],
@@ -143,7 +143,7 @@ fn cancel_hindrances(
 }
 
 /// Returns the number of connections for the memory, or `None` for a single one.
-fn streams(guest: &Guest) -> Option<u32> {
+fn streams(guest: &VmContext) -> Option<u32> {
     match guest.parameters.migration_streams {
         0 => qemu::major_version(&guest.identity, guest.soon())
             .filter(|major| *major >= STREAMS_FROM_QEMU)
@@ -154,19 +154,19 @@ fn streams(guest: &Guest) -> Option<u32> {
 
 /// Gives the VM's files back to QEMU's user. The other host may have failed after ending its copy and before restoring their
 /// owner.
-fn reclaim_disks(guest: &Guest) {
+fn reclaim_disks(guest: &VmContext) {
     OwnedFiles::of(&guest.identity).into_iter().for_each(OwnedFiles::restore);
 }
 
 /// Resumes the copy that has arrived. The cluster orders this once it has on record that the source's copy is gone.
-pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
-    let mut sight = guest.look()?;
-    if sight.libvirt.is_err() && sight.presence() != Presence::Absent {
+pub(super) fn migrate_from(guest: &VmContext) -> Result<(), AgentError> {
+    let mut status = guest.probe()?;
+    if status.libvirt.is_err() && status.presence() != Presence::Absent {
         // This is the only copy, so wait for libvirtd until the deadline.
-        sight = guest.deadline.poll(|| guest.ask(guest.deadline).ok()).unwrap_or(sight);
+        status = guest.deadline.poll(|| guest.ask(guest.deadline).ok()).unwrap_or(status);
     }
-    let (presence, stays_paused) = (sight.presence(), sight.mark.is_some_and(|mark| mark.was_suspended));
-    let (client, domain) = sight.domain()?;
+    let (presence, stays_paused) = (status.presence(), status.mark.is_some_and(|mark| mark.was_suspended));
+    let (client, domain) = status.domain()?;
     match presence {
         Presence::Arrived => {
             reclaim_disks(guest);
@@ -185,12 +185,12 @@ pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
 }
 
 /// Aborts the migration job and waits for its end. Until then libvirtd may resume or destroy the source's copy by itself.
-fn end_job(guest: &Guest) -> Result<Sight, AgentError> {
-    let mut sight = guest.look()?;
-    if sight.state == State::Off {
-        return Ok(sight);
+fn end_job(guest: &VmContext) -> Result<VmStatus, AgentError> {
+    let mut status = guest.probe()?;
+    if status.state == DomainState::Off {
+        return Ok(status);
     }
-    let (client, domain) = sight.domain()?;
+    let (client, domain) = status.domain()?;
     // Without the agent's mark, the job is not the cluster's migration.
     while client.metadata(domain)?.is_some() && client.job(domain)?.is_some() {
         if guest.deadline.left() < guest.operation.timeout / 4 {
@@ -203,21 +203,21 @@ fn end_job(guest: &Guest) -> Result<Sight, AgentError> {
     Ok(guest.ask(guest.soon())?)
 }
 
-pub(super) fn step(guest: &Guest, step: Step) -> Result<Found, AgentError> {
+pub(super) fn step(guest: &VmContext, step: Step) -> Result<Found, AgentError> {
     if step.is_on_target() {
         return on_target(guest, step);
     }
-    let mut sight = end_job(guest)?;
-    match (sight.presence(), step) {
+    let mut status = end_job(guest)?;
+    match (status.presence(), step) {
         (Presence::Absent, _)
             if guest.parameters.driver == Driver::Qemu && qemu::has_migrated(&guest.identity) =>
         {
             Ok(Found::Left)
         }
         (Presence::Absent | Presence::Incoming | Presence::Arrived, _) => Ok(Found::Absent),
-        (Presence::Outgoing, Step::Release) => guest.destroy(&mut sight).map(|()| Found::Left),
+        (Presence::Outgoing, Step::Release) => guest.destroy(&mut status).map(|()| Found::Left),
         (presence, Step::Resume) => {
-            let (client, domain) = sight.domain()?;
+            let (client, domain) = status.domain()?;
             reclaim_disks(guest);
             if presence == Presence::Outgoing {
                 client.resume(domain)?;
@@ -230,18 +230,18 @@ pub(super) fn step(guest: &Guest, step: Step) -> Result<Found, AgentError> {
     }
 }
 
-fn on_target(guest: &Guest, step: Step) -> Result<Found, AgentError> {
-    let mut sight = guest.look()?;
-    match (sight.presence(), step) {
+fn on_target(guest: &VmContext, step: Step) -> Result<Found, AgentError> {
+    let mut status = guest.probe()?;
+    match (status.presence(), step) {
         // Only libvirtd knows whether the VM runs, and only it could resume the VM. Fail without it.
-        (Presence::Owned | Presence::Outgoing, _) => sight.domain().map(|_| Found::Running),
-        (Presence::Arrived, Step::Inspect) => sight.domain().map(|_| Found::Held),
+        (Presence::Owned | Presence::Outgoing, _) => status.domain().map(|_| Found::Running),
+        (Presence::Arrived, Step::Inspect) => status.domain().map(|_| Found::Held),
         (Presence::Absent, _) | (Presence::Incoming, Step::Inspect) => Ok(Found::Absent),
         (Presence::Incoming | Presence::Arrived, _) => {
-            guest.destroy(&mut sight)?;
-            if sight.libvirt.is_err() {
+            guest.destroy(&mut status)?;
+            if status.libvirt.is_err() {
                 // The migration is over, so this check may restart libvirtd.
-                guest.look()?;
+                guest.probe()?;
             }
             Ok(Found::Absent)
         }

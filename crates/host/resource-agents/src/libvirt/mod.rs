@@ -1,7 +1,7 @@
 //! The agent `ocf:hafen:libvirt`.
 
 mod daemon;
-mod guest;
+mod vm;
 mod lifecycle;
 mod migration;
 mod naming;
@@ -17,7 +17,7 @@ use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::handover::Step;
 
 use crate::operation::Operation;
-use guest::Guest;
+use vm::VmContext;
 use parameters::Parameters;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.
@@ -27,7 +27,7 @@ pub(crate) fn main(action: &str) -> i32 {
         "usage" | "help" => {
             println!("usage: libvirt {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}")
         }
-        _ => return crate::volumes::around(action, "config", act).unwrap_or_else(|error| error.report()),
+        _ => return crate::volumes::with_volumes(action, "config", act).unwrap_or_else(|error| error.report()),
     }
     OcfCode::Success.exit_status()
 }
@@ -35,7 +35,7 @@ pub(crate) fn main(action: &str) -> i32 {
 fn act(action: &str) -> Result<i32, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
     let (parameters, verdict) = Parameters::from_variables(variable);
-    let mut guest = Guest::new(parameters, Operation::from_variables(variable));
+    let mut guest = VmContext::new(parameters, Operation::from_variables(variable));
     // A start takes the domain from the definition that it starts.
     if !matches!(action, "start" | "reload-agent" | "validate-all")
         && let Err(error) = guest.identify()

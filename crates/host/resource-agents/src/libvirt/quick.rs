@@ -8,7 +8,7 @@ use std::time::Duration;
 use hafen_hypervisor::libvirt::Driver;
 use hafen_hypervisor::libvirt::client::Client;
 use hafen_hypervisor::libvirt::identity::Identity;
-use hafen_hypervisor::libvirt::state::State;
+use hafen_hypervisor::libvirt::state::DomainState;
 use hafen_sys::Deadline;
 
 use super::parameters::Parameters;
@@ -35,10 +35,10 @@ pub fn quick_check(
     parameters
         .monitor_scripts
         .is_empty()
-        .then_some(move || state(&resource, parameters.driver) == Some(State::Running))
+        .then_some(move || state(&resource, parameters.driver) == Some(DomainState::Running))
 }
 
-fn state(resource: &str, driver: Driver) -> Option<State> {
+fn state(resource: &str, driver: Driver) -> Option<DomainState> {
     let (identity, deadline) = (Identity::noted(resource)?, Deadline::after(LIMIT));
     let mut kept = CONNECTION.lock().ok()?;
     let mut client = match kept.take() {
@@ -48,5 +48,5 @@ fn state(resource: &str, driver: Driver) -> Option<State> {
     let domain = client.until(deadline).find(&identity).ok()??;
     let state = client.state(&domain).ok()?;
     *kept = Some((driver, client));
-    state.map(State::of)
+    state.map(DomainState::of)
 }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use hafen_hypervisor::libvirt::disks::recorded_domain;
 
-use super::guest::Guest;
+use super::vm::VmContext;
 
 /// How long a stop waits for the cluster to store a change of the disks.
 const RECORD_WAIT: Duration = Duration::from_secs(3);
 
 /// Cancels a domain's block jobs before a stop, and waits until the cluster has stored its disks. The next start is refused otherwise.
-pub(super) fn settle_disks(guest: &Guest) {
+pub(super) fn settle_disks(guest: &VmContext) {
     let Some(running) =
         recorded_domain(&guest.identity).filter(|running| running.has_unrecorded_disks().is_some())
     else {

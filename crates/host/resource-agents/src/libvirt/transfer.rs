@@ -10,7 +10,7 @@ use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 
-use super::guest::Guest;
+use super::vm::VmContext;
 
 /// A transfer that sends nothing for this long has failed.
 const STALL_LIMIT: Duration = Duration::from_secs(60);
@@ -54,7 +54,7 @@ impl Progress {
     }
 }
 
-fn explain(guest: &Guest, error: CallError, progress: &Progress) -> String {
+fn explain(guest: &VmContext, error: CallError, progress: &Progress) -> String {
     match error {
         CallError::Silent => {
             format!(
@@ -74,7 +74,7 @@ fn explain(guest: &Guest, error: CallError, progress: &Progress) -> String {
 
 /// The way in which a successful transfer ended.
 #[derive(PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum TransferEnd {
     /// libvirt's call has returned.
     Returned,
     /// libvirt has handed the VM over, and the source's QEMU has got SIGKILL. The agent does not wait for its memory to be freed:
@@ -83,7 +83,7 @@ pub(super) enum Ending {
 }
 
 /// Migrates on one connection, and watches the progress on another.
-pub(super) fn run(guest: &Guest, domain: &Domain, route: Route) -> Result<Ending, AgentError> {
+pub(super) fn run(guest: &VmContext, domain: &Domain, route: Route) -> Result<TransferEnd, AgentError> {
     let is_xen = guest.parameters.driver == Driver::Xen;
     let deadline = if is_xen { guest.deadline.at_most(XEN_LIMIT) } else { guest.deadline };
     let ((done, result), mut sender, sent) = (mpsc::channel(), guest.connect(guest.soon())?, domain.clone());
@@ -94,13 +94,13 @@ pub(super) fn run(guest: &Guest, domain: &Domain, route: Route) -> Result<Ending
         (Instant::now(), Instant::now(), Progress::default(), None::<Client>);
     loop {
         let reason = match result.recv_timeout(HAND_OVER_INTERVAL) {
-            Ok(Ok(())) => return Ok(Ending::Returned),
+            Ok(Ok(())) => return Ok(TransferEnd::Returned),
             Ok(Err(error)) => Some(explain(guest, error, &progress)),
             Err(RecvTimeoutError::Disconnected) => Some(explain(guest, CallError::Silent, &progress)),
             Err(RecvTimeoutError::Timeout)
                 if trusts_log && qemu::has_migrated(&guest.identity) && qemu::kill(&guest.identity) =>
             {
-                return Ok(Ending::SourceKilled);
+                return Ok(TransferEnd::SourceKilled);
             }
             Err(RecvTimeoutError::Timeout) if is_xen || asked_at.elapsed() < PROGRESS_INTERVAL => None,
             Err(RecvTimeoutError::Timeout) => {

@@ -24,7 +24,7 @@ const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 
 /// The retry and timeout settings of a ping.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct RetryLimits {
     /// Limit of echo requests to each address.
     pub attempts: u32,
     /// The time for which each attempt waits for replies.
@@ -35,7 +35,7 @@ pub struct Patience {
 
 /// The result of a ping.
 #[derive(Debug, Default)]
-pub struct Answers {
+pub struct PingResult {
     /// The addresses that answered.
     pub reached: BTreeSet<SocketAddr>,
     /// The errors that prevented any request, such as a missing permission. At most one for each address family.
@@ -43,14 +43,14 @@ pub struct Answers {
 }
 
 /// Pings the addresses, and returns those that reply. Ports are ignored.
-pub fn reachable(addresses: &[SocketAddr], patience: Patience) -> Answers {
+pub fn reachable(addresses: &[SocketAddr], limits: RetryLimits) -> PingResult {
     let (v4, v6): (Vec<SocketAddr>, Vec<SocketAddr>) =
         addresses.iter().copied().partition(SocketAddr::is_ipv4);
-    let mut answers = Answers::default();
+    let mut answers = PingResult::default();
     let outcomes = thread::scope(|scope| {
         let families = [(Family::V4, v4), (Family::V6, v6)].into_iter().filter(|(_, some)| !some.is_empty());
         let started: Vec<_> = families
-            .map(|(family, some)| scope.spawn(move || (family, ask(family, &some, patience))))
+            .map(|(family, some)| scope.spawn(move || (family, ask(family, &some, limits))))
             .collect();
         started.into_iter().filter_map(|handle| handle.join().ok()).collect::<Vec<_>>()
     });
@@ -104,13 +104,13 @@ impl Family {
 }
 
 /// Pings all addresses of one family.
-fn ask(family: Family, addresses: &[SocketAddr], patience: Patience) -> io::Result<BTreeSet<SocketAddr>> {
+fn ask(family: Family, addresses: &[SocketAddr], limits: RetryLimits) -> io::Result<BTreeSet<SocketAddr>> {
     let (socket, has_header) = family.open()?;
     let token = token();
     let mut silent: BTreeSet<SocketAddr> = addresses.iter().copied().collect();
     let mut reached = BTreeSet::new();
-    for attempt in 0..patience.attempts {
-        if silent.is_empty() || patience.deadline.has_passed() {
+    for attempt in 0..limits.attempts {
+        if silent.is_empty() || limits.deadline.has_passed() {
             break;
         }
         let request = request(family, attempt, &token);
@@ -118,7 +118,7 @@ fn ask(family: Family, addresses: &[SocketAddr], patience: Patience) -> io::Resu
             // An address without a route counts as not replying. It may have one at the next attempt.
             let _ = socket.send_to(&request, address);
         }
-        let round = patience.deadline.at_most(patience.timeout);
+        let round = limits.deadline.at_most(limits.timeout);
         while !silent.is_empty() && !round.has_passed() {
             let Some((from, datagram)) = receive(&socket, round)? else { continue };
             let message = if has_header { without_header(&datagram) } else { &datagram };

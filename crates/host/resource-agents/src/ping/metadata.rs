@@ -72,9 +72,9 @@ mod tests {
     fn what_is_described_is_what_is_read() {
         let metadata = AgentMetadata::parse(XML).expect("sound metadata");
         assert_eq!(metadata.parameters.len(), DEFAULTS.len());
-        for (told, (name, default)) in metadata.parameters.iter().zip(DEFAULTS) {
-            assert_eq!((told.name.as_str(), told.default.as_deref().unwrap_or("")), (name, default));
-            assert!(!told.long_description.is_empty() && !told.short_description.is_empty(), "{name}");
+        for (parsed, (name, default)) in metadata.parameters.iter().zip(DEFAULTS) {
+            assert_eq!((parsed.name.as_str(), parsed.default.as_deref().unwrap_or("")), (name, default));
+            assert!(!parsed.long_description.is_empty() && !parsed.short_description.is_empty(), "{name}");
         }
         for action in ["start", "stop", "monitor", "reload-agent", "validate-all", "meta-data"] {
             assert!(metadata.action(action).is_some_and(|action| action.timeout_ms.is_some()), "{action}");

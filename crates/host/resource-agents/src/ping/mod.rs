@@ -20,7 +20,7 @@ use hafen_sys::Deadline;
 
 use crate::PARAMETER;
 use crate::operation::Operation;
-use icmp::Patience;
+use icmp::RetryLimits;
 use parameters::Parameters;
 
 /// Limit of the addresses that are pinged for one name.
@@ -104,7 +104,7 @@ fn stop(parameters: &Parameters, deadline: Deadline) -> Result<OcfCode, AgentErr
         Err(_) => return Ok(OcfCode::Success),
         Ok(()) => {}
     }
-    if let Err(error) = tell(parameters, None, deadline) {
+    if let Err(error) = set_attribute(parameters, None, deadline) {
         eprintln!("the attribute {} stays as it is: {error}", parameters.name);
     }
     Ok(OcfCode::Success)
@@ -112,18 +112,18 @@ fn stop(parameters: &Parameters, deadline: Deadline) -> Result<OcfCode, AgentErr
 
 /// Pings, and sets the attribute.
 fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) -> Result<OcfCode, AgentError> {
-    let patience = Patience {
+    let limits = RetryLimits {
         attempts: parameters.attempts,
         timeout: parameters.timeout,
         deadline: deadline.at_most(operation.two_thirds()),
     };
-    let silent = silent(&parameters.hosts, patience)?;
+    let silent = silent(&parameters.hosts, limits)?;
     let reached = parameters.hosts.len() - silent.len();
     let score = u64::try_from(reached).unwrap_or(u64::MAX).saturating_mul(parameters.multiplier);
     if !silent.is_empty() {
         eprintln!("no answer from {}", silent.join(", "));
     }
-    match tell(parameters, Some(score), deadline) {
+    match set_attribute(parameters, Some(score), deadline) {
         Ok(()) => {}
         // Without a daemon, no plan uses the old value either. The next monitor sets the attribute once the daemon is back.
         Err(error)
@@ -152,10 +152,10 @@ fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) ->
 }
 
 /// Returns the entries of `hosts` that do not reply, in the same order.
-fn silent(hosts: &[String], patience: Patience) -> Result<Vec<String>, AgentError> {
-    let addresses = addresses(hosts, patience.deadline.at_most(RESOLVE_TIMEOUT));
+fn silent(hosts: &[String], limits: RetryLimits) -> Result<Vec<String>, AgentError> {
+    let addresses = addresses(hosts, limits.deadline.at_most(RESOLVE_TIMEOUT));
     let all: Vec<SocketAddr> = addresses.values().flatten().copied().collect();
-    let answers = icmp::reachable(&all, patience);
+    let answers = icmp::reachable(&all, limits);
     if let (true, Some(fault)) = (answers.reached.is_empty(), answers.faults.first()) {
         return Err(AgentError::new(OcfCode::Error, format!("{fault}. Agents must run as root")));
     }
@@ -208,7 +208,7 @@ fn literal(text: &str) -> Option<SocketAddr> {
 }
 
 /// Sets the attribute (or deletes it), trying again while the daemon is being restarted.
-fn tell(parameters: &Parameters, score: Option<u64>, deadline: Deadline) -> Result<(), ClientError> {
+fn set_attribute(parameters: &Parameters, score: Option<u64>, deadline: Deadline) -> Result<(), ClientError> {
     let path = std::env::var_os(SOCKET_VARIABLE).unwrap_or_else(|| SOCKET_PATH.into());
     let request = Request::SetAttribute {
         host: None,

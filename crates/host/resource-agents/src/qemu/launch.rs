@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_hypervisor::qemu::instance::{Instance, Note};
+use hafen_hypervisor::qemu::instance::{Instance, StateFile};
 use hafen_sys::{Announcement, CommandHooks};
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +30,7 @@ pub(super) struct Launch {
 impl Launch {
     /// Starts QEMU in a session of its own, so that it outlives the caller.
     pub(super) fn start(&self, instance: &Instance, arrival: Arrival) -> Result<Child, AgentError> {
-        instance.write_note(Note::Launch, self)?;
+        instance.write_note(StateFile::Launch, self)?;
         let parameters = &self.parameters;
         let make = |name: &str| {
             File::options()

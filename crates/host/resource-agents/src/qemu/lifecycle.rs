@@ -5,16 +5,16 @@ use std::process::Child;
 use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_hypervisor::qemu::instance::{Instance, Note, Sight, has_ended};
+use hafen_hypervisor::qemu::instance::{Instance, StateFile, InstanceStatus, has_ended};
 use hafen_hypervisor::qmp::{Qmp, QmpError};
 use hafen_sys::{Deadline, ProcessIdentity};
-use hafen_vm_config::Pause;
+use hafen_vm_config::PauseReason;
 use hafen_vm_definition::{Disk, DiskLog};
 use serde_json::Value;
 
 use super::command::Arrival;
 use super::launch::Launch;
-use super::migration::{self, Settlement};
+use super::migration::{self, MigrationOutcome};
 use super::parameters::Parameters;
 use crate::operation::Operation;
 use crate::{accel, cluster, image_locks, shared_disks};
@@ -30,7 +30,7 @@ const QUIT_LIMIT: Duration = Duration::from_secs(3);
 
 /// The meaning of a QMP run state for the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Meaning {
+pub(crate) enum VmState {
     /// The VM runs here.
     Running,
     /// QEMU exists, but does not have the VM yet, or not any more. The text is the reason.
@@ -42,24 +42,24 @@ pub(crate) enum Meaning {
 }
 
 /// Interprets a run state. `incoming` is true if this copy must not run: it is still arriving, or is a paused foreign copy.
-pub(crate) fn meaning(run_state: &str, incoming: bool) -> Meaning {
+pub(crate) fn vm_state(run_state: &str, incoming: bool) -> VmState {
     match run_state {
-        _ if incoming => Meaning::NotHere("this copy is still arriving, or was paused as a second copy"),
+        _ if incoming => VmState::NotHere("this copy is still arriving, or was paused as a second copy"),
         // `finish-migrate` is the short pause at the end of a live migration. `suspended` is a guest that has put itself to
         // sleep.
         "running" | "save-vm" | "restore-vm" | "debug" | "colo" | "suspended" | "finish-migrate" => {
-            Meaning::Running
+            VmState::Running
         }
-        "inmigrate" => Meaning::NotHere("QEMU waits for a guest to arrive by live migration"),
-        "shutdown" => Meaning::NotHere("the guest has shut down"),
-        "postmigrate" => Meaning::SentAway,
-        "paused" => Meaning::Broken("paused"),
-        "prelaunch" => Meaning::Broken("not started yet"),
-        "internal-error" => Meaning::Broken("stopped by an internal error of QEMU or KVM"),
-        "io-error" => Meaning::Broken("stopped because a disk failed or is full"),
-        "guest-panicked" => Meaning::Broken("panicked"),
-        "watchdog" => Meaning::Broken("stopped by its watchdog device"),
-        _ => Meaning::Broken("in a run state that this agent does not know"),
+        "inmigrate" => VmState::NotHere("QEMU waits for a guest to arrive by live migration"),
+        "shutdown" => VmState::NotHere("the guest has shut down"),
+        "postmigrate" => VmState::SentAway,
+        "paused" => VmState::Broken("paused"),
+        "prelaunch" => VmState::Broken("not started yet"),
+        "internal-error" => VmState::Broken("stopped by an internal error of QEMU or KVM"),
+        "io-error" => VmState::Broken("stopped because a disk failed or is full"),
+        "guest-panicked" => VmState::Broken("panicked"),
+        "watchdog" => VmState::Broken("stopped by its watchdog device"),
+        _ => VmState::Broken("in a run state that this agent does not know"),
     }
 }
 
@@ -72,35 +72,35 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
     let limit = parameters.qmp_timeout.unwrap_or_else(|| operation.two_thirds().min(QMP_LIMIT));
     let deadline = Deadline::after(limit.max(Duration::from_millis(100)));
     let instance = parameters.instance();
-    match instance.look(&instance.monitor_socket(), deadline)? {
-        Sight::Absent => Ok(OcfCode::NotRunning),
-        Sight::Unreachable(process, error) => Err(unreachable(process, &error)),
-        Sight::Seen(_, run_state, mut qmp) => match meaning(&run_state, instance.must_not_run(&run_state)) {
+    match instance.probe(&instance.monitor_socket(), deadline)? {
+        InstanceStatus::Absent => Ok(OcfCode::NotRunning),
+        InstanceStatus::Unreachable(process, error) => Err(unreachable(process, &error)),
+        InstanceStatus::Seen(_, run_state, mut qmp) => match vm_state(&run_state, instance.must_not_run(&run_state)) {
             // A restart would lose the unwritten data, and the storage would still be full. So resume the VM: QEMU pauses it
             // again until there is space.
-            Meaning::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
-                note_pause(&instance, Pause::IoError);
+            VmState::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
+                note_pause(&instance, PauseReason::IoError);
                 let _ = qmp.execute("cont", Value::Null, deadline);
                 Err(AgentError::new(
                     OcfCode::Degraded,
                     "the VM is paused because its storage is full. It continues when there is space",
                 ))
             }
-            Meaning::Broken(_) if run_state == "paused" => {
-                note_pause(&instance, Pause::User);
+            VmState::Broken(_) if run_state == "paused" => {
+                note_pause(&instance, PauseReason::User);
                 Ok(OcfCode::Success)
             }
-            Meaning::Running => {
-                instance.remove_note(Note::Pause)?;
+            VmState::Running => {
+                instance.remove_note(StateFile::Pause)?;
                 // A foreign copy that runs again is adopted.
-                instance.remove_note(Note::Foreign).map(|()| OcfCode::Success)
+                instance.remove_note(StateFile::Foreign).map(|()| OcfCode::Success)
             }
-            Meaning::NotHere(why) => {
+            VmState::NotHere(why) => {
                 eprintln!("INFO: {}: {why}", parameters.name);
                 Ok(OcfCode::NotRunning)
             }
-            Meaning::SentAway => settle_sent_away(parameters, &instance, deadline),
-            Meaning::Broken(why) => {
+            VmState::SentAway => settle_sent_away(parameters, &instance, deadline),
+            VmState::Broken(why) => {
                 Err(AgentError::generic(format!("the guest is {why} (QEMU calls it '{run_state}')")))
             }
         },
@@ -108,8 +108,8 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
 }
 
 /// Records the reason of a pause. The note serves only the status, so a full disk must not fail the monitor.
-fn note_pause(instance: &Instance, pause: Pause) {
-    if let Err(error) = instance.write_note(Note::Pause, &pause) {
+fn note_pause(instance: &Instance, pause: PauseReason) {
+    if let Err(error) = instance.write_note(StateFile::Pause, &pause) {
         eprintln!("WARNING: {error}");
     }
 }
@@ -128,14 +128,14 @@ fn settle_sent_away(
     deadline: Deadline,
 ) -> Result<OcfCode, AgentError> {
     let _lock = instance.lock(deadline)?;
-    match instance.look(&instance.control_socket(), deadline)? {
-        Sight::Absent => Ok(OcfCode::NotRunning),
-        Sight::Unreachable(process, error) => Err(unreachable(process, &error)),
-        Sight::Seen(_, run_state, _) if run_state == "running" => Ok(OcfCode::Success),
-        Sight::Seen(process, _, mut qmp) => {
+    match instance.probe(&instance.control_socket(), deadline)? {
+        InstanceStatus::Absent => Ok(OcfCode::NotRunning),
+        InstanceStatus::Unreachable(process, error) => Err(unreachable(process, &error)),
+        InstanceStatus::Seen(_, run_state, _) if run_state == "running" => Ok(OcfCode::Success),
+        InstanceStatus::Seen(process, _, mut qmp) => {
             match migration::settle(parameters, instance, process, &mut qmp, deadline)? {
-                Settlement::RunsHere => Ok(OcfCode::Success),
-                Settlement::RunsThere => Ok(OcfCode::NotRunning),
+                MigrationOutcome::RunsHere => Ok(OcfCode::Success),
+                MigrationOutcome::RunsThere => Ok(OcfCode::NotRunning),
             }
         }
     }
@@ -147,10 +147,10 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
     let deadline = Deadline::after(operation.own_limit());
     let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;
-    match instance.look(&instance.control_socket(), deadline)? {
-        Sight::Absent => {}
-        Sight::Unreachable(process, error) => return Err(unreachable(process, &error)),
-        Sight::Seen(process, run_state, mut qmp) => {
+    match instance.probe(&instance.control_socket(), deadline)? {
+        InstanceStatus::Absent => {}
+        InstanceStatus::Unreachable(process, error) => return Err(unreachable(process, &error)),
+        InstanceStatus::Seen(process, run_state, mut qmp) => {
             if start_over(parameters, &instance, (process, &run_state, &mut qmp), deadline)? {
                 return Ok(OcfCode::Success);
             }
@@ -165,7 +165,7 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
     shared_disks::refuse_disks_in_use(&disks, deadline)?;
     cluster::refuse_stale_disks(&parameters.name, &disks, &DiskLog::default(), false)?;
     // The VM is about to run here, so the receiver must not report to an earlier sender that it never did.
-    instance.remove_note(Note::Arrival)?;
+    instance.remove_note(StateFile::Arrival)?;
     let accel = accel::choose(parameters)?;
     let launch = Launch { parameters: parameters.clone(), accel };
     image_locks::when_unlocked(operation, deadline, || {
@@ -181,21 +181,21 @@ fn start_over(
     (process, run_state, qmp): (ProcessIdentity, &str, &mut Qmp),
     deadline: Deadline,
 ) -> Result<bool, AgentError> {
-    match meaning(run_state, instance.must_not_run(run_state)) {
-        Meaning::Running => Ok(true),
-        Meaning::NotHere(_) => instance.kill(process).map(|()| false),
-        Meaning::SentAway => match migration::settle(parameters, instance, process, qmp, deadline)? {
-            Settlement::RunsHere => Ok(true),
-            Settlement::RunsThere => {
+    match vm_state(run_state, instance.must_not_run(run_state)) {
+        VmState::Running => Ok(true),
+        VmState::NotHere(_) => instance.kill(process).map(|()| false),
+        VmState::SentAway => match migration::settle(parameters, instance, process, qmp, deadline)? {
+            MigrationOutcome::RunsHere => Ok(true),
+            MigrationOutcome::RunsThere => {
                 Err(AgentError::generic(format!("{} runs where it was sent to", parameters.name)))
             }
         },
-        Meaning::Broken(_) if ["paused", "prelaunch"].contains(&run_state) => {
+        VmState::Broken(_) if ["paused", "prelaunch"].contains(&run_state) => {
             let resumed = qmp.execute("cont", Value::Null, deadline);
             resumed.map_err(|error| AgentError::generic(format!("cannot resume the guest: {error}")))?;
             Ok(true)
         }
-        Meaning::Broken(why) => {
+        VmState::Broken(why) => {
             Err(AgentError::generic(format!("the guest is {why}: it needs a stop first")))
         }
     }
@@ -208,7 +208,7 @@ fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> R
         if let Ok(Some(status)) = child.try_wait() {
             return Some(Err(AgentError::generic(format!(
                 "QEMU ended ({status}): {}",
-                instance.last_words()
+                instance.log_tail()
             ))));
         }
         match Qmp::connect(&instance.control_socket(), deadline).and_then(|mut qmp| qmp.run_state(deadline)) {
@@ -240,18 +240,18 @@ pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<Ocf
     let deadline = Deadline::after(operation.own_limit());
     let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;
-    let look_limit = deadline.at_most(STOP_QMP_LIMIT);
-    let process = match instance.look(&instance.control_socket(), look_limit)? {
-        Sight::Absent => {
+    let probe_limit = deadline.at_most(STOP_QMP_LIMIT);
+    let process = match instance.probe(&instance.control_socket(), probe_limit)? {
+        InstanceStatus::Absent => {
             instance.clean()?;
             return Ok(OcfCode::Success);
         }
-        Sight::Unreachable(process, error) => {
+        InstanceStatus::Unreachable(process, error) => {
             eprintln!("WARNING: {}; it is ended by force", unreachable(process, &error));
             process
         }
-        Sight::Seen(process, run_state, mut qmp) => {
-            if meaning(&run_state, instance.must_not_run(&run_state)) == Meaning::Running {
+        InstanceStatus::Seen(process, run_state, mut qmp) => {
+            if vm_state(&run_state, instance.must_not_run(&run_state)) == VmState::Running {
                 let limit = parameters.shutdown_timeout.unwrap_or_else(|| operation.two_thirds());
                 press_power_button(&mut qmp, process, deadline.at_most(operation.shutdown_wait(limit)));
             }
@@ -286,11 +286,11 @@ mod tests {
     #[test]
     fn what_waits_for_a_guest_is_not_running() {
         for run_state in ["inmigrate", "paused", "running"] {
-            assert!(matches!(meaning(run_state, true), Meaning::NotHere(_)), "{run_state}");
+            assert!(matches!(vm_state(run_state, true), VmState::NotHere(_)), "{run_state}");
         }
-        assert!(matches!(meaning("inmigrate", false), Meaning::NotHere(_)));
-        assert_eq!(meaning("running", false), Meaning::Running);
-        assert_eq!(meaning("postmigrate", false), Meaning::SentAway);
+        assert!(matches!(vm_state("inmigrate", false), VmState::NotHere(_)));
+        assert_eq!(vm_state("running", false), VmState::Running);
+        assert_eq!(vm_state("postmigrate", false), VmState::SentAway);
     }
 
     #[test]
@@ -299,7 +299,7 @@ mod tests {
             ["paused", "internal-error", "io-error", "guest-panicked", "watchdog", "brand-new-state"];
         let mut reasons = std::collections::BTreeSet::new();
         for run_state in states {
-            let Meaning::Broken(why) = meaning(run_state, false) else { panic!("{run_state} is an error") };
+            let VmState::Broken(why) = vm_state(run_state, false) else { panic!("{run_state} is an error") };
             reasons.insert(why);
         }
         assert_eq!(reasons.len(), states.len(), "each has its own reason");

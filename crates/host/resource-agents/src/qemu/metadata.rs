@@ -51,9 +51,9 @@ mod tests {
             assert!(metadata.action(action).is_some_and(|action| action.timeout_ms.is_some()), "{action}");
         }
         assert_eq!(metadata.action("monitor").and_then(|monitor| monitor.interval_ms), Some(10_000));
-        for (told, ours) in metadata.parameters.iter().zip(&DESCRIPTIONS) {
-            assert_eq!((told.name.as_str(), told.default.as_deref()), (ours.name, ours.default));
-            assert!(!told.long_description.is_empty() && !told.short_description.is_empty());
+        for (parsed, ours) in metadata.parameters.iter().zip(&DESCRIPTIONS) {
+            assert_eq!((parsed.name.as_str(), parsed.default.as_deref()), (ours.name, ours.default));
+            assert!(!parsed.long_description.is_empty() && !parsed.short_description.is_empty());
         }
         assert_eq!(metadata.parameters.len(), DESCRIPTIONS.len());
         assert!(metadata.long_description.contains("Live migration"));

@@ -13,14 +13,14 @@ use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_hypervisor::qemu::instance::{Arriving, Fate, Instance, Note, Outgoing, Sight, has_ended};
+use hafen_hypervisor::qemu::instance::{Arriving, ArrivalState, Instance, StateFile, Outgoing, InstanceStatus, has_ended};
 use hafen_hypervisor::qmp::{Qmp, QmpError, connect};
 use hafen_sys::{Deadline, ProcessIdentity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::launch::Launch;
-use super::lifecycle::{Meaning, meaning};
+use super::lifecycle::{VmState, vm_state};
 use super::parameters::Parameters;
 use crate::json_lines;
 use crate::operation::Operation;
@@ -41,7 +41,7 @@ const TRANSFER_SHARE: f64 = 0.8;
 /// A sender's request to a receiver, as one line of JSON.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "lowercase")]
-pub(crate) enum Request {
+pub(crate) enum ReceiverRequest {
     /// Start a QEMU that waits for this VM. The receiver drops it if the connection ends before `Commit`.
     Receive {
         /// Distinguishes this migration from all others of the same VM.
@@ -63,7 +63,7 @@ pub(crate) enum Request {
 /// A receiver's reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "lowercase")]
-pub(crate) enum Answer {
+pub(crate) enum ReceiverReply {
     /// The target's QEMU is listening for the migration.
     Ready {
         /// The address, as a QEMU migration URI.
@@ -79,7 +79,7 @@ pub(crate) enum Answer {
 
 /// The host that has the VM after an interrupted migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Settlement {
+pub(crate) enum MigrationOutcome {
     /// The VM continues on the source.
     RunsHere,
     /// The migration was committed on the target, and the source's QEMU is gone.
@@ -105,37 +105,37 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Resu
     let receiver = parameters.receiver(target)?;
     let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;
-    let (process, mut qmp) = match instance.look(&instance.control_socket(), deadline.at_most(QMP_LIMIT))? {
-        Sight::Seen(process, run_state, qmp)
-            if meaning(&run_state, instance.awaits_arrival()) == Meaning::Running =>
+    let (process, mut qmp) = match instance.probe(&instance.control_socket(), deadline.at_most(QMP_LIMIT))? {
+        InstanceStatus::Seen(process, run_state, qmp)
+            if vm_state(&run_state, instance.awaits_arrival()) == VmState::Running =>
         {
             (process, qmp)
         }
-        Sight::Seen(_, run_state, _) => {
+        InstanceStatus::Seen(_, run_state, _) => {
             return Err(AgentError::generic(format!("nothing to migrate: the guest is '{run_state}'")));
         }
-        Sight::Absent => return Err(AgentError::new(OcfCode::NotRunning, "nothing to migrate: not running")),
-        Sight::Unreachable(process, error) => {
+        InstanceStatus::Absent => return Err(AgentError::new(OcfCode::NotRunning, "nothing to migrate: not running")),
+        InstanceStatus::Unreachable(process, error) => {
             let pid = process.pid;
             return Err(AgentError::generic(format!("QEMU (process {pid}) does not answer: {error}")));
         }
     };
     let outgoing = Outgoing { token: new_token(), receiver };
-    let launch = instance.note::<Launch>(Note::Launch).ok_or_else(|| {
+    let launch = instance.note::<Launch>(StateFile::Launch).ok_or_else(|| {
         AgentError::generic("it is not known how this guest was started: stop and start it once")
     })?;
     let (mut stream, uri) = prepare(&outgoing, launch, target, deadline)?;
-    instance.write_note(Note::Outgoing, &outgoing)?;
+    instance.write_note(StateFile::Outgoing, &outgoing)?;
     let transfer_limit = deadline.at_most(deadline.left().mul_f64(TRANSFER_SHARE));
     let failure = match transfer(&mut qmp, &uri, parameters, transfer_limit) {
-        Ok(()) => match json_lines::exchange(&mut stream, &Request::Commit, deadline.at_most(RECEIVER_LIMIT))
+        Ok(()) => match json_lines::exchange(&mut stream, &ReceiverRequest::Commit, deadline.at_most(RECEIVER_LIMIT))
         {
-            Ok(Answer::Running) => {
+            Ok(ReceiverReply::Running) => {
                 leave(&instance, process, &mut qmp, deadline)?;
                 return Ok(OcfCode::Success);
             }
-            Ok(Answer::Absent { detail } | Answer::Error { detail }) => detail,
-            Ok(Answer::Ready { .. }) => "the receiver's answer makes no sense".into(),
+            Ok(ReceiverReply::Absent { detail } | ReceiverReply::Error { detail }) => detail,
+            Ok(ReceiverReply::Ready { .. }) => "the receiver's answer makes no sense".into(),
             Err(error) => format!("the receiver did not confirm: {error}"),
         },
         Err(error) => {
@@ -146,10 +146,10 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Resu
     // The receiver drops its copy when this connection ends. `settle` also requests that, and waits for the confirmation.
     drop(stream);
     match settle(parameters, &instance, process, &mut qmp, deadline)? {
-        Settlement::RunsHere => Err(AgentError::generic(format!(
+        MigrationOutcome::RunsHere => Err(AgentError::generic(format!(
             "migration to {target} failed, the guest goes on here: {failure}"
         ))),
-        Settlement::RunsThere => Ok(OcfCode::Success),
+        MigrationOutcome::RunsThere => Ok(OcfCode::Success),
     }
 }
 
@@ -164,11 +164,11 @@ fn prepare(
     let limit = deadline.at_most(RECEIVER_LIMIT);
     let mut stream = connect(&outgoing.receiver, limit)
         .map_err(|error| failed(format!("its receiver {}: {error}", outgoing.receiver.display())))?;
-    let request = Request::Receive { token: outgoing.token.clone(), launch: Box::new(launch) };
+    let request = ReceiverRequest::Receive { token: outgoing.token.clone(), launch: Box::new(launch) };
     match json_lines::exchange(&mut stream, &request, limit) {
-        Ok(Answer::Ready { uri }) => Ok((stream, uri)),
-        Ok(Answer::Absent { detail } | Answer::Error { detail }) => Err(failed(detail)),
-        Ok(Answer::Running) => Err(failed("its receiver's answer makes no sense".into())),
+        Ok(ReceiverReply::Ready { uri }) => Ok((stream, uri)),
+        Ok(ReceiverReply::Absent { detail } | ReceiverReply::Error { detail }) => Err(failed(detail)),
+        Ok(ReceiverReply::Running) => Err(failed("its receiver's answer makes no sense".into())),
         Err(error) => Err(failed(format!("its receiver: {error}"))),
     }
 }
@@ -252,25 +252,25 @@ pub(crate) fn settle(
     process: ProcessIdentity,
     qmp: &mut Qmp,
     deadline: Deadline,
-) -> Result<Settlement, AgentError> {
+) -> Result<MigrationOutcome, AgentError> {
     let unknown = |why: String| {
         AgentError::generic(format!("the guest was sent away, and it is not known whether it arrived: {why}"))
     };
     let outgoing: Outgoing =
-        instance.note(Note::Outgoing).ok_or_else(|| unknown("nobody noted where to".into()))?;
-    let request = Request::Abandon { name: parameters.name.clone(), token: outgoing.token };
+        instance.note(StateFile::Outgoing).ok_or_else(|| unknown("nobody noted where to".into()))?;
+    let request = ReceiverRequest::Abandon { name: parameters.name.clone(), token: outgoing.token };
     match ask(&outgoing.receiver, &request, deadline.at_most(RECEIVER_LIMIT)) {
-        Ok(Answer::Absent { .. }) => {
+        Ok(ReceiverReply::Absent { .. }) => {
             go_on(qmp, deadline)?;
-            instance.remove_note(Note::Outgoing)?;
-            Ok(Settlement::RunsHere)
+            instance.remove_note(StateFile::Outgoing)?;
+            Ok(MigrationOutcome::RunsHere)
         }
-        Ok(Answer::Running) => {
+        Ok(ReceiverReply::Running) => {
             leave(instance, process, qmp, deadline)?;
-            Ok(Settlement::RunsThere)
+            Ok(MigrationOutcome::RunsThere)
         }
-        Ok(Answer::Error { detail }) => settle_unanswered(qmp, deadline, unknown(detail)),
-        Ok(Answer::Ready { .. }) => Err(unknown("the receiver's answer makes no sense".into())),
+        Ok(ReceiverReply::Error { detail }) => settle_unanswered(qmp, deadline, unknown(detail)),
+        Ok(ReceiverReply::Ready { .. }) => Err(unknown("the receiver's answer makes no sense".into())),
         Err(error) => {
             let why = format!("its receiver {}: {error}", outgoing.receiver.display());
             settle_unanswered(qmp, deadline, unknown(why))
@@ -284,10 +284,10 @@ fn settle_unanswered(
     qmp: &mut Qmp,
     deadline: Deadline,
     unknown: AgentError,
-) -> Result<Settlement, AgentError> {
+) -> Result<MigrationOutcome, AgentError> {
     let limit = deadline.at_most(QMP_LIMIT);
     match qmp.run_state(limit) {
-        Ok(run_state) if run_state == "running" => Ok(Settlement::RunsHere),
+        Ok(run_state) if run_state == "running" => Ok(MigrationOutcome::RunsHere),
         _ => Err(unknown),
     }
 }
@@ -311,7 +311,7 @@ fn go_on(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
 }
 
 /// Sends one request over a new connection. Retries until the deadline, since the receiver may be restarting.
-fn ask(receiver: &Path, request: &Request, deadline: Deadline) -> io::Result<Answer> {
+fn ask(receiver: &Path, request: &ReceiverRequest, deadline: Deadline) -> io::Result<ReceiverReply> {
     loop {
         let error = match connect(receiver, deadline) {
             Ok(mut stream) => match json_lines::exchange(&mut stream, request, deadline) {
@@ -333,13 +333,13 @@ pub(crate) fn migrate_from(parameters: &Parameters, operation: &Operation) -> Re
     let instance = parameters.instance();
     let source = operation.migrate_source.as_deref().unwrap_or("another node");
     let _lock = instance.lock(deadline)?;
-    match instance.look(&instance.control_socket(), deadline.at_most(QMP_LIMIT))? {
-        Sight::Seen(_, run_state, mut qmp) => {
-            let arrived = instance.note::<Arriving>(Note::Arrival).map(|arrival| arrival.fate);
-            match meaning(&run_state, arrived == Some(Fate::Waiting)) {
-                Meaning::Running => Ok(OcfCode::Success),
+    match instance.probe(&instance.control_socket(), deadline.at_most(QMP_LIMIT))? {
+        InstanceStatus::Seen(_, run_state, mut qmp) => {
+            let arrived = instance.note::<Arriving>(StateFile::Arrival).map(|arrival| arrival.fate);
+            match vm_state(&run_state, arrived == Some(ArrivalState::Waiting)) {
+                VmState::Running => Ok(OcfCode::Success),
                 // The receiver was killed after it recorded the commit, and before it resumed the VM.
-                Meaning::Broken(_) if run_state == "paused" && arrived == Some(Fate::Arrived) => {
+                VmState::Broken(_) if run_state == "paused" && arrived == Some(ArrivalState::Arrived) => {
                     go_on(&mut qmp, deadline)?;
                     Ok(OcfCode::Success)
                 }
@@ -348,10 +348,10 @@ pub(crate) fn migrate_from(parameters: &Parameters, operation: &Operation) -> Re
                 ))),
             }
         }
-        Sight::Absent => {
+        InstanceStatus::Absent => {
             Err(AgentError::generic(format!("the guest has not arrived from {source}: no QEMU here")))
         }
-        Sight::Unreachable(process, error) => {
+        InstanceStatus::Unreachable(process, error) => {
             let pid = process.pid;
             Err(AgentError::generic(format!("QEMU (process {pid}) does not answer: {error}")))
         }

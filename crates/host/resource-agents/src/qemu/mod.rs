@@ -9,7 +9,7 @@ pub mod parameters;
 pub mod receiver;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_hypervisor::qemu::instance::Note;
+use hafen_hypervisor::qemu::instance::StateFile;
 
 use crate::operation::Operation;
 use crate::values::parse_time;
@@ -68,9 +68,9 @@ fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<O
         (action, std::env::var("OCF_RESOURCE_INSTANCE"))
     {
         let instance = parameters.instance();
-        let launched = instance.note::<Launch>(Note::Launch);
+        let launched = instance.note::<Launch>(StateFile::Launch);
         let offered = launched.map(|launched| command::consoles(&instance, &launched.parameters));
-        if let Err(error) = consoles::offer(&resource, &offered.unwrap_or_default()) {
+        if let Err(error) = consoles::publish(&resource, &offered.unwrap_or_default()) {
             // The VM runs without consoles too.
             eprintln!("WARNING: its consoles cannot be offered: {error}");
         }

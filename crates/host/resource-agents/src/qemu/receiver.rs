@@ -1,5 +1,5 @@
 //! The receiving end of live migrations for `ocf:hafen:qemu`: one small server on each host, for all its VMs. It listens on
-//! `MIGRATE_DIR/NODE.sock`, and answers each [`Request`] with an [`Answer`].
+//! `MIGRATE_DIR/NODE.sock`, and answers each [`ReceiverRequest`] with an [`ReceiverReply`].
 //!
 //! A sender resumes or ends its own copy based on these replies, so a wrong one could run a VM twice. The receiver therefore
 //! resumes a VM only after `commit`, and drops it if the sender disconnects before. It records each decision in the instance's
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::qemu::STATE_DIR;
-use hafen_hypervisor::qemu::instance::{Arriving, Fate, Instance, Note, Sight};
+use hafen_hypervisor::qemu::instance::{Arriving, ArrivalState, Instance, StateFile, InstanceStatus};
 use hafen_hypervisor::qmp::{Qmp, QmpError};
 use hafen_sys::Deadline;
 use rustix::fs::FlockOperation;
@@ -25,8 +25,8 @@ use serde_json::{Value, json};
 
 use super::command::Arrival;
 use super::launch::Launch;
-use super::lifecycle::{Meaning, meaning};
-use super::migration::{Answer, Request};
+use super::lifecycle::{VmState, vm_state};
+use super::migration::{ReceiverReply, ReceiverRequest};
 use super::parameters::STATE_DIR_VARIABLE;
 use crate::json_lines;
 
@@ -113,8 +113,8 @@ impl Receiver {
         for entry in entries.flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             let instance = Instance::in_state_dir(&self.state_dir, &name);
-            if let Some(arrival) = instance.note::<Arriving>(Note::Arrival)
-                && arrival.fate == Fate::Waiting
+            if let Some(arrival) = instance.note::<Arriving>(StateFile::Arrival)
+                && arrival.fate == ArrivalState::Waiting
                 && let Err(error) = self.abandon(&instance, &arrival.token)
             {
                 eprintln!("WARNING: receiver: {name}: {error}");
@@ -125,24 +125,24 @@ impl Receiver {
     /// Serves one connection, which carries either a single request or a whole migration.
     fn serve(&self, mut stream: UnixStream) {
         match json_lines::receive(&mut stream, Deadline::after(REQUEST_LIMIT)) {
-            Ok(Some(Request::Receive { token, launch })) => {
+            Ok(Some(ReceiverRequest::Receive { token, launch })) => {
                 self.serve_migration(&mut stream, &token, *launch)
             }
-            Ok(Some(Request::Abandon { name, token })) => {
+            Ok(Some(ReceiverRequest::Abandon { name, token })) => {
                 let answer = if is_file_name(&name) {
                     let instance = Instance::in_state_dir(&self.state_dir, &name);
                     self.abandon(&instance, &token)
-                        .unwrap_or_else(|error| Answer::Error { detail: error.reason })
+                        .unwrap_or_else(|error| ReceiverReply::Error { detail: error.reason })
                 } else {
-                    Answer::Error { detail: format!("'{name}' is no virtual machine's name") }
+                    ReceiverReply::Error { detail: format!("'{name}' is no virtual machine's name") }
                 };
                 reply(&mut stream, &answer);
             }
-            Ok(Some(Request::Commit)) => {
-                reply(&mut stream, &Answer::Error { detail: "commit without receive".into() });
+            Ok(Some(ReceiverRequest::Commit)) => {
+                reply(&mut stream, &ReceiverReply::Error { detail: "commit without receive".into() });
             }
             Ok(None) => {}
-            Err(error) => reply(&mut stream, &Answer::Error { detail: format!("request: {error}") }),
+            Err(error) => reply(&mut stream, &ReceiverReply::Error { detail: format!("request: {error}") }),
         }
     }
 
@@ -151,13 +151,13 @@ impl Receiver {
         let instance = launch.parameters.instance();
         let uri = match self.prepare(&instance, token, &launch) {
             Ok(uri) => uri,
-            Err(error) => return reply(stream, &Answer::Error { detail: error.reason }),
+            Err(error) => return reply(stream, &ReceiverReply::Error { detail: error.reason }),
         };
-        reply(stream, &Answer::Ready { uri });
+        reply(stream, &ReceiverReply::Ready { uri });
         let word = json_lines::receive(stream, Deadline::after(TRANSFER_LIMIT));
-        if let Ok(Some(Request::Commit)) = word {
+        if let Ok(Some(ReceiverRequest::Commit)) = word {
             let answer = self.commit(&instance, token);
-            reply(stream, &answer.unwrap_or_else(|error| Answer::Error { detail: error.reason }));
+            reply(stream, &answer.unwrap_or_else(|error| ReceiverReply::Error { detail: error.reason }));
         } else if let Err(error) = self.abandon(&instance, token) {
             eprintln!("WARNING: receiver: {}: {error}", instance.name());
         }
@@ -179,25 +179,25 @@ impl Receiver {
         }
         let deadline = Deadline::after(SERVICE_LIMIT);
         let _lock = instance.lock(deadline)?;
-        match instance.look(&instance.control_socket(), deadline)? {
-            Sight::Absent => instance.clean()?,
-            Sight::Seen(process, run_state, _) => {
-                match meaning(&run_state, instance.must_not_run(&run_state)) {
+        match instance.probe(&instance.control_socket(), deadline)? {
+            InstanceStatus::Absent => instance.clean()?,
+            InstanceStatus::Seen(process, run_state, _) => {
+                match vm_state(&run_state, instance.must_not_run(&run_state)) {
                     // A leftover of an earlier migration. The sender has the VM, so this copy is not needed.
-                    Meaning::NotHere(_) | Meaning::SentAway => instance.kill(process)?,
-                    Meaning::Running | Meaning::Broken(_) => {
+                    VmState::NotHere(_) | VmState::SentAway => instance.kill(process)?,
+                    VmState::Running | VmState::Broken(_) => {
                         return Err(AgentError::generic(format!(
                             "it is here already, in the run state '{run_state}'"
                         )));
                     }
                 }
             }
-            Sight::Unreachable(process, error) => {
+            InstanceStatus::Unreachable(process, error) => {
                 let pid = process.pid;
                 return Err(AgentError::generic(format!("a QEMU (process {pid}) of it is here: {error}")));
             }
         }
-        instance.write_note(Note::Arrival, &Arriving { token: token.into(), fate: Fate::Waiting })?;
+        instance.write_note(StateFile::Arrival, &Arriving { token: token.into(), fate: ArrivalState::Waiting })?;
         let mut child = launch.start(instance, Arrival::Migration)?;
         // QEMU outlives this thread, and possibly this process. Reap it if it exits first.
         thread::spawn(move || child.wait());
@@ -214,15 +214,15 @@ impl Receiver {
         token: &str,
         deadline: Deadline,
     ) -> Result<String, AgentError> {
-        let mut qmp = match instance.look(&instance.control_socket(), deadline)? {
-            Sight::Seen(_, run_state, qmp) if run_state == "inmigrate" => qmp,
-            Sight::Seen(_, run_state, _) => {
+        let mut qmp = match instance.probe(&instance.control_socket(), deadline)? {
+            InstanceStatus::Seen(_, run_state, qmp) if run_state == "inmigrate" => qmp,
+            InstanceStatus::Seen(_, run_state, _) => {
                 return Err(AgentError::generic(format!("QEMU does not wait, it is '{run_state}'")));
             }
-            Sight::Absent => {
-                return Err(AgentError::generic(format!("QEMU ended: {}", instance.last_words())));
+            InstanceStatus::Absent => {
+                return Err(AgentError::generic(format!("QEMU ended: {}", instance.log_tail())));
             }
-            Sight::Unreachable(_, error) => return Err(AgentError::generic(format!("QEMU: {error}"))),
+            InstanceStatus::Unreachable(_, error) => return Err(AgentError::generic(format!("QEMU: {error}"))),
         };
         let uri = format!("unix:{}", self.incoming_socket(token).display());
         let capability = json!({ "capabilities": [{ "capability": "return-path", "state": true }] });
@@ -236,41 +236,41 @@ impl Receiver {
     }
 
     /// Resumes the VM after the source has given it up. If that fails, kills QEMU and returns `Absent`.
-    fn commit(&self, instance: &Instance, token: &str) -> Result<Answer, AgentError> {
+    fn commit(&self, instance: &Instance, token: &str) -> Result<ReceiverReply, AgentError> {
         let deadline = Deadline::after(SERVICE_LIMIT);
         let _lock = instance.lock(deadline)?;
-        let arrival = Arriving { token: token.into(), fate: Fate::Waiting };
-        if instance.note::<Arriving>(Note::Arrival).as_ref() != Some(&arrival) {
+        let arrival = Arriving { token: token.into(), fate: ArrivalState::Waiting };
+        if instance.note::<Arriving>(StateFile::Arrival).as_ref() != Some(&arrival) {
             return self.abandon_locked(instance, token);
         }
         let ran = await_loaded(instance, deadline).and_then(|mut qmp| {
-            instance.write_note(Note::Arrival, &Arriving { fate: Fate::Arrived, ..arrival })?;
+            instance.write_note(StateFile::Arrival, &Arriving { fate: ArrivalState::Arrived, ..arrival })?;
             run_guest(&mut qmp, deadline)
         });
-        let Err(error) = ran else { return Ok(Answer::Running) };
+        let Err(error) = ran else { return Ok(ReceiverReply::Running) };
         drop_process(instance)?;
         // The commit was recorded or about to be, but loading or resuming failed, and QEMU is gone.
-        instance.write_note(Note::Arrival, &Arriving { token: token.into(), fate: Fate::Abandoned })?;
-        Ok(Answer::Absent { detail: error.reason })
+        instance.write_note(StateFile::Arrival, &Arriving { token: token.into(), fate: ArrivalState::Abandoned })?;
+        Ok(ReceiverReply::Absent { detail: error.reason })
     }
 
     /// Drops the incoming copy unless it was committed, and returns the migration's result. Fails if the token is unknown.
-    fn abandon(&self, instance: &Instance, token: &str) -> Result<Answer, AgentError> {
+    fn abandon(&self, instance: &Instance, token: &str) -> Result<ReceiverReply, AgentError> {
         let _lock = instance.lock(Deadline::after(SERVICE_LIMIT))?;
         self.abandon_locked(instance, token)
     }
 
-    fn abandon_locked(&self, instance: &Instance, token: &str) -> Result<Answer, AgentError> {
-        let known = instance.note::<Arriving>(Note::Arrival).filter(|arrival| arrival.token == token);
+    fn abandon_locked(&self, instance: &Instance, token: &str) -> Result<ReceiverReply, AgentError> {
+        let known = instance.note::<Arriving>(StateFile::Arrival).filter(|arrival| arrival.token == token);
         match known.map(|arrival| arrival.fate) {
-            Some(Fate::Waiting) => {
+            Some(ArrivalState::Waiting) => {
                 drop_process(instance)?;
-                Ok(Answer::Absent { detail: "the guest was dropped".into() })
+                Ok(ReceiverReply::Absent { detail: "the guest was dropped".into() })
             }
-            Some(Fate::Abandoned) => Ok(Answer::Absent { detail: "the guest had been dropped".into() }),
-            Some(Fate::Arrived) => {
+            Some(ArrivalState::Abandoned) => Ok(ReceiverReply::Absent { detail: "the guest had been dropped".into() }),
+            Some(ArrivalState::Arrived) => {
                 resume_committed(instance);
-                Ok(Answer::Running)
+                Ok(ReceiverReply::Running)
             }
             None => Err(AgentError::generic("this host knows nothing of that migration (any more)")),
         }
@@ -282,7 +282,7 @@ fn is_file_name(text: &str) -> bool {
     !text.is_empty() && !text.starts_with('.') && !text.contains('/') && text.len() <= 64
 }
 
-fn reply(stream: &mut UnixStream, answer: &Answer) {
+fn reply(stream: &mut UnixStream, answer: &ReceiverReply) {
     // A sender that has disconnected either asks again, or has seen the connection end.
     let _ = json_lines::send(stream, answer, Deadline::after(REQUEST_LIMIT));
 }
@@ -326,7 +326,7 @@ fn run_guest(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
 /// Resumes a committed VM that is still paused. A receiver may have been killed between recording the commit and resuming the VM.
 fn resume_committed(instance: &Instance) {
     let deadline = Deadline::after(SERVICE_LIMIT);
-    if let Ok(Sight::Seen(_, run_state, mut qmp)) = instance.look(&instance.control_socket(), deadline)
+    if let Ok(InstanceStatus::Seen(_, run_state, mut qmp)) = instance.probe(&instance.control_socket(), deadline)
         && run_state == "paused"
         && let Err(error) = qmp.execute("cont", Value::Null, deadline)
     {

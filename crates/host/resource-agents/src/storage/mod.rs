@@ -325,9 +325,9 @@ impl Tools {
 
     fn start_pool(&self, group: &str) -> Result<(), AgentError> {
         // After a boot, the LUN may appear a little later.
-        let patience = self.0.at_most(self.0.left() / 2);
+        let retry_deadline = self.0.at_most(self.0.left() / 2);
         while let Err(error) = self.run(&format!("vgchange --lock-start {group}")) {
-            if patience.has_passed() {
+            if retry_deadline.has_passed() {
                 return Err(error);
             }
             std::thread::sleep(Duration::from_secs(2));

@@ -20,7 +20,7 @@ const PATH: &str = "/usr/lib/hafen/fence_hafen_dlm";
 const CONF: &str = "/etc/dlm/dlm.conf";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Seconds after a host's failure in the DLM until this program requests its fencing, if Hafen has seen no reason for one.
-const PATIENCE_S: u64 = 30;
+const TIMEOUT_S: u64 = 30;
 
 /// Sets this program as the fence agent in dlm.conf, because dlm_controld does not accept it on its command line.
 pub(super) fn configure() -> Result<(), String> {
@@ -94,11 +94,11 @@ fn proven() -> Result<(), Box<dyn std::error::Error>> {
     }
     // The host may have left its locks behind although it left Hafen cleanly, or is still a member. Then request its fencing.
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let is_recent = |ended_ms: u64| now_s.abs_diff(ended_ms / 1000) < PATIENCE_S;
+    let is_recent = |ended_ms: u64| now_s.abs_diff(ended_ms / 1000) < TIMEOUT_S;
     let is_tried =
         client.fence_history(Some(&host.name))?.iter().any(|record| record.ended_ms.is_none_or(is_recent));
     let waited_s = ages.failed_s.unwrap_or(now_s.saturating_sub(failed_s));
-    if host.state != NodeState::Unclean && status.quorate && !is_tried && waited_s > PATIENCE_S {
+    if host.state != NodeState::Unclean && status.quorate && !is_tried && waited_s > TIMEOUT_S {
         client.done(Request::Fence {
             host: host.name.clone(),
             action: "reboot".to_owned(),

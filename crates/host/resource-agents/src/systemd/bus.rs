@@ -66,7 +66,7 @@ trait Service {
 
 /// The target state of a unit.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Aim {
+enum TargetState {
     Running,
     Stopped,
 }
@@ -91,9 +91,9 @@ impl Systemd {
     pub(super) async fn act(&self, action: &str, name: &str) -> Answer {
         let unit = &full_name(name);
         let done = match action {
-            "start" => self.lead(unit, Aim::Running).await,
-            "stop" => self.lead(unit, Aim::Stopped).await,
-            "monitor" | "status" => self.look(unit).await,
+            "start" => self.lead(unit, TargetState::Running).await,
+            "stop" => self.lead(unit, TargetState::Stopped).await,
+            "monitor" | "status" => self.probe(unit).await,
             "meta-data" => self.describe(name, unit).await,
             _ => {
                 let text = format!("units of systemd have no {action}");
@@ -104,8 +104,8 @@ impl Systemd {
     }
 
     /// Starts or stops the unit, and waits until systemd's job has ended.
-    async fn lead(&self, unit: &str, aim: Aim) -> zbus::Result<Answer> {
-        if aim == Aim::Running {
+    async fn lead(&self, unit: &str, aim: TargetState) -> zbus::Result<Answer> {
+        if aim == TargetState::Running {
             self.take(unit).await?;
             if let Some(refusal) = self.restarted_by_systemd(unit).await? {
                 self.release(unit).await?;
@@ -116,22 +116,22 @@ impl Systemd {
         // Listen before the job begins, so that its end is not missed.
         let mut ended = self.manager.receive_job_removed().await?;
         let begun = match aim {
-            Aim::Running => self.manager.start_unit(unit, "replace").await,
-            Aim::Stopped => self.manager.stop_unit(unit, "replace").await,
+            TargetState::Running => self.manager.start_unit(unit, "replace").await,
+            TargetState::Stopped => self.manager.stop_unit(unit, "replace").await,
         };
         let result = match begun {
             Ok(job) => tokio::select! {
                 result = job_end(&mut ended, &job) => result?,
-                never = self.unblock_during_drain(unit), if aim == Aim::Stopped => match never {},
+                never = self.unblock_during_drain(unit), if aim == TargetState::Stopped => match never {},
             },
             // A unit that is not loaded does not run. After any other error its state is unknown.
-            Err(error) if aim == Aim::Stopped && is_any(&error, &[NO_SUCH_UNIT]) => "done".to_owned(),
+            Err(error) if aim == TargetState::Stopped && is_any(&error, &[NO_SUCH_UNIT]) => "done".to_owned(),
             Err(error) => {
                 self.release(unit).await?;
                 return Err(error);
             }
         };
-        if aim == Aim::Stopped && result == "done" {
+        if aim == TargetState::Stopped && result == "done" {
             self.release(unit).await?;
             return Ok(Ok(String::new()));
         }
@@ -187,7 +187,7 @@ impl Systemd {
     }
 
     /// Monitors the unit. First installs the current drop-in if an earlier release or Pacemaker has started the unit.
-    async fn look(&self, unit: &str) -> zbus::Result<Answer> {
+    async fn probe(&self, unit: &str) -> zbus::Result<Answer> {
         if drop_in::is_old(&self.folder, unit) {
             self.take(unit).await?;
         }

@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn metadata_is_xml_whatever_the_description_says() {
-        let told = metadata("x", "a < b & \"c\"");
-        assert!(told.contains("a &lt; b &amp; &quot;c&quot;") && told.contains("systemd unit file for x"));
+        let xml = metadata("x", "a < b & \"c\"");
+        assert!(xml.contains("a &lt; b &amp; &quot;c&quot;") && xml.contains("systemd unit file for x"));
     }
 }

@@ -30,8 +30,8 @@ impl Config {
             let read = File::open(path).and_then(|file| file.take(SIZE_LIMIT_BYTES).read_to_end(&mut bytes));
             let _ = sender.send(read.map(|_| bytes));
         });
-        let patience = READ_TIMEOUT.min(deadline.left() / 4);
-        let bytes = receiver.recv_timeout(patience).map_err(|_| io::ErrorKind::TimedOut)??;
+        let timeout = READ_TIMEOUT.min(deadline.left() / 4);
+        let bytes = receiver.recv_timeout(timeout).map_err(|_| io::ErrorKind::TimedOut)??;
         if bytes.len() as u64 == SIZE_LIMIT_BYTES || bytes.contains(&0) {
             return Err(io::Error::other("it is not a short text in UTF-8"));
         }

@@ -6,12 +6,12 @@ use hafen_hypervisor::files::definition;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::xen::names::parse_name;
 use hafen_hypervisor::xen::notes::Note;
-use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::xl::{self, Domain, Xl};
 use hafen_sys::Deadline;
 
 use super::config::Config;
-use super::guest::{Guest, pause};
+use super::vm::{VmContext, pause};
 use super::parameters::Parameters;
 use super::transfer::Transfer;
 use super::{sessions, sizing};
@@ -44,15 +44,15 @@ pub(super) fn validate(
     Ok(config)
 }
 
-pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) -> Result<(), AgentError> {
+pub(super) fn start(guest: &VmContext<'_>, config: &Config, stored: Option<String>) -> Result<(), AgentError> {
     Transfer::abort(guest)?;
     guest.notes.forget_migration()?;
-    match guest.look()? {
-        Some((State::Running, _)) => guest.notes.remove(Note::Foreign)?,
+    match guest.probe()? {
+        Some((CopyState::Running, _)) => guest.notes.remove(Note::Foreign)?,
         _ => {
             let defined = stored.as_deref().map_or_else(
                 || definition(&guest.parameters.xmfile),
-                |text| hafen_vm_definition::Guest::parse(text).ok(),
+                |text| hafen_vm_definition::VmDefinition::parse(text).ok(),
             );
             // `is_stored` is false below: only libvirt's definitions can record the user's choice between two files of a disk.
             defined.map_or(Ok(()), |defined| {
@@ -78,7 +78,7 @@ pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) 
     Ok(())
 }
 
-fn create(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
+fn create(guest: &VmContext<'_>, config: &Config) -> Result<(), AgentError> {
     guest.destroy_all()?;
     // A stop needs the name if the file is gone by then.
     guest.notes.write(Note::Name, &guest.name)?;
@@ -89,44 +89,44 @@ fn create(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
     sizing::share_memory(guest, 1);
     guest.xl.run("create", &[&file.to_string_lossy(), &format!("name=\"{}\"", guest.name)])?;
     sizing::share_memory(guest, 0);
-    match guest.look_past_reboot()? {
-        Some((State::Running, _)) => Ok(()),
+    match guest.probe_past_reboot()? {
+        Some((CopyState::Running, _)) => Ok(()),
         _ => Err(guest.error("ended right after its start. See /var/log/xen and xl dmesg")),
     }
 }
 
-pub(super) fn stop(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
+pub(super) fn stop(guest: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
     let left = guest.xl.deadline.left();
     let wanted = operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(operation.two_thirds()));
-    let patience = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));
+    let shutdown_deadline = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));
     if let Some(transfer) = Transfer::noted(guest.notes)
-        && !transfer.cut(patience)
+        && !transfer.cut(shutdown_deadline)
     {
         transfer.kill();
     }
-    shut_down(&Guest { name: guest.name.clone(), xl: Xl { deadline: patience }, ..*guest });
+    shut_down(&VmContext { name: guest.name.clone(), xl: Xl { deadline: shutdown_deadline }, ..*guest });
     guest.destroy_all()?;
     sizing::share_memory(guest, 0);
     guest.notes.forget_migration()
 }
 
 /// Repeats the shutdown request until the guest has shut down or the deadline passes.
-fn shut_down(guest: &Guest<'_>) {
-    let patience = guest.xl.deadline;
-    let interval = SHUTDOWN_INTERVAL.min(patience.left() / 3);
+fn shut_down(guest: &VmContext<'_>) {
+    let shutdown_deadline = guest.xl.deadline;
+    let interval = SHUTDOWN_INTERVAL.min(shutdown_deadline.left() / 3);
     let mut next = Deadline::after(Duration::ZERO);
-    while !patience.has_passed() {
-        match guest.look() {
-            Ok(Some((State::Running, domain))) if next.has_passed() => {
+    while !shutdown_deadline.has_passed() {
+        match guest.probe() {
+            Ok(Some((CopyState::Running, domain))) if next.has_passed() => {
                 if let Err(error) = ask(guest, &domain) {
                     eprintln!("WARNING: {error}");
                 }
                 next = Deadline::after(interval);
             }
-            Ok(Some((State::Running, _))) | Err(_) => pause(patience),
+            Ok(Some((CopyState::Running, _))) | Err(_) => pause(shutdown_deadline),
             // `xl` is removing the domain, or writing its core dump.
-            Ok(Some((State::Ended, _))) if guest.watchers().is_ok_and(|all| !all.is_empty()) => {
-                pause(patience)
+            Ok(Some((CopyState::Ended, _))) if guest.watchers().is_ok_and(|all| !all.is_empty()) => {
+                pause(shutdown_deadline)
             }
             Ok(_) => return,
         }
@@ -134,7 +134,7 @@ fn shut_down(guest: &Guest<'_>) {
     eprintln!("WARNING: {} has not shut down in time and is destroyed", guest.name);
 }
 
-fn ask(guest: &Guest<'_>, domain: &Domain) -> Result<(), AgentError> {
+fn ask(guest: &VmContext<'_>, domain: &Domain) -> Result<(), AgentError> {
     if domain.is_paused() {
         // Do not resume it for a clean shutdown: it may have been paused because it also runs elsewhere.
         return guest.xl.on(domain, "destroy", &[]);
@@ -146,17 +146,17 @@ fn ask(guest: &Guest<'_>, domain: &Domain) -> Result<(), AgentError> {
     guest.xl.run("shutdown", &["-F", &domain.id.to_string()]).map(drop)
 }
 
-pub(super) fn monitor(guest: &Guest<'_>, is_probe: bool) -> Result<OcfCode, AgentError> {
-    match guest.look_past_reboot()? {
-        None | Some((State::Incoming, _)) => Ok(OcfCode::NotRunning),
-        Some((State::Suspended, _)) => Ok(OcfCode::Success),
-        Some((State::Arrived, _)) => {
+pub(super) fn monitor(guest: &VmContext<'_>, is_probe: bool) -> Result<OcfCode, AgentError> {
+    match guest.probe_past_reboot()? {
+        None | Some((CopyState::Incoming, _)) => Ok(OcfCode::NotRunning),
+        Some((CopyState::Suspended, _)) => Ok(OcfCode::Success),
+        Some((CopyState::Arrived, _)) => {
             Err(guest.error("is paused and has never run here: a migration or a start did not finish"))
         }
-        Some((State::Ended, _)) => {
+        Some((CopyState::Ended, _)) => {
             Err(guest.error("has crashed or shut down, and Xen keeps its domain. See /var/log/xen"))
         }
-        Some((State::Running, domain)) => {
+        Some((CopyState::Running, domain)) => {
             if !domain.is_paused() {
                 // A foreign copy that runs again is adopted.
                 guest.notes.remove(Note::Foreign)?;

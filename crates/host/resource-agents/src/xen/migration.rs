@@ -16,12 +16,12 @@
 use hafen_hypervisor::outcome::AgentError;
 use hafen_hypervisor::program;
 use hafen_hypervisor::xen::notes::Note;
-use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::xl::Domain;
 use hafen_protocol::handover::{Found, Step};
 use hafen_sys::Deadline;
 
-use super::guest::Guest;
+use super::vm::VmContext;
 use super::transfer::Transfer;
 use super::{sessions, sizing, target};
 use crate::cluster;
@@ -33,13 +33,13 @@ pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and can
 /// A local receiver that makes a migration fail: it sends xl's banner, reads the first MiB of the stream, and disconnects.
 const FAILING_RECEIVER: &str = "xl migrate-receive </dev/null 2>/dev/null; exec head -c 1048576 >/dev/null";
 
-pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
+pub(super) fn migrate_to(guest: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
     let node = operation
         .migrate_target
         .as_deref()
         .ok_or_else(|| guest.error("cannot migrate: no target is given"))?;
     Transfer::abort(guest)?;
-    let Some((State::Running, domain)) = guest.look()? else {
+    let Some((CopyState::Running, domain)) = guest.probe()? else {
         return Err(guest.error("cannot migrate: it does not run here"));
     };
     guest.notes.forget_migration()?;
@@ -73,45 +73,45 @@ pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(),
     }
 }
 
-pub(super) fn migrate_from(guest: &Guest<'_>) -> Result<(), AgentError> {
+pub(super) fn migrate_from(guest: &VmContext<'_>) -> Result<(), AgentError> {
     guest.notes.forget_migration()?;
-    match guest.look()? {
-        Some((State::Arrived, domain)) => {
+    match guest.probe()? {
+        Some((CopyState::Arrived, domain)) => {
             guest.xl.on(&domain, "unpause", &[])?;
             sessions::leave(guest, &domain);
         }
-        Some((State::Running, domain)) => {
+        Some((CopyState::Running, domain)) => {
             sessions::leave(guest, &domain);
             return Ok(());
         }
         _ => return Err(guest.error("has not arrived here")),
     }
     sizing::share_memory(guest, 0);
-    match guest.look()? {
-        Some((State::Running, _)) => Ok(()),
+    match guest.probe()? {
+        Some((CopyState::Running, _)) => Ok(()),
         _ => Err(guest.error("has arrived, but does not run. See /var/log/xen and xl dmesg")),
     }
 }
 
-pub(super) fn settle(guest: &Guest<'_>, step: Step) -> Result<Found, AgentError> {
+pub(super) fn settle(guest: &VmContext<'_>, step: Step) -> Result<Found, AgentError> {
     if step.is_on_target() {
         return on_target(guest, step);
     }
     Transfer::abort(guest)?;
     let is_ours =
         |domain: &Domain| Transfer::noted(guest.notes).is_some_and(|ours| ours.domain_id == domain.id);
-    match (guest.look_past_reboot()?, step) {
-        (Some((State::Running, _)), _) => guest.notes.forget_migration().map(|()| Found::Running),
-        (Some((State::Suspended, domain)), _) if !is_ours(&domain) => {
+    match (guest.probe_past_reboot()?, step) {
+        (Some((CopyState::Running, _)), _) => guest.notes.forget_migration().map(|()| Found::Running),
+        (Some((CopyState::Suspended, domain)), _) if !is_ours(&domain) => {
             Err(guest.error("was suspended outside the cluster, and may run elsewhere"))
         }
-        (Some((State::Suspended, _)), Step::Release) => {
+        (Some((CopyState::Suspended, _)), Step::Release) => {
             guest.notes.write(Note::Left, "")?;
             guest.destroy_all().map(|()| Found::Left)
         }
-        (Some((State::Suspended, domain)), Step::Resume) => resume(guest, &domain),
-        (Some((State::Suspended, _)), _) => Ok(Found::Held),
-        (Some((State::Arrived | State::Ended, _)), _) => {
+        (Some((CopyState::Suspended, domain)), Step::Resume) => resume(guest, &domain),
+        (Some((CopyState::Suspended, _)), _) => Ok(Found::Held),
+        (Some((CopyState::Arrived | CopyState::Ended, _)), _) => {
             Err(guest.error("has a domain here that neither runs nor is suspended"))
         }
         _ if guest.notes.read(Note::Left).is_some() => Ok(Found::Left),
@@ -119,29 +119,29 @@ pub(super) fn settle(guest: &Guest<'_>, step: Step) -> Result<Found, AgentError>
     }
 }
 
-fn on_target(guest: &Guest<'_>, step: Step) -> Result<Found, AgentError> {
+fn on_target(guest: &VmContext<'_>, step: Step) -> Result<Found, AgentError> {
     if step == Step::Discard {
-        guest.destroy(|state| state != State::Running)?;
+        guest.destroy(|state| state != CopyState::Running)?;
     }
-    match guest.look()? {
-        Some((State::Running, _)) => Ok(Found::Running),
-        Some((State::Arrived, _)) => Ok(Found::Held),
-        None | Some((State::Incoming, _)) => Ok(Found::Absent),
-        Some((State::Suspended | State::Ended, _)) => {
+    match guest.probe()? {
+        Some((CopyState::Running, _)) => Ok(Found::Running),
+        Some((CopyState::Arrived, _)) => Ok(Found::Held),
+        None | Some((CopyState::Incoming, _)) => Ok(Found::Absent),
+        Some((CopyState::Suspended | CopyState::Ended, _)) => {
             Err(guest.error("has a domain here that did not just arrive"))
         }
     }
 }
 
-fn resume(guest: &Guest<'_>, domain: &Domain) -> Result<Found, AgentError> {
+fn resume(guest: &VmContext<'_>, domain: &Domain) -> Result<Found, AgentError> {
     guest.notes.remove(Note::Left)?;
     if domain.name != guest.name {
         guest.xl.run("rename", &["--", &domain.id.to_string(), &guest.name])?;
     }
     // Xen 4.17's xl has no command to resume a suspended domain. But it resumes one after a failed transfer, so cause one.
     let outcome = guest.xl.run("migrate", &["-s", "", &domain.id.to_string(), FAILING_RECEIVER]);
-    match guest.look()? {
-        Some((State::Running, _)) => guest.notes.forget_migration().map(|()| Found::Running),
+    match guest.probe()? {
+        Some((CopyState::Running, _)) => guest.notes.forget_migration().map(|()| Found::Running),
         _ => {
             Err(guest
                 .error(&format!("could not be resumed: {}", outcome.unwrap_or_else(|error| error.reason))))

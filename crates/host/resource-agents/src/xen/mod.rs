@@ -1,7 +1,7 @@
 //! The agent `ocf:hafen:xen`, which runs a VM with Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
 
 mod config;
-mod guest;
+mod vm;
 mod lifecycle;
 pub(crate) mod metadata;
 mod migration;
@@ -21,7 +21,7 @@ use hafen_protocol::handover::Step;
 use hafen_sys::Deadline;
 
 use crate::operation::{Operation, stored_definition};
-use guest::Guest;
+use vm::VmContext;
 use parameters::Parameters;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.
@@ -31,7 +31,7 @@ pub(crate) fn main(action: &str) -> i32 {
         "usage" | "help" => {
             println!("usage: xen {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}");
         }
-        _ => return crate::volumes::around(action, "xmfile", act).unwrap_or_else(|error| error.report()),
+        _ => return crate::volumes::with_volumes(action, "xmfile", act).unwrap_or_else(|error| error.report()),
     }
     OcfCode::Success.exit_status()
 }
@@ -45,7 +45,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
     let notes = Notes::of(&parameters.resource);
     let guest = || {
         let name = naming::find(&parameters, &notes, xl, action)?;
-        Ok::<_, AgentError>(Guest { name, parameters: &parameters, notes: &notes, xl })
+        Ok::<_, AgentError>(VmContext { name, parameters: &parameters, notes: &notes, xl })
     };
     if let Some(step) = Step::named(action) {
         return migration::settle(&guest()?, step).map(|found| found as i32);

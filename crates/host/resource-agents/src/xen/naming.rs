@@ -7,7 +7,7 @@ use hafen_hypervisor::identify;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::xen::names::base_name;
 use hafen_hypervisor::xen::notes::{Note, Notes};
-use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::watchers::Watcher;
 use hafen_hypervisor::xen::xl::Xl;
 
@@ -60,7 +60,7 @@ fn search(parameters: &Parameters, notes: &Notes, xl: Xl) -> Result<Search, Agen
             _ => {}
         }
     }
-    let living = xl.guests()?.into_iter().filter(|domain| State::of(domain) != State::Ended);
+    let living = xl.guests()?.into_iter().filter(|domain| CopyState::of(domain) != CopyState::Ended);
     let mut names: Vec<String> = living.map(|domain| base_name(&domain.name).to_owned()).collect();
     if !names.is_empty()
         && parameters.xmfile.is_absolute()

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use hafen_hypervisor::xen::xl::Domain;
 
-use super::guest::Guest;
+use super::vm::VmContext;
 
 const CGROUPS: &str = "/sys/fs/cgroup";
 
@@ -28,7 +28,7 @@ fn is_device_model(pid: u32, domain: &Domain) -> bool {
     line.split('\0').skip_while(|word| *word != "-xen-domid").nth(1) == Some(&domain.id.to_string())
 }
 
-pub(super) fn leave(guest: &Guest<'_>, domain: &Domain) {
+pub(super) fn leave(guest: &VmContext<'_>, domain: &Domain) {
     let Some(own) = cgroup_of("self").filter(|own| !is_of_a_user(own)) else { return };
     let models =
         hafen_sys::process_ids().unwrap_or_default().into_iter().filter(|pid| is_device_model(*pid, domain));

@@ -2,16 +2,16 @@
 
 use hafen_hypervisor::outcome::AgentError;
 use hafen_hypervisor::program::tool;
-use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::xl::{Domain, Xl};
 
-use super::guest::Guest;
+use super::vm::VmContext;
 
 /// Minimum memory for a VM. Ballooning it further is likely to crash the guest.
 const SHARE_MINIMUM_MIB: u64 = 128;
 
 /// Gives the host's VMs equal shares of its memory, and leaves `spare` shares free.
-pub(super) fn share_memory(guest: &Guest<'_>, spare: u64) {
+pub(super) fn share_memory(guest: &VmContext<'_>, spare: u64) {
     let xl = guest.xl.within(guest.xl.deadline.left() / 3);
     if guest.parameters.manages_memory
         && let Err(error) = balloon(xl, guest.parameters.reserved_mib, spare)
@@ -22,7 +22,7 @@ pub(super) fn share_memory(guest: &Guest<'_>, spare: u64) {
 
 fn balloon(xl: Xl, reserved_mib: u64, spare: u64) -> Result<(), AgentError> {
     let mut domains = xl.guests()?;
-    domains.retain(|domain| State::of(domain) == State::Running);
+    domains.retain(|domain| CopyState::of(domain) == CopyState::Running);
     let total_mib: u64 = xl.info()?.value("total_memory").parse().unwrap_or_default();
     let share_mib = total_mib.saturating_sub(reserved_mib) / (domains.len() as u64 + spare).max(1);
     if share_mib < SHARE_MINIMUM_MIB {
@@ -39,7 +39,7 @@ fn balloon(xl: Xl, reserved_mib: u64, spare: u64) -> Result<(), AgentError> {
     Ok(())
 }
 
-pub(super) fn set_utilization(guest: &Guest<'_>, domain: &Domain) {
+pub(super) fn set_utilization(guest: &VmContext<'_>, domain: &Domain) {
     let parameters = guest.parameters;
     let call = |words: &[&str]| {
         let common = ["crm_resource", "--utilization", "--resource", &parameters.resource];

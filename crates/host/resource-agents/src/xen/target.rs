@@ -8,7 +8,7 @@ use hafen_hypervisor::xen::names::base_name;
 use hafen_hypervisor::xen::xl::{Domain, Info};
 use serde_json::Value;
 
-use super::guest::Guest;
+use super::vm::VmContext;
 
 /// With these options ssh never prompts, and detects a dead target. It does not share its connection, so that ends with the
 /// process.
@@ -28,7 +28,7 @@ pub(super) struct Login {
     pub(super) options: Vec<String>,
 }
 
-pub(super) fn login(guest: &Guest<'_>, node: &str) -> Result<Login, AgentError> {
+pub(super) fn login(guest: &VmContext<'_>, node: &str) -> Result<Login, AgentError> {
     let from_attribute = guest.parameters.node_ip_attribute.as_deref().and_then(|name| {
         let query = |lifetime| {
             let words = [
@@ -67,12 +67,12 @@ pub(super) fn login(guest: &Guest<'_>, node: &str) -> Result<Login, AgentError> 
 }
 
 /// A path that must exist on the target, and the error text if it does not.
-struct Need {
+struct RequiredPath {
     path: String,
     complaint: String,
 }
 
-fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
+fn needs(guest: &VmContext<'_>, config: &Value) -> Vec<RequiredPath> {
     // Devices of a driver domain cannot be seen from Domain-0.
     let devices = |kind: &str| {
         let all = config[kind].as_array().into_iter().flatten();
@@ -87,7 +87,7 @@ fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
     };
     let disks = devices("disks").filter(is_plain).filter_map(|disk| disk["pdev_path"].as_str());
     for path in disks.filter(|path| path.starts_with('/')) {
-        needs.push(Need {
+        needs.push(RequiredPath {
             path: path.to_owned(),
             complaint: format!("lacks the disk {path}. Attach or activate its storage there"),
         });
@@ -99,21 +99,21 @@ fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
             Some("vif-openvswitch") => card["bridge"].as_str().and_then(|name| name.split(['.', ':']).next()),
             Some(_) => None,
         };
-        needs.extend(bridge.map(|name| Need {
+        needs.extend(bridge.map(|name| RequiredPath {
             path: format!("/sys/class/net/{name}"),
             complaint: format!("lacks the bridge {name}. Create it there"),
         }));
     }
     needs.extend(guest.parameters.name.is_none().then(|| {
         let path = guest.parameters.xmfile.to_string_lossy().into_owned();
-        Need { complaint: format!("lacks the file {path}. Copy it there"), path }
+        RequiredPath { complaint: format!("lacks the file {path}. Copy it there"), path }
     }));
     needs
 }
 
 /// Checks the target's Xen, domains, paths and free memory in a single ssh login.
 pub(super) fn check(
-    guest: &Guest<'_>,
+    guest: &VmContext<'_>,
     domain: &Domain,
     config: &Value,
     Login { address, options }: &Login,
@@ -132,7 +132,7 @@ pub(super) fn check(
         .map_err(|complaint| AgentError::generic(format!("{address} {complaint}")))
 }
 
-fn judge(guest: &Guest<'_>, domain: &Domain, needs: &[Need], answer: &str) -> Result<(), String> {
+fn judge(guest: &VmContext<'_>, domain: &Domain, needs: &[RequiredPath], answer: &str) -> Result<(), String> {
     let ["", info, list, missing] = answer.split(SEPARATOR).collect::<Vec<_>>()[..] else {
         return Err(
             "prints other text at an ssh login, which breaks xl migrate. Silence root's login scripts there"

@@ -13,7 +13,7 @@ use hafen_hypervisor::xen::watchers;
 use hafen_hypervisor::xen::xl::Domain;
 use hafen_sys::{Deadline, ProcessIdentity, Signal};
 
-use super::guest::Guest;
+use super::vm::VmContext;
 use super::target::Login;
 
 /// The shell script around `xl`. It waits until the agent has recorded the process, and records a success even if the agent is
@@ -60,7 +60,7 @@ impl Transfer {
     }
 
     /// Aborts the VM's transfer, if there is one.
-    pub(super) fn abort(guest: &Guest<'_>) -> Result<(), AgentError> {
+    pub(super) fn abort(guest: &VmContext<'_>) -> Result<(), AgentError> {
         match Self::noted(guest.notes) {
             Some(transfer) if !transfer.cut(guest.xl.deadline) => {
                 Err(guest.error("is in an xl migrate that does not end"))

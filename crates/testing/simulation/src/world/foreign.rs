@@ -4,7 +4,7 @@
 use hafen_node::Input;
 use hafen_node::api::{CopyCommand, CopyResult};
 use hafen_protocol::MemberId;
-use hafen_vm_config::{Listing, VmCopy};
+use hafen_vm_config::{DomainListing, VmCopy};
 
 use super::{Happening, World};
 use crate::agents::{RC_NOT_RUNNING, RC_OK, RC_PROMOTED, promoted};
@@ -28,7 +28,7 @@ impl World {
                 let running = self.agents.active_on(from.host).filter(|(name, _)| !skip.contains(*name));
                 let copy = |since_ms| VmCopy { instance: since_ms, is_running: true, ..VmCopy::default() };
                 let copies = running.map(|(name, one)| (name.to_owned(), copy(one.since_ms))).collect();
-                CopyResult::Listed(Some(Listing { copies, ..Listing::default() }))
+                CopyResult::Listed(Some(DomainListing { copies, ..DomainListing::default() }))
             }
             CopyCommand::Probe(order) => {
                 let is = |name: &str| self.agents.is_active(from.host, name);

@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use hafen_operations::hypervisor::{DiskQuestion, Question};
-use hafen_vm_definition::{Followed, Guest};
+use hafen_vm_definition::{UpdatedDefinition, VmDefinition};
 use serde_json::{Value, json};
 
 use super::host::{Host, hosts};
@@ -27,12 +27,12 @@ fn accept_keeps_the_disk_edits_of_an_xl_definition_or_names_them() {
     let [host, _] = hosts();
     let defined = |names: &str| {
         let disks: Vec<_> = names.chars().map(|name| format!("'/{name},,xvd{name}'")).collect();
-        Guest::parse(&format!("name='web'\ndisk=[{}]", disks.join(", "))).expect("read")
+        VmDefinition::parse(&format!("name='web'\ndisk=[{}]", disks.join(", "))).expect("read")
     };
     let compare = |names: &str| ask(&host, &Question::Differences(vec![defined(names)])).expect("compared");
     let accept = |names: &str| {
         ask(&host, &Question::Live(defined(names))).map(|answer| {
-            let new: Guest = serde_json::from_value(answer).expect("a definition");
+            let new: VmDefinition = serde_json::from_value(answer).expect("a definition");
             new.disks.into_iter().map(|disk| disk.source).collect::<String>()
         })
     };
@@ -57,12 +57,12 @@ fn accept_keeps_the_disk_edits_of_an_xl_definition_or_names_them() {
 #[test]
 fn only_changes_of_a_domain_that_keeps_running_are_followed() {
     let [host, _] = hosts();
-    let vm = Guest::parse("name='web'\ndisk=['/a,,xvda', '/b,,xvdb']").expect("read");
+    let vm = VmDefinition::parse("name='web'\ndisk=['/a,,xvda', '/b,,xvdb']").expect("read");
     let follow = |names: &str| {
         run_with(&host, names);
         ask(&host, &Question::Differences(vec![vm.clone()])).expect("compared");
         let answer = ask(&host, &Question::Disks(DiskQuestion::Follow(vm.clone()))).ok()?;
-        let followed: Followed = serde_json::from_value(answer).expect("a definition");
+        let followed: UpdatedDefinition = serde_json::from_value(answer).expect("a definition");
         Some(String::from_iter(followed.definition.disks.into_iter().map(|disk| disk.source)))
     };
     host.write("domains/1", "-b---- 3.0 web\n");

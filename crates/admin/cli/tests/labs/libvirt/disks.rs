@@ -1,7 +1,7 @@
 //! Other tools move the disks of running VMs. No VM may then start from an outdated file.
 
 use hafen_sys::Signal;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use crate::stand::{Stand, until};
 
@@ -15,8 +15,8 @@ impl Stand {
         if self.host_of("host1", name) == "host1" { ["host1", "host2"] } else { ["host2", "host1"] }
     }
 
-    fn stored(&self, host: &str) -> Guest {
-        Guest::parse(&self.run(host, "hafen vm show vm1")).expect("a definition")
+    fn stored(&self, host: &str) -> VmDefinition {
+        VmDefinition::parse(&self.run(host, "hafen vm show vm1")).expect("a definition")
     }
 
     #[track_caller]

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_cib::Cib;
-use hafen_vm_definition::Guest;
+use hafen_vm_definition::VmDefinition;
 
 use crate::stand::{Stand, until};
 
@@ -156,7 +156,7 @@ pub(crate) fn delay_of_following_a_disk() -> Option<()> {
     let mut client = stand.lab.client(second, Duration::from_secs(30)).expect("a daemon");
     let mut stored_disk = || {
         let cib = Cib::parse(&client.cib(false).expect("an answer")).expect("a configuration");
-        Guest::stored(&cib, "vm1").expect("a VM").expect("a definition").disks[0].source.clone()
+        VmDefinition::stored(&cib, "vm1").expect("a VM").expect("a definition").disks[0].source.clone()
     };
     let delays = (0..2 * ROUNDS).map(|round| {
         let file = format!("{shared}/copy{round}.img");

@@ -7,7 +7,7 @@ use hafen_system::corosync_conf::NodeEntry;
 
 use super::super::secret;
 use super::super::vm::change;
-use super::{known, parameters};
+use super::{check_host, parameters};
 use crate::arguments::{Connection, FenceAdd};
 use crate::exit::WrongInput;
 use crate::target;
@@ -18,7 +18,7 @@ pub(super) fn run(options: &FenceAdd, connection: &Connection) -> anyhow::Result
     let status = client.status()?;
     let device = device(options, parameters, &hosts(&status))?;
     for host in &device.shoots {
-        known(&status, host)?;
+        check_host(&status, host)?;
     }
     parameters::check(&device.agent, &device.parameters, options.force)?;
     let cib = Cib::parse(&client.cib(false)?)?;
@@ -37,7 +37,7 @@ pub(super) fn run(options: &FenceAdd, connection: &Connection) -> anyhow::Result
     if device.shoots.as_slice() == [status.host.clone()] || connection.daemons.is_some() {
         outln!("{} was not tried: this host does not use it, the others do.", device.id);
     } else {
-        parameters::try_out(&device.id, &device.agent, &device.parameters, options.force)?;
+        parameters::test_device(&device.id, &device.agent, &device.parameters, options.force)?;
     }
     let xml = device.xml(&hosts(&status), options.delay);
     let create = |section: &str, xml: String| Edit::Create { section: section.to_owned(), xml };

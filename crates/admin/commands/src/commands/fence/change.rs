@@ -53,7 +53,7 @@ pub(super) fn change(options: &FenceChange, connection: &Connection) -> anyhow::
     if here.is_none() || connection.daemons.is_some() {
         outln!("{} was not tried: this host does not use it, the others do.", device.id());
     } else {
-        parameters::try_out(device.id(), device.agent(), &all, options.force)?;
+        parameters::test_device(device.id(), device.agent(), &all, options.force)?;
     }
     let edits = vec![Edit::Patch { xml: Patchset::diff(&before, &after).to_xml() }];
     make(client, edits, &format!("fence change {}", options.device))?;

@@ -9,28 +9,28 @@ use hafen_cib::Cib;
 use hafen_operations::Drilled;
 
 use super::super::text::{confirm_to, span, wrapped};
-use super::{FENCING_TIMEOUT, cluster_of, known, patient, tell_end};
-use crate::arguments::{Connection, Vouch};
+use super::{FENCING_TIMEOUT, cluster_of, check_host, connect_for_fencing, tell_end};
+use crate::arguments::{Connection, HostConfirmation};
 use crate::commands::table::Column::Left;
 
 pub(super) fn run(
     target: Option<String>,
     real: bool,
     json: bool,
-    vouch: &Vouch,
+    confirmation: &HostConfirmation,
     connection: &Connection,
 ) -> anyhow::Result<ExitCode> {
-    let mut client = patient(connection)?;
+    let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     if let Some(host) = &target {
-        known(&status, host)?;
+        check_host(&status, host)?;
     }
     if let (true, Some(host)) = (real, &target) {
         let cib = Cib::parse(&client.cib(true)?)?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let forecast = forecast(&cib, now, std::slice::from_ref(host));
         eprint!("{}", render_forecast(host, &forecast));
-        confirm_to("cut its power", vouch, host, "Nothing has happened yet.", host)?;
+        confirm_to("cut its power", confirmation, host, "Nothing has happened yet.", host)?;
         let mut cluster = cluster_of(client, &format!("fence drill {host}"));
         return match cluster.drill(host, FENCING_TIMEOUT)? {
             Drilled::Fenced(record) => tell_end(&mut cluster, host, record),
@@ -72,12 +72,12 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
         }
         let level = if check.succeeded { "ok" } else { "FAILED" };
         let target = check.target.as_ref().map(|target| format!(" {target}")).unwrap_or_default();
-        let said = match check.answer.trim() {
+        let answer_text = match check.answer.trim() {
             "" => String::new(),
             answer => format!(": {answer}"),
         };
         let text = format!(
-            "{} at {}: {}{target}, {}{said}",
+            "{} at {}: {}{target}, {}{answer_text}",
             check.device,
             check.by,
             check.action,
@@ -104,8 +104,8 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
 fn render_forecast(host: &str, forecast: &Forecast) -> String {
     let mut text = format!("When {host} is lost:\n");
     // Omit fence devices: they are usable regardless of where they run.
-    let told = forecast.resources.iter().filter(|one| one.class != "stonith");
-    let lines: String = told.map(fate).collect();
+    let shown = forecast.resources.iter().filter(|one| one.class != "stonith");
+    let lines: String = shown.map(fate).collect();
     text += if lines.is_empty() { "  nothing that runs is touched\n" } else { &lines };
     if !forecast.have_quorum {
         text += "  The rest has no quorum: nothing of this happens.\n";
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_forecast_tells_machine_by_machine() {
+    fn the_forecast_lists_each_vm() {
         let one = |resource: &str, fate: ForecastOutcome| ResourceForecast {
             resource: resource.into(),
             class: "ocf".into(),

@@ -130,12 +130,12 @@ pub(super) fn render(record: &FenceRecord, unclean: &BTreeSet<String>) -> String
     }
     for one in &record.tried {
         let how = if one.succeeded { "ok" } else { "failed" };
-        let said = match one.answer.trim() {
+        let answer_text = match one.answer.trim() {
             "" => String::new(),
             answer => format!(": {answer}"),
         };
         let line = format!(
-            "{} (level {}): {} {how} after {}{said}",
+            "{} (level {}): {} {how} after {}{answer_text}",
             one.device,
             one.level,
             one.action,
@@ -158,7 +158,7 @@ mod tests {
     use hafen_api::FenceTry;
 
     #[test]
-    fn a_fencing_tells_who_why_which_device_its_answer_the_proof_and_how_long() {
+    fn a_fencing_shows_origin_reason_device_answer_proof_and_duration() {
         let one = |device: &str, succeeded: bool, answer: &str| FenceTry {
             device: device.into(),
             level: 1,

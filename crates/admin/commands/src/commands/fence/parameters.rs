@@ -83,14 +83,14 @@ fn refuse_unless(force: bool, text: &str) -> anyhow::Result<()> {
 }
 
 /// Tests a device before it is stored, without switching anything. With `force`, a failure is only printed.
-pub(super) fn try_out(
+pub(super) fn test_device(
     device: &str,
     agent: &str,
     parameters: &BTreeMap<String, String>,
     force: bool,
 ) -> anyhow::Result<()> {
-    let Some(said) = answers(device, agent, parameters)? else { return Ok(()) };
-    let text = format!("{device} does not answer: {said}");
+    let Some(reason) = answers(device, agent, parameters)? else { return Ok(()) };
+    let text = format!("{device} does not answer: {reason}");
     if !force {
         return Err(WrongInput(format!("{text}. Nothing was changed. --force stores it nevertheless")).into());
     }
@@ -121,8 +121,8 @@ fn answers(
     // A device for a single host exits with 2 if that host is off.
     let answers =
         outcome.is_ok() || outcome.status == hafen_agent_runner::OpStatus::Done && outcome.rc.0 == 2;
-    let said = || outcome.exit_reason.clone().unwrap_or_else(|| format!("it ended with {}", outcome.rc));
-    Ok((!answers).then(said))
+    let reason = || outcome.exit_reason.clone().unwrap_or_else(|| format!("it ended with {}", outcome.rc));
+    Ok((!answers).then(reason))
 }
 
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {

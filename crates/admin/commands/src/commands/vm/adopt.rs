@@ -37,7 +37,7 @@ pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters:
     match plan.holder == vm {
         true => outln!("{vm} now uses {agent}."),
         false => {
-            outln!("The template {} now uses {agent}, and with it {}.", plan.holder, plan.machines.join(", "))
+            outln!("The template {} now uses {agent}, and with it {}.", plan.holder, plan.vms.join(", "))
         }
     }
     if !dropped.is_empty() {
@@ -66,7 +66,7 @@ fn obstacle(survey: &LibvirtSurvey, cib: &Cib, plan: &Adoption) -> Option<String
         let transport = cib.resource(id).and_then(|one| one.instance_attribute("migration_transport"));
         virtual_machine(cib, id).is_some_and(|machine| machine.allow_migrate) && transport != Some("ssh")
     };
-    let is_needed = plan.agent == VmAgent::HafenLibvirt && plan.machines.iter().any(needs_channel);
+    let is_needed = plan.agent == VmAgent::HafenLibvirt && plan.vms.iter().any(needs_channel);
     survey
         .broken_channels()
         .first()

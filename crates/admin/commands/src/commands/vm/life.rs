@@ -7,20 +7,20 @@ use std::process::Command;
 
 use anyhow::Context;
 use hafen_operations::{Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Storage, VmKind};
-use hafen_terminal::guard::{self, asked, at_terminal};
-use hafen_vm_definition::{Guest, Hypervisor, Recipe, Sizes};
+use hafen_terminal::guard::{self, ask_yes_no, at_terminal};
+use hafen_vm_definition::{VmDefinition, Hypervisor, DefinitionSpec, Sizes};
 
 use super::cluster_of;
-use crate::arguments::{Connection, NewDisks, Previewed, VmCreate};
+use crate::arguments::{Connection, NewDisks, PreviewOptions, VmCreate};
 use crate::commands::alarm::utc;
-use crate::commands::editing::{self, agree, manner};
+use crate::commands::editing::{self, confirm_or_decline, guard_settings};
 use crate::commands::text::difference;
 use crate::exit::{WrongInput, error_text};
 use crate::target;
 
 /// Previews a change, and applies it unless the user declines. Parts that were refused are returned as an error after the rest is
 /// done.
-fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &Previewed) -> anyhow::Result<()> {
+fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &PreviewOptions) -> anyhow::Result<()> {
     let refused: Vec<String> = change.refused.drain(..).map(|why| why.text).collect();
     if change.is_empty() {
         if refused.is_empty() {
@@ -34,11 +34,11 @@ fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &Previewed) -> an
         if how.dry_run {
             outln!("Nothing was changed (--dry-run).");
         } else {
-            agree(how.assent.yes, "Go on?")?;
+            confirm_or_decline(how.assume_yes.yes, "Go on?")?;
             for warning in cluster.carry_out_prepared(change)? {
                 eprintln!("warning: {warning}");
             }
-            editing::tell(cluster);
+            editing::print_note(cluster);
             outln!("Done.");
         }
     }
@@ -48,7 +48,7 @@ fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &Previewed) -> an
 pub(super) fn change(
     vm: &str,
     verb: &str,
-    how: &Previewed,
+    how: &PreviewOptions,
     connection: &Connection,
     prepare: impl FnOnce(&mut Cluster) -> Result<Prepared, Failure>,
 ) -> anyhow::Result<()> {
@@ -57,7 +57,7 @@ pub(super) fn change(
     carry_out(&mut cluster, change, how)
 }
 
-pub(super) fn resolve(vm: &str, keep: &str, how: &Previewed, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn resolve(vm: &str, keep: &str, how: &PreviewOptions, connection: &Connection) -> anyhow::Result<()> {
     let keep = if Path::new(keep).exists() { absolute(keep)? } else { keep.to_owned() };
     let mut cluster = cluster_of(vm, connection, &format!("vm resolve {vm}"))?;
     let change = cluster.prepare_resolve(vm, &keep, how.restrict)?;
@@ -106,7 +106,7 @@ fn spec(options: &VmCreate) -> anyhow::Result<NewGuest> {
         kind,
         priority: options.priority,
         is_stopped: options.stopped,
-        recipe: Recipe {
+        recipe: DefinitionSpec {
             name: options.name.clone(),
             sizes: Sizes { memory_mib: options.memory, max_memory_mib, cpus: options.cpus.into() },
             iso: path(&options.iso)?,
@@ -115,7 +115,7 @@ fn spec(options: &VmCreate) -> anyhow::Result<NewGuest> {
             initrd: path(&options.initrd)?,
             append: options.append.clone(),
             serial: path(&options.serial)?,
-            ..Recipe::default()
+            ..DefinitionSpec::default()
         },
     })
 }
@@ -130,13 +130,13 @@ pub(super) fn create(options: &VmCreate, connection: &Connection) -> anyhow::Res
         return Ok(());
     }
     let what = format!("vm create {name}");
-    let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[name]), &what);
+    let mut cluster = editing::cluster(target::connect(connection)?, guard_settings(false, &[name]), &what);
     let change = cluster.prepare_creation(&spec, options.how.restrict)?;
     if !spec.is_plain() {
         return carry_out(&mut cluster, change, &options.how);
     }
     cluster.carry_out_prepared(change)?;
-    editing::tell(&mut cluster);
+    editing::print_note(&mut cluster);
     outln!("{name} is part of the cluster; the cluster starts it: look with `hafen status`");
     if options.template.is_none() {
         eprintln!(
@@ -150,23 +150,23 @@ pub(super) fn clone(
     vm: &str,
     name: &str,
     disks: &NewDisks,
-    how: &Previewed,
+    how: &PreviewOptions,
     connection: &Connection,
 ) -> anyhow::Result<()> {
     let storage = storage(disks)?;
     change(vm, "clone", how, connection, |cluster| cluster.prepare_clone(vm, name, &storage, how.restrict))
 }
 
-fn read(file: &str) -> anyhow::Result<Guest> {
+fn read(file: &str) -> anyhow::Result<VmDefinition> {
     let guest = match file {
-        "-" => Guest::read(io::stdin()),
-        _ => Guest::read(File::open(file).with_context(|| file.to_owned())?),
+        "-" => VmDefinition::read(io::stdin()),
+        _ => VmDefinition::read(File::open(file).with_context(|| file.to_owned())?),
     };
     Ok(guest.map_err(|why| WrongInput(format!("{file}: {why}")))?)
 }
 
 /// Imports the VMs that `words` names, by domain name or file. Imports all if `words` is empty.
-pub(super) fn import(words: &[String], how: &Previewed, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn import(words: &[String], how: &PreviewOptions, connection: &Connection) -> anyhow::Result<()> {
     // A disk or folder here may have the VM's name, so a bare name never counts as a file.
     let is_file = |word: &str| {
         word == "-"
@@ -180,7 +180,7 @@ pub(super) fn import(words: &[String], how: &Previewed, connection: &Connection)
     };
     let mut wanted: Vec<Import> = words.iter().map(one).collect::<Result<_, _>>()?;
     wanted.extend(words.is_empty().then_some(Import::All));
-    let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[]), "vm import");
+    let mut cluster = editing::cluster(target::connect(connection)?, guard_settings(false, &[]), "vm import");
     let change = cluster.prepare_import(&wanted, how.restrict)?;
     if words.is_empty() && change.is_empty() {
         eprintln!(
@@ -223,11 +223,11 @@ fn run_editor(file: &Path) -> anyhow::Result<()> {
 pub(super) fn edit(
     vm: &str,
     file: Option<&str>,
-    how: &Previewed,
+    how: &PreviewOptions,
     connection: &Connection,
 ) -> anyhow::Result<()> {
     let old = cluster_of(vm, connection, "vm edit")?.definition(vm)?;
-    let apply = |new: Guest| {
+    let apply = |new: VmDefinition| {
         out!("{}", difference(&old.text, &new.text));
         change(vm, "edit", how, connection, |cluster| cluster.prepare_edit(vm, &old, new, how.restrict))
     };
@@ -242,7 +242,7 @@ pub(super) fn edit(
         run_editor(draft.path())?;
         let Err(error) = read(&path).and_then(apply) else { return Ok(()) };
         let is_final = matches!(error.downcast_ref(), Some(Failure::Declined | Failure::Outdated));
-        if is_final || !at_terminal() || !asked(&format!("{}\nEdit again?", error_text(&error))) {
+        if is_final || !at_terminal() || !ask_yes_no(&format!("{}\nEdit again?", error_text(&error))) {
             if fs::read_to_string(&path).is_ok_and(|text| text != old.text) && draft.keep().is_ok() {
                 eprintln!("Your text is kept in {path}.");
             }
@@ -278,13 +278,13 @@ pub(super) fn delete(
     }
     let question = format!("Only {vm} uses these files:{list}\nDelete them too? That cannot be undone.");
     let deletes =
-        !files.is_empty() && with_disks.unwrap_or_else(|| !yes && at_terminal() && asked(&question));
+        !files.is_empty() && with_disks.unwrap_or_else(|| !yes && at_terminal() && ask_yes_no(&question));
     let what = if deletes {
         format!("Shut {vm} down, and delete it with these files?{list}\n")
     } else {
         format!("Shut {vm} down and delete it?")
     };
-    agree(yes, &what)?;
+    confirm_or_decline(yes, &what)?;
     cluster.delete_machine(vm, if deletes { &files } else { &[] })?;
     match (files.is_empty(), deletes) {
         (true, _) => outln!("{vm} is deleted. Its disks are kept."),

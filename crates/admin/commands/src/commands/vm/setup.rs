@@ -20,7 +20,7 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     let mut problems = Vec::new();
     for (name, outcome) in &outcomes {
         match outcome {
-            Ok(outcome) => tell(name, outcome),
+            Ok(outcome) => print_outcome(name, outcome),
             Err(error) => problems.push(format!("{name} is not set up: {error}")),
         }
     }
@@ -38,7 +38,7 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn tell(name: &str, outcome: &LibvirtOutcome) {
+fn print_outcome(name: &str, outcome: &LibvirtOutcome) {
     let leases =
         outcome.leases.as_ref().map_or("no leases".to_owned(), |folder| format!("leases in {folder}"));
     if outcome.has_libvirt {

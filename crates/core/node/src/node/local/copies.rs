@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, Message};
 use hafen_protocol::{HostId, ViewId};
-use hafen_vm_config::{Listing, VmCopy};
+use hafen_vm_config::{DomainListing, VmCopy};
 
 use crate::api::Output;
 use crate::events;
@@ -61,7 +61,7 @@ pub enum CopyResult {
     /// The daemon can carry out commands. The node issues none before this.
     Ready,
     /// The host's domains, or `None` if the listing failed.
-    Listed(Option<Listing>),
+    Listed(Option<DomainListing>),
     /// The resource, and the result of pausing its copy.
     Paused(String, Result<(), String>),
     /// The probe's exit status, or `None` if the agent did not exit by itself.
@@ -88,7 +88,7 @@ pub(crate) struct Copies {
     listing: Option<Reports>,
     listing_at: u64,
     /// The last listing, and when it arrived in seconds since the Unix epoch.
-    previous: Option<(Listing, u64)>,
+    previous: Option<(DomainListing, u64)>,
     probes: probes::Probes,
 }
 
@@ -198,7 +198,7 @@ impl Node {
         self.local.copies.probes.follow_up_now(self.now.monotonic_ms);
     }
 
-    fn listing_ended(&mut self, listing: Listing, reports: &Reports) {
+    fn listing_ended(&mut self, listing: DomainListing, reports: &Reports) {
         let now = self.now.epoch_seconds();
         let (previous, previous_at) = self.local.copies.previous.take().unwrap_or_default();
         let own = &self.local.copies.report;

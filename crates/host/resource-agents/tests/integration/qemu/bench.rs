@@ -14,7 +14,7 @@ use hafen_sys::{ProcessIdentity, Signal, kill_process};
 /// Environment variable that makes the test binary run as an agent. Its value is `AGENT ACTION`.
 const CALL_VARIABLE: &str = "HAFEN_OCF_TEST_CALL";
 /// Timeout of every wait. It is far longer than a loaded test machine needs.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Not a test: the entry point when the test binary is started as an agent.
 #[test]
@@ -41,14 +41,14 @@ pub(crate) fn guest() -> Option<&'static Path> {
     hafen_test_support::require_program("qemu-system-x86_64").then(|| GUEST.get_or_init(find).as_path())
 }
 
-/// Polls `look` until it returns a value. Panics on timeout.
-pub(crate) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+/// Polls `check` until it returns a value. Panics on timeout.
+pub(crate) fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let begin = Instant::now();
     loop {
-        if let Some(answer) = look() {
+        if let Some(answer) = check() {
             return answer;
         }
-        assert!(begin.elapsed() < PATIENCE, "waited too long for {what}");
+        assert!(begin.elapsed() < TIMEOUT, "waited too long for {what}");
         thread::sleep(Duration::from_millis(20));
     }
 }
@@ -159,9 +159,9 @@ impl Bench {
 
     /// Runs an action, and asserts its exit status. Returns its standard error.
     pub(crate) fn expect(&self, host: &str, action: &str, wanted: i32) -> String {
-        let (status, said) = self.run(host, action);
-        assert_eq!(status, wanted, "{action} on {host}: {said}");
-        said
+        let (status, output) = self.run(host, action);
+        assert_eq!(status, wanted, "{action} on {host}: {output}");
+        output
     }
 
     /// Starts a host's receiver, and waits until it listens.
@@ -191,7 +191,7 @@ impl Bench {
         let mut child = self.children.remove(position);
         let mut status = None;
         let begin = Instant::now();
-        while status.is_none() && begin.elapsed() < PATIENCE {
+        while status.is_none() && begin.elapsed() < TIMEOUT {
             status = child.try_wait().expect("it can be waited for");
             thread::sleep(Duration::from_millis(20));
         }

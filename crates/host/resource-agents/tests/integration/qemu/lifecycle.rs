@@ -3,14 +3,14 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use hafen_hypervisor::qemu::instance::Note;
+use hafen_hypervisor::qemu::instance::StateFile;
 use hafen_hypervisor::qmp::Qmp;
 use hafen_sys::Deadline;
 use hafen_sys::{Signal, kill_process};
-use hafen_vm_config::Pause;
+use hafen_vm_config::PauseReason;
 use serde_json::Value;
 
-use super::bench::{Bench, PATIENCE, guest, wait_for};
+use super::bench::{Bench, TIMEOUT, guest, wait_for};
 
 #[test]
 fn a_guest_starts_counts_and_ends_by_its_power_button() {
@@ -43,8 +43,8 @@ fn a_guest_that_ignores_its_power_button_is_ended_by_force() {
     bench.set("shutdown_timeout", "1s");
     let first = bench.boot("a");
     let process = bench.qemu("a").expect("QEMU runs");
-    let said = bench.expect("a", "stop", 0);
-    assert!(said.contains("by force"), "{said}");
+    let output = bench.expect("a", "stop", 0);
+    assert!(output.contains("by force"), "{output}");
     assert!(!process.is_running());
     assert!(!bench.serial().iter().any(|line| line.starts_with("BYE")), "{}", first.boot);
     bench.expect("a", "monitor", 7);
@@ -59,8 +59,8 @@ fn a_lost_qemu_is_not_running_and_a_silent_one_is_an_error() {
     kill_process(process.pid, Signal::STOP).expect("it can be stopped");
     // Connect more often than the listen backlog of QEMU's sockets allows.
     for _ in 0..4 {
-        let said = bench.expect("a", "monitor", 1);
-        assert!(said.contains("ocf-exit-reason:QEMU") && said.contains("does not answer"), "{said}");
+        let output = bench.expect("a", "monitor", 1);
+        assert!(output.contains("ocf-exit-reason:QEMU") && output.contains("does not answer"), "{output}");
     }
     kill_process(process.pid, Signal::CONT).expect("it can go on");
     bench.set("qmp_timeout", "60s");
@@ -87,8 +87,8 @@ fn a_disk_in_use_elsewhere_prevents_a_second_start_until_it_is_free() {
     let Some(mut bench) = Bench::new("") else { return };
     let first = bench.boot("a");
     bench.set("CRM_meta_timeout", "7000");
-    let said = bench.expect("b", "start", 1);
-    assert!(said.contains("still locked"), "{said}");
+    let output = bench.expect("b", "start", 1);
+    assert!(output.contains("still locked"), "{output}");
     bench.set("CRM_meta_timeout", "120000");
     assert_eq!(bench.qemu("b"), None, "a failed start leaves nothing behind");
     bench.expect("b", "monitor", 7);
@@ -100,7 +100,7 @@ fn a_disk_in_use_elsewhere_prevents_a_second_start_until_it_is_free() {
     fs::remove_file(bench.path("b/vm1/qemu.log")).expect("the log");
     let agent = bench.agent("b", "start").stdout(Stdio::null()).spawn().expect("the agent starts");
     let agent = bench.adopt(agent);
-    wait_for("a first try", || bench.instance("b").last_words().contains("lock").then_some(()));
+    wait_for("a first try", || bench.instance("b").log_tail().contains("lock").then_some(()));
     bench.expect("a", "stop", 0);
     assert_eq!(bench.await_end(agent), Some(0));
     bench.expect("b", "monitor", 0);
@@ -123,7 +123,7 @@ fn a_disk_with_a_newer_overlay_is_not_started_from() {
 #[test]
 fn a_guest_that_is_paused_by_a_user_or_for_space_is_not_a_failure() {
     let Some(mut bench) = Bench::new("") else { return };
-    let pause = |bench: &Bench| bench.instance("a").note::<Pause>(Note::Pause);
+    let pause = |bench: &Bench| bench.instance("a").note::<PauseReason>(StateFile::Pause);
     // A drive whose first write finds no space.
     let fault = "file.driver=blkdebug,file.inject-error.0.event=none,file.inject-error.0.iotype=write,file.inject-error.0.errno=28,\
                  file.inject-error.0.once=on";
@@ -134,11 +134,11 @@ fn a_guest_that_is_paused_by_a_user_or_for_space_is_not_a_failure() {
     bench.expect("a", "start", 0);
     let (status, output) =
         wait_for("the pause", || Some(bench.run("a", "monitor")).filter(|(status, _)| *status != 0));
-    assert_eq!((status, pause(&bench)), (190, Some(Pause::IoError)), "{output}");
+    assert_eq!((status, pause(&bench)), (190, Some(PauseReason::IoError)), "{output}");
     bench.next_heartbeat(0);
 
-    for (command, expected) in [("stop", Some(Pause::User)), ("cont", None)] {
-        let deadline = Deadline::after(PATIENCE);
+    for (command, expected) in [("stop", Some(PauseReason::User)), ("cont", None)] {
+        let deadline = Deadline::after(TIMEOUT);
         let qmp = Qmp::connect(&bench.instance("a").control_socket(), deadline);
         qmp.and_then(|mut qmp| qmp.execute(command, Value::Null, deadline)).expect("QEMU answers");
         bench.expect("a", "monitor", 0);
@@ -147,21 +147,21 @@ fn a_guest_that_is_paused_by_a_user_or_for_space_is_not_a_failure() {
 }
 
 #[test]
-fn what_is_wrong_is_said() {
+fn failures_name_their_cause() {
     let Some(mut bench) = Bench::new("") else { return };
     bench.set("extra", "-no-such-option");
-    let said = bench.expect("a", "start", 1);
-    assert!(said.contains("no-such-option"), "QEMU's own words: {said}");
+    let output = bench.expect("a", "start", 1);
+    assert!(output.contains("no-such-option"), "QEMU's own words: {output}");
     bench.set("extra", "");
     bench.set("binary", "no-such-qemu");
     bench.expect("a", "start", 5);
     bench.set("binary", "qemu-system-x86_64");
     bench.set("disk", "/no/such/disk");
-    let said = bench.expect("a", "start", 2);
-    assert!(said.contains("/no/such/disk"), "{said}");
+    let output = bench.expect("a", "start", 2);
+    assert!(output.contains("/no/such/disk"), "{output}");
     bench.set("memory", "lots");
-    let said = bench.expect("a", "validate-all", 6);
-    assert!(said.contains("memory='lots'"), "{said}");
+    let output = bench.expect("a", "validate-all", 6);
+    assert!(output.contains("memory='lots'"), "{output}");
     bench.expect("a", "dance", 6);
     bench.set("memory", "96");
     bench.expect("a", "dance", 3);
@@ -192,14 +192,14 @@ fn a_start_that_is_killed_in_the_middle_is_taken_up() {
 }
 
 #[test]
-fn an_acceleration_that_works_is_told_by_a_boot() {
+fn a_boot_shows_whether_an_acceleration_works() {
     let Some(guest) = guest() else { return };
     let kernel = guest.join("kernel");
     for kernel in [Some(kernel.as_path()), None] {
-        let boots = hafen_resource_agents::accel::boots("qemu-system-x86_64", "tcg", kernel, PATIENCE);
+        let boots = hafen_resource_agents::accel::boots("qemu-system-x86_64", "tcg", kernel, TIMEOUT);
         assert!(boots.expect("QEMU starts"), "emulation always works: {kernel:?}");
     }
-    let refused = hafen_resource_agents::accel::boots("qemu-system-x86_64", "nonsense", None, PATIENCE);
+    let refused = hafen_resource_agents::accel::boots("qemu-system-x86_64", "nonsense", None, TIMEOUT);
     assert!(!refused.expect("QEMU starts"));
 }
 

@@ -11,7 +11,7 @@ use hafen_sys::Deadline;
 use hafen_sys::{Signal, kill_process};
 use serde_json::{Value, json};
 
-use super::bench::{Bench, PATIENCE, wait_for};
+use super::bench::{Bench, TIMEOUT, wait_for};
 
 /// Asserts that the VM keeps running on `host` without a reboot, and does not run on the other host.
 fn assert_goes_on(bench: &Bench, host: &str, boot: &str) {
@@ -48,8 +48,8 @@ fn a_guest_moves_there_and_back_without_noticing() {
 fn a_target_that_cannot_receive_leaves_the_guest_alone() {
     let Some(mut bench) = Bench::new("") else { return };
     let first = bench.boot("a");
-    let said = bench.expect("a", "migrate_to", 1);
-    assert!(said.contains("b cannot receive"), "no receiver at all: {said}");
+    let output = bench.expect("a", "migrate_to", 1);
+    assert!(output.contains("b cannot receive"), "no receiver at all: {output}");
     assert_goes_on(&bench, "a", &first.boot);
 
     let receiver = bench.start_receiver("b");
@@ -68,7 +68,7 @@ fn begin_slow_migration(bench: &mut Bench) -> u32 {
     let agent = bench.agent("a", "migrate_to").stdout(Stdio::null()).spawn().expect("the agent starts");
     let agent = bench.adopt(agent);
     wait_for("the transfer", || {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(TIMEOUT);
         let mut qmp = Qmp::connect(&bench.instance("a").monitor_socket(), deadline).ok()?;
         let answer = qmp.execute("query-migrate", Value::Null, deadline).ok()?;
         (answer.get("status")? == "active" && answer.pointer("/ram/transferred")?.as_u64()? > 0).then_some(())
@@ -160,9 +160,9 @@ struct Sender {
 impl Sender {
     /// Migrates the VM from `a` to `b`, up to the point where `a` has given it up and `b` has not received the commit.
     fn give_up_at_source(bench: &Bench) -> Self {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(TIMEOUT);
         let stream = UnixStream::connect(bench.path("b.sock")).expect("the receiver listens");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
         let qmp = Qmp::connect(&bench.instance("a").control_socket(), deadline).expect("QEMU answers");
         let mut sender = Self { lines: BufReader::new(stream), qmp };
         let folder = bench.path("a").join("vm1");
@@ -235,8 +235,8 @@ fn a_guest_of_which_nobody_knows_is_an_error_and_not_run() {
     fs::remove_dir_all(bench.path("b")).expect("the state of b");
     bench.start_receiver("b");
     bench.set("qmp_timeout", "5s");
-    let said = bench.expect("a", "monitor", 1);
-    assert!(said.contains("not known whether it arrived"), "{said}");
+    let output = bench.expect("a", "monitor", 1);
+    assert!(output.contains("not known whether it arrived"), "{output}");
     let seen = bench.heartbeats().len();
     std::thread::sleep(Duration::from_millis(500));
     assert_eq!(bench.heartbeats().len(), seen, "it does not run");
@@ -247,10 +247,10 @@ fn a_guest_of_which_nobody_knows_is_an_error_and_not_run() {
 /// Returns the first `length` bytes from one of the VM's consoles.
 fn first_words(bench: &Bench, host: &str, kind: &str, length: usize) -> String {
     let mut stream = UnixStream::connect(bench.console(host, kind)).expect("the console is there");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
-    let mut said = vec![0; length];
-    stream.read_exact(&mut said).expect("it says something");
-    String::from_utf8_lossy(&said).into_owned()
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
+    let mut output = vec![0; length];
+    stream.read_exact(&mut output).expect("it says something");
+    String::from_utf8_lossy(&output).into_owned()
 }
 
 #[test]

@@ -9,7 +9,7 @@ use hafen_cib::Document;
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
 use hafen_hypervisor::libvirt::identity::Identity;
-use hafen_hypervisor::libvirt::state::{Mark, Presence, State};
+use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, qemu, xen};
 use hafen_hypervisor::outcome::AgentError;
@@ -23,15 +23,15 @@ use crate::operation::Operation;
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 /// The result of inspecting a VM.
-pub(super) struct Sight {
-    pub(super) state: State,
+pub(super) struct VmStatus {
+    pub(super) state: DomainState,
     /// The mark in the domain's metadata. libvirtd is asked for it only if the VM is neither running nor off.
-    pub(super) mark: Option<Mark>,
+    pub(super) mark: Option<MigrationMark>,
     /// The connection and the domain, if libvirtd knows one. The error is the reason why libvirtd could not be used.
     pub(super) libvirt: Result<(Client, Option<Domain>), String>,
 }
 
-impl Sight {
+impl VmStatus {
     pub(super) fn presence(&self) -> Presence {
         Presence::of(self.state, self.mark)
     }
@@ -47,7 +47,7 @@ impl Sight {
 }
 
 /// The context of one operation on a VM.
-pub(super) struct Guest {
+pub(super) struct VmContext {
     pub(super) parameters: Parameters,
     pub(super) operation: Operation,
     pub(super) deadline: Deadline,
@@ -56,7 +56,7 @@ pub(super) struct Guest {
     pub(super) is_noted: bool,
 }
 
-impl Guest {
+impl VmContext {
     pub(super) fn new(parameters: Parameters, operation: Operation) -> Self {
         let deadline = Deadline::after(operation.own_limit());
         let noted = Identity::noted(&parameters.resource);
@@ -74,7 +74,7 @@ impl Guest {
     }
 
     /// Drops the foreign mark of a copy that the cluster has adopted since.
-    fn valid_mark(&self, mark: Option<Mark>) -> Option<Mark> {
+    fn valid_mark(&self, mark: Option<MigrationMark>) -> Option<MigrationMark> {
         mark.filter(|mark| !(mark.is_foreign && self.is_noted))
     }
 
@@ -92,24 +92,24 @@ impl Guest {
     }
 
     /// Queries libvirtd for the VM's state.
-    pub(super) fn ask(&self, deadline: Deadline) -> Result<Sight, CallError> {
+    pub(super) fn ask(&self, deadline: Deadline) -> Result<VmStatus, CallError> {
         let mut client = self.connect(deadline)?;
         let domain = client.find(&self.identity)?;
-        let (mut state, mut mark) = (State::Off, None);
+        let (mut state, mut mark) = (DomainState::Off, None);
         if let Some(domain) = &domain {
-            state = client.state(domain)?.map_or(State::Off, State::of);
-            if !matches!(state, State::Off | State::Running) {
+            state = client.state(domain)?.map_or(DomainState::Off, DomainState::of);
+            if !matches!(state, DomainState::Off | DomainState::Running) {
                 let element = client.metadata(domain)?.and_then(|xml| Document::parse(&xml).ok());
-                mark = element.map(|element| Mark::of(element.root()));
+                mark = element.map(|element| MigrationMark::of(element.root()));
             }
         }
         client.until(self.deadline);
-        Ok(Sight { state, mark: self.valid_mark(mark), libvirt: Ok((client, domain)) })
+        Ok(VmStatus { state, mark: self.valid_mark(mark), libvirt: Ok((client, domain)) })
     }
 
     /// Queries libvirtd for the VM's state, and restarts it if necessary. If that fails or libvirtd reports the VM as off, checks
     /// the hypervisor directly. An error means that the state is unknown.
-    pub(super) fn look(&self) -> Result<Sight, AgentError> {
+    pub(super) fn probe(&self) -> Result<VmStatus, AgentError> {
         let answer = self.ask(self.soon()).or_else(|error| {
             if matches!(error, CallError::Refused { .. }) {
                 return Err(error.to_string());
@@ -120,35 +120,35 @@ impl Guest {
             deadline.poll(|| self.ask(deadline).ok()).ok_or_else(|| format!("{error}, also after a restart"))
         });
         match answer {
-            Ok(sight) if sight.state != State::Off => Ok(sight),
-            Ok(sight) => {
+            Ok(status) if status.state != DomainState::Off => Ok(status),
+            Ok(status) => {
                 let direct = self.look_directly("libvirtd has lost track of it".to_owned())?;
-                Ok(if direct.state == State::Off { sight } else { direct })
+                Ok(if direct.state == DomainState::Off { status } else { direct })
             }
             Err(why) => self.look_directly(why),
         }
     }
 
-    fn look_directly(&self, why: String) -> Result<Sight, AgentError> {
+    fn look_directly(&self, why: String) -> Result<VmStatus, AgentError> {
         let seen = match self.parameters.driver {
-            Driver::Qemu => qemu::look(&self.identity),
-            Driver::Xen => xen::look(&self.identity, self.soon()).map(|state| (state, None)),
+            Driver::Qemu => qemu::probe(&self.identity),
+            Driver::Xen => xen::probe(&self.identity, self.soon()).map(|state| (state, None)),
         };
         let (state, mark) =
             seen.map_err(|error| AgentError::generic(format!("the VM's state is unknown: {why}; {error}")))?;
-        Ok(Sight { state, mark: self.valid_mark(mark), libvirt: Err(why) })
+        Ok(VmStatus { state, mark: self.valid_mark(mark), libvirt: Err(why) })
     }
 
     /// Powers the VM off. Success proves that it is gone.
-    pub(super) fn destroy(&self, sight: &mut Sight) -> Result<(), AgentError> {
+    pub(super) fn destroy(&self, status: &mut VmStatus) -> Result<(), AgentError> {
         let failed = |error| AgentError::generic(format!("cannot power {} off: {error}", self.identity.name));
         // This copy is one of two. The other may be running, and needs the files' owner restored.
-        let files = (!matches!(sight.presence(), Presence::Owned | Presence::Absent))
+        let files = (!matches!(status.presence(), Presence::Owned | Presence::Absent))
             .then(|| OwnedFiles::of(&self.identity))
             .flatten();
         let mut by_libvirt = || {
             let half = self.deadline.at_most(self.deadline.left() / 2);
-            sight.domain().is_ok_and(|(client, domain)| client.until(half).destroy(domain).is_ok())
+            status.domain().is_ok_and(|(client, domain)| client.until(half).destroy(domain).is_ok())
         };
         match self.parameters.driver {
             Driver::Qemu => {

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::{LIMIT, json};
 
-fn told<T: Serialize>(answer: Result<T, impl ToString>) -> Result<Value, String> {
+fn to_reply<T: Serialize>(answer: Result<T, impl ToString>) -> Result<Value, String> {
     json(answer.map_err(|error| error.to_string()))
 }
 
@@ -44,19 +44,19 @@ pub(crate) fn answer(inquiry: Inquiry) -> Result<Value, String> {
     match inquiry {
         Inquiry::Accounts => json(Ok(hafen_system::accounts::clients())),
         Inquiry::Events => {
-            told(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
+            to_reply(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
         }
-        Inquiry::Input(number) => told(daemon()?.transition_input(number)),
+        Inquiry::Input(number) => to_reply(daemon()?.transition_input(number)),
         Inquiry::Check => {
             json(Ok(hafen_check::judge(&hafen_check::collect(&own_host()?, false, &mut |_| {}))))
         }
-        Inquiry::Detection => told(detection::of(&own_host()?)),
-        Inquiry::Site => told(hafen_site_apply::overview(&own_host()?)),
-        Inquiry::SiteInit => own_host().and_then(|_| told(background_apply::init())),
-        Inquiry::SitePlan(order) => own_host().and_then(|_| told(background_apply::plan(&order))),
-        Inquiry::SiteApply(order) => told(background_apply::begin(&own_host()?, order)),
-        Inquiry::MendPlan(host_fix) => own_host().and_then(|_| told(background_apply::plan_fix(&host_fix))),
-        Inquiry::Mend(host_fix) => own_host().and_then(|_| told(background_apply::apply_fix(&host_fix))),
-        Inquiry::SiteProgress => told(background_apply::progress(&own_host()?)),
+        Inquiry::Detection => to_reply(detection::of(&own_host()?)),
+        Inquiry::Site => to_reply(hafen_site_apply::overview(&own_host()?)),
+        Inquiry::SiteInit => own_host().and_then(|_| to_reply(background_apply::init())),
+        Inquiry::SitePlan(order) => own_host().and_then(|_| to_reply(background_apply::plan(&order))),
+        Inquiry::SiteApply(order) => to_reply(background_apply::begin(&own_host()?, order)),
+        Inquiry::MendPlan(host_fix) => own_host().and_then(|_| to_reply(background_apply::plan_fix(&host_fix))),
+        Inquiry::Mend(host_fix) => own_host().and_then(|_| to_reply(background_apply::apply_fix(&host_fix))),
+        Inquiry::SiteProgress => to_reply(background_apply::progress(&own_host()?)),
     }
 }

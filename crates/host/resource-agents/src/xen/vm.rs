@@ -10,7 +10,7 @@ use std::time::Duration;
 use hafen_hypervisor::outcome::AgentError;
 use hafen_hypervisor::xen::names::base_name;
 use hafen_hypervisor::xen::notes::{Note, Notes};
-use hafen_hypervisor::xen::state::State;
+use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::watchers::{self, Watcher};
 use hafen_hypervisor::xen::xl::{Domain, Xl};
 use hafen_sys::Deadline;
@@ -24,19 +24,19 @@ pub(super) fn pause(deadline: Deadline) {
     thread::sleep(deadline.left().min(LOOK_INTERVAL));
 }
 
-pub(super) struct Guest<'a> {
+pub(super) struct VmContext<'a> {
     pub(super) name: String,
     pub(super) parameters: &'a Parameters,
     pub(super) notes: &'a Notes,
     pub(super) xl: Xl,
 }
 
-impl Guest<'_> {
+impl VmContext<'_> {
     pub(super) fn copies(&self) -> Result<Vec<Domain>, AgentError> {
         let (copies, others): (Vec<_>, Vec<_>) =
             self.xl.guests()?.into_iter().partition(|domain| base_name(&domain.name) == self.name);
         let is_nameless = |domain: &&Domain| {
-            domain.name == "(null)" && State::of(domain) == State::Running && !domain.is_paused()
+            domain.name == "(null)" && CopyState::of(domain) == CopyState::Running && !domain.is_paused()
         };
         match others.iter().find(is_nameless) {
             Some(Domain { id, .. }) if copies.is_empty() => {
@@ -46,13 +46,13 @@ impl Guest<'_> {
         }
     }
 
-    fn state_of(&self, domain: &Domain) -> State {
+    fn state_of(&self, domain: &Domain) -> CopyState {
         let is_foreign = domain.is_paused() && self.notes.read(Note::Foreign) == Some(domain.id.to_string());
-        if is_foreign { State::Incoming } else { State::of(domain) }
+        if is_foreign { CopyState::Incoming } else { CopyState::of(domain) }
     }
 
-    /// Returns the copy that determines the VM's state: see [`State`].
-    pub(super) fn look(&self) -> Result<Option<(State, Domain)>, AgentError> {
+    /// Returns the copy that determines the VM's state: see [`CopyState`].
+    pub(super) fn probe(&self) -> Result<Option<(CopyState, Domain)>, AgentError> {
         Ok(self
             .copies()?
             .into_iter()
@@ -60,21 +60,21 @@ impl Guest<'_> {
             .min_by_key(|(state, _)| *state))
     }
 
-    /// Like [`Self::look`], but first waits for a reboot that may be in progress.
-    pub(super) fn look_past_reboot(&self) -> Result<Option<(State, Domain)>, AgentError> {
-        let patience = Deadline::after(self.xl.deadline.left() / 2);
+    /// Like [`Self::probe`], but first waits for a reboot that may be in progress.
+    pub(super) fn probe_past_reboot(&self) -> Result<Option<(CopyState, Domain)>, AgentError> {
+        let retry_deadline = Deadline::after(self.xl.deadline.left() / 2);
         loop {
-            let found = self.look()?;
-            let is_steady = matches!(found, Some((State::Running | State::Suspended | State::Incoming, _)));
+            let found = self.probe()?;
+            let is_steady = matches!(found, Some((CopyState::Running | CopyState::Suspended | CopyState::Incoming, _)));
             if is_steady || self.watchers()?.is_empty() {
                 return Ok(found);
             }
-            if patience.has_passed() {
+            if retry_deadline.has_passed() {
                 return found.map(Some).ok_or_else(|| {
                     self.error("has no domain, but xl may still reboot it. See /var/log/xen")
                 });
             }
-            pause(patience);
+            pause(retry_deadline);
         }
     }
 
@@ -83,7 +83,7 @@ impl Guest<'_> {
     }
 
     /// Destroys the chosen copies, until Xen lists none of them.
-    pub(super) fn destroy(&self, is_chosen: impl Fn(State) -> bool) -> Result<(), AgentError> {
+    pub(super) fn destroy(&self, is_chosen: impl Fn(CopyState) -> bool) -> Result<(), AgentError> {
         let mut failure = None;
         loop {
             let copies = self.copies().map_err(|error| failure.take().unwrap_or(error))?;

@@ -11,7 +11,7 @@ use hafen_vm_config::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Disk, DiskLog, Identities, Need, Role, domain, xl};
+use crate::{Disk, DiskLog, IdentitySeed, Requirement, PathRole, domain, xl};
 
 /// The minimum timeout of a Xen migration, and the lowest speed that the timeout allows for. Xen reports no progress.
 const XEN_MIGRATION_SECONDS: u64 = 1200;
@@ -70,7 +70,7 @@ impl Sizes {
 /// A VM's definition in the hypervisor's own format, and the values that the cluster parses from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct Guest {
+pub struct VmDefinition {
     /// libvirt's XML or xl's configuration.
     pub text: String,
     pub hypervisor: Hypervisor,
@@ -86,7 +86,7 @@ pub struct Guest {
     /// The MAC addresses that are set, in lower case.
     pub macs: Vec<String>,
     /// Its requirements of a host.
-    pub needs: BTreeSet<Need>,
+    pub needs: BTreeSet<Requirement>,
     /// Its other needs, which are not checked on the hosts.
     pub unchecked: BTreeSet<String>,
     /// Its exclusive resources on a host, such as a port. Any two VMs can meet on a host, so no two may have the same.
@@ -99,7 +99,7 @@ pub struct Guest {
     pub(crate) devices: BTreeSet<String>,
 }
 
-impl TryFrom<String> for Guest {
+impl TryFrom<String> for VmDefinition {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -107,14 +107,14 @@ impl TryFrom<String> for Guest {
     }
 }
 
-impl From<Guest> for String {
-    fn from(guest: Guest) -> Self {
+impl From<VmDefinition> for String {
+    fn from(guest: VmDefinition) -> Self {
         guest.text
     }
 }
 
-impl From<Guest> for DomainId {
-    fn from(guest: Guest) -> Self {
+impl From<VmDefinition> for DomainId {
+    fn from(guest: VmDefinition) -> Self {
         Self { name: guest.name, uuid: guest.uuid }
     }
 }
@@ -132,7 +132,7 @@ fn read_bounded(source: impl Read) -> Result<Vec<u8>, String> {
     if bytes.len() == SOURCE_BYTES_MAXIMUM { Err(too_large()) } else { Ok(bytes) }
 }
 
-impl Guest {
+impl VmDefinition {
     /// Parses the content of a file, which may be compressed or in another encoding.
     pub fn read(source: impl Read) -> Result<Self, String> {
         match hafen_cib::text::plain_within(read_bounded(source)?, SOURCE_BYTES_MAXIMUM) {
@@ -166,12 +166,12 @@ impl Guest {
         for disk in guest.disks.clone() {
             match disk.role {
                 _ if !disk.is_local() => guest.skip(format!("the disk {}", disk.source)),
-                _ if disk.format == "fat" => guest.need_path(Role::Folder, &disk.source),
-                Role::File => guest.need_path(Role::Base, &disk.source),
+                _ if disk.format == "fat" => guest.need_path(PathRole::Folder, &disk.source),
+                PathRole::File => guest.need_path(PathRole::Base, &disk.source),
                 role => guest.need_path(role, &disk.source),
             }
             if disk.is_local() && disk.is_qcow() {
-                guest.needs.insert(Need::Qcow(disk.source));
+                guest.needs.insert(Requirement::Qcow(disk.source));
             }
         }
         guest.uuid = guest.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());
@@ -271,7 +271,7 @@ impl Guest {
         &self,
         name: &str,
         files: &[(String, String)],
-        identities: Identities,
+        identities: IdentitySeed,
     ) -> Result<Self, String> {
         Self::parse(&match self.hypervisor {
             Hypervisor::Xl => xl::cloned(self, name, files, identities),

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{Recipe, keeping_tpm_state};
+use crate::{DefinitionSpec, keeping_tpm_state};
 
 const DOMAIN: &str = "<domain type='kvm'><name>büro &amp; co</name><uuid>5D2C0A3E-0000-4000-8000-000000000001</uuid>
     <memory unit='GiB'>4</memory><currentMemory>2097152</currentMemory><vcpu current='2'>4</vcpu>
@@ -14,12 +14,12 @@ const XL: &str = "# the book's guest\nname = 'vm1' # web\nmemory=512; vcpus = '2
     disk = [ 'phy:/dev/vg/root,xvda1,w', # root\n  \"tap:aio:/srv/b.img,ioemu:hdb,w!\", ',hdc:cdrom,r',\n\
     'format=qcow2, vdev=xvdd, target=/srv/a,b.qcow2' ]\nvif = ['mac=00:16:3E:00:00:01, bridge=xenbr0']\n";
 
-fn guest(text: &str) -> Guest {
-    Guest::parse(text).expect("a guest")
+fn guest(text: &str) -> VmDefinition {
+    VmDefinition::parse(text).expect("a guest")
 }
 
-fn subjects(guest: &Guest) -> String {
-    guest.needs.iter().map(Need::subject).collect::<Vec<_>>().join("; ")
+fn subjects(guest: &VmDefinition) -> String {
+    guest.needs.iter().map(Requirement::subject).collect::<Vec<_>>().join("; ")
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn what_ties_a_domain_to_a_host_is_found() {
 }
 
 #[test]
-fn only_a_xen_hvm_guest_below_its_maximum_needs_a_balloon_driver() {
+fn only_a_xen_hvm_vm_below_its_maximum_needs_a_balloon_driver() {
     let xl = |kind: &str, maximum: u32| format!("name = 'a'\n{kind}\nmemory = 512\nmaxmem = {maximum}\n");
     for (text, needs) in [
         (xl("type = 'hvm'", 1024), true),
@@ -90,33 +90,33 @@ fn a_definition_is_the_same_however_it_was_saved_or_stored() {
         let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
         let wide: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [windows.as_bytes(), &wide] {
-            assert_eq!(Guest::read(bytes), Ok(guest(text)));
+            assert_eq!(VmDefinition::read(bytes), Ok(guest(text)));
         }
-        assert_eq!(Guest::unpack(&guest(text).packed()), Ok(guest(text)));
+        assert_eq!(VmDefinition::unpack(&guest(text).packed()), Ok(guest(text)));
         assert_eq!(DomainId::unpack(&guest(text).packed()), Some(guest(text).into()));
         for length in (0..text.len()).filter(|length| text.is_char_boundary(*length)) {
-            assert!(Guest::parse(&text[..length]).is_err() || text == XL);
+            assert!(VmDefinition::parse(&text[..length]).is_err() || text == XL);
         }
     }
-    assert_eq!(Guest::read(std::io::repeat(b'a')), Err(too_large()));
-    let endless = Guest { text: " ".repeat(8 << 20), ..Guest::default() }.packed();
-    assert!(Guest::unpack(&endless).is_err_and(|why| why.contains("larger than")));
+    assert_eq!(VmDefinition::read(std::io::repeat(b'a')), Err(too_large()));
+    let endless = VmDefinition { text: " ".repeat(8 << 20), ..VmDefinition::default() }.packed();
+    assert!(VmDefinition::unpack(&endless).is_err_and(|why| why.contains("larger than")));
 }
 
 #[test]
 fn a_copy_has_nothing_in_common_with_its_original() {
-    let recipe = Recipe {
+    let recipe = DefinitionSpec {
         name: "web".into(),
         sizes: Sizes { memory_mib: 64, max_memory_mib: 128, cpus: 1 },
         iso: Some("/a \"b\" <c>.iso".into()),
         bridges: vec!["br0".into()],
-        ..Recipe::default()
+        ..DefinitionSpec::default()
     };
     for hypervisor in [Hypervisor::Kvm, Hypervisor::Xl] {
         let old =
-            recipe.guest(hypervisor, true, &[("/old".into(), "raw".into())], Identities(1)).expect("made");
+            recipe.guest(hypervisor, true, &[("/old".into(), "raw".into())], IdentitySeed(1)).expect("made");
         assert_eq!((old.sizes, Some(&old.disks[1].source)), (recipe.sizes, recipe.iso.as_ref()));
-        let copy = |files: &[_]| old.cloned("new", files, Identities(1 << 20)).expect("copied");
+        let copy = |files: &[_]| old.cloned("new", files, IdentitySeed(1 << 20)).expect("copied");
         assert_eq!(copy(&[]).clash(&old, |_, _| false).as_deref(), Some("the disk /old"));
         assert_eq!(copy(&[("/old".into(), "/new".into())]).clash(&old, |_, _| false), None);
     }
@@ -130,7 +130,7 @@ fn a_copy_on_a_volume_is_a_block_device_without_the_data_file_of_its_original() 
         &format!("<disk type='file'><source file='/old'>{data}</source><target dev='vda'/></disk>"),
     );
     let text =
-        old.cloned("new", &[("/old".into(), "/dev/vg/new".into())], Identities(1)).expect("copied").text;
+        old.cloned("new", &[("/old".into(), "/dev/vg/new".into())], IdentitySeed(1)).expect("copied").text;
     assert!(text.contains(r#"<disk type="block">"#) && text.contains(r#"dev="/dev/vg/new""#), "{text}");
     assert!(!text.contains("/old") && !text.contains("/data"), "{text}");
 }
@@ -141,7 +141,7 @@ fn disks_that_xl_attaches_or_detaches_are_followed_and_edits_are_kept() {
         |names: &str| Vec::from_iter(names.chars().map(|name| format!("vdev=xvd{name},target=/{name}")));
     // An edit has removed c and added d.
     let edited =
-        Guest::parse("name='a'\ndisk=['phy:/a,xvda,w', 'phy:/b,xvdb,w', 'phy:/d,xvdd,w']").expect("read");
+        VmDefinition::parse("name='a'\ndisk=['phy:/a,xvda,w', 'phy:/b,xvdb,w', 'phy:/d,xvdd,w']").expect("read");
     let follow = |names| {
         edited
             .following_xl(&running(names), &crate::Hardware::of_xl(&running("abc")))
@@ -155,28 +155,28 @@ fn disks_that_xl_attaches_or_detaches_are_followed_and_edits_are_kept() {
 }
 
 #[test]
-fn a_new_guest_can_report_a_panic_and_discards_only_on_thin_disks() {
+fn a_new_vm_can_report_a_panic_and_discards_only_on_thin_disks() {
     for discards in [false, true] {
         let sizes = Sizes { memory_mib: 64, max_memory_mib: 64, cpus: 1 };
-        let recipe = Recipe { name: "web".into(), sizes, discards, ..Recipe::default() };
-        let made = recipe.guest(Hypervisor::Kvm, true, &[("/a".into(), "raw".into())], Identities(1));
+        let recipe = DefinitionSpec { name: "web".into(), sizes, discards, ..DefinitionSpec::default() };
+        let made = recipe.guest(Hypervisor::Kvm, true, &[("/a".into(), "raw".into())], IdentitySeed(1));
         let text = made.expect("made").text;
         assert!(text.contains("<panic ") && text.contains("<rng "), "{text}");
         assert_eq!(text.contains("unmap"), discards, "{text}");
     }
 }
 
-fn domain_with(top: &str, devices: &str) -> Guest {
+fn domain_with(top: &str, devices: &str) -> VmDefinition {
     guest(&format!(
         "<domain type='kvm'><name>a</name><memory unit='MiB'>64</memory>{top}<devices>{devices}</devices></domain>"
     ))
 }
 
 /// Describes everything that a VM needs from its host.
-fn ties(guest: &Guest) -> String {
+fn ties(guest: &VmDefinition) -> String {
     let unchecked = guest.unchecked.iter().map(|what| format!("unchecked {what}"));
     let immovable = guest.immovable.iter().map(|why| format!("immovable: {why}"));
-    guest.needs.iter().map(Need::subject).chain(unchecked).chain(immovable).collect::<Vec<_>>().join("; ")
+    guest.needs.iter().map(Requirement::subject).chain(unchecked).chain(immovable).collect::<Vec<_>>().join("; ")
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn each_reference_of_a_domain_to_its_host_is_a_need_or_named() {
 }
 
 #[test]
-fn a_guest_of_xl_needs_what_xl_would_use() {
+fn a_vm_of_xl_needs_what_xl_would_use() {
     let ties_of = |line: &str| ties(&guest(&format!("name = 'a'\n{line}")));
     for (line, tie) in [
         ("vif = [ '' ]", "xl's default bridge"),
@@ -264,7 +264,7 @@ fn two_vms_share_no_network_disk_and_nothing_that_a_host_has_once() {
             &format!("<disk type='network'><source protocol='rbd' name='{name}'>{hosts}</source></disk>"),
         )
     };
-    let clashes = |one: Guest, other: Guest| one.clash(&other, |_, _| false).is_some();
+    let clashes = |one: VmDefinition, other: VmDefinition| one.clash(&other, |_, _| false).is_some();
     assert!(
         clashes(rbd("rbd/a", &["m1", "m2"]), rbd("a", &["M2", "m3"]))
             && clashes(rbd("p/a", &["m1"]), rbd("p/a", &[]))
@@ -286,12 +286,12 @@ fn two_vms_share_no_network_disk_and_nothing_that_a_host_has_once() {
 
 #[test]
 fn only_qcow_images_have_a_header() {
-    let guest = Guest::parse(
+    let guest = VmDefinition::parse(
         "name='a'\nmemory=64\ndisk=['tap:qcow:/a,xvda,w', 'tap:qcow2:/b,xvdb,w', 'file:/c,xvdc,w']",
     );
     let needs = guest.expect("a guest").needs;
     assert_eq!(
-        ["/a", "/b", "/c"].map(|path| needs.contains(&Need::Qcow(path.to_owned()))),
+        ["/a", "/b", "/c"].map(|path| needs.contains(&Requirement::Qcow(path.to_owned()))),
         [true, true, false]
     );
 }
@@ -301,15 +301,15 @@ fn a_packed_file_is_not_unpacked_past_the_limit() {
     let mut packed = hafen_cib::text::Packing::Gzip.pack(" ".repeat(1 << 20)).unwrap();
     // Reading to its end would find it damaged.
     packed.truncate(packed.len() - 4);
-    assert!(Guest::read(&packed[..]).unwrap_err().contains("larger than 64 KiB"));
+    assert!(VmDefinition::read(&packed[..]).unwrap_err().contains("larger than 64 KiB"));
 }
 
 #[test]
 fn a_stored_definition_is_unpacked_only_once() {
     let text = "name='a'\nmemory=64\n";
-    assert!(Guest::unpack(&hafen_vm_config::pack(text)).is_ok());
+    assert!(VmDefinition::unpack(&hafen_vm_config::pack(text)).is_ok());
     // The same text, compressed twice with gzip.
     let twice = "H4sIAAAAAAACA5Pv5mAAASbm095nfLeG-oc8P-V79qz-qi2mxg-ZGGbtOMsqDJQGAKf7M9wnAAAA";
-    assert!(Guest::read(hafen_vm_config::unpack(twice).unwrap()).is_ok(), "a file may be compressed");
-    assert!(Guest::unpack(twice).is_err_and(|why| why.contains("is damaged")));
+    assert!(VmDefinition::read(hafen_vm_config::unpack(twice).unwrap()).is_ok(), "a file may be compressed");
+    assert!(VmDefinition::unpack(twice).is_err_and(|why| why.contains("is damaged")));
 }

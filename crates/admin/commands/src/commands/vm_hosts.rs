@@ -12,7 +12,7 @@ use super::text::wrapped;
 const HOSTS_MAXIMUM: usize = 8;
 
 /// A candidate host with the preview of a move to it.
-struct Place {
+struct Candidate {
     host: String,
     prospect: Prospect,
     /// Resources that a host failure would leave without a host after the move, but not before it.
@@ -20,24 +20,24 @@ struct Place {
 }
 
 pub(super) fn show(cluster: &mut Cluster, vm: &str, json: bool) -> anyhow::Result<()> {
-    let places = places(cluster, vm)?;
+    let candidates = candidates(cluster, vm)?;
     if json {
-        let places: Vec<Value> = places.iter().map(to_json).collect();
-        outln!("{}", serde_json::to_string_pretty(&places)?);
+        let candidates: Vec<Value> = candidates.iter().map(to_json).collect();
+        outln!("{}", serde_json::to_string_pretty(&candidates)?);
         return Ok(());
     }
-    let width = widest(places.iter().map(|place| &place.host));
-    for place in &places {
-        out!("{}", text(vm, place, width));
+    let width = widest(candidates.iter().map(|candidate| &candidate.host));
+    for candidate in &candidates {
+        out!("{}", text(vm, candidate, width));
     }
     Ok(())
 }
 
-fn places(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Place>> {
+fn candidates(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Candidate>> {
     let destinations = cluster.destinations(vm)?;
     let is_small = destinations.len() <= HOSTS_MAXIMUM;
     let known = if is_small { cluster.stranded()? } else { Vec::new() };
-    let mut places = Vec::new();
+    let mut candidates = Vec::new();
     for found in destinations {
         let host = found.host;
         let prospect = match (found.runs_here, found.obstacles.is_empty()) {
@@ -59,9 +59,9 @@ fn places(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Place>> {
             stranded = moved?.0;
             stranded.retain(|one| !known.contains(one));
         }
-        places.push(Place { host, prospect, stranded });
+        candidates.push(Candidate { host, prospect, stranded });
     }
-    Ok(places)
+    Ok(candidates)
 }
 
 /// Adds the result of the host checks that `hafen vm migrate` would run to a preview.
@@ -88,11 +88,11 @@ fn others<'a>(vm: &'a str, outcome: &'a Outcome) -> impl Iterator<Item = String>
     consequences.map(ToString::to_string).chain(idle)
 }
 
-fn text(vm: &str, place: &Place, width: usize) -> String {
-    let head = format!("{}  ", Left(width).pad(&place.host));
+fn text(vm: &str, candidate: &Candidate, width: usize) -> String {
+    let head = format!("{}  ", Left(width).pad(&candidate.host));
     let line = |text: &str| wrapped(&head, text);
     let more = |text: &str| wrapped(&" ".repeat(width + 4), text);
-    let outcome = match &place.prospect {
+    let outcome = match &candidate.prospect {
         Prospect::Here => return line("runs here"),
         Prospect::No(why) => return line(&format!("no: {}", why.join(" "))),
         Prospect::Yes(outcome) => outcome,
@@ -108,22 +108,22 @@ fn text(vm: &str, place: &Place, width: usize) -> String {
     }
     outcome.preview.warnings.iter().for_each(|warning| text += &more(&format!("Warning: {warning}")));
     others(vm, outcome).for_each(|other| text += &more(&format!("Also: {other}")));
-    for Stranded { host, resources } in &place.stranded {
+    for Stranded { host, resources } in &candidate.stranded {
         text += &more(&format!("If {host} fails then, no host is left for {}.", resources.join(", ")));
     }
     text
 }
 
-fn to_json(place: &Place) -> Value {
-    let (answer, why, outcome) = match &place.prospect {
+fn to_json(candidate: &Candidate) -> Value {
+    let (answer, why, outcome) = match &candidate.prospect {
         Prospect::Here => ("here", Vec::new(), None),
         Prospect::No(why) => ("no", why.clone(), None),
         Prospect::Yes(outcome) => ("yes", outcome.leaves.clone(), Some(outcome)),
     };
     let also: Vec<String> = outcome.iter().flat_map(|outcome| others("", outcome)).collect();
-    let stranded = place.stranded.iter().map(|one| json!({ "lost": one.host, "resources": one.resources }));
+    let stranded = candidate.stranded.iter().map(|one| json!({ "lost": one.host, "resources": one.resources }));
     json!({
-        "host": place.host,
+        "host": candidate.host,
         "answer": answer,
         "live": outcome.map(|outcome| outcome.way == Way::Live),
         "reasons": why,
@@ -148,21 +148,21 @@ mod tests {
                 preview: Preview::default(),
             }))
         };
-        let place = |prospect| Place {
+        let candidate = |prospect| Candidate {
             host: "host2".to_owned(),
             prospect,
             stranded: vec![Stranded { host: "host1".into(), resources: vec!["build".into()] }],
         };
-        assert_eq!(text("vm1", &place(Prospect::Here), 6), "host2   runs here\n");
+        assert_eq!(text("vm1", &candidate(Prospect::Here), 6), "host2   runs here\n");
         assert_eq!(
-            text("vm1", &place(Prospect::No(vec!["it is full".into()])), 6),
+            text("vm1", &candidate(Prospect::No(vec!["it is full".into()])), 6),
             "host2   no: it is full\n"
         );
         assert_eq!(
-            text("vm1", &place(yes(false, &["host1 is preferred."])), 5),
+            text("vm1", &candidate(yes(false, &["host1 is preferred."])), 5),
             "host2  yes, with a restart\n         It would go back once the move is cleared: host1 is preferred.\n         If host1 \
              fails then, no host is left for build.\n"
         );
-        assert_eq!(to_json(&place(yes(true, &[])))["live"], true);
+        assert_eq!(to_json(&candidate(yes(true, &[])))["live"], true);
     }
 }
