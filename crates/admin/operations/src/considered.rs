@@ -176,7 +176,7 @@ enum Others {
 impl Cluster {
     /// Previews proposals together against the current configuration. `since` is the version that they are based on. An object
     /// that others have also changed since then is a conflict, unless `settled` has its id.
-    pub fn consider(
+    pub fn preview_changes(
         &mut self,
         proposals: &[Proposal],
         since: Option<&str>,
@@ -350,7 +350,7 @@ mod tests {
         let mut cluster = cluster();
         let vm1 = || "vm1".to_owned();
         let all = [Proposal::Move { resource: vm1(), host: "host2".into(), until: None }, standby("host1")];
-        let considered = cluster.consider(&all, None, &[]).expect("both can be made");
+        let considered = cluster.preview_changes(&all, None, &[]).expect("both can be made");
         assert_eq!(considered.passing.len(), 1, "the move leaves nothing behind");
         let told: Vec<String> = considered.preview.consequences.iter().map(ToString::to_string).collect();
         assert!(told.iter().any(|one| one.contains("host2")), "{told:?}");
@@ -372,7 +372,7 @@ mod tests {
             "{made}"
         );
         let online = [Proposal::Online { host: "host1".into() }];
-        let considered = cluster.consider(&online, None, &[]).expect("it can be made");
+        let considered = cluster.preview_changes(&online, None, &[]).expect("it can be made");
         let own = considered.after.configured_node("host1").expect("there").element().to_xml();
         assert!(
             own.contains(r#"value="off""#) && !own.contains("maintenance"),
@@ -383,30 +383,30 @@ mod tests {
     #[test]
     fn the_one_that_cannot_be_made_is_named() {
         let stop = |resource: &str| Proposal::Stop { resource: resource.to_owned() };
-        let refused = cluster().consider(&[stop("vm1"), stop("vm9")], None, &[]).expect_err("vm9 is unknown");
+        let refused = cluster().preview_changes(&[stop("vm1"), stop("vm9")], None, &[]).expect_err("vm9 is unknown");
         assert!(matches!(refused, Obstacle::Proposal(1, Failure::NoSuchResource(_))), "{refused:?}");
         let unknown = [Proposal::Remove { id: "nothing".into() }];
-        let refused = cluster().consider(&unknown, None, &[]).expect_err("there is none");
+        let refused = cluster().preview_changes(&unknown, None, &[]).expect_err("there is none");
         assert!(matches!(refused, Obstacle::Proposal(0, Failure::NoSuchObject(_))), "{refused:?}");
         let past =
             [Proposal::Move { resource: "vm1".into(), host: "host2".into(), until: Some("soon".into()) }];
-        let refused = cluster().consider(&past, None, &[]).expect_err("no time");
+        let refused = cluster().preview_changes(&past, None, &[]).expect_err("no time");
         assert!(matches!(refused, Obstacle::Proposal(0, Failure::NoTime(_))), "{refused:?}");
     }
 
     #[test]
     fn what_does_not_leave_a_host_is_named() {
         let mut cluster = cluster();
-        let considered = cluster.consider(&[standby("host1")], None, &[]).expect("it can be made");
+        let considered = cluster.preview_changes(&[standby("host1")], None, &[]).expect("it can be made");
         // vm1 is banned from the other host, so it stops. That is reported as a stop.
         assert_eq!(considered.staying(&[standby("host1")]), []);
         cluster.switch(&["vm1"], crate::Switch::Unmanage).expect("a draft");
-        let considered = cluster.consider(&[standby("host1")], None, &[]).expect("it can be made");
+        let considered = cluster.preview_changes(&[standby("host1")], None, &[]).expect("it can be made");
         let staying = considered.staying(&[standby("host1")]);
         let [one] = staying.as_slice() else { panic!("{staying:?}") };
         assert!(one.resource == "vm1" && one.why.contains("alone") && !one.is_meant, "{one:?}");
         let maintenance = [Proposal::Maintenance { host: "host1".into() }];
-        let considered = cluster.consider(&maintenance, None, &[]).expect("it can be made");
+        let considered = cluster.preview_changes(&maintenance, None, &[]).expect("it can be made");
         assert!(matches!(considered.staying(&maintenance).as_slice(), [one] if one.is_meant));
     }
 
@@ -426,7 +426,7 @@ mod tests {
             failed.replace(operation, &(operation.to_owned() + &again)).replacen("</node_state>", counted, 1);
         let mut cluster = Cluster::of_draft(Cib::parse(&failed).expect("a CIB"));
         let clean_up = [Proposal::CleanUp { resource: "vm1".into(), host: None }];
-        let considered = cluster.consider(&clean_up, None, &[]).expect("it can be made");
+        let considered = cluster.preview_changes(&clean_up, None, &[]).expect("it can be made");
         let told: Vec<String> = considered.preview.consequences.iter().map(ToString::to_string).collect();
         assert_eq!(told, ["Start vm1 on host1"]);
     }

@@ -42,7 +42,7 @@ pub struct Picture {
 
 impl Cluster {
     /// Takes a snapshot of a running cluster.
-    pub fn look(&mut self) -> Result<(Picture, Cib), Failure> {
+    pub fn snapshot(&mut self) -> Result<(Picture, Cib), Failure> {
         let client = self.running()?;
         let status = client.status()?;
         // A user who may not read the fencing history still sees everything else.

@@ -73,7 +73,7 @@ impl Cluster {
     }
 
     /// Previews the move of a resource to a host.
-    pub fn prospect(&mut self, resource: &str, host: &str) -> Result<Prospect, Failure> {
+    pub fn preview_move(&mut self, resource: &str, host: &str) -> Result<Prospect, Failure> {
         let (cib, named) = self.named(resource)?;
         hosts::known(&cib, host)?;
         prospect(&cib, &named, host)
@@ -195,19 +195,19 @@ mod tests {
     #[test]
     fn a_move_is_told_with_what_follows() {
         let mut cluster = cluster();
-        assert_eq!(cluster.prospect("vm1", "host1").expect("there"), Prospect::Here);
-        let Ok(Prospect::Yes(outcome)) = cluster.prospect("vm1", "host2") else { panic!("it can go there") };
+        assert_eq!(cluster.preview_move("vm1", "host1").expect("there"), Prospect::Here);
+        let Ok(Prospect::Yes(outcome)) = cluster.preview_move("vm1", "host2") else { panic!("it can go there") };
         assert!(outcome.way == Way::Live && outcome.leaves.is_empty(), "{outcome:?}");
         assert_eq!(outcome.preview.consequences.len(), 1);
-        let Ok(Prospect::No(why)) = cluster.prospect("vm1", "host3") else { panic!("it has no room") };
+        let Ok(Prospect::No(why)) = cluster.preview_move("vm1", "host3") else { panic!("it has no room") };
         assert!(why.concat().contains("memory"), "{why:?}");
-        assert!(cluster.prospect("vm1", "host9").is_err());
+        assert!(cluster.preview_move("vm1", "host9").is_err());
         // The VM's current host is gone.
         let lost = |changes: &[(&str, &str)]| {
             let whole = self::cluster().cib(true).expect("a draft").root().to_xml();
             let changes = [("crmd=\"online\"", "crmd=\"offline\"")].iter().chain(changes);
             let xml = changes.fold(whole, |xml, (old, new)| xml.replacen(old, new, 1));
-            match Cluster::of_draft(Cib::parse(&xml).expect("a CIB")).prospect("vm1", "host2") {
+            match Cluster::of_draft(Cib::parse(&xml).expect("a CIB")).preview_move("vm1", "host2") {
                 Ok(Prospect::Yes(outcome)) => outcome.way,
                 other => panic!("{other:?}"),
             }

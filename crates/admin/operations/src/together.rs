@@ -18,7 +18,7 @@ pub struct Together {
 }
 
 impl Cluster {
-    /// Returns, for each host, which of the resources get there if all of them move there at once. [`Cluster::consider`] gives
+    /// Returns, for each host, which of the resources get there if all of them move there at once. [`Cluster::preview_changes`] gives
     /// the effects.
     pub fn destinations_together(&mut self, resources: &[String]) -> Result<Vec<Together>, Failure> {
         let Some(first) = resources.first() else { return Ok(Vec::new()) };

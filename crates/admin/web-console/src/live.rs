@@ -362,7 +362,7 @@ impl Watcher {
     fn look(&self) -> Result<Duration, Box<dyn Error>> {
         let own = self.clone();
         let looked = self.worker.run(move || {
-            let (picture, cib) = Cluster::of_daemon(own.client()?).look()?;
+            let (picture, cib) = Cluster::of_daemon(own.client()?).snapshot()?;
             let view = View::of(&picture, &cib, own.events.iter().map(Arc::as_ref), &moment);
             // A countdown produces no events, so poll faster.
             let interval = picture.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);

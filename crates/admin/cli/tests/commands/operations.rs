@@ -32,7 +32,7 @@ const OF_THE_CONFIGURATION: [(&str, Act); 18] = [
     ("several together", |cluster| {
         let stop = Proposal::Stop { resource: "vm1".to_owned() };
         let all = [stop, Proposal::Maintenance { host: "host2".to_owned() }];
-        let considered = cluster.consider(&all, None, &[]).expect("both can be made");
+        let considered = cluster.preview_changes(&all, None, &[]).expect("both can be made");
         cluster.carry_out(&all, &considered).map(drop)
     }),
     ("create a machine", |cluster| {

@@ -36,7 +36,7 @@ pub(super) fn run(
     let mut out = std::io::stdout().lock();
     let mut last = String::new();
     loop {
-        let seen = target::connect(connection).and_then(|client| Ok(Cluster::of_daemon(client).look()?.0));
+        let seen = target::connect(connection).and_then(|client| Ok(Cluster::of_daemon(client).snapshot()?.0));
         let shown = match seen {
             Ok(picture) if json => serde_json::to_string(&Overview::of(&picture, &utc))? + "\n",
             Ok(picture) => render(&picture),

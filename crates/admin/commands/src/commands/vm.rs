@@ -167,7 +167,7 @@ fn migrate(
     let until = until.map_err(|error| WrongInput(format!("--until: {error}")))?;
     let cluster = cluster_of(vm, connection, &format!("vm migrate {vm} {to}"))?;
     let mut cluster = cluster.asking(TerminalConsent::with(guard_settings(yes, &[vm])));
-    let prospect = cluster.prospect(vm, to)?;
+    let prospect = cluster.preview_move(vm, to)?;
     if matches!(&prospect, Prospect::Yes(outcome) if outcome.way == Way::Restart) {
         cluster.check_move(vm, to)?;
         eprintln!("warning: {vm} cannot migrate live. It is shut down, and started on {to}");

@@ -43,7 +43,7 @@ fn candidates(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Candidate>>
         let prospect = match (found.runs_here, found.obstacles.is_empty()) {
             (true, _) => Prospect::Here,
             (false, false) => Prospect::No(found.obstacles),
-            (false, true) => cluster.prospect(vm, &host)?,
+            (false, true) => cluster.preview_move(vm, &host)?,
         };
         let prospect = match prospect {
             Prospect::Here => Prospect::Here,

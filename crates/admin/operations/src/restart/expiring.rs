@@ -223,7 +223,7 @@ mod tests {
     }
 
     fn considered(cluster: &mut Cluster, resource: &str) -> Result<Considered, Obstacle> {
-        cluster.consider(&[Proposal::Restart { resource: resource.to_owned() }], None, &[])
+        cluster.preview_changes(&[Proposal::Restart { resource: resource.to_owned() }], None, &[])
     }
 
     fn told(considered: &Considered) -> Vec<String> {

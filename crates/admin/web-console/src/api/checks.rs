@@ -197,7 +197,7 @@ pub(crate) async fn recoveries(
     user: User,
 ) -> Result<Json<Vec<Recovery>>, Refused> {
     let found = console.work(&user, |cluster| {
-        let (picture, _) = cluster.look()?;
+        let (picture, _) = cluster.snapshot()?;
         let detection = here(cluster, Inquiry::Detection)
             .map_err(|why| format!("the time until a loss is noticed ({why})"));
         let hosts: Vec<&str> = picture.status.hosts.iter().map(|host| host.name.as_str()).collect();

@@ -123,7 +123,7 @@ pub(crate) async fn evidence(
 }
 
 fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
-    let (picture, cib) = cluster.look()?;
+    let (picture, cib) = cluster.snapshot()?;
     let known = picture.nodes().find(|host| host.name == name);
     let host = known.ok_or_else(|| Failure::NoSuchHost(name.to_owned()))?;
     let asks = asks_for(&picture.status.advice, name);

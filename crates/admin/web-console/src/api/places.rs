@@ -123,7 +123,7 @@ pub(crate) async fn host(
     user: User,
     Path((id, host)): Path<(String, String)>,
 ) -> Result<Json<ProspectView>, Refused> {
-    let view = console.work(&user, move |cluster| Ok(view(&id, cluster.prospect(&id, &host)?))).await?;
+    let view = console.work(&user, move |cluster| Ok(view(&id, cluster.preview_move(&id, &host)?))).await?;
     Ok(Json(view))
 }
 

@@ -96,7 +96,7 @@ pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<C
         let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
         return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
-    cluster.consider(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(|obstacle| {
+    cluster.preview_changes(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(|obstacle| {
         match obstacle {
             Obstacle::Proposal(place, failure) => Refused { proposal: Some(place), ..Refused::from(failure) },
             Obstacle::Failed(failure) => failure.into(),

@@ -100,7 +100,7 @@ impl Worker {
 
     fn read_snapshot(&self) -> Option<Picture> {
         let client = Client::connect(&self.socket, ANSWER_TIMEOUT).map_err(Into::into);
-        let seen = client.and_then(|client| Cluster::of_daemon(client).look());
+        let seen = client.and_then(|client| Cluster::of_daemon(client).snapshot());
         let seen = seen.inspect_err(|error| tracing::warn!("cannot read the status for alerts: {error}"));
         seen.ok().map(|(snapshot, _)| snapshot)
     }

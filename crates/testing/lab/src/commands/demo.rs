@@ -176,7 +176,7 @@ fn picture(lab: &Lab) -> String {
         Ok(answer) => answer,
         Err(error) => return format!("no host answers yet: {error}\n"),
     };
-    let picture = match Cluster::of_daemon(client).look() {
+    let picture = match Cluster::of_daemon(client).snapshot() {
         Ok((picture, _)) => picture,
         Err(error) => return format!("no host answers yet: {error}\n"),
     };
