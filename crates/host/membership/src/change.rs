@@ -298,13 +298,15 @@ fn held_by_those_that_answer(
 }
 
 fn all_must_answer(name: &str, error: &HostError) -> HostError {
-    let why = match error {
-        HostError::Refused { what, .. } => what.clone(),
-        other => other.to_string(),
+    let (code, why) = match error {
+        // This error may be sent on to a leaving host, which would take the refusal's code or text for its own removal.
+        _ if error.code().is_not_a_member() => (Code::Other, "its nodelist lacks the host that asked".to_owned()),
+        HostError::Refused { what, .. } => (error.code(), what.clone()),
+        other => (other.code(), other.to_string()),
     };
     HostError::Refused {
         kind: if error.kind() == Kind::Unreachable { Kind::Unreachable } else { Kind::State },
-        code: error.code(),
+        code,
         what: format!("{name} must know of the change, and does not answer: {why}"),
         hint: format!(
             "Bring {name} back, or take it out of the cluster with 'hafen remove {name}'; nothing was changed"

@@ -5,6 +5,8 @@
 //! a host that is in the ring, or that the local daemon reports as unclean. Leaving is also refused if the remaining hosts would
 //! lose quorum, because they would stop everything.
 
+mod request;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -13,9 +15,9 @@ use std::{fs, thread};
 use hafen_analysis::explain;
 use hafen_api::{Edit, NodeState, StatusReport};
 use hafen_cib::{Cib, Document, Element};
-use hafen_client::{Client, Waiting};
+use hafen_client::Client;
+use hafen_peer::PeerAccess;
 use hafen_peer::request::PeerRequest;
-use hafen_peer::{Credentials, PeerAccess};
 use hafen_scheduler::unmanaged_on;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
@@ -260,7 +262,7 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<LeaveReport, HostErro
         host.services.stop(Service::QuorumDevice)?;
     }
     host.services.stop(Service::Corosync)?;
-    let is_unknown = known == StatusOnPeers::Unknown || is_member && !ask_to_be_removed(host, &conf, &off)?;
+    let is_unknown = known == StatusOnPeers::Unknown || is_member && !request::ask_to_be_removed(host, &conf, &off)?;
     Ok(LeaveReport { cluster, kept: put_aside(host)?, others, is_unknown })
 }
 
@@ -389,51 +391,6 @@ fn is_unknown_there(error: &HostError) -> bool {
 /// Returns the other hosts that are not off.
 fn staying(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Vec<NodeEntry> {
     host.others(conf).into_iter().filter(|node| !off.contains(&node.name)).collect()
-}
-
-/// Asks the other hosts in turn to remove this one. Returns false if none of them accepts its certificate.
-fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result<bool, HostError> {
-    let credentials = host.credentials()?;
-    let request = PeerRequest::RemoveHost { host: host.name.clone() };
-    let mut first = None;
-    for node in staying(host, conf, off) {
-        match host.connect(&credentials, &node).and_then(|mut client| client.ask(&request, TIMEOUT)) {
-            Ok(_) => return Ok(true),
-            // An earlier run has already had this host removed.
-            Err(error) if error.code().is_not_a_member() => {
-                return forgotten(host, &credentials, &staying(host, conf, off));
-            }
-            Err(error) if is_unknown_there(&error) => {}
-            Err(error) => first = first.or(Some(error)),
-        }
-    }
-    let Some(why) = first else { return Ok(false) };
-    Err(HostError::unreachable(
-        format!(
-            "this host's services are stopped, but it is still in the configuration of the others: {why}"
-        ),
-        format!("Run 'hafen leave' again, or 'hafen remove {}' on another host", host.name),
-    ))
-}
-
-/// Waits until no other host is still in the process of removing this one.
-fn forgotten(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Result<bool, HostError> {
-    let end = Instant::now() + FORGET_TIMEOUT;
-    let _waiting = Waiting::new("the other hosts to remove this one");
-    loop {
-        let answers = hafen_peer::ask_all(host, credentials, others, &PeerRequest::Hello, FORGET_TIMEOUT);
-        let still = answers
-            .iter()
-            .find(|(_, answer)| answer.as_ref().is_err_and(|error| error.code() == Code::BeingRemoved));
-        let Some((name, _)) = still else { return Ok(true) };
-        if Instant::now() >= end {
-            return Err(HostError::unreachable(
-                format!("this host's services are stopped, but {name} still counts it as a host"),
-                format!("Run 'hafen remove {}' on {name}, then 'hafen leave' here again", host.name),
-            ));
-        }
-        thread::sleep(LOOK_INTERVAL);
-    }
 }
 
 /// Whether an earlier run was interrupted after this host's removal, while moving files: the certificate is in the backup, but

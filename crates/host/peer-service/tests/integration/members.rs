@@ -309,6 +309,20 @@ fn a_host_stops_nothing_before_the_others_can_take_it_out() {
 }
 
 #[test]
+fn a_refusal_by_a_third_host_is_not_taken_for_the_removal() {
+    let stage = Stage::new(3);
+    let mut alone = conf(3);
+    alone.remove_node("host1");
+    alone.remove_node("host2");
+    stage.write(3, CONF, &alone.to_string());
+    let error = leave::leave(&stage.serviced(1), false).unwrap_err().to_string();
+    assert!(error.contains("still in the configuration of the others"), "{error}");
+    assert!(error.contains("host3 must know of the change"), "{error}");
+    assert!(!error.contains(hafen_peer::released_texts::NOT_LISTED), "release 0.1.0 would misread: {error}");
+    assert_eq!(stage.text(1, CONF), stage.text(2, CONF), "host1 keeps its files");
+}
+
+#[test]
 fn a_host_stays_where_the_others_would_have_no_majority() {
     let stage = Stage::new(3);
     let host = stage.serviced(2);
