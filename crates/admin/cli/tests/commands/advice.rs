@@ -73,8 +73,8 @@ fn words(command: &str) -> Vec<String> {
 
 /// Returns the standard output of `hafen` with these arguments.
 fn help(words: &[&str]) -> String {
-    let said = Command::new(env!("CARGO_BIN_EXE_hafen")).args(words).stdin(Stdio::null()).output();
-    String::from_utf8_lossy(&said.expect("the program").stdout).into_owned()
+    let output = Command::new(env!("CARGO_BIN_EXE_hafen")).args(words).stdin(Stdio::null()).output();
+    String::from_utf8_lossy(&output.expect("the program").stdout).into_owned()
 }
 
 /// Returns the options that a text mentions outside of quoted commands.
@@ -124,10 +124,10 @@ fn is_known(words: &[String]) -> Result<(), String> {
         }
         words => _ = command.args(words).arg("--help"),
     }
-    let said = command.stdin(Stdio::null()).output().expect("the program");
-    let text = String::from_utf8_lossy(&said.stderr).into_owned();
+    let output = command.stdin(Stdio::null()).output().expect("the program");
+    let text = String::from_utf8_lossy(&output.stderr).into_owned();
     // A text may mention an option without its value.
-    if said.status.success() || text.contains("a value is required") { Ok(()) } else { Err(text) }
+    if output.status.success() || text.contains("a value is required") { Ok(()) } else { Err(text) }
 }
 
 #[test]
@@ -204,9 +204,9 @@ fn an_option_that_a_refusal_advises_works_with_the_command() {
         let words: Vec<&str> = line.split(' ').collect();
         let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
         command.args(&words).env("HAFEN_SOCKET", daemon.socket()).stdin(Stdio::null());
-        let said = command.output().expect("the program");
-        let text = String::from_utf8_lossy(&said.stderr).into_owned();
-        assert!(!said.status.success() && text.contains("uorum"), "{line}: {text}");
+        let output = command.output().expect("the program");
+        let text = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(!output.status.success() && text.contains("uorum"), "{line}: {text}");
         for option in bare_options(&text) {
             let with_it =
                 [&words[..], &[&option]].concat().iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();

@@ -83,7 +83,7 @@ fn questions_are_answered_as_pacemakers_tools_do() {
 }
 
 #[test]
-fn controllers_and_fencings_are_told_as_by_a_live_pacemaker() {
+fn controllers_and_fencings_are_reported_as_by_a_live_pacemaker() {
     let daemon = FakeDaemon::start();
     let succeeded = "turning off of host2 successful: delegate=host1, client=hafen, origin=host1";
     let cases = [
@@ -129,8 +129,8 @@ fn controllers_and_fencings_are_told_as_by_a_live_pacemaker() {
     let (_, xml, _) = outcome(&run(Some(&daemon), "stonith_admin -H '*' --output-as xml"));
     assert!(xml.contains("status=\"pending\" extended-status=\"pending\""), "{xml}");
     daemon.changes();
-    let (code, _, said) = outcome(&run(Some(&daemon), "stonith_admin --reboot=host2 --tag controld -t 1"));
-    assert_eq!((code, said.as_str()), (124, "stonith_admin: Couldn't fence host2: Timer expired"));
+    let (code, _, stderr) = outcome(&run(Some(&daemon), "stonith_admin --reboot=host2 --tag controld -t 1"));
+    assert_eq!((code, stderr.as_str()), (124, "stonith_admin: Couldn't fence host2: Timer expired"));
     let asked = daemon.changes();
     let [Request::Fence { host, action, origin }] = asked.as_slice() else { panic!("{asked:?}") };
     assert_eq!((host.as_str(), action.as_str()), ("host2", "reboot"));
@@ -138,7 +138,7 @@ fn controllers_and_fencings_are_told_as_by_a_live_pacemaker() {
 }
 
 #[test]
-fn what_is_wrong_is_said_in_pacemakers_words() {
+fn errors_use_pacemakers_wording() {
     let daemon = FakeDaemon::start();
     let cases = [
         (
@@ -213,9 +213,9 @@ fn what_is_wrong_is_said_in_pacemakers_words() {
         (Some(()), "attrd_updater -P ( -U 4", 65, "'(' is no pattern"),
     ];
     for (there, line, status, wanted) in cases {
-        let (code, _, said) = outcome(&run(there.map(|()| &daemon), line));
-        assert_eq!(code, status, "{line}: {said}");
-        assert!(said.contains(wanted), "{line}: {said}");
+        let (code, _, stderr) = outcome(&run(there.map(|()| &daemon), line));
+        assert_eq!(code, status, "{line}: {stderr}");
+        assert!(stderr.contains(wanted), "{line}: {stderr}");
     }
     assert!(daemon.changes().is_empty());
 }
@@ -259,8 +259,8 @@ fn changes_ask_the_daemon_for_what_was_meant() {
         ("crm_attribute --promotion=drbd -D", set(Some("host1"), "master-drbd", None, None, Value)),
     ];
     for (line, wanted) in cases {
-        let (code, _, said) = outcome(&run(Some(&daemon), line));
-        assert_eq!((code, daemon.changes()), (0, vec![wanted]), "{line}: {said}");
+        let (code, _, stderr) = outcome(&run(Some(&daemon), line));
+        assert_eq!((code, daemon.changes()), (0, vec![wanted]), "{line}: {stderr}");
     }
 }
 
@@ -277,8 +277,8 @@ fn permanent_attributes_and_options_are_changes_of_the_configuration() {
         ("crm_attribute -N host1 -n rack -D", "Deleted nodes attribute: id=nodes-1-rack name=rack", None),
     ];
     for (line, printed, wanted) in cases {
-        let (code, out, said) = outcome(&run(Some(&daemon), line));
-        assert_eq!((code, out.as_str()), (0, printed), "{line}: {said}");
+        let (code, out, stderr) = outcome(&run(Some(&daemon), line));
+        assert_eq!((code, out.as_str()), (0, printed), "{line}: {stderr}");
         let changes = daemon.changes();
         let [Request::Change { edits, without_quorum: false, .. }] = changes.as_slice() else {
             panic!("{line}: {changes:?}")
@@ -302,13 +302,13 @@ fn the_xml_is_pacemakers() {
         <node id=\"1\" name=\"host1\" state=\"member\"/>\n    <node id=\"2\" name=\"host2\" state=\"lost\"/>\n  \
         </nodes>\n  <status code=\"0\" message=\"OK\"/>\n</pacemaker-result>";
     assert_eq!((code, out.as_str()), (0, wanted));
-    let (code, out, said) = outcome(&run(None, "crm_node -l --output-as=xml"));
-    assert_eq!((code, said.as_str()), (102, ""));
+    let (code, out, stderr) = outcome(&run(None, "crm_node -l --output-as=xml"));
+    assert_eq!((code, stderr.as_str()), (102, ""));
     assert!(out.contains("<status code=\"102\" message=\"Not connected\">\n    <errors>"), "{out}");
 }
 
 #[test]
-fn every_tool_tells_its_options_within_80_columns() {
+fn every_tool_lists_its_options_within_80_columns() {
     for tool in ["attrd_updater", "crm_node", "crm_attribute", "meatclient"] {
         let (code, out, _) = outcome(&run(None, &format!("{tool} --help")));
         assert_eq!(code, 0, "{tool}");
@@ -363,14 +363,14 @@ fn our_ping_counts_addresses_of_both_families() {
     };
     assert_eq!(act("monitor", &[]).0, 7, "not started");
     assert_eq!(act("start", &[]).0, 0);
-    let told = set(None, "pingd", Some("200"), Some(3_000), AttributeMode::Both);
-    assert_eq!(daemon.changes(), std::slice::from_ref(&told));
-    let (code, said) = act("monitor", &[]);
-    assert_eq!((code, daemon.changes()), (0, vec![told.clone()]), "{said}");
-    assert!(said.contains(SILENT) && said.contains("no.such.name.invalid"), "{said}");
-    let (code, said) = act("monitor", &[("failure_score", "300")]);
-    assert_eq!((code, daemon.changes()), (1, vec![told]));
-    assert!(said.contains("ocf-exit-reason:the score 200 is less than failure_score=300"), "{said}");
+    let expected_update = set(None, "pingd", Some("200"), Some(3_000), AttributeMode::Both);
+    assert_eq!(daemon.changes(), std::slice::from_ref(&expected_update));
+    let (code, output) = act("monitor", &[]);
+    assert_eq!((code, daemon.changes()), (0, vec![expected_update.clone()]), "{output}");
+    assert!(output.contains(SILENT) && output.contains("no.such.name.invalid"), "{output}");
+    let (code, output) = act("monitor", &[("failure_score", "300")]);
+    assert_eq!((code, daemon.changes()), (1, vec![expected_update]));
+    assert!(output.contains("ocf-exit-reason:the score 200 is less than failure_score=300"), "{output}");
     assert_eq!(act("stop", &[]).0, 0);
     assert_eq!(daemon.changes(), [set(None, "pingd", None, Some(3_000), AttributeMode::Value)]);
     assert_eq!((act("stop", &[]).0, act("monitor", &[]).0), (0, 7), "stopped stays stopped");
@@ -388,9 +388,9 @@ fn our_ping_bears_a_daemon_that_is_away() {
     let pairs = [("host_list", "127.0.0.1"), ("CRM_meta_timeout", "2000")];
     assert_eq!(agent(&daemon, HAFEN, &["ocf", "ping", "start"], &pairs).0, 0);
     std::fs::remove_file(daemon.socket()).expect("removed");
-    let (code, said) = agent(&daemon, HAFEN, &["ocf", "ping", "monitor"], &pairs);
-    assert_eq!(code, 0, "{said}");
-    assert!(said.contains("pingd stays as it is"), "{said}");
+    let (code, output) = agent(&daemon, HAFEN, &["ocf", "ping", "monitor"], &pairs);
+    assert_eq!(code, 0, "{output}");
+    assert!(output.contains("pingd stays as it is"), "{output}");
 }
 
 #[test]
@@ -411,10 +411,10 @@ fn pacemakers_ping_works_unchanged() {
     ];
     let act = |action: &str| agent(&daemon, program, &[action], &pairs);
     assert_eq!(act("monitor").0, 7, "not started");
-    let (code, said) = act("start");
-    assert_eq!(code, 0, "{said}");
-    let told = set(None, "pingd", Some("200"), Some(3_000), AttributeMode::Both);
-    assert_eq!(daemon.changes().last(), Some(&told), "{said}");
+    let (code, output) = act("start");
+    assert_eq!(code, 0, "{output}");
+    let expected_update = set(None, "pingd", Some("200"), Some(3_000), AttributeMode::Both);
+    assert_eq!(daemon.changes().last(), Some(&expected_update), "{output}");
     let again = set(None, "pingd", Some("200"), Some(3_000), AttributeMode::Value);
     assert_eq!((act("monitor").0, daemon.changes().last()), (0, Some(&again)), "monitor");
     assert_eq!(act("stop").0, 0);

@@ -31,18 +31,18 @@ fn a_wrong_command_line_is_64() {
     for words in
         [&["nonsense"][..], &["vm", "migrate", "vm1"], &["status", "--wach"], &["--timeout", "0", "status"]]
     {
-        let (status, said) = refusal(words);
-        assert_eq!(status, 64, "{words:?}: {said}");
-        assert!(said.contains("--help"), "{said}");
+        let (status, result) = refusal(words);
+        assert_eq!(status, 64, "{words:?}: {result}");
+        assert!(result.contains("--help"), "{result}");
     }
 }
 
 #[test]
 fn no_daemon_is_69_and_says_how_to_get_one() {
     for words in [&["status"][..], &["events"], &["vm", "list"], &["config", "show"]] {
-        let (status, said) = refusal(words);
-        assert_eq!(status, 69, "{words:?}: {said}");
-        assert!(said.contains("daemon.sock") && said.contains("hafen lab up"), "{said}");
+        let (status, result) = refusal(words);
+        assert_eq!(status, 69, "{words:?}: {result}");
+        assert!(result.contains("daemon.sock") && result.contains("hafen lab up"), "{result}");
     }
 }
 
@@ -58,9 +58,9 @@ fn a_host_in_no_cluster_says_how_to_get_into_one() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
         command.args(words).env("HAFEN_LAB", folder.path().join("lab")).env_remove("HAFEN_SOCKET");
         let output = command.output().expect("hafen runs");
-        let said = String::from_utf8_lossy(&output.stderr);
+        let result = String::from_utf8_lossy(&output.stderr);
         let wanted = "This host is in no cluster. Begin one with `hafen init`, or join one with `hafen join HOST --token TOKEN`.";
-        assert_eq!(said.trim_end(), format!("hafen: {wanted}"), "{words:?}");
+        assert_eq!(result.trim_end(), format!("hafen: {wanted}"), "{words:?}");
         assert_eq!(output.status.code(), Some(69), "{words:?}");
     }
 }
@@ -79,8 +79,8 @@ fn a_check_without_root_says_so_and_nothing_else() {
     let mut command = Command::new("setpriv");
     command.args(["--reuid", "nobody", "--regid", "nogroup", "--clear-groups"]).arg(&hafen).arg("check");
     let output = command.output().expect("util-linux has `setpriv`");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.starts_with("hafen: Run it as root") && said.lines().count() == 1, "{said}");
+    let result = String::from_utf8_lossy(&output.stderr);
+    assert!(result.starts_with("hafen: Run it as root") && result.lines().count() == 1, "{result}");
     assert!(output.stdout.is_empty() && output.status.code() == Some(77), "{output:?}");
 }
 
@@ -90,15 +90,15 @@ fn wrong_input_is_65_or_66_before_anything_is_asked() {
     let file = folder.path().join("cib.xml");
     std::fs::write(&file, "<cib>\n <a></b>\n</cib>").expect("written");
     let path = file.to_str().expect("text");
-    let (status, said) = refusal(&["config", "load", path]);
-    assert_eq!(status, 65, "{said}");
-    assert!(said.contains("cib.xml") && said.contains('2'), "names the line: {said}");
-    let (status, said) = refusal(&["config", "load", "/nonexistent/cib.xml"]);
-    assert_eq!(status, 66, "{said}");
-    let (status, said) = refusal(&["vm", "create", "9", "--disk", "/x"]);
-    assert_eq!(status, 65, "{said}");
-    let (status, said) = refusal(&["vm", "migrate", "vm1", "host1", "--until", "yesterday"]);
-    assert_eq!(status, 65, "{said}");
+    let (status, result) = refusal(&["config", "load", path]);
+    assert_eq!(status, 65, "{result}");
+    assert!(result.contains("cib.xml") && result.contains('2'), "names the line: {result}");
+    let (status, result) = refusal(&["config", "load", "/nonexistent/cib.xml"]);
+    assert_eq!(status, 66, "{result}");
+    let (status, result) = refusal(&["vm", "create", "9", "--disk", "/x"]);
+    assert_eq!(status, 65, "{result}");
+    let (status, result) = refusal(&["vm", "migrate", "vm1", "host1", "--until", "yesterday"]);
+    assert_eq!(status, 65, "{result}");
 }
 
 #[test]
@@ -111,15 +111,15 @@ fn old_names_in_a_file_are_translated_with_a_note_each() {
 <primitive id="clvm" class="ocf" provider="lvm2" type="clvmd"/></resources><constraints/></configuration><status/></cib>"#;
     std::fs::write(&file, source).expect("written");
     let path = file.to_str().expect("text");
-    let said = |words: &[&str]| {
+    let output_of = |words: &[&str]| {
         let output = hafen(words);
         assert!(output.status.success(), "{output:?}");
         String::from_utf8_lossy(&output.stdout).into_owned()
     };
-    let tried = said(&["config", "translate", path, "--dry-run"]);
+    let tried = output_of(&["config", "translate", path, "--dry-run"]);
     assert!(tried.ends_with("2 would be translated, 1 left to do by hand\n"), "{tried}");
     assert_eq!(std::fs::read_to_string(&file).expect("read"), source);
-    let done = said(&["config", "translate", path]);
+    let done = output_of(&["config", "translate", path]);
     for part in [
         "line 2: `s`: the property `default-resource-stickiness` is now `resource-stickiness` of rsc_defaults",
         "line 3: `gate`: the agent ocf:heartbeat:pingd is now ocf:pacemaker:ping",
@@ -130,12 +130,12 @@ fn old_names_in_a_file_are_translated_with_a_note_each() {
     let text = std::fs::read_to_string(&file).expect("read");
     let parts = [r#"epoch="8""#, r#"provider="pacemaker" type="ping""#, r#"type="clvmd""#, "rsc_defaults"];
     assert!(parts.iter().all(|part| text.contains(part)), "{text}");
-    let again = said(&["config", "translate", path]);
+    let again = result(&["config", "translate", path]);
     assert!(again.ends_with("0 translated, 1 left to do by hand\n"), "{again}");
     assert_eq!(std::fs::read_to_string(&file).expect("read"), text);
     let output = hafen(&["crm_verify", "-VV", "-x", path]);
-    let told = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(told.contains("ocf:heartbeat:lvmlockd today"), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(stderr.contains("ocf:heartbeat:lvmlockd today"), "{stderr}");
 }
 
 #[test]
@@ -149,11 +149,11 @@ fn a_translation_says_what_it_would_restart() {
 </configuration><status><node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#;
     std::fs::write(&file, source).expect("written");
     let path = file.to_str().expect("text");
-    let told =
+    let printed =
         || String::from_utf8_lossy(&hafen(&["config", "translate", path, "--dry-run"]).stderr).into_owned();
-    assert_eq!(told(), "", "nothing runs yet");
+    assert_eq!(printed(), "", "nothing runs yet");
     assert!(hafen(&["crm_simulate", "-x", path, "-S", "-O", path]).status.success());
-    assert!(told().contains("Restart") && told().contains(" ip "), "{}", told());
+    assert!(printed().contains("Restart") && printed().contains(" ip "), "{}", printed());
 }
 
 #[test]
@@ -163,8 +163,8 @@ fn a_site_file_is_read_without_a_cluster() {
     for (text, wanted, part) in [("[hosts\n", 65, "line 1"), ("[hosts]\nhost1 = 11\n", 69, "has no mistakes")]
     {
         std::fs::write(&file, text).expect("written");
-        let (status, said) = refusal(&["site", "plan", file.to_str().expect("text")]);
-        assert!(status == wanted && said.contains(part), "{status}: {said}");
+        let (status, result) = refusal(&["site", "plan", file.to_str().expect("text")]);
+        assert!(status == wanted && result.contains(part), "{status}: {result}");
     }
 }
 
@@ -180,15 +180,15 @@ fn explanations_of_a_file_need_no_daemon() {
     let output = hafen(&["explain", "vm1", "--file", file, "--json"]);
     assert!(String::from_utf8_lossy(&output.stdout).contains("\"planned_on\": \"host2\""));
     for (words, hint) in [(["vmm1", "--host", "host3"], "vm1?"), (["vm1", "--host", "hots3"], "host3?")] {
-        let (status, said) = refusal(&[&["explain", "--file", file][..], &words].concat());
-        assert!(status == 65 && said.contains(hint), "{status}: {said}");
+        let (status, result) = refusal(&[&["explain", "--file", file][..], &words].concat());
+        assert!(status == 65 && result.contains(hint), "{status}: {result}");
     }
     let output =
         Command::new(env!("CARGO_BIN_EXE_hafen")).args(["explain", "vm1"]).env("CIB_file", file).output();
     let text = String::from_utf8_lossy(&output.expect("hafen runs").stdout).into_owned();
     assert!(text.contains("host2"), "{text}");
-    let (status, said) = refusal(&["explain", "vm1", "--at", "7", "-x", file]);
-    assert!(status == 64 && said.contains("--at"), "{status}: {said}");
+    let (status, result) = refusal(&["explain", "vm1", "--at", "7", "-x", file]);
+    assert!(status == 64 && result.contains("--at"), "{status}: {result}");
 }
 
 #[test]
@@ -219,11 +219,11 @@ fn what_an_upgrade_drops_is_named_with_what_to_do() {
     {
         let output = Command::new(env!("CARGO_BIN_EXE_hafen")).args(words).env("CIB_file", path).output();
         let output = output.expect("hafen runs");
-        let told = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         for part in ["line 2: ", "<primitive id=\"web\">", "make it a systemd unit", "<rsc_order id=\"o\">"] {
-            assert!(told.contains(part), "{words:?}: {told}");
+            assert!(printed.contains(part), "{words:?}: {printed}");
         }
-        assert!(words[0] != "config" || told.ends_with(", 1 left to do by hand\n"), "{told}");
+        assert!(words[0] != "config" || printed.ends_with(", 1 left to do by hand\n"), "{printed}");
     }
 }
 
@@ -232,23 +232,23 @@ fn a_file_that_is_no_cib_is_named_with_the_line() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("cib.xml");
     let path = file.to_str().expect("text");
-    let told = |words: &[&str]| {
+    let run_tool = |words: &[&str]| {
         let output = Command::new(env!("CARGO_BIN_EXE_hafen")).args(words).env("CIB_file", path).output();
         let output = output.expect("hafen runs");
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
-    let (status, said) = told(&["cibadmin", "-Q"]);
-    assert!(status == Some(105) && said.contains(&format!("{path}: No such file")), "{said}");
+    let (status, result) = run_tool(&["cibadmin", "-Q"]);
+    assert!(status == Some(105) && result.contains(&format!("{path}: No such file")), "{result}");
     std::fs::write(&file, "<cib>\n <a></b>\n</cib>").expect("written");
     for words in [&["cibadmin", "-Q"][..], &["crm_verify", "-L"], &["crm_verify", "-x", path]] {
-        let (status, said) = told(words);
-        assert!(status == Some(78) && said.contains(&format!("{path}: line 2")), "{words:?}: {said}");
+        let (status, result) = run_tool(words);
+        assert!(status == Some(78) && result.contains(&format!("{path}: line 2")), "{words:?}: {result}");
     }
 }
 
 /// systemd's journal takes the priority of a line from its `<N>` prefix.
 #[test]
-fn what_a_host_s_processes_say_has_its_priority() {
+fn log_lines_of_a_host_s_processes_have_their_priority() {
     let folder = tempfile::tempdir().expect("a folder");
     let journal = folder.path().join("journal");
     std::fs::write(&journal, "no journal\n").expect("written");
@@ -263,11 +263,11 @@ fn what_a_host_s_processes_say_has_its_priority() {
         .spawn()
         .expect("it starts");
     let lines = BufReader::new(executor.stderr.take().expect("piped")).lines().map_while(Result::ok);
-    let said: Vec<String> = lines.take(2).collect();
+    let first_lines: Vec<String> = lines.take(2).collect();
     executor.kill().expect("it runs");
     executor.wait().expect("ended");
-    assert!(said[0].starts_with("<4>records of the journal could not be read"), "{said:?}");
-    assert!(said[1].starts_with("<6>the executor accepts a daemon pid="), "{said:?}");
+    assert!(first_lines[0].starts_with("<4>records of the journal could not be read"), "{first_lines:?}");
+    assert!(first_lines[1].starts_with("<6>the executor accepts a daemon pid="), "{first_lines:?}");
 }
 
 /// Runs a shell line in an empty folder, without a daemon and with 2 GB of memory and 60 s of CPU time. `$H` is the program.

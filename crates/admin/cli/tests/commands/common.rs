@@ -26,7 +26,7 @@ pub(crate) struct Cluster {
 
 /// Output and exit status of a command.
 #[derive(Debug)]
-pub(crate) struct Said {
+pub(crate) struct CommandOutput {
     pub(crate) out: String,
     pub(crate) err: String,
     pub(crate) status: i32,
@@ -47,7 +47,7 @@ impl Cluster {
         fs::read_to_string(self.path("cib.xml")).expect("a CIB")
     }
 
-    pub(crate) fn call(&self, words: &[&str], input: &str, editor: &str) -> Said {
+    pub(crate) fn call(&self, words: &[&str], input: &str, editor: &str) -> CommandOutput {
         let mut child = Command::new(env!("CARGO_BIN_EXE_hafen"))
             .arg("crm")
             .args(words)
@@ -68,27 +68,27 @@ impl Cluster {
         let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
         let output = child.wait_with_output().expect("it ends");
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
-        Said {
+        CommandOutput {
             out: text(output.stdout),
             err: text(output.stderr),
             status: output.status.code().unwrap_or(-1),
         }
     }
 
-    pub(crate) fn crm(&self, words: &str) -> Said {
+    pub(crate) fn crm(&self, words: &str) -> CommandOutput {
         let words: Vec<&str> = words.split(' ').collect();
         self.call(&words, "", "false")
     }
 
-    pub(crate) fn script(&self, text: &str) -> Said {
+    pub(crate) fn script(&self, text: &str) -> CommandOutput {
         self.call(&[], text, "false")
     }
 
     /// Runs a command that must succeed and returns its standard output.
     pub(crate) fn done(&self, words: &str) -> String {
-        let said = self.crm(words);
-        assert_eq!(said.status, 0, "crm {words}: {said:?}");
-        said.out
+        let output = self.crm(words);
+        assert_eq!(output.status, 0, "crm {words}: {output:?}");
+        output.out
     }
 
     pub(crate) fn shown(&self) -> String {

@@ -36,14 +36,14 @@ fn cib() -> String {
 
 /// Output and exit status of a command, and whether it changed anything.
 #[derive(Debug)]
-struct Said {
+struct CommandOutput {
     text: String,
     status: i32,
     has_changed: bool,
 }
 
 /// Runs a command line. With an `answer`, it runs in a terminal provided by `script`, and the answer is typed in.
-fn run(line: &str, answer: Option<&str>) -> Said {
+fn run(line: &str, answer: Option<&str>) -> CommandOutput {
     let daemon = FakeDaemon::with_cib(&cib());
     let newer = daemon.folder().join("newer.xml");
     let empty = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="55"><configuration><crm_config/><nodes/><resources><primitive id="power" class="stonith" type="fence_x"/></resources><constraints/></configuration></cib>"#;
@@ -84,7 +84,7 @@ fn run(line: &str, answer: Option<&str>) -> Said {
         matches!(request, Request::Change { .. } | Request::SetAttribute { .. } | Request::Fence { .. })
     };
     let has_changed = daemon.changes().iter().any(changes);
-    Said { text, status: output.status.code().unwrap_or(-1), has_changed }
+    CommandOutput { text, status: output.status.code().unwrap_or(-1), has_changed }
 }
 
 /// A manual confirmation counts only if no device contradicts it, but a device that is busy fencing that host may reply very
@@ -115,19 +115,19 @@ const INTERRUPTING: [(&str, bool); 9] = [
 #[test]
 fn at_a_terminal_every_way_in_asks_before_it_interrupts() {
     for (line, _) in INTERRUPTING {
-        let said = run(line, Some("n"));
-        assert!(said.text.contains("Stop d1 on host2") && said.text.contains("(y/n)"), "{line}: {said:?}");
-        assert!(!said.has_changed && said.status != 0, "{line}: {said:?}");
-        let said = run(line, Some("y"));
-        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
+        let output = run(line, Some("n"));
+        assert!(output.text.contains("Stop d1 on host2") && output.text.contains("(y/n)"), "{line}: {output:?}");
+        assert!(!output.has_changed && output.status != 0, "{line}: {output:?}");
+        let output = run(line, Some("y"));
+        assert!(output.has_changed && output.status == 0, "{line}: {output:?}");
     }
 }
 
 /// Erasing always needs `--force`, so that option does not count as a confirmation.
 #[test]
 fn at_a_terminal_erasing_everything_is_asked_about() {
-    let said = run("cibadmin --erase --force", Some("n"));
-    assert!(!said.has_changed && said.text.contains("(y/n)"), "{said:?}");
+    let output = run("cibadmin --erase --force", Some("n"));
+    assert!(!output.has_changed && output.text.contains("(y/n)"), "{output:?}");
     assert!(run("cibadmin --erase --force", None).has_changed);
 }
 
@@ -149,52 +149,52 @@ const UNPROTECTING: [(&str, bool, &str); 11] = [
 #[test]
 fn at_a_terminal_every_way_in_asks_before_protection_is_lost() {
     for (line, is_hafens, why) in UNPROTECTING {
-        let said = run(line, Some("n"));
-        assert!(said.text.contains(why) && said.text.contains("(y/n)"), "{line}: {said:?}");
-        assert!(!said.has_changed && said.status != 0, "{line}: {said:?}");
-        let said = run(line, Some("y"));
-        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
-        let said = run(line, None);
-        assert!(said.has_changed && said.status == 0 && !said.text.contains("(y/n)"), "{line}: {said:?}");
-        assert_eq!(said.text.contains(why), is_hafens, "{line}: {said:?}");
+        let output = run(line, Some("n"));
+        assert!(output.text.contains(why) && output.text.contains("(y/n)"), "{line}: {output:?}");
+        assert!(!output.has_changed && output.status != 0, "{line}: {output:?}");
+        let output = run(line, Some("y"));
+        assert!(output.has_changed && output.status == 0, "{line}: {output:?}");
+        let output = run(line, None);
+        assert!(output.has_changed && output.status == 0 && !output.text.contains("(y/n)"), "{line}: {output:?}");
+        assert_eq!(output.text.contains(why), is_hafens, "{line}: {output:?}");
     }
 }
 
 #[test]
 fn at_a_terminal_pacemaker_s_tool_asks_before_it_cuts_power() {
     let line = "stonith_admin --reboot host2 --timeout 1";
-    let said = run(line, Some("n"));
-    assert!(!said.has_changed && said.status != 0 && said.text.contains("power of host2"), "{said:?}");
+    let output = run(line, Some("n"));
+    assert!(!output.has_changed && output.status != 0 && output.text.contains("power of host2"), "{output:?}");
     assert!(run(line, Some("y")).has_changed);
-    let said = run(line, None);
-    assert!(said.has_changed && !said.text.contains("(y/n)"), "{said:?}");
+    let output = run(line, None);
+    assert!(output.has_changed && !output.text.contains("(y/n)"), "{output:?}");
 }
 
 #[test]
 fn at_a_terminal_the_shell_asks_before_it_cuts_power() {
-    let said = run("crm node fence host2", Some("n"));
-    assert!(!said.has_changed && said.status == 1 && said.text.contains("nothing was done"), "{said:?}");
+    let output = run("crm node fence host2", Some("n"));
+    assert!(!output.has_changed && output.status == 1 && output.text.contains("nothing was done"), "{output:?}");
 }
 
 #[test]
-fn scripts_are_told_and_never_asked() {
+fn scripts_are_warned_and_never_prompted() {
     for (line, is_hafens) in INTERRUPTING {
-        let said = run(line, None);
-        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
-        assert!(!said.text.contains("(y/n)"), "{line}: {said:?}");
+        let output = run(line, None);
+        assert!(output.has_changed && output.status == 0, "{line}: {output:?}");
+        assert!(!output.text.contains("(y/n)"), "{line}: {output:?}");
         // Programs parse the output of Pacemaker's tools, so only Hafen's own commands print the preview.
-        assert_eq!(said.text.contains("Stop d1 on host2"), is_hafens, "{line}: {said:?}");
+        assert_eq!(output.text.contains("Stop d1 on host2"), is_hafens, "{line}: {output:?}");
     }
 }
 
 #[test]
 fn the_standby_of_the_last_free_host_says_what_stops() {
     for line in ["node standby host2", "crm node standby host2", "crm_standby -N host2 -v on"] {
-        let said = run(line, Some("n"));
-        assert!(said.text.contains("No host is left to run resources: d1, d2 stop"), "{line}: {said:?}");
+        let output = run(line, Some("n"));
+        assert!(output.text.contains("No host is left to run resources: d1, d2 stop"), "{line}: {output:?}");
     }
-    let said = run("node standby host2 --yes", Some("n"));
-    assert!(said.has_changed && !said.text.contains("(y/n)"), "{said:?}");
+    let output = run("node standby host2 --yes", Some("n"));
+    assert!(output.has_changed && !output.text.contains("(y/n)"), "{output:?}");
 }
 
 #[test]
@@ -202,31 +202,31 @@ fn what_is_asked_for_by_name_needs_no_second_word() {
     for line in
         ["crm resource stop d1", "crm_resource -r d1 --meta -p target-role -v Stopped", "node online host1"]
     {
-        let said = run(line, Some("n"));
-        assert!(said.has_changed && said.status == 0 && !said.text.contains("(y/n)"), "{line}: {said:?}");
+        let output = run(line, Some("n"));
+        assert!(output.has_changed && output.status == 0 && !output.text.contains("(y/n)"), "{line}: {output:?}");
     }
 }
 
 #[test]
 fn an_older_file_is_refused_but_by_force() {
     for line in ["config load older.xml", "crm configure load xml replace older.xml"] {
-        let said = run(line, None);
-        assert!(!said.has_changed && said.status != 0, "{line}: {said:?}");
-        assert!(said.text.contains("0.53 against 0.54") && said.text.contains("--force"), "{line}: {said:?}");
+        let output = run(line, None);
+        assert!(!output.has_changed && output.status != 0, "{line}: {output:?}");
+        assert!(output.text.contains("0.53 against 0.54") && output.text.contains("--force"), "{line}: {output:?}");
     }
     for line in ["config load older.xml --force", "crm --force configure load xml replace older.xml"] {
-        let said = run(line, None);
-        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
+        let output = run(line, None);
+        assert!(output.has_changed && output.status == 0, "{line}: {output:?}");
     }
 }
 
 #[test]
 fn a_value_that_an_option_does_not_take_is_refused() {
-    let said = run("crm configure property no-quorum-policy=ignroe", None);
+    let output = run("crm configure property no-quorum-policy=ignroe", None);
     let wanted =
         "'ignroe' is no value of no-quorum-policy: stop, freeze, ignore, demote, fence. Nothing was changed.";
-    assert!(said.text.contains(wanted) && !said.text.contains("unclean"), "{said:?}");
-    assert!(!said.has_changed && said.status == 1, "{said:?}");
+    assert!(output.text.contains(wanted) && !output.text.contains("unclean"), "{output:?}");
+    assert!(!output.has_changed && output.status == 1, "{output:?}");
 }
 
 /// As with crmsh, because such a resource can never start.
@@ -234,27 +234,27 @@ fn a_value_that_an_option_does_not_take_is_refused() {
 fn an_agent_that_is_not_there_needs_force() {
     for agent in ["ocf:nosuch:Thing", "ocf:pacemaker:Thing", "stonith:fence_nosuch"] {
         let line = format!("configure primitive x {agent}");
-        let said = run(&format!("crm {line}"), None);
-        assert!(!said.has_changed && said.status == 1 && said.text.contains("is not installed"), "{said:?}");
-        let said = run(&format!("crm -F {line}"), None);
-        assert!(said.has_changed && said.status == 0, "{said:?}");
+        let output = run(&format!("crm {line}"), None);
+        assert!(!output.has_changed && output.status == 1 && output.text.contains("is not installed"), "{output:?}");
+        let output = run(&format!("crm -F {line}"), None);
+        assert!(output.has_changed && output.status == 0, "{output:?}");
     }
     // An existing problem does not block a change: the cluster already has a fence device whose agent no host has.
-    let said = run("crm configure primitive d3 ocf:pacemaker:Dummy", None);
-    assert!(said.has_changed && said.status == 0 && !said.text.contains("installed"), "{said:?}");
+    let output = run("crm configure primitive d3 ocf:pacemaker:Dummy", None);
+    assert!(output.has_changed && output.status == 0 && !output.text.contains("installed"), "{output:?}");
 }
 
 /// The cluster would treat the renamed resource as a new one, and start it while it stops the old one.
 #[test]
 fn what_runs_is_not_renamed() {
-    let said = run("crm configure rename d1 d9", None);
-    assert!(!said.has_changed && said.status == 1 && said.text.contains("d1"), "{said:?}");
+    let output = run("crm configure rename d1 d9", None);
+    assert!(!output.has_changed && output.status == 1 && output.text.contains("d1"), "{output:?}");
 }
 
 #[test]
 fn of_several_to_restart_all_are_known_before_the_first_stops() {
-    let said = run("crm resource restart d1 hots2", None);
-    assert!(!said.has_changed && said.status == 1 && said.text.contains("hots2"), "{said:?}");
+    let output = run("crm resource restart d1 hots2", None);
+    assert!(!output.has_changed && output.status == 1 && output.text.contains("hots2"), "{output:?}");
 }
 
 #[test]

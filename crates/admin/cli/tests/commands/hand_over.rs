@@ -77,9 +77,9 @@ fn without_the_second_program_its_package_is_named() {
         &["vm", "create", "vm1", "--lab-guest"],
     ] {
         let output = run(&alone, words);
-        let said = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(
-            output.status.code() == Some(69) && said.contains("package hafen-lab"),
+            output.status.code() == Some(69) && stderr.contains("package hafen-lab"),
             "{words:?}: {output:?}"
         );
     }

@@ -26,9 +26,9 @@ const CIB: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0"
  transition-magic="0:0;1:1:0:00000000-0000-0000-0000-000000000001"/></lrm_resource></lrm_resources></lrm></node_state>
 <node_state id="2" uname="host2" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#;
 
-type Act = fn(&mut Cluster) -> Result<(), Failure>;
+type Operation = fn(&mut Cluster) -> Result<(), Failure>;
 
-const OF_THE_CONFIGURATION: [(&str, Act); 18] = [
+const OF_THE_CONFIGURATION: [(&str, Operation); 18] = [
     ("several together", |cluster| {
         let stop = Proposal::Stop { resource: "vm1".to_owned() };
         let all = [stop, Proposal::Maintenance { host: "host2".to_owned() }];
@@ -78,7 +78,7 @@ const OF_THE_CONFIGURATION: [(&str, Act); 18] = [
     }),
 ];
 
-const OF_A_RUNNING_CLUSTER: [(&str, Act); 9] = [
+const OF_A_RUNNING_CLUSTER: [(&str, Operation); 9] = [
     ("take as failed", |cluster| cluster.take_as_failed("vm1", "host1")),
     ("fence", |cluster| cluster.fence("host2", Fence::Off, Duration::ZERO).map(drop)),
     ("confirm off", |cluster| cluster.confirm_off("host2").map(drop)),
@@ -91,7 +91,7 @@ const OF_A_RUNNING_CLUSTER: [(&str, Act); 9] = [
     ("shut down", Cluster::shut_down),
     ("restart", |cluster| {
         let restart = Restart { resource: "vm1", host: None, limit: Duration::ZERO };
-        match cluster.restart(&restart, &mut Nobody).map_err(|unfinished| unfinished.cause) {
+        match cluster.restart(&restart, &mut Interrupter).map_err(|unfinished| unfinished.cause) {
             Err(Some(Cause::Failed(failure))) if matches!(failure, Failure::NeedsCluster) => Err(failure),
             // The fake daemon starts and stops nothing.
             _ => Ok(()),
@@ -100,9 +100,9 @@ const OF_A_RUNNING_CLUSTER: [(&str, Act); 9] = [
 ];
 
 /// Restart observer that interrupts the restart at once.
-struct Nobody;
+struct Interrupter;
 
-impl Attendant for Nobody {
+impl Attendant for Interrupter {
     fn connect(&mut self) -> Result<Client, ClientError> {
         Client::connect("nowhere".as_ref(), Duration::ZERO)
     }

@@ -113,13 +113,13 @@ fn a_fence_devices_password_is_on_no_command_line() {
         // The command may exit without reading its input.
         let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
         let output = child.wait_with_output().expect("it ends");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{last}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{last}: {stderr}");
         assert_eq!(passwords(&daemon), [wanted], "{last}");
         assert_eq!(
-            said.contains("could read the command line"),
+            stderr.contains("could read the command line"),
             last.starts_with("password="),
-            "{last}: {said}"
+            "{last}: {stderr}"
         );
     }
 }

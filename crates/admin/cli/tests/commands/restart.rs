@@ -130,15 +130,15 @@ fn serve(stream: UnixStream, agent: Agent, cib: &Mutex<Cib>, was_stopped: &Mutex
 /// Reads the child's output until it contains `words`, and returns the pipe for the rest.
 fn until(child: &mut Child, words: &str) -> ChildStdout {
     let mut out = child.stdout.take().expect("piped");
-    let (mut said, mut byte) = (Vec::new(), [0]);
-    while !String::from_utf8_lossy(&said).contains(words) {
+    let (mut printed, mut byte) = (Vec::new(), [0]);
+    while !String::from_utf8_lossy(&printed).contains(words) {
         assert_eq!(
             out.read(&mut byte).expect("read"),
             1,
             "never {words}: {}",
-            String::from_utf8_lossy(&said)
+            String::from_utf8_lossy(&printed)
         );
-        said.push(byte[0]);
+        printed.push(byte[0]);
     }
     out
 }
@@ -173,21 +173,21 @@ fn a_restart_that_is_ended_in_the_middle_leaves_the_resource_as_it_was() {
 }
 
 #[test]
-fn what_cannot_be_taken_back_is_told_with_the_command_that_does_it() {
+fn a_failed_rollback_names_the_command_that_completes_it() {
     let cluster = Cluster::start(Agent::NeverStops);
     let mut child = cluster.restart();
     let _out = until(&mut child, " * r\n");
     // The daemon is gone for good, and the user interrupts the wait for it.
     std::fs::remove_file(cluster.folder.path().join("sock")).expect("there");
     let errors = child.stderr.take().expect("piped");
-    let told = std::thread::spawn(move || std::io::read_to_string(errors).expect("text"));
+    let stderr = std::thread::spawn(move || std::io::read_to_string(errors).expect("text"));
     while child.try_wait().expect("a child").is_none() {
         kill_process(Pid::from_child(&child), Signal::INT).expect("it is there");
         std::thread::sleep(std::time::Duration::from_millis(100));
     }
-    let told = told.join().expect("no panic");
+    let stderr = stderr.join().expect("no panic");
     let hint = "`hafen crm_resource --resource r --meta --delete-parameter target-role` sets it right";
-    assert!(told.contains("r is left with the target role `stopped`") && told.contains(hint), "{told}");
+    assert!(stderr.contains("r is left with the target role `stopped`") && stderr.contains(hint), "{stderr}");
     assert!(!child.wait().expect("ended").success());
 }
 

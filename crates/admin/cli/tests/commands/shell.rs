@@ -17,8 +17,8 @@ const BOOK: &str = "configure\nprimitive stonith-node1 stonith:null \\\nparams h
 #[test]
 fn the_lines_of_the_book_work_as_they_stand() {
     let cluster = Cluster::new();
-    let said = cluster.script(BOOK);
-    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+    let output = cluster.script(BOOK);
+    assert_eq!((output.status, output.err.as_str()), (0, ""), "{output:?}");
     let shown = cluster.shown();
     assert!(shown.contains("primitive stonith-node1 stonith:null params hostlist=node1"), "{shown}");
     assert!(shown.contains("location l-stonith-node1 stonith-node1 -inf: node1"), "{shown}");
@@ -28,49 +28,49 @@ fn the_lines_of_the_book_work_as_they_stand() {
 fn what_is_not_committed_counts_at_the_end_of_a_script() {
     let cluster = Cluster::new();
     cluster.script(BOOK);
-    let said = cluster.script("configure\nprimitive d ocf:pacemaker:Dummy\n");
-    assert_eq!(said.status, 0, "{said:?}");
+    let output = cluster.script("configure\nprimitive d ocf:pacemaker:Dummy\n");
+    assert_eq!(output.status, 0, "{output:?}");
     assert_eq!(cluster.done("configure show d").trim(), "primitive d ocf:pacemaker:Dummy");
-    let said = cluster.call(
+    let output = cluster.call(
         &["configure", "primitive", "e", "ocf:pacemaker:Dummy", "params", "fake=two words"],
         "",
         "",
     );
-    assert_eq!(said.status, 0, "{said:?}");
+    assert_eq!(output.status, 0, "{output:?}");
     assert!(cluster.done("configure show e").contains("fake=\"two words\""));
 }
 
 #[test]
-fn every_mistake_of_a_script_is_told_with_its_place() {
+fn every_error_in_a_script_is_reported_with_its_position() {
     let cluster = Cluster::new();
-    let said = cluster.script(
+    let output = cluster.script(
         "# begins\nconfigure\nprimitive a stonith:null params hostlist=node1\nprimitiv b stonith:null\ncommit\n",
     );
-    assert_eq!(said.status, 1);
+    assert_eq!(output.status, 1);
     assert!(
-        said.err.contains("standard input:4: error:") && said.err.contains("did you mean `primitive`?"),
-        "{said:?}"
+        output.err.contains("standard input:4: error:") && output.err.contains("did you mean `primitive`?"),
+        "{output:?}"
     );
-    let said = cluster.script(
+    let output = cluster.script(
         "configure\nprimitive a stonith:null params hostlist=node1\ngroup g a x\nlocation l a inf node1\ncommit\n",
     );
-    assert_eq!(said.status, 1);
-    assert!(said.err.contains("standard input:4:"), "the place in the script: {said:?}");
-    let said = cluster.script("configure\nlocation l nothing inf: node1\ngroup g a x\ncommit\n");
+    assert_eq!(output.status, 1);
+    assert!(output.err.contains("standard input:4:"), "the place in the script: {output:?}");
+    let output = cluster.script("configure\nlocation l nothing inf: node1\ngroup g a x\ncommit\n");
     assert!(
-        said.err.contains("standard input:2:") && said.err.contains("standard input:3:"),
-        "every mistake: {said:?}"
+        output.err.contains("standard input:2:") && output.err.contains("standard input:3:"),
+        "every mistake: {output:?}"
     );
 }
 
 #[test]
 fn a_configuration_with_errors_needs_force() {
     let cluster = Cluster::new();
-    let said = cluster.script("configure\nprimitive d ocf:pacemaker:Dummy\ncommit\n");
-    assert_eq!(said.status, 1);
-    assert!(said.err.contains("STONITH") && said.err.contains("commit force"), "{said:?}");
-    let said = cluster.script("configure\nprimitive d ocf:pacemaker:Dummy\ncommit force\n");
-    assert_eq!(said.status, 0, "{said:?}");
+    let output = cluster.script("configure\nprimitive d ocf:pacemaker:Dummy\ncommit\n");
+    assert_eq!(output.status, 1);
+    assert!(output.err.contains("STONITH") && output.err.contains("commit force"), "{output:?}");
+    let output = cluster.script("configure\nprimitive d ocf:pacemaker:Dummy\ncommit force\n");
+    assert_eq!(output.status, 0, "{output:?}");
     assert!(cluster.shown().contains("primitive d"));
 }
 
@@ -81,8 +81,8 @@ fn with_a_watchdog_alone_the_configuration_can_be_changed() {
     cluster.done("-F configure primitive d ocf:pacemaker:Dummy");
     assert_eq!(cluster.crm("configure property batch-limit=4").status, 0, "it was like that before");
     cluster.done("configure property stonith-watchdog-timeout=60s have-watchdog=true");
-    let said = cluster.crm("configure primitive e ocf:pacemaker:Dummy");
-    assert!(said.status == 0 && !said.err.contains("STONITH"), "{said:?}");
+    let output = cluster.crm("configure primitive e ocf:pacemaker:Dummy");
+    assert!(output.status == 0 && !output.err.contains("STONITH"), "{output:?}");
 }
 
 #[test]
@@ -100,17 +100,17 @@ fn what_another_changed_meanwhile_is_merged_or_refused() {
         format!("#!/bin/sh\nsed -i s/node1/node2/g \"$1\"\n{other} property batch-limit=7\n"),
     )
     .expect("written");
-    let said = cluster.call(&["configure", "edit", "l-stonith-node1"], "", "sh ./edit");
-    assert_eq!(said.status, 1, "the location names another resource then: {said:?}");
-    assert!(said.err.contains("what you wrote is kept in"), "{said:?}");
+    let output = cluster.call(&["configure", "edit", "l-stonith-node1"], "", "sh ./edit");
+    assert_eq!(output.status, 1, "the location names another resource then: {output:?}");
+    assert!(output.err.contains("what you wrote is kept in"), "{output:?}");
     fs::write(
         cluster.path("edit"),
         format!("#!/bin/sh\nsed -i 's/-inf: node1/-inf: node2/' \"$1\"\n{other} property batch-limit=8\n"),
     )
     .expect("written");
-    let said = cluster.call(&["configure", "edit", "l-stonith-node1"], "", "sh ./edit");
-    assert_eq!(said.status, 0, "{said:?}");
-    assert!(said.out.contains("meanwhile"), "{said:?}");
+    let output = cluster.call(&["configure", "edit", "l-stonith-node1"], "", "sh ./edit");
+    assert_eq!(output.status, 0, "{output:?}");
+    assert!(output.out.contains("meanwhile"), "{output:?}");
     let shown = cluster.shown();
     assert!(shown.contains("-inf: node2") && shown.contains("batch-limit=8"), "{shown}");
     fs::write(
@@ -120,9 +120,9 @@ fn what_another_changed_meanwhile_is_merged_or_refused() {
         ),
     )
     .expect("written");
-    let said = cluster.call(&["configure", "edit"], "", "sh ./edit");
-    assert_eq!(said.status, 103, "{said:?}");
-    assert!(said.err.contains("batch-limit was changed meanwhile"), "{said:?}");
+    let output = cluster.call(&["configure", "edit"], "", "sh ./edit");
+    assert_eq!(output.status, 103, "{output:?}");
+    assert!(output.err.contains("batch-limit was changed meanwhile"), "{output:?}");
     assert!(cluster.shown().contains("batch-limit=10"));
 }
 
@@ -131,13 +131,13 @@ fn an_editor_that_fails_and_a_text_of_another_encoding_change_nothing() {
     let cluster = Cluster::new();
     cluster.script(BOOK);
     let before = cluster.cib();
-    let said = cluster.call(&["configure", "edit"], "", "false");
-    assert_eq!(said.status, 1);
-    assert!(said.err.contains("nothing is changed"), "{said:?}");
+    let output = cluster.call(&["configure", "edit"], "", "false");
+    assert_eq!(output.status, 1);
+    assert!(output.err.contains("nothing is changed"), "{output:?}");
     fs::write(cluster.path("latin1.crm"), b"primitive b\xe9 stonith:null\n").expect("written");
-    let said = cluster.crm("configure load update latin1.crm");
-    assert_eq!(said.status, 1);
-    assert!(said.err.contains("latin1.crm:1: error: the text is not UTF-8"), "{said:?}");
+    let output = cluster.crm("configure load update latin1.crm");
+    assert_eq!(output.status, 1);
+    assert!(output.err.contains("latin1.crm:1: error: the text is not UTF-8"), "{output:?}");
     fs::write(cluster.path("cut.crm"), "primitive b stonith:null params hostlist=\"nod").expect("written");
     assert_eq!(cluster.crm("configure load update cut.crm").status, 1);
     assert_eq!(cluster.crm("configure load update none.crm").status, 1);
@@ -148,11 +148,11 @@ fn an_editor_that_fails_and_a_text_of_another_encoding_change_nothing() {
 fn objects_are_deleted_renamed_and_regrouped() {
     let cluster = Cluster::new();
     cluster.script(BOOK);
-    let said = cluster.script(
+    let output = cluster.script(
         "configure\nprimitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\ngroup g a\n\
          location l g 100: node1\ncommit\nmodgroup g add b before a\nrename l near\ncommit\n",
     );
-    assert_eq!(said.status, 0, "{said:?}");
+    assert_eq!(output.status, 0, "{output:?}");
     assert!(
         cluster.shown().contains("group g b a") && cluster.shown().contains("location near g 100: node1")
     );
@@ -160,10 +160,10 @@ fn objects_are_deleted_renamed_and_regrouped() {
     assert!(out.contains("near is on b now"), "{out}");
     let shown = cluster.shown();
     assert!(!shown.contains("group") && shown.contains("primitive a"), "{shown}");
-    let said = cluster.crm("configure delete nothing");
-    assert!(said.status == 1 && said.err.contains("object nothing does not exist"), "{said:?}");
-    let said = cluster.crm("configure primitive a ocf:pacemaker:Dummy");
-    assert!(said.status == 1 && said.err.contains("a already exists"), "{said:?}");
+    let output = cluster.crm("configure delete nothing");
+    assert!(output.status == 1 && output.err.contains("object nothing does not exist"), "{output:?}");
+    let output = cluster.crm("configure primitive a ocf:pacemaker:Dummy");
+    assert!(output.status == 1 && output.err.contains("a already exists"), "{output:?}");
 }
 
 #[test]
@@ -177,8 +177,8 @@ fn a_saved_configuration_loads_again() {
     cluster.done("configure save all.crm");
     cluster.done("configure save xml all.xml");
     for load in ["load replace all.crm", "load xml replace all.xml"] {
-        let said = cluster.crm("-y configure erase");
-        assert!(said.status == 0 && !cluster.shown().contains("primitive"), "{said:?}");
+        let output = cluster.crm("-y configure erase");
+        assert!(output.status == 0 && !cluster.shown().contains("primitive"), "{output:?}");
         // The saved CIB is older than the erased one.
         if load.contains("xml") {
             assert!(cluster.crm(&format!("configure {load}")).err.contains("is older than"));
@@ -186,8 +186,8 @@ fn a_saved_configuration_loads_again() {
         cluster.done(&format!("-F configure {load}"));
         assert_eq!(cluster.shown(), before, "{load}");
     }
-    let said = cluster.crm("configure erase");
-    assert!(said.status == 1 && said.err.contains("--yes"), "{said:?}");
+    let output = cluster.crm("configure erase");
+    assert!(output.status == 1 && output.err.contains("--yes"), "{output:?}");
 }
 
 /// Scripts poll the status until no resource is stopped, and parse its machine-readable formats.
@@ -200,24 +200,24 @@ fn the_status_shows_what_is_stopped_and_takes_words() {
     assert!(out.contains("Full List of Resources") && out.contains("Stopped (disabled)"), "{out}");
     assert!(cluster.done("status xml").starts_with("<pacemaker-result"));
     assert!(cluster.done("status bynode").contains("Node node1"));
-    let said = cluster.crm("status nonsense");
-    assert!(said.status == 1 && said.err.contains("bynode"), "{said:?}");
+    let output = cluster.crm("status nonsense");
+    assert!(output.status == 1 && output.err.contains("bynode"), "{output:?}");
 }
 
 #[test]
 fn a_preview_says_what_a_change_leads_to() {
     let cluster = Cluster::new();
     cluster.script(BOOK);
-    let said = cluster.script("configure\nprimitive a ocf:pacemaker:Dummy\nsimulate\nquit\n");
-    assert_eq!(said.status, 0, "{said:?}");
+    let output = cluster.script("configure\nprimitive a ocf:pacemaker:Dummy\nsimulate\nquit\n");
+    assert_eq!(output.status, 0, "{output:?}");
     // No host is online in this CIB.
-    assert!(said.out.contains("a would not run on any host: node1: the state of the host"), "{said:?}");
-    let said = cluster.script("configure\nprimitive c ocf:pacemaker:Dummy\nptest nograph scores\nquit\n");
-    assert!(said.out.contains("c allocation score on node1"), "{said:?}");
-    let said = cluster.crm("configure simulate nonsense");
-    assert!(said.status == 1 && said.err.contains("utilization"), "{said:?}");
-    let said = cluster.script("configure\nprimitive b stonith:null params hostlist=node2\nquit\nnonsense\n");
-    assert_eq!(said.status, 0, "nothing is read after `quit`: {said:?}");
+    assert!(output.out.contains("a would not run on any host: node1: the state of the host"), "{output:?}");
+    let output = cluster.script("configure\nprimitive c ocf:pacemaker:Dummy\nptest nograph scores\nquit\n");
+    assert!(output.out.contains("c allocation score on node1"), "{output:?}");
+    let output = cluster.crm("configure simulate nonsense");
+    assert!(output.status == 1 && output.err.contains("utilization"), "{output:?}");
+    let output = cluster.script("configure\nprimitive b stonith:null params hostlist=node2\nquit\nnonsense\n");
+    assert_eq!(output.status, 0, "nothing is read after `quit`: {output:?}");
     assert!(cluster.shown().contains("primitive b"));
 }
 
@@ -234,8 +234,8 @@ fn resources_and_nodes_are_changed_by_the_tools() {
     cluster.done("node attribute node1 set rack a1");
     assert!(cluster.done("node attribute node1 show rack").contains("value=a1"));
     assert!(cluster.crm("node fence node1").err.contains("say --yes"));
-    let said = cluster.crm("resource");
-    assert_eq!(said.status, 0, "a level alone is none: {said:?}");
+    let output = cluster.crm("resource");
+    assert_eq!(output.status, 0, "a level alone is none: {output:?}");
     assert_eq!(cluster.crm("nonsense").status, 1);
 }
 
@@ -262,8 +262,8 @@ fn a_saved_file_goes_through_links_and_keeps_its_rights() {
     reader.stdout.take().expect("piped").read_to_string(&mut read).expect("text");
     assert!(reader.wait().expect("it ends").success() && read.contains("primitive stonith-node1"), "{read}");
     assert!(fs::symlink_metadata(&fifo).expect("there").file_type().is_fifo());
-    let said = cluster.crm("configure save none/x.crm");
-    assert!(said.status == 1 && said.err.contains("none/x.crm"), "{said:?}");
+    let output = cluster.crm("configure save none/x.crm");
+    assert!(output.status == 1 && output.err.contains("none/x.crm"), "{output:?}");
 }
 
 #[test]
@@ -281,9 +281,9 @@ fn what_would_take_everything_away_is_no_mistake_of_a_file() {
         ("node standby", "it needs the name of a host"),
         ("cluster leave", "say --yes"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
-        assert!(said.err.lines().count() <= 2, "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
+        assert!(output.err.lines().count() <= 2, "{words}: {output:?}");
     }
     assert_eq!(cluster.shown(), before);
     // Hosts that the file does not name are kept.
@@ -305,13 +305,13 @@ fn what_would_take_everything_away_is_no_mistake_of_a_file() {
 fn it_goes_by_the_name_of_shell_too() {
     let cluster = Cluster::new();
     cluster.script(BOOK);
-    let said = Command::new(env!("CARGO_BIN_EXE_hafen"))
+    let output = Command::new(env!("CARGO_BIN_EXE_hafen"))
         .args(["shell", "-F", "configure", "show", "stonith-node1"])
         .env("CIB_file", cluster.path("cib.xml"))
         .env("XDG_CONFIG_HOME", cluster.path("config"))
         .output()
         .expect("it runs");
-    assert!(String::from_utf8_lossy(&said.stdout).starts_with("primitive stonith-node1"), "{said:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).starts_with("primitive stonith-node1"), "{output:?}");
 }
 
 #[test]

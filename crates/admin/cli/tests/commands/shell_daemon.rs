@@ -99,19 +99,19 @@ fn interrupt(child: &Child) {
 }
 
 /// Reads and returns the child's stderr up to and including `words`.
-fn said_until(child: &mut Child, words: &str) -> String {
+fn read_until(child: &mut Child, words: &str) -> String {
     let err = child.stderr.as_mut().expect("piped");
-    let (mut said, mut byte) = (Vec::new(), [0]);
-    while !String::from_utf8_lossy(&said).contains(words) {
+    let (mut received, mut byte) = (Vec::new(), [0]);
+    while !String::from_utf8_lossy(&received).contains(words) {
         assert_eq!(
             err.read(&mut byte).expect("read"),
             1,
             "never {words}: {}",
-            String::from_utf8_lossy(&said)
+            String::from_utf8_lossy(&received)
         );
-        said.push(byte[0]);
+        received.push(byte[0]);
     }
-    String::from_utf8(said).expect("text")
+    String::from_utf8(received).expect("text")
 }
 
 const SCRIPT: &str = "configure\nprimitive d ocf:pacemaker:Dummy\ncommit\nproperty no-quorum-policy=stop\n";
@@ -122,12 +122,12 @@ fn an_interrupt_in_the_middle_of_a_commit_waits_for_the_answer() {
     let mut child = crm(&daemon.socket(), SCRIPT);
     daemon.came.recv_timeout(WAIT).expect("a change");
     interrupt(&child);
-    said_until(&mut child, "on their way");
+    read_until(&mut child, "on their way");
     assert!(child.try_wait().expect("a child").is_none(), "it waits for the answer");
     daemon.answer.send(()).expect("it waits");
-    let said = child.wait_with_output().expect("it ends");
-    assert_eq!(said.status.code(), Some(130));
-    let err = String::from_utf8_lossy(&said.stderr);
+    let output = child.wait_with_output().expect("it ends");
+    assert_eq!(output.status.code(), Some(130));
+    let err = String::from_utf8_lossy(&output.stderr);
     assert!(err.contains("committed"), "{err}");
     assert!(
         daemon.came.recv_timeout(Duration::from_millis(200)).is_err(),
@@ -141,11 +141,11 @@ fn a_second_interrupt_leaves_and_says_what_is_not_known() {
     let mut child = crm(&daemon.socket(), SCRIPT);
     daemon.came.recv_timeout(WAIT).expect("a change");
     interrupt(&child);
-    said_until(&mut child, "on their way");
+    read_until(&mut child, "on their way");
     interrupt(&child);
-    let said = child.wait_with_output().expect("it ends");
-    assert_eq!(said.status.code(), Some(130));
-    let err = String::from_utf8_lossy(&said.stderr);
+    let output = child.wait_with_output().expect("it ends");
+    assert_eq!(output.status.code(), Some(130));
+    let err = String::from_utf8_lossy(&output.stderr);
     assert!(err.contains("left without an answer: `hafen crm configure show` tells"), "{err}");
 }
 
@@ -154,9 +154,9 @@ fn a_daemon_that_goes_away_in_the_middle_of_a_commit() {
     let daemon = Daemon::start(Change::Break);
     let child = crm(&daemon.socket(), SCRIPT);
     daemon.came.recv_timeout(WAIT).expect("a change");
-    let said = child.wait_with_output().expect("it ends");
-    assert!(!said.status.success());
-    let err = String::from_utf8_lossy(&said.stderr);
+    let output = child.wait_with_output().expect("it ends");
+    assert!(!output.status.success());
+    let err = String::from_utf8_lossy(&output.stderr);
     assert!(err.contains("whether the request was carried out is"), "{err}");
     assert!(daemon.came.recv_timeout(Duration::from_millis(200)).is_err(), "the script ended there");
 }
@@ -164,8 +164,8 @@ fn a_daemon_that_goes_away_in_the_middle_of_a_commit() {
 #[test]
 fn a_daemon_that_is_not_there() {
     let folder = tempfile::tempdir().expect("a folder");
-    let said = crm(&folder.path().join("none"), "configure\nproperty no-quorum-policy=stop\n");
-    let said = said.wait_with_output().expect("it ends");
-    assert_eq!(said.status.code(), Some(102), "{said:?}");
-    assert!(!String::from_utf8_lossy(&said.stderr).is_empty());
+    let output = crm(&folder.path().join("none"), "configure\nproperty no-quorum-policy=stop\n");
+    let output = output.wait_with_output().expect("it ends");
+    assert_eq!(output.status.code(), Some(102), "{output:?}");
+    assert!(!String::from_utf8_lossy(&output.stderr).is_empty());
 }

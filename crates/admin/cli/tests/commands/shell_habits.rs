@@ -3,15 +3,15 @@
 use std::process::{Command, Output};
 
 use crate::common;
-use crate::common::{Cluster, Said};
+use crate::common::{Cluster, CommandOutput};
 
 const DUMMY: &str = "ocf:pacemaker:Dummy";
 
 /// Returns a cluster configured with these statements, in which `D` is short for the Dummy agent.
 fn cluster(statements: &str) -> Cluster {
     let cluster = Cluster::new();
-    let said = cluster.call(&["configure"], &agents(statements), "false");
-    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+    let output = cluster.call(&["configure"], &agents(statements), "false");
+    assert_eq!((output.status, output.err.as_str()), (0, ""), "{output:?}");
     cluster
 }
 
@@ -36,9 +36,9 @@ fn members_that_were_stopped_on_purpose_outlast_the_start_of_their_group() {
     let members =
         "primitive a D meta target-role=Started\nprimitive b D meta target-role=Stopped is-managed=false";
     let cluster = cluster(&format!("{members}\nprimitive c D\ngroup g a b c"));
-    let said = cluster.crm("resource start g");
-    assert_eq!((said.status, said.out.as_str()), (0, ""), "{said:?}");
-    assert!(said.err.contains("b keeps its own target-role=Stopped"), "{said:?}");
+    let output = cluster.crm("resource start g");
+    assert_eq!((output.status, output.out.as_str()), (0, ""), "{output:?}");
+    assert!(output.err.contains("b keeps its own target-role=Stopped"), "{output:?}");
     cluster.done("resource manage g");
     let shown = cluster.shown();
     assert!(shown.contains("b ocf:pacemaker:Dummy meta target-role=Stopped is-managed=false"), "{shown}");
@@ -97,18 +97,18 @@ fn line<'t>(text: &'t str, start: &str) -> &'t str {
 fn wrong_lines_of_a_batch_are_left_out_and_named() {
     let batch = "primitive a D\nfrobnicate\ncolocation of nothing\ndelete nope\ngroup g a nope\nprimitive a D\n\
                  group h \\\n  nope\nprimitive z D\nlocation l nope 1: node1\nlocation m g 1: node1";
-    let told = "not applied: lines 3, 4, 5, 6 (in part), 7, 8, 11";
+    let summary = "not applied: lines 3, 4, 5, 6 (in part), 7, 8, 11";
     let batch = agents(batch);
-    let file = |cluster: &Cluster| -> Said {
+    let file = |cluster: &Cluster| -> CommandOutput {
         std::fs::write(cluster.path("batch"), format!("configure\n{batch}")).expect("written");
         cluster.crm("-f batch")
     };
     let inside = |cluster: &Cluster| cluster.call(&["configure"], &batch, "false");
     for is_file in [false, true] {
         let cluster = Cluster::new();
-        let said = if is_file { file(&cluster) } else { inside(&cluster) };
-        let told = if is_file { "not applied: lines 4, 5, 6, 7 (in part), 8, 9, 12" } else { told };
-        assert!(said.status == 1 && said.err.trim_end().ends_with(told), "{said:?}");
+        let output = if is_file { file(&cluster) } else { inside(&cluster) };
+        let summary = if is_file { "not applied: lines 4, 5, 6, 7 (in part), 8, 9, 12" } else { summary };
+        assert!(output.status == 1 && output.err.trim_end().ends_with(summary), "{output:?}");
         let shown = cluster.shown();
         for kept in ["primitive z", "group g a\n", "location m g 1: node1"] {
             assert!(shown.contains(kept), "{kept}: {shown}");
@@ -125,14 +125,14 @@ fn a_batch_goes_on_after_a_commit_that_is_refused() {
     assert_eq!(cluster.call(&["configure"], &batch, "false").status, 1);
     assert!(cluster.shown().contains("primitive a"));
     // Leaving a level with an invalid change discards its changes. The following lines apply to the parent level.
-    let said = cluster.script("configure\nproperty stonith-enabled=perhaps\nup\nresource\nstop a\ncd ../configure\nprimitive b Dummy\n");
-    assert!(said.status == 1 && said.err.contains("not applied: line 3"), "{said:?}");
+    let output = cluster.script("configure\nproperty stonith-enabled=perhaps\nup\nresource\nstop a\ncd ../configure\nprimitive b Dummy\n");
+    assert!(output.status == 1 && output.err.contains("not applied: line 3"), "{output:?}");
     assert!(cluster.shown().contains("target-role=Stopped") && cluster.shown().contains("primitive b"));
     // As in crmsh, `quit` exits with success unless there are changes that cannot be committed.
-    let said = cluster.script("configure\nfrobnicate\nprimitive c Dummy\nquit\n");
-    assert!(said.status == 0 && said.err.contains("not applied: line 2"), "{said:?}");
-    let said = cluster.script("configure\nproperty stonith-enabled=perhaps\nquit\n");
-    assert!(said.status == 1 && said.err.contains("what was changed since the last commit"), "{said:?}");
+    let output = cluster.script("configure\nfrobnicate\nprimitive c Dummy\nquit\n");
+    assert!(output.status == 0 && output.err.contains("not applied: line 2"), "{output:?}");
+    let output = cluster.script("configure\nproperty stonith-enabled=perhaps\nquit\n");
+    assert!(output.status == 1 && output.err.contains("what was changed since the last commit"), "{output:?}");
 }
 
 #[test]
@@ -140,11 +140,11 @@ fn no_tool_leaves_a_file_that_the_others_refuse() {
     let cluster = cluster("primitive a D\nprimitive b D\ngroup g a b\nlocation l g 1: node1");
     let before = cluster.cib();
     let refused = tool(&cluster, "crm_resource -D -r g -t group");
-    let told = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert_eq!(status(&refused), 78, "{told}");
+    let stderr = String::from_utf8_lossy(&refused.stderr).into_owned();
+    assert_eq!(status(&refused), 78, "{stderr}");
     assert!(
-        told.contains("Could not delete resource g") && told.contains("hafen crm configure delete g"),
-        "{told}"
+        stderr.contains("Could not delete resource g") && stderr.contains("hafen crm configure delete g"),
+        "{stderr}"
     );
     assert_eq!(cluster.cib(), before);
     assert_eq!(status(&tool(&cluster, "crm_resource -D -r b -t primitive")), 0);
@@ -159,8 +159,8 @@ fn hosts_are_listed_as_scripts_read_them() {
         assert_eq!(cluster.done(words), "node1(1): member\nnode2(2): member\n\track=7\n");
     }
     assert_eq!(cluster.done("node show node1"), "node1(1): member\n");
-    let said = cluster.crm("resource status a a");
-    assert_eq!((said.status, said.err), (0, "resource a is NOT running\n".repeat(2)));
+    let output = cluster.crm("resource status a a");
+    assert_eq!((output.status, output.err), (0, "resource a is NOT running\n".repeat(2)));
     assert_eq!(cluster.done("-c live configure show a"), "primitive a ocf:pacemaker:Dummy\n");
 }
 
@@ -178,11 +178,11 @@ fn a_host_keeps_the_attributes_that_a_statement_does_not_name() {
 fn an_editor_is_not_started_where_nobody_can_type() {
     let cluster = cluster("primitive a D");
     for editor in ["vi", "/usr/bin/vim -n"] {
-        let said = cluster.call(&["configure", "edit"], "", editor);
-        assert!(said.status == 1 && said.err.contains("needs a terminal"), "{said:?}");
+        let output = cluster.call(&["configure", "edit"], "", editor);
+        assert!(output.status == 1 && output.err.contains("needs a terminal"), "{output:?}");
     }
-    let said = cluster.call(&["configure", "edit", "a"], "", "sed -i s/Dummy/Stateful/");
-    assert_eq!(said.status, 0, "{said:?}");
+    let output = cluster.call(&["configure", "edit", "a"], "", "sed -i s/Dummy/Stateful/");
+    assert_eq!(output.status, 0, "{output:?}");
 }
 
 #[test]
@@ -194,10 +194,10 @@ fn options_of_the_tools_are_taken_as_pacemaker_takes_them() {
     }
     let file = cluster.path("cib.xml");
     let verified = tool(&cluster, &format!("crm_verify -V -x {}", file.display()));
-    let told = String::from_utf8_lossy(&verified.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&verified.stderr).into_owned();
     assert!(
-        status(&verified) == 78 && told.contains("Support for the master-max meta-attribute (such as in m)"),
-        "{told}"
+        status(&verified) == 78 && stderr.contains("Support for the master-max meta-attribute (such as in m)"),
+        "{stderr}"
     );
 }
 
@@ -211,8 +211,8 @@ fn roles_get_their_names_of_today_where_the_schema_has_them() {
             .expect("written");
         let text = "primitive s ocf:pacemaker:Stateful op monitor interval=10 role=Master\nclone m s meta promotable=true\n\
                     primitive a D\ncolocation c inf: a m:Master";
-        let said = cluster.call(&["configure"], &agents(text), "false");
-        assert_eq!(said.status, 0, "{said:?}");
+        let output = cluster.call(&["configure"], &agents(text), "false");
+        assert_eq!(output.status, 0, "{output:?}");
         let cib = cluster.cib();
         assert!(
             cib.contains(&format!("role=\"{role}\"")) && cib.contains(&format!("with-rsc-role=\"{role}\"")),
@@ -229,12 +229,12 @@ fn a_saved_text_does_not_undo_later_changes_unasked() {
     cluster.done("configure load replace old.crm");
     cluster.done("configure primitive b ocf:pacemaker:Dummy");
     for mode in ["replace", "push"] {
-        let said = cluster.crm(&format!("configure load {mode} old.crm"));
-        assert!(said.status == 1 && said.err.contains("older than the present configuration"), "{said:?}");
+        let output = cluster.crm(&format!("configure load {mode} old.crm"));
+        assert!(output.status == 1 && output.err.contains("older than the present configuration"), "{output:?}");
         assert!(cluster.shown().contains("primitive b"));
     }
-    let said = cluster.crm("configure load update old.crm");
-    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+    let output = cluster.crm("configure load update old.crm");
+    assert_eq!((output.status, output.err.as_str()), (0, ""), "{output:?}");
     cluster.done("-F configure load replace old.crm");
     assert!(!cluster.shown().contains("primitive b"));
     // Loading a text that equals the current configuration loses nothing.
@@ -246,8 +246,8 @@ fn hosts_are_put_in_standby_together_or_not_at_all() {
     let cluster = Cluster::new();
     cluster.done("configure node 1: host1");
     cluster.done("configure node 2: host2");
-    let said = cluster.crm("node standby host1 hots2");
-    assert!(said.status == 1 && said.err.contains("hots2"), "{said:?}");
+    let output = cluster.crm("node standby host1 hots2");
+    assert!(output.status == 1 && output.err.contains("hots2"), "{output:?}");
     assert!(!cluster.shown().contains("standby"), "{}", cluster.shown());
     cluster.done("node standby host1 host2");
     assert_eq!(cluster.shown().matches("standby=on").count(), 2, "{}", cluster.shown());
@@ -263,8 +263,8 @@ fn hafen_s_own_agents_are_held_against_their_metadata() {
         ("ocf:hafen:qemu params name=vm1 memory=much", "much"),
         ("ocf:hafen:qemuu params name=vm1", "qemuu"),
     ] {
-        let said = cluster.crm(&format!("configure primitive vm1 {words}"));
-        assert!(said.status == 1 && said.err.contains(why), "{words}: {said:?}");
+        let output = cluster.crm(&format!("configure primitive vm1 {words}"));
+        assert!(output.status == 1 && output.err.contains(why), "{words}: {output:?}");
     }
 }
 
@@ -274,28 +274,28 @@ fn a_tag_stands_for_its_resources() {
     cluster.done("resource stop shop web");
     assert_eq!(cluster.shown().matches("target-role=Stopped").count(), 2, "{}", cluster.shown());
     assert!(!cluster.done("configure show mail").contains("Stopped"));
-    let said = cluster.crm("resource status shop");
-    let text = said.out + &said.err;
+    let output = cluster.crm("resource status shop");
+    let text = output.out + &output.err;
     assert!(text.contains("web") && text.contains("db") && !text.contains("mail"), "{text}");
-    let said = cluster.crm("resource promote shop");
-    assert!(said.status == 1 && said.err.contains("web cannot be promoted"), "{said:?}");
+    let output = cluster.crm("resource promote shop");
+    assert!(output.status == 1 && output.err.contains("web cannot be promoted"), "{output:?}");
     cluster.done("resource start shop");
     assert!(!cluster.shown().contains("Stopped"), "{}", cluster.shown());
 }
 
 #[test]
 fn a_guest_that_is_left_with_too_short_a_default_timeout_is_warned_about() {
-    let said = |before: &str, agent: &str, more: &str| {
+    let commit_with = |before: &str, agent: &str, more: &str| {
         cluster(before)
             .crm(&format!("configure primitive vm ocf:{agent} params xmfile=/etc/xen/vm{more}"))
             .err
     };
-    assert!(said("", "heartbeat:Xen", "").contains("stop has the default timeout of 20s"));
-    let migrating = said("", "heartbeat:Xen", " meta allow-migrate=true op stop timeout=10min");
+    assert!(commit_with("", "heartbeat:Xen", "").contains("stop has the default timeout of 20s"));
+    let migrating = commit_with("", "heartbeat:Xen", " meta allow-migrate=true op stop timeout=10min");
     assert!(migrating.contains("`op migrate_to timeout=") && !migrating.contains("op stop"), "{migrating}");
-    assert!(!said("op_defaults timeout=10min", "heartbeat:Xen", "").contains("default timeout"));
+    assert!(!commit_with("op_defaults timeout=10min", "heartbeat:Xen", "").contains("default timeout"));
     assert_eq!(
-        said("", "hafen:xen", " meta allow-migrate=true"),
+        commit_with("", "hafen:xen", " meta allow-migrate=true"),
         "",
         "Hafen's own agents have defaults that fit"
     );

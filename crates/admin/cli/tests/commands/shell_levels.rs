@@ -15,8 +15,8 @@ const BASE: &str = "configure\nprimitive f stonith:null params hostlist=node1\n\
 
 fn cluster() -> Cluster {
     let cluster = Cluster::new();
-    let said = cluster.script(BASE);
-    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+    let output = cluster.script(BASE);
+    assert_eq!((output.status, output.err.as_str()), (0, ""), "{output:?}");
     cluster
 }
 
@@ -24,17 +24,17 @@ fn cluster() -> Cluster {
 fn changes_are_tried_on_a_copy_and_committed() {
     let cluster = cluster();
     let before = cluster.shown();
-    let said = cluster.script(
+    let output = cluster.script(
         "cib new try\nconfigure\nproperty batch-limit=7\nlocation l2 d 5: node2\ncommit\nup\ncib list\ncib diff\n\
          cib use\nconfigure show\n",
     );
-    assert_eq!(said.status, 0, "{said:?}");
+    assert_eq!(output.status, 0, "{output:?}");
     assert!(
-        said.out.contains("copy try is made, and in use") && said.out.contains("try  (in use)\n"),
-        "{said:?}"
+        output.out.contains("copy try is made, and in use") && output.out.contains("try  (in use)\n"),
+        "{output:?}"
     );
-    assert!(said.out.contains("+   batch-limit=7\n") || said.out.contains("+ property"), "{said:?}");
-    assert!(said.out.contains("+ location l2 d 5: node2\n"), "{said:?}");
+    assert!(output.out.contains("+   batch-limit=7\n") || output.out.contains("+ property"), "{output:?}");
+    assert!(output.out.contains("+ location l2 d 5: node2\n"), "{output:?}");
     assert_eq!(cluster.shown(), before, "the cluster is as it was");
     let shown = cluster.done("-c try configure show");
     assert!(shown.contains("batch-limit=7") && shown.contains("location l2"), "{shown}");
@@ -54,8 +54,8 @@ fn changes_are_tried_on_a_copy_and_committed() {
 fn a_copy_is_not_lost_and_not_left_with_changes() {
     let cluster = cluster();
     cluster.done("cib create one");
-    let said = cluster.crm("cib new one");
-    assert!(said.status == 1 && said.err.contains("there is a copy one already"), "{said:?}");
+    let output = cluster.crm("cib new one");
+    assert!(output.status == 1 && output.err.contains("there is a copy one already"), "{output:?}");
     cluster.done("cib new one empty force");
     assert_eq!(cluster.done("-c one configure show type:primitive"), "");
     for (words, expected) in [
@@ -67,13 +67,13 @@ fn a_copy_is_not_lost_and_not_left_with_changes() {
         ("-c none configure show", "no shadow copy none"),
         ("-c one cib delete one", "copy one is in use"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
     // Uncommitted changes belong to the CIB that they were made on.
     let before = cluster.cib();
-    let said = cluster.script("configure\nproperty batch-limit=7\ncib use one\n");
-    assert!(said.status == 1 && said.err.contains("standard input:3: error: there are changes"), "{said:?}");
+    let output = cluster.script("configure\nproperty batch-limit=7\ncib use one\n");
+    assert!(output.status == 1 && output.err.contains("standard input:3: error: there are changes"), "{output:?}");
     assert_eq!(cluster.cib(), before);
     for choice in ["use missing", "import missing.xml"] {
         assert_ne!(cluster.script(&format!("cib {choice}\nconfigure property batch-limit=7\n")).status, 0);
@@ -81,8 +81,8 @@ fn a_copy_is_not_lost_and_not_left_with_changes() {
     }
     // A copy with errors can be committed only with `force`.
     cluster.done("-F -c one configure primitive p ocf:pacemaker:Dummy");
-    let said = cluster.crm("cib commit one");
-    assert!(said.status == 1 && said.err.contains("commit one force"), "{said:?}");
+    let output = cluster.crm("cib commit one");
+    assert!(output.status == 1 && output.err.contains("commit one force"), "{output:?}");
 }
 
 #[test]
@@ -98,10 +98,10 @@ fn what_another_changed_in_the_cluster_meanwhile_is_merged_or_refused() {
     cluster.done("cib reset try");
     cluster.done("-c try configure set d.fake 2");
     cluster.done("configure set d.fake 3");
-    let said = cluster.crm("cib commit try");
+    let output = cluster.crm("cib commit try");
     assert!(
-        said.status == 103 && said.err.contains("primitive d was changed in the cluster meanwhile"),
-        "{said:?}"
+        output.status == 103 && output.err.contains("primitive d was changed in the cluster meanwhile"),
+        "{output:?}"
     );
     assert!(cluster.shown().contains("fake=3"));
     cluster.done("cib commit try force");
@@ -124,8 +124,8 @@ fn a_file_becomes_a_copy() {
         ("cib import none.xml", "none.xml:"),
         ("cib import 17 x", "there is no file 17"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
 }
 
@@ -174,11 +174,11 @@ fn agents_are_listed_and_described() {
         ("ra validate", "needs an agent"),
         ("ra validate stonith:null hostlist", "it is NAME=VALUE"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
-    let said = cluster.crm("ra validate ocf:nobody:nothing a=b");
-    assert!(said.status != 0 && said.err.contains("not a known resource"), "{said:?}");
+    let output = cluster.crm("ra validate ocf:nobody:nothing a=b");
+    assert!(output.status != 0 && output.err.contains("not a known resource"), "{output:?}");
 }
 
 #[test]
@@ -200,8 +200,8 @@ fn the_json_of_a_configuration_loads_again_by_its_texts() {
     let one = cluster.done("configure show json l");
     assert!(one.contains("\"location\"") && !one.contains("\"primitive\""), "{one}");
     for words in ["configure show json none", "configure show xml none", "configure show none"] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains("object none does not exist"), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains("object none does not exist"), "{words}: {output:?}");
     }
     cluster.done("configure save json all.json type:primitive");
     let saved = fs::read_to_string(cluster.path("all.json")).expect("a file");
@@ -231,8 +231,8 @@ fn values_are_set_by_their_paths() {
         ("e.monitor.interval 20s", "say which one (e.monitor.10s, e.monitor.11s)"),
         ("d.fake", "needs a path"),
     ] {
-        let said = cluster.crm(&format!("configure set {words}"));
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(&format!("configure set {words}"));
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
 }
 
@@ -250,8 +250,8 @@ fn options_have_their_values_or_defaults() {
     assert!(cluster.done("configure get-property").lines().any(|line| line == "no-quorum-policy"));
     assert_eq!(cluster.done("configure schema"), "pacemaker-4.0\n");
     assert!(cluster.crm("configure upgrade").err.contains("upgrade force"));
-    let said = cluster.crm("configure validate-all none");
-    assert!(said.status != 0 && said.err.contains("Resource 'none' not found"), "{said:?}");
+    let output = cluster.crm("configure validate-all none");
+    assert!(output.status != 0 && output.err.contains("Resource 'none' not found"), "{output:?}");
     assert!(cluster.crm("configure default-timeouts c").err.contains("c is not a primitive"));
 }
 
@@ -291,8 +291,8 @@ fn agents_are_traced_and_nothing_is_left_of_it() {
         ("trace f", "only agents of class ocf"),
         ("trace d monitor soon", "it is `trace ID"),
     ] {
-        let said = cluster.crm(&format!("resource {words}"));
-        assert!(said.status != 0 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(&format!("resource {words}"));
+        assert!(output.status != 0 && output.err.contains(expected), "{words}: {output:?}");
     }
     let scores = cluster.done("resource scores");
     assert!(scores.contains("d allocation score on node1: 100"), "{scores}");
@@ -327,12 +327,12 @@ fn preferences_are_kept_in_a_file() {
         ("options set wait perhaps", "wait is yes or no"),
         ("options set wait", "needs an option and a value"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
     fs::write(&file, "output = plain\nnonsense\n").expect("written");
-    let said = cluster.crm("options show output");
-    assert!(said.status == 0 && said.out == "plain\n" && said.err.contains("crm.conf:2:"), "{said:?}");
+    let output = cluster.crm("options show output");
+    assert!(output.status == 0 && output.out == "plain\n" && output.err.contains("crm.conf:2:"), "{output:?}");
     cluster.done("options reset");
     assert_eq!(fs::read_to_string(&file).expect("a file"), "");
 }
@@ -350,8 +350,8 @@ fn the_cluster_as_a_whole_is_for_hafen_itself() {
         ("corosync set totem.token 5", "hafen quorum tune --apply"),
         ("corosync push node2", "takes no names"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
     // The help of the underlying `hafen` command is passed through.
     assert!(cluster.done("cluster init --help").contains("hafen init"));

@@ -21,8 +21,8 @@ fn comments_survive_loading_and_editing() {
     for part in ["# the first machine\nprimitive a", "# together\ngroup g", "# options\nproperty"] {
         assert!(shown.contains(part), "{part}: {shown}");
     }
-    let said = cluster.call(&["configure", "edit"], "", "sed -i 's/batch-limit=3//;s/# options/# fencing/'");
-    assert_eq!(said.status, 0, "{said:?}");
+    let output = cluster.call(&["configure", "edit"], "", "sed -i 's/batch-limit=3//;s/# options/# fencing/'");
+    assert_eq!(output.status, 0, "{output:?}");
     let shown = cluster.shown();
     assert!(shown.contains("# fencing\nproperty") && !shown.contains("batch-limit"), "{shown}");
     assert!(shown.contains("# the first machine\nprimitive a"), "{shown}");
@@ -31,21 +31,21 @@ fn comments_survive_loading_and_editing() {
     assert_eq!(cluster.shown(), shown);
     fs::write(cluster.path("end.crm"), "primitive c ocf:pacemaker:Dummy\n# nothing follows\n")
         .expect("written");
-    let said = cluster.crm("configure load update end.crm");
-    assert!(said.status == 0 && said.err.contains("end.crm:2: note: this comment is not kept"), "{said:?}");
+    let output = cluster.crm("configure load update end.crm");
+    assert!(output.status == 0 && output.err.contains("end.crm:2: note: this comment is not kept"), "{output:?}");
 }
 
 #[test]
 fn what_is_edited_can_be_renamed_and_deleted() {
     let cluster = cluster();
-    let said = cluster.call(&["configure", "edit", "g"], "", "sed -i 's/group g/group web/'");
-    assert!(said.status == 0 && said.out.contains("note: g is now called web"), "{said:?}");
+    let output = cluster.call(&["configure", "edit", "g"], "", "sed -i 's/group g/group web/'");
+    assert!(output.status == 0 && output.out.contains("note: g is now called web"), "{output:?}");
     assert!(cluster.shown().contains("location l web 100: node1"), "{}", cluster.shown());
-    let said = cluster.call(&["configure", "edit", "b"], "", "sed -i d");
-    assert_eq!(said.status, 0, "{said:?}");
+    let output = cluster.call(&["configure", "edit", "b"], "", "sed -i d");
+    assert_eq!(output.status, 0, "{output:?}");
     assert!(cluster.shown().contains("group web a\n"), "{}", cluster.shown());
-    let said = cluster.call(&["configure", "edit"], "", "sed -i d");
-    assert!(said.status == 1 && said.err.contains("`erase` deletes everything"), "{said:?}");
+    let output = cluster.call(&["configure", "edit"], "", "sed -i d");
+    assert!(output.status == 1 && output.err.contains("`erase` deletes everything"), "{output:?}");
     assert_eq!(cluster.crm("configure edit nothing").status, 1);
 }
 
@@ -68,8 +68,8 @@ fn a_program_filters_the_configuration() {
         (&["echo nonsense"], "`nonsense` begins no statement"),
         (&[], "needs a program"),
     ] {
-        let said = filter(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words:?}: {said:?}");
+        let output = filter(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words:?}: {output:?}");
     }
     assert_eq!(cluster.cib(), before);
 }
@@ -77,8 +77,8 @@ fn a_program_filters_the_configuration() {
 #[test]
 fn changes_are_shown_with_options_and_deletions_and_patterns_delete() {
     let cluster = cluster();
-    let said = cluster.script("configure\nproperty batch-limit=5\ndelete l\nshow changed\nrefresh\n");
-    assert!(said.out.contains("batch-limit=5") && said.out.contains("# deleted: location l"), "{said:?}");
+    let output = cluster.script("configure\nproperty batch-limit=5\ndelete l\nshow changed\nrefresh\n");
+    assert!(output.out.contains("batch-limit=5") && output.out.contains("# deleted: location l"), "{output:?}");
     assert!(cluster.done("configure show node*").contains("node 1: node1\nnode 2: node2"));
     cluster.done("configure delete [ab]");
     assert!(!cluster.shown().contains("primitive"), "{}", cluster.shown());
@@ -97,8 +97,8 @@ fn what_crmsh_has_and_this_shell_has_not_is_refused_with_what_to_use() {
         ("history log", "events"),
         ("options sort-elements no", "always sorted"),
     ] {
-        let said = cluster.crm(words);
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
     }
     assert!(cluster.done("help Lifetime").contains("PT5M"));
     assert!(cluster.done("help topics").contains("RuleExpressions"));
@@ -109,21 +109,21 @@ fn what_crmsh_has_and_this_shell_has_not_is_refused_with_what_to_use() {
 #[test]
 fn the_status_is_changed_to_see_what_the_cluster_would_do() {
     let cluster = cluster();
-    let said = cluster.script(
+    let output = cluster.script(
         "cibstatus\nnode node1 online\nnode node2 online\nquorum true\nop start b node2 success\nshow changed\norigin\n\
          run\nsave status.xml\nload status.xml\norigin\n",
     );
-    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+    assert_eq!((output.status, output.err.as_str()), (0, ""), "{output:?}");
     for part in
         ["node node1 online\n", "op start b node2 0\n", "live\n", "Online: [ node1 node2 ]", "status.xml\n"]
     {
-        assert!(said.out.contains(part), "{part}: {}", said.out);
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
     assert!(!cluster.cib().contains("node_state"), "the cluster is as it was");
-    let said = cluster.script(
+    let output = cluster.script(
         "cibstatus\nnode node1 online\nquorum true\nup\nconfigure\nprimitive n ocf:pacemaker:Dummy\nsimulate\nrefresh\n",
     );
-    assert!(said.out.contains("Start n") || said.out.contains("n on node1"), "{said:?}");
+    assert!(output.out.contains("Start n") || output.out.contains("n on node1"), "{output:?}");
     for words in ["cibstatus node none online", "cibstatus node node1 gone", "cibstatus load none.xml"] {
         assert_eq!(cluster.crm(words).status, 1, "{words}");
     }
@@ -142,8 +142,8 @@ fn exit_statuses_are_those_of_crmsh() {
         ("-c", 2),
         ("--nonsense", 2),
     ] {
-        let said = cluster.crm(words);
-        assert_eq!(said.status, expected, "{words}: {said:?}");
+        let output = cluster.crm(words);
+        assert_eq!(output.status, expected, "{words}: {output:?}");
     }
 }
 

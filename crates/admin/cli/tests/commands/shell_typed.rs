@@ -1,7 +1,7 @@
 //! Input that users and scripts give the crm shell. It is filled in as crmsh does it, and validated against the agents' metadata
 //! and the cluster before it is committed.
 
-use crate::common::{Cluster, Said};
+use crate::common::{Cluster, CommandOutput};
 
 /// Returns a cluster with fencing disabled, as is usual for a trial.
 fn cluster() -> Cluster {
@@ -10,8 +10,8 @@ fn cluster() -> Cluster {
     cluster
 }
 
-fn is_fine(said: &Said) {
-    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+fn is_fine(output: &CommandOutput) {
+    assert_eq!((output.status, output.err.as_str()), (0, ""), "{output:?}");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_new_clone_of_a_primitive_does_not_restart_what_depends_on_it() {
 }
 
 #[test]
-fn what_cannot_work_needs_force_and_what_may_be_meant_is_told() {
+fn errors_need_force_and_doubtful_values_get_a_warning() {
     let cluster = cluster();
     for (words, expected) in [
         ("primitive x ocf:pacemaker:Dummy fakee=1", "has no parameter `fakee`: did you mean `fake`?"),
@@ -81,8 +81,8 @@ fn what_cannot_work_needs_force_and_what_may_be_meant_is_told() {
         ("primitive x ocf:pacemaker:Dumy", "did you mean ocf:pacemaker:Dummy"),
         ("primitive x ocf:pacemaker:Dummy op monitor timeout=20s", "its monitor has no interval"),
     ] {
-        let said = cluster.crm(&format!("configure {words}"));
-        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(&format!("configure {words}"));
+        assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");
         assert!(!cluster.shown().contains("primitive x"), "{words}");
     }
     cluster.done("-F configure primitive x ocf:pacemaker:Dummy fakee=1 fake=1");
@@ -94,16 +94,16 @@ fn what_cannot_work_needs_force_and_what_may_be_meant_is_told() {
         ("primitive z ocf:pacemaker:Dummy meta targt-role=Stopped", "did you mean `target-role`?"),
         ("clone zs z meta promotable=true master-max=1", "`master-max` is called `promoted-max` today"),
     ] {
-        let said = cluster.crm(&format!("configure {words}"));
-        assert!(said.status == 0 && said.err.contains(expected), "{words}: {said:?}");
+        let output = cluster.crm(&format!("configure {words}"));
+        assert!(output.status == 0 && output.err.contains(expected), "{words}: {output:?}");
     }
     // The existing error blocks nothing, and a correct change prints no warning.
     is_fine(&cluster.crm("configure primitive w ocf:pacemaker:Dummy"));
     // The same holds for another change of that resource, and for a shadow copy.
     is_fine(&cluster.crm("configure set x.fake 2"));
     let changed = "primitive x ocf:pacemaker:Dummy fakee=1 fakes=2\n";
-    let said = cluster.call(&["configure", "load", "update", "-"], changed, "false");
-    assert!(said.status == 1 && said.err.contains("`fakes`") && !said.err.contains("`fakee`"), "{said:?}");
+    let output = cluster.call(&["configure", "load", "update", "-"], changed, "false");
+    assert!(output.status == 1 && output.err.contains("`fakes`") && !output.err.contains("`fakee`"), "{output:?}");
 }
 
 #[test]
@@ -139,8 +139,8 @@ fn several_objects_are_shown_by_a_pattern_and_deletions_are_among_the_changes() 
     cluster.script("configure\nprimitive vm1 ocf:pacemaker:Dummy\nprimitive vm2 ocf:pacemaker:Dummy\nprimitive x ocf:pacemaker:Dummy\n");
     let shown = cluster.done("configure show vm*");
     assert!(shown.contains("vm1") && shown.contains("vm2") && !shown.contains("primitive x"), "{shown}");
-    let said = cluster.script("configure\ndelete vm1\nshow changed\nrefresh\n");
-    assert!(said.out.contains("# deleted: primitive vm1"), "{said:?}");
+    let output = cluster.script("configure\ndelete vm1\nshow changed\nrefresh\n");
+    assert!(output.out.contains("# deleted: primitive vm1"), "{output:?}");
     let help = cluster.done("resource stop --help");
     assert!(help.starts_with("stop ID..."), "{help}");
 }

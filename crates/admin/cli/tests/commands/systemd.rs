@@ -359,13 +359,13 @@ async fn what_cannot_start_says_why() {
         ("systemd:web", "promote", 3, "no promote"),
     ] {
         let outcome = run(&agents, agent, task).await;
-        let said = outcome.exit_reason.clone().unwrap_or_default();
+        let messages = outcome.exit_reason.clone().unwrap_or_default();
         assert_eq!(outcome.rc.0, rc, "{agent} {task}: {outcome:?}");
-        assert!(said.contains(reason), "{agent} {task}: {said}");
+        assert!(messages.contains(reason), "{agent} {task}: {messages}");
     }
     assert_eq!(run(&agents, "systemd:none", "stop").await.rc.0, 0, "what is not there does not run");
-    let told = agents.metadata(&"systemd:web".parse().expect("a name")).await.expect("metadata");
-    assert!(told.contains("What web.service is &lt;for>"), "{told}");
+    let metadata = agents.metadata(&"systemd:web".parse().expect("a name")).await.expect("metadata");
+    assert!(metadata.contains("What web.service is &lt;for>"), "{metadata}");
     // systemd disappears from the bus.
     drop(connection);
     for task in ["monitor", "stop"] {
@@ -417,13 +417,13 @@ async fn configure(bus: &Bus, unit: &str) -> (bool, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn crm_refuses_only_a_unit_that_systemd_does_not_find() {
     let bus = Bus::start();
-    let (committed, said) = configure(&bus, "web").await;
-    assert!(committed && said.contains("warning: r: cannot ask systemd for the unit web"), "{said}");
+    let (committed, messages) = configure(&bus, "web").await;
+    assert!(committed && messages.contains("warning: r: cannot ask systemd for the unit web"), "{messages}");
     let (_connection, _shared) = systemd(&bus).await;
     for unit in ["web", "web.service", "postgresql@15-main", "nfs-client.target", "srv-vm.mount"] {
-        let (committed, said) = configure(&bus, unit).await;
-        assert!(committed && !said.contains("systemd"), "{unit}: {said}");
+        let (committed, messages) = configure(&bus, unit).await;
+        assert!(committed && !messages.contains("systemd"), "{unit}: {messages}");
     }
-    let (committed, said) = configure(&bus, "wep").await;
-    assert!(!committed && said.contains("systemd has no unit of that name"), "{said}");
+    let (committed, messages) = configure(&bus, "wep").await;
+    assert!(!committed && messages.contains("systemd has no unit of that name"), "{messages}");
 }

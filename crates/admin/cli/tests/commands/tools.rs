@@ -73,19 +73,19 @@ impl Stage {
         let output = process.output().expect("sh runs");
         let place = inside.display().to_string();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).replace(&place, "FOLDER");
-        let mut told = text(&output.stdout);
-        if !told.is_empty() && !told.ends_with('\n') {
-            told.push_str("\\\n");
+        let mut transcript = text(&output.stdout);
+        if !transcript.is_empty() && !transcript.ends_with('\n') {
+            transcript.push_str("\\\n");
         }
         for line in text(&output.stderr).lines() {
-            let _ = writeln!(told, "2> {line}");
+            let _ = writeln!(transcript, "2> {line}");
         }
         match output.status.code() {
             Some(0) => {}
-            Some(code) => told += &format!("[{code}]\n"),
-            None => told += "[killed]\n",
+            Some(code) => transcript += &format!("[{code}]\n"),
+            None => transcript += "[killed]\n",
         }
-        told
+        transcript
     }
 }
 
@@ -196,8 +196,8 @@ fn another_shell_is_not_hidden_unless_that_is_asked_for() {
     };
     let other = others.join("crm");
     fs::write(&other, "#!/bin/sh\necho another\n").expect("written");
-    let said = install(false);
-    assert!(said.contains(&*other.to_string_lossy()) && said.contains("--with-crm"), "{said}");
+    let result = install(false);
+    assert!(result.contains(&*other.to_string_lossy()) && result.contains("--with-crm"), "{result}");
     assert!(links.join("crm_mon").exists() && !links.join("crm").exists());
     assert_eq!(install(true), "");
     assert!(links.join("crm").exists());

@@ -81,10 +81,10 @@ impl Stage {
         process.env("TZ", "UTC").env("LC_ALL", "C.UTF-8").env("USER", "root").env("HOME", &here);
         process.env("CIB_file", format!("{here}/cib.xml")).env("CIB_shadow_dir", &here).env("EDITOR", "true");
         let output = process.stdin(Stdio::null()).output().expect("chroot runs");
-        let said =
+        let result =
             [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat();
         let after = fs::read_to_string(folder.join("cib.xml")).expect("a CIB");
-        (output.status.code().unwrap_or(-1), after, said)
+        (output.status.code().unwrap_or(-1), after, result)
     }
 }
 
@@ -94,7 +94,7 @@ fn parsed(xml: &str) -> Cib {
 
 /// Appends a normalised form of the element: one line per element, with sorted attributes. IDs inside a host's elements are
 /// omitted, because Debian's shell builds them from the node ID that it assumes without a cluster.
-fn said(element: Element<'_>, depth: usize, text: &mut String) {
+fn append_normalized(element: Element<'_>, depth: usize, text: &mut String) {
     let of_host =
         |element: Element<'_>| matches!(element.name(), "node" | "node_state" | "transient_attributes");
     let mut above = std::iter::successors(element.parent(), |element| element.parent());
@@ -103,12 +103,12 @@ fn said(element: Element<'_>, depth: usize, text: &mut String) {
     let attributes: BTreeMap<&str, &str> =
         element.attributes().filter(|(name, _)| is_compared(name)).collect();
     let _ = writeln!(text, "{:depth$}{} {attributes:?}", "", element.name());
-    element.children().for_each(|child| said(child, depth + 1, text));
+    element.children().for_each(|child| append_normalized(child, depth + 1, text));
 }
 
 fn what(cib: &str) -> String {
     let mut text = String::new();
-    said(parsed(cib).root(), 0, &mut text);
+    append_normalized(parsed(cib).root(), 0, &mut text);
     text
 }
 
@@ -145,7 +145,7 @@ fn lines_of_tutorials_do_the_same() {
             Patchset::from_xml(patchset).and_then(|patchset| patchset.apply(&mut wanted)).expect(command);
         }
         let wanted = wanted.to_xml();
-        let (our_status, ours, told) = stage.run(command, &cib, true);
+        let (our_status, ours, messages) = stage.run(command, &cib, true);
         let (before, after) = (what(&wanted), what(&ours));
         let is_same = status == our_status.to_string() && before == after;
         agreeing += usize::from(is_same);
@@ -155,7 +155,7 @@ fn lines_of_tutorials_do_the_same() {
                 let changes = changes.unified_diff().context_radius(1).to_string();
                 let _ = writeln!(
                     differences,
-                    "$ {command}\nexit status {status}, ours {our_status}\n{changes}{told}"
+                    "$ {command}\nexit status {status}, ours {our_status}\n{changes}{messages}"
                 );
             }
             Some(_) if is_same => {

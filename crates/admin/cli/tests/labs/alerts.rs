@@ -9,10 +9,10 @@ use hafen_lab::{Lab, Lease};
 use serde_json::Value;
 
 use crate::support;
-use crate::support::{Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{LabFolder, can_hold_a_lab, hosts, shell, up};
 use receivers::Http;
 
-const PATIENCE: Duration = Duration::from_secs(150);
+const TIMEOUT: Duration = Duration::from_secs(150);
 const HOSTS: [&str; 3] = ["host1", "host2", "host3"];
 
 struct Cluster {
@@ -21,12 +21,12 @@ struct Cluster {
     /// How many messages the test has seen.
     seen: usize,
     _lease: Lease,
-    _place: Place,
+    _place: LabFolder,
 }
 
 impl Cluster {
     fn start(count: u32) -> Option<Self> {
-        let place = can_hold_a_lab().then(Place::new)?;
+        let place = can_hold_a_lab().then(LabFolder::new)?;
         let (lab, lease) = up(&place, hosts(count));
         let cluster = Self { lab, http: Http::new(), seen: 0, _lease: lease, _place: place };
         cluster.lab.spec().hosts.iter().for_each(|host| cluster.http.serve(&cluster.lab, &host.name));
@@ -43,26 +43,26 @@ impl Cluster {
     }
 
     fn status(&self) -> Option<StatusReport> {
-        self.lab.any_client(PATIENCE).ok()?.1.status().ok()
+        self.lab.any_client(TIMEOUT).ok()?.1.status().ok()
     }
 
     /// Runs a script on the first host that answers. Its exit status follows its output.
     fn run(&self, script: &str) -> String {
-        let (host, _) = self.lab.any_client(PATIENCE).expect("a host answers");
+        let (host, _) = self.lab.any_client(TIMEOUT).expect("a host answers");
         let bin = self.lab.layout().bin();
         shell(&self.lab, &host, &format!("exec 2>&1; PATH={}:$PATH; {script}; echo \"[$?]\"", bin.display()))
     }
 
     #[track_caller]
     fn expect(&self, script: &str, status: u8, part: &str) -> String {
-        let said = self.run(script);
-        assert!(said.ends_with(&format!("[{status}]")) && said.contains(part), "{script}\n{said}");
-        said
+        let output = self.run(script);
+        assert!(output.ends_with(&format!("[{status}]")) && output.contains(part), "{script}\n{output}");
+        output
     }
 
     #[track_caller]
     fn until<T>(&self, found: impl Fn() -> Option<T>) -> T {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Some(value) = found() {
                 return value;
@@ -241,8 +241,8 @@ fn add_programs(cluster: &Cluster) {
     cluster.expect(add, 1, "permission denied");
     cluster.expect("hafen alert add command /bin/false", 1, "exit status: 1");
     cluster.expect(&format!("chmod 755 /tmp/tell; {add}"), 0, "Added");
-    let told = cluster.expect("cat /tmp/told", 0, "HAFEN_ALERT_SUBJECT=[");
-    assert!(!told.starts_with("0\n") && told.contains(r#""status":"test""#), "{told}");
+    let output = cluster.expect("cat /tmp/told", 0, "HAFEN_ALERT_SUBJECT=[");
+    assert!(!output.starts_with("0\n") && output.contains(r#""status":"test""#), "{output}");
     cluster.expect("hafen alert add mail root --sendmail /tmp/tell --name local", 0, "Added");
     assert!(cluster.expect("cat /tmp/told", 0, "\n-i -- root\n").contains("\nTo: root\n"));
 }
@@ -299,7 +299,7 @@ fn full_restarts_and_operators_cause_no_message() {
     }
     cluster.boot("host3");
     cluster.settle();
-    let mut client = cluster.lab.client("host3", PATIENCE).expect("it answers");
+    let mut client = cluster.lab.client("host3", TIMEOUT).expect("it answers");
     // The daemon may end before it answers.
     let _ = client.done(hafen_api::Request::Shutdown);
     pause();

@@ -7,29 +7,29 @@ use std::process::{Command, Stdio};
 
 use hafen_lab::{Lab, LabSpec, NetSpec};
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, up};
 
 /// Timeout for all commands of a client, in seconds.
-const PATIENCE_S: u32 = 400;
+const TIMEOUT_S: u32 = 400;
 /// Marker printed before each command's output and before its exit status.
 const MARK: &str = "@@@@";
 
 /// A command with its expected exit status and output.
 #[derive(Debug)]
-struct Step {
+struct ExpectedCommand {
     command: String,
     status: i32,
     printed: Vec<String>,
     not_printed: Vec<String>,
 }
 
-fn steps(text: &str) -> Vec<Step> {
-    let mut steps: Vec<Step> = Vec::new();
+fn steps(text: &str) -> Vec<ExpectedCommand> {
+    let mut steps: Vec<ExpectedCommand> = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (sign, rest) = line.split_once(' ').expect("a sign and a text");
         if sign == "$" {
             let command = rest.to_owned();
-            steps.push(Step { command, status: 0, printed: Vec::new(), not_printed: Vec::new() });
+            steps.push(ExpectedCommand { command, status: 0, printed: Vec::new(), not_printed: Vec::new() });
             continue;
         }
         let step = steps.last_mut().expect("a command first");
@@ -49,8 +49,8 @@ const READY: &str = "for try in $(seq 200); do crm_mon -1 | grep -q 'r2.*Started
                      crm_resource --wait\n";
 
 /// Returns one shell script with all commands, which prints `MARK` before each output and each exit status.
-fn script(steps: &[Step]) -> String {
-    let each = |step: &Step| format!("echo '{MARK}'\n{{ {}\n}} 2>&1\necho \"{MARK}$?\"\n", step.command);
+fn script(steps: &[ExpectedCommand]) -> String {
+    let each = |step: &ExpectedCommand| format!("echo '{MARK}'\n{{ {}\n}} 2>&1\necho \"{MARK}$?\"\n", step.command);
     READY.to_owned() + &steps.iter().map(each).collect::<String>()
 }
 
@@ -60,7 +60,7 @@ fn run(lab: &Lab, files: &Path, root: &Path, script: &str) -> String {
     let mut command = Command::new("env");
     command
         .args(["-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "TERM=dumb", "LANG=C.UTF-8"])
-        .args(["timeout", &PATIENCE_S.to_string(), "unshare", "--mount"])
+        .args(["timeout", &TIMEOUT_S.to_string(), "unshare", "--mount"])
         .args([files.join("enter").as_path(), root, &files.join("hafen")])
         .args(["bash", "-c", script])
         .stdin(Stdio::null())
@@ -68,8 +68,8 @@ fn run(lab: &Lab, files: &Path, root: &Path, script: &str) -> String {
         .stderr(Stdio::piped());
     let child = lab.spawn_in("host1", command).expect("the client starts");
     let output = child.wait_with_output().expect("the client ends");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{}: {said}", output.status);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{}: {stderr}", output.status);
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
@@ -78,7 +78,7 @@ fn client(name: &str) {
     let Some(root) = hafen_test_support::require_oracle("usr/sbin/pcs").filter(|_| can_hold_a_lab()) else {
         return;
     };
-    let place = Place::new();
+    let place = LabFolder::new();
     let spec = LabSpec { net: Some(NetSpec { recorders: 2, ..NetSpec::default() }), ..hosts(2) };
     let (lab, _lease) = up(&place, spec);
     let files = place.layout().root().join("clients");

@@ -20,8 +20,8 @@ use hafen_lab::Lab;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
-use http::{Answer, ask};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
+use http::{HttpResponse, ask};
 
 const PASSWORD: &str = "open sesame";
 const JSON: (&str, &str) = ("content-type", "application/json");
@@ -54,13 +54,13 @@ impl Console {
 
     fn spawn(command: &mut Command) -> Self {
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
-        let mut said = BufReader::new(process.stderr.take().expect("piped")).lines().map_while(Result::ok);
+        let mut stderr_lines = BufReader::new(process.stderr.take().expect("piped")).lines().map_while(Result::ok);
         let address =
-            said.find_map(|line| line.split_once("://")?.1.trim().trim_end_matches('/').parse().ok());
+            stderr_lines.find_map(|line| line.split_once("://")?.1.trim().trim_end_matches('/').parse().ok());
         let log = Arc::<Mutex<String>>::default();
         let written = Arc::clone(&log);
         std::thread::spawn(move || {
-            said.for_each(|line| written.lock().expect("a log").push_str(&(line + "\n")))
+            stderr_lines.for_each(|line| written.lock().expect("a log").push_str(&(line + "\n")))
         });
         Self { process, address: address.expect("it says where it listens"), log }
     }
@@ -70,7 +70,7 @@ impl Console {
         self.log.lock().expect("a log").clone()
     }
 
-    fn ask(&self, session: &str, request: &str, body: &str) -> Answer {
+    fn ask(&self, session: &str, request: &str, body: &str) -> HttpResponse {
         ask(self.address, request, &[JSON, ("cookie", session)], body)
     }
 
@@ -85,7 +85,7 @@ impl Console {
         line.and_then(|line| line.split_whitespace().nth(1)?.parse().ok()).expect("a size")
     }
 
-    fn log_in(&self, password: &str) -> Answer {
+    fn log_in(&self, password: &str) -> HttpResponse {
         let body = json!({ "user": "demo", "password": password }).to_string();
         ask(self.address, "POST /api/v1/log-in", &[JSON], &body)
     }
@@ -123,9 +123,9 @@ fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
 
 /// The output of a `hafen` command on host1, which must succeed.
 fn hafen(lab: &Lab, line: &str) -> String {
-    let said = shell(lab, "host1", &format!("{EXECUTABLE} {line} 2>&1; echo [$?]"));
-    assert!(said.ends_with("[0]"), "{line}: {said}");
-    said
+    let output = shell(lab, "host1", &format!("{EXECUTABLE} {line} 2>&1; echo [$?]"));
+    assert!(output.ends_with("[0]"), "{line}: {output}");
+    output
 }
 
 fn settled(lab: &Lab) {
@@ -154,11 +154,11 @@ fn operations(fill: &mut dyn FnMut() -> String) -> Vec<(String, String, Value)> 
 }
 
 #[test]
-fn strangers_get_nothing() {
+fn unauthenticated_clients_get_nothing() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     let console = Console::start(&lab, "host1");
     const OPEN: [&str; 4] = ["/api/v1/about", "/api/v1/log-in", "/api/v1/log-out", "/api/v1/openapi.json"];
@@ -348,7 +348,7 @@ fn the_demo_prints_a_log_in_that_works() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     // Use a private network namespace, so that the console's port is free.
     let mut demo = Command::new("unshare");
     demo.args(["--net", "sh", "-euc", "ip link set lo up; exec \"$@\"", "sh", EXECUTABLE]);

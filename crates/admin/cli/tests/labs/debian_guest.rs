@@ -17,9 +17,9 @@ const OUTPUT_BYTES_LIMIT: u64 = 4 << 20;
 const CHECKS_MINIMUM: usize = 30;
 
 /// A child process that is killed on drop.
-struct Owned(Child);
+struct KillOnDrop(Child);
 
-impl Drop for Owned {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -74,12 +74,12 @@ fn boot(kernel: &Path, disk: &Path, accel: &str) -> String {
         .stdout(Stdio::piped())
         .spawn()
         .expect("QEMU starts");
-    let mut child = Owned(child);
+    let mut child = KillOnDrop(child);
     let output = child.0.stdout.take().expect("piped");
     let reader = std::thread::spawn(move || {
-        let mut said = Vec::new();
-        let _ = output.take(OUTPUT_BYTES_LIMIT).read_to_end(&mut said);
-        String::from_utf8_lossy(&said).into_owned()
+        let mut console_output = Vec::new();
+        let _ = output.take(OUTPUT_BYTES_LIMIT).read_to_end(&mut console_output);
+        String::from_utf8_lossy(&console_output).into_owned()
     });
     let deadline = Instant::now() + LIMIT;
     while child.0.try_wait().expect("it is a child").is_none() && Instant::now() < deadline {
@@ -100,10 +100,10 @@ fn full_units_of_a_real_systemd_are_resources() {
     let kernel = guest.join("kernel");
     let works = hafen_resource_agents::accel::kvm_works("qemu-system-x86_64", Some(&kernel), folder.path());
     let disk = ram_disk(&debian, folder.path());
-    let said = boot(&kernel, &disk, if works { "kvm" } else { "tcg" });
-    let lines: Vec<&str> = said.lines().map(str::trim).collect();
+    let console_output = boot(&kernel, &disk, if works { "kvm" } else { "tcg" });
+    let lines: Vec<&str> = console_output.lines().map(str::trim).collect();
     let count = |prefix: &str| lines.iter().filter(|line| line.starts_with(prefix)).count();
     let planned = lines.iter().find_map(|line| line.strip_prefix("1..")?.parse::<usize>().ok());
-    assert_eq!((Some(count("ok ")), count("not ok ")), (planned, 0), "{said}");
-    assert!(planned.is_some_and(|planned| planned >= CHECKS_MINIMUM), "{said}");
+    assert_eq!((Some(count("ok ")), count("not ok ")), (planned, 0), "{console_output}");
+    assert!(planned.is_some_and(|planned| planned >= CHECKS_MINIMUM), "{console_output}");
 }

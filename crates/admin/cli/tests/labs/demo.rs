@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use crate::support::{EXECUTABLE, LAB_PROGRAM, Place, can_hold_a_lab};
+use crate::support::{EXECUTABLE, LAB_PROGRAM, LabFolder, can_hold_a_lab};
 use tempfile::TempDir;
 
 fn copied_demo() -> (TempDir, Command) {
@@ -31,10 +31,10 @@ fn all_that_is_missing_is_listed_with_one_command() {
         command.uid(65_534).gid(65_534);
     }
     let output = command.env("PATH", folder.path()).output().expect("it runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(69), "{said}");
-    assert!(said.contains("root privileges") && said.contains("statically linked"), "{said}");
-    assert!(said.ends_with("\n  apt install qemu-system-x86 busybox-static cpio xz-utils\n"), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(69), "{stderr}");
+    assert!(stderr.contains("root privileges") && stderr.contains("statically linked"), "{stderr}");
+    assert!(stderr.ends_with("\n  apt install qemu-system-x86 busybox-static cpio xz-utils\n"), "{stderr}");
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn beside_another_cluster_the_hints_address_the_demo() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (folder, mut command) = copied_demo();
     let other = folder.path().join("other-cluster.sock");
     command.args(["--vms", "0", "--hosts", "1", "--lab"]).arg(place.layout().root());
@@ -92,7 +92,7 @@ fn full_demo_without_a_checkout() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (_folder, mut command) = copied_demo();
     command.args(["--scenario", "failover", "--lab"]).arg(place.layout().root());
     assert!(command.status().expect("it runs").success());

@@ -17,14 +17,14 @@ use hafen_lab::power::{PidNamespace, Request};
 use hafen_lab::{Lab, LabSpec, Network};
 
 use crate::support;
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, guest, hosts, shell, up};
 
 #[test]
 fn a_host_has_its_own_names_files_and_processes() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     assert_eq!(shell(&lab, "host2", "uname -n; readlink /proc/1/exe | sed 's|.*/||'"), "host2\nhafen-lab");
     let written = "echo x >/proc/sys/kernel/hostname && echo written";
@@ -46,7 +46,7 @@ fn a_past_decision_is_explained_from_outside() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (_lab, _lease) = up(&place, hosts(2));
     let hafen = |words: &[&str]| {
         let mut command = Command::new(EXECUTABLE);
@@ -76,7 +76,7 @@ fn pacemakers_tools_change_a_running_cluster() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let hafen = |line: &str| shell(&lab, "host1", &format!("{EXECUTABLE} {line} 2>&1; echo \"[$?]\""));
     let settled = (0..120).any(|_| {
@@ -126,23 +126,23 @@ fn pacemakers_tools_change_a_running_cluster() {
     if shell(&lab, "host1", "grep -c ^haclient: /etc/group") == "1" {
         assert_eq!(shell(&lab, "host1", "stat -c '%U %G %a' /run/hafen/daemon.sock"), "root haclient 660");
         let asked = "setpriv --reuid nobody --regid nogroup --clear-groups";
-        let told = shell(&lab, "host1", &format!("{asked} {EXECUTABLE} crm_node -n 2>&1; echo \"[$?]\""));
-        assert!(told.contains("Permission denied") && told.ends_with("[102]"), "{told}");
+        let output = shell(&lab, "host1", &format!("{asked} {EXECUTABLE} crm_node -n 2>&1; echo \"[$?]\""));
+        assert!(output.contains("Permission denied") && output.ends_with("[102]"), "{output}");
         let asked = "setpriv --reuid nobody --regid nogroup --groups haclient";
         assert_eq!(shell(&lab, "host1", &format!("{asked} {EXECUTABLE} crm_node -n")), "host1");
     }
     // The changes reach the other host, and the scheduler too.
-    let told = shell(&lab, "host2", &format!("{EXECUTABLE} crm_ticket -w; {EXECUTABLE} crm_simulate -L"));
-    assert!(told.starts_with("site\n") && told.contains("Node host2: standby"), "{told}");
+    let output = shell(&lab, "host2", &format!("{EXECUTABLE} crm_ticket -w; {EXECUTABLE} crm_simulate -L"));
+    assert!(output.starts_with("site\n") && output.contains("Node host2: standby"), "{output}");
 }
 
 /// An alert agent is called once per event and recipient, as user `hacluster` or `nobody`.
 #[test]
-fn alerts_are_told_once() {
+fn alerts_are_sent_once() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let program = "mkdir -m 777 /tmp/told; printf '#!/bin/sh\n{ id -u; env; } | tr \"\\n\" \" \" >/tmp/told/$CRM_alert_node_sequence\n' \
                    >/tmp/told/alert.sh; chmod 755 /tmp/told/alert.sh";
@@ -177,12 +177,12 @@ fn alerts_are_told_once() {
         change(&request);
     }
     shell(&lab, "host2", &format!("{EXECUTABLE} crm_attribute -N host2 -l reboot -n pingd -v 100"));
-    let told = (0..60).find_map(|_| {
+    let output = (0..60).find_map(|_| {
         std::thread::sleep(Duration::from_millis(250));
         let text = shell(&lab, "host2", "cat /tmp/told/[0-9]* 2>/dev/null");
         text.contains("CRM_alert_attribute_value=100").then_some(text)
     });
-    let told = told.expect("the host that it is about tells it");
+    let output = output.expect("the host that it is about tells it");
     for part in [
         "CRM_alert_kind=attribute",
         "CRM_alert_attribute_name=pingd",
@@ -192,7 +192,7 @@ fn alerts_are_told_once() {
         "CRM_alert_version=3.",
         "CRM_alert_timestamp_epoch=1",
     ] {
-        assert!(told.contains(part), "{part} in {told}");
+        assert!(output.contains(part), "{part} in {output}");
     }
     let logged = (0..40).any(|_| {
         std::thread::sleep(Duration::from_millis(250));
@@ -200,15 +200,15 @@ fn alerts_are_told_once() {
             .contains("Attribute 'pingd' on node 'host2' was updated to '100'")
     });
     assert!(logged || !has_sample, "{}", shell(&lab, "host2", "cat /tmp/told/log"));
-    assert!(!told.starts_with("0 "), "not as root: {told}");
+    assert!(!output.starts_with("0 "), "not as root: {output}");
     assert_eq!(shell(&lab, "host1", "grep -l pingd /tmp/told/[0-9]* 2>/dev/null"), "", "and nobody else");
     lab.power().off("host2").expect("off");
-    let told = (0..120).find_map(|_| {
+    let output = (0..120).find_map(|_| {
         std::thread::sleep(Duration::from_millis(250));
         let text = shell(&lab, "host1", "cat /tmp/told/[0-9]* 2>/dev/null");
         text.contains("CRM_alert_desc=lost").then_some(text)
     });
-    assert!(told.is_some_and(|told| told.contains("CRM_alert_node=host2") && told.contains("CRM_alert_kind=node")));
+    assert!(output.is_some_and(|output| output.contains("CRM_alert_node=host2") && output.contains("CRM_alert_kind=node")));
 }
 
 /// A promotable clone with notifications gets the same calls and meta variables as under a live Pacemaker 3.0. The same agent
@@ -218,7 +218,7 @@ fn a_promotable_clone_is_called_as_by_pacemaker() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/labs/support/promotable");
     let install = format!(
@@ -320,7 +320,7 @@ fn a_power_cut_takes_all_but_the_disk() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     shell(
         &lab,
@@ -350,7 +350,7 @@ fn the_switch_says_off_when_nothing_is_left() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     let init = lab.power().init_of("host1").expect("on");
     let namespace = PidNamespace::of(init).expect("a namespace");
@@ -374,7 +374,7 @@ fn a_slow_socket_does_not_hold_up_the_others() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let switch = lab.power();
     let slow = {
@@ -396,7 +396,7 @@ fn nothing_is_left_of_a_lab() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let layout = place.layout();
     let (lab, lease) = up(&place, hosts(2));
     let inits: Vec<u32> =
@@ -415,7 +415,7 @@ fn a_lab_that_cannot_come_up_or_broke_is_removed() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let layout = place.layout();
     let spec = LabSpec { vms: 1, guest_dir: Some("/nonexistent".into()), ..hosts(1) };
     let error = hafen_lab::up_leased(&layout, spec, Path::new(EXECUTABLE)).expect_err("no guest");

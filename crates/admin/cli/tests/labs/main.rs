@@ -12,5 +12,5 @@ mod net;
 mod ping;
 mod setup;
 mod site;
-mod stand;
+mod fixture;
 mod support;

@@ -10,10 +10,10 @@ use hafen_lab::scenario::Scenario;
 use hafen_lab::{Lab, LabSpec, Layout, NetSpec};
 
 use crate::support;
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, guest, hosts, shell, up};
 
 /// Timeout of every wait.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Hosts without Corosync and Hafen.
 fn bare(count: u32) -> LabSpec {
@@ -21,7 +21,7 @@ fn bare(count: u32) -> LabSpec {
 }
 
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline, "never came about: {what}");
         std::thread::sleep(Duration::from_millis(50));
@@ -44,7 +44,7 @@ fn hosts_reach_each_other_as_the_switch_lets_them() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     let switch = lab.frame_switch().expect("there is a switch");
     let second = |id: u32| Link::Eth1.address(id).to_string();
@@ -63,11 +63,11 @@ fn hosts_reach_each_other_as_the_switch_lets_them() {
 }
 
 #[test]
-fn frames_are_lost_and_delayed_as_told() {
+fn frames_are_lost_and_delayed_as_configured() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     let switch = lab.frame_switch().expect("there is a switch");
     let ends = [Some("host1"), Some("host2")];
@@ -89,7 +89,7 @@ fn a_power_cut_keeps_what_an_installation_keeps() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     assert_eq!(shell(&lab, "host1", "uname -n; ls -A /etc/corosync /var/lib/corosync | grep -v :"), "host1");
     let folders = "/etc/corosync /etc/hafen /etc/xen /var/lib/corosync /var/lib/hafen /root";
@@ -110,7 +110,7 @@ fn services_start_stop_and_come_back_at_a_boot() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(1));
     let service = |words: &str| shell(&lab, "host1", &format!("lab-service {words} 2>&1; echo $?"));
     assert_eq!(shell(&lab, "host1", "cat /etc/hafen/service-command"), "/usr/bin/lab-service");
@@ -138,10 +138,10 @@ fn an_unfed_watchdog_cuts_the_power() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     let ask = |request: &str, host: &str, timeout_ms: Option<u64>| {
-        lab.power().ask(&Request { timeout_ms, ..Request::about(request, host) }, PATIENCE)
+        lab.power().ask(&Request { timeout_ms, ..Request::about(request, host) }, TIMEOUT)
     };
     assert!(ask("watchdog-feed", "host1", None).is_err(), "it is not armed");
     ask("watchdog-arm", "host1", Some(1_000)).expect("armed");
@@ -153,12 +153,12 @@ fn an_unfed_watchdog_cuts_the_power() {
     ask("watchdog-disarm", "host2", None).expect("disarmed");
     until("host1 is on again", || lab.power().list().is_ok_and(|all| all[0].on && all[0].boots == 2));
     let events = power_events(lab.layout()).expect("a journal");
-    let told = |host: &str| -> Vec<String> {
+    let events_of = |host: &str| -> Vec<String> {
         events.iter().filter(|event| event.host == host).map(|event| event.what.clone()).collect()
     };
     let cut = ["on-asked", "on", "watchdog-armed", "watchdog-expired", "off", "on"];
-    assert_eq!(told("host1"), cut);
-    assert_eq!(told("host2"), ["on-asked", "on", "watchdog-armed", "watchdog-disarmed"]);
+    assert_eq!(events_of("host1"), cut);
+    assert_eq!(events_of("host2"), ["on-asked", "on", "watchdog-armed", "watchdog-disarmed"]);
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn nothing_is_left_when_the_starter_is_killed() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let layout = place.layout();
     // The scenario pauses for longer than this test runs.
     let folder = layout.root().with_extension("scenario");
@@ -199,7 +199,7 @@ fn a_switch_that_was_killed_is_started_again() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     let record = hafen_lab::record::Record::load(lab.layout());
     let power = record.running().next().expect("the power switch runs").pid;
@@ -218,7 +218,7 @@ fn eight_hosts_form_a_ring() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, LabSpec { net: Some(NetSpec::default()), ..hosts(8) });
     until("all eight are in the ring", || {
         shell(&lab, "host8", "corosync-quorumtool -s | grep -x 'Nodes: *8'").starts_with("Nodes")

@@ -7,10 +7,10 @@ use hafen_client::Client;
 use hafen_lab::net::Link;
 use hafen_lab::{Lab, LabSpec, NetSpec};
 
-use crate::support::{Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Timeout of every wait.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 /// Wait that shows that nothing happens. It is longer than the dampening and several monitor intervals.
 const QUIET: Duration = Duration::from_secs(8);
 const GATEWAY: &str = "10.77.9.1";
@@ -39,7 +39,7 @@ fn edits(provider: &str) -> Vec<Edit> {
 }
 
 fn client(lab: &Lab) -> Client {
-    let (_, client) = lab.any_client(PATIENCE).expect("a daemon answers");
+    let (_, client) = lab.any_client(TIMEOUT).expect("a daemon answers");
     client
 }
 
@@ -50,9 +50,9 @@ fn place_of(status: &StatusReport, resource: &str) -> Vec<String> {
 
 /// Waits until the cluster is settled and `holds` accepts the status.
 fn until(lab: &Lab, what: &str, holds: impl Fn(&StatusReport) -> bool) -> StatusReport {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        let status = lab.any_client(PATIENCE).ok().and_then(|(_, mut client)| client.status().ok());
+        let status = lab.any_client(TIMEOUT).ok().and_then(|(_, mut client)| client.status().ok());
         match status {
             Some(status) if status.waiting_for.is_none() && holds(&status) => return status,
             status => assert!(Instant::now() < deadline, "never came about: {what}: {status:#?}"),
@@ -97,7 +97,7 @@ fn moves_away_and_stays_away(lab: &Lab, provider: &str) -> String {
         assert_eq!(value.as_deref(), Some(if host == first { "0" } else { "1" }), "{host}");
     }
     switch.heal(None).expect("healed");
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while values(lab).iter().any(|(_, value)| value.as_deref() != Some("1")) {
         assert!(Instant::now() < deadline, "the values never came back: {:?}", values(lab));
         std::thread::sleep(Duration::from_millis(200));
@@ -117,7 +117,7 @@ fn pacemakers_agent_moves_what_needs_the_lan() {
     if !can_hold_a_lab() || !std::path::Path::new("/usr/lib/ocf/resource.d/pacemaker/ping").exists() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, spec());
     until(&lab, "all hosts are there", |status| {
         status.hosts.iter().all(|host| host.state.as_str() == "online")
@@ -132,7 +132,7 @@ fn our_agent_moves_what_needs_the_lan_and_bears_the_loss_of_a_daemon() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, spec());
     until(&lab, "all hosts are there", |status| {
         status.hosts.iter().all(|host| host.state.as_str() == "online")
@@ -153,7 +153,7 @@ fn a_gateway_that_is_lost_for_all_leaves_the_service_nowhere_and_comes_back() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, spec());
     until(&lab, "all hosts are there", |status| {
         status.hosts.iter().all(|host| host.state.as_str() == "online")

@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 
 use hafen_lab::{Lab, LabSpec, NetSpec};
 
-use crate::support::{Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Timeout of every wait.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Options that select the two cluster links of the lab's hosts.
 const LINKS: &str = "--bind 10.77.0.0/24 --link 10.77.1.0/24";
 
@@ -30,7 +30,7 @@ fn bare(count: u32) -> LabSpec {
 }
 
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline, "never came about: {what}");
         std::thread::sleep(Duration::from_millis(100));
@@ -38,20 +38,20 @@ fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Runs a command, and returns its stdout and stderr followed by its exit status.
-fn said(lab: &Lab, host: &str, command: &str) -> String {
+fn output_of(lab: &Lab, host: &str, command: &str) -> String {
     shell(lab, host, &format!("{command} 2>&1; echo \"exit $?\""))
 }
 
 /// Runs a command that must succeed, and returns its output.
 fn does(lab: &Lab, host: &str, command: &str) -> String {
-    let text = said(lab, host, command);
+    let text = output_of(lab, host, command);
     assert!(text.ends_with("exit 0"), "{host}: {command}: {text}");
     text
 }
 
 /// Runs a command that must fail and print all `words`.
 fn refuses(lab: &Lab, host: &str, command: &str, words: &[&str]) {
-    let text = said(lab, host, command);
+    let text = output_of(lab, host, command);
     assert!(!text.ends_with("exit 0"), "{host}: {command}: {text}");
     for word in words {
         assert!(text.contains(word), "{host}: {command}: '{word}' is not in: {text}");
@@ -109,7 +109,7 @@ fn a_cluster_sets_itself_up_in_two_commands() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     let line = join_line(&does(&lab, "host1", &format!("hafen init --name web {LINKS}")));
     settled(&lab, 1);
@@ -148,7 +148,7 @@ fn what_is_wrong_is_refused_and_leaves_nothing() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     let mcast = "hafen init --bind eth0 --mcast 239.192.14.15";
     for (command, words) in [
@@ -218,7 +218,7 @@ fn commands_killed_anywhere_are_completed_by_the_next_run() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     let init = format!("hafen init --name web {LINKS}");
     kill_and_complete(&lab, "host1", &init, &[5, 15, 40, 100, 250]);
@@ -253,7 +253,7 @@ fn the_daemon_has_precedence_over_what_it_starts() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     set_up(&lab, 2);
     let threads = shell(&lab, "host1", "ps -eLo ni=,comm=,args= | tr -s ' '");
@@ -271,14 +271,14 @@ fn hosts_leave_and_are_removed() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     does(&lab, "host3", "hafen leave");
     until("two hosts are left", || two_node(&lab, "host1") && two_node(&lab, "host2"));
     settled(&lab, 2);
     until("nothing is left of host3", || !shell(&lab, "host1", "hafen status").contains("host3"));
-    assert!(said(&lab, "host3", "hafen leave").contains("is in no cluster"));
+    assert!(output_of(&lab, "host3", "hafen leave").contains("is in no cluster"));
     does(&lab, "host3", &invited(&lab, "host1"));
     settled(&lab, 3);
     refuses(&lab, "host1", "hafen remove host2", &["runs", "hafen leave"]);
@@ -290,7 +290,7 @@ fn hosts_leave_and_are_removed() {
     let leave = &["1 of 3 hosts would stay", "hafen remove host2"];
     refuses(&lab, "host3", "hafen leave", leave);
     let removed = does(&lab, "host1", "hafen remove host2 --keep-keys");
-    assert!(said(&lab, "host3", "hafen check").contains("former hosts may still have keys"));
+    assert!(output_of(&lab, "host3", "hafen check").contains("former hosts may still have keys"));
     assert!(removed.contains("still has the key") && removed.contains("hafen pki renew"), "{removed}");
     until("host2 is out", || !shell(&lab, "host3", "hafen status").contains("host2"));
     assert!(two_node(&lab, "host3"), "set again on removal");
@@ -311,7 +311,7 @@ fn certificates_are_renewed_while_the_cluster_runs() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let old = shell(&lab, "host1", "cat /etc/hafen/pki/ca-key.pem");
@@ -342,7 +342,7 @@ fn timings_are_measured_and_changed_on_all_hosts() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let measured = does(&lab, "host2", "hafen quorum tune");
@@ -366,7 +366,7 @@ fn timings_are_measured_and_changed_on_all_hosts() {
         "host1",
         "sed -i 's/nodeid: 2/nodeid: 2\\n\\t\\tquorum_votes: 1/' /etc/corosync/corosync.conf",
     );
-    let files = said(&lab, "host3", "hafen files");
+    let files = output_of(&lab, "host3", "hafen files");
     assert!(files.contains("newer     /etc/corosync/corosync.conf: on host1"), "{files}");
     refuses(
         &lab,
@@ -388,7 +388,7 @@ fn multicast_as_in_the_old_days() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     let text = does(&lab, "host1", "hafen init --bind eth0 --mcast 239.192.14.15");
     assert!(text.contains("anybody in the network can read"), "{text}");
@@ -403,7 +403,7 @@ fn multicast_over_ipv6_binds_to_each_hosts_own_address() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     for id in [1, 2] {
         let host = format!("host{id}");

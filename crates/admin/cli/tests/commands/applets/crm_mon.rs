@@ -48,8 +48,8 @@ fn crm_mon_goes_on_in_the_background() {
         page.display(),
         number.display()
     );
-    let (code, out, said) = outcome(&run(Some(&daemon), &line));
-    assert_eq!((code, out.as_str()), (0, ""), "{said}");
+    let (code, out, stderr) = outcome(&run(Some(&daemon), &line));
+    assert_eq!((code, out.as_str()), (0, ""), "{stderr}");
     let process: u32 = std::fs::read_to_string(&number).expect("written").trim().parse().expect("a number");
     let is_page = || std::fs::read_to_string(&page).ok().filter(|text| text.ends_with("</html>\n"));
     let first = awaited("the page", is_page);
@@ -74,9 +74,9 @@ fn crm_mon_does_not_call_stopped_what_others_may_run() {
         r#"<resources><primitive id="r" class="ocf" provider="pacemaker" type="Dummy"/></resources>"#;
     let cib = CIB.replace("<cib ", "<cib have-quorum=\"0\" ").replace("<resources/>", resource);
     let daemon = FakeDaemon::with_cib(&cib);
-    let (code, out, said) = outcome(&run(Some(&daemon), "crm_mon -1 -r"));
-    assert!(code == 0 && out.contains("r\t(ocf:pacemaker:Dummy):\t Unknown"), "{out}\n{said}");
-    assert!(said.contains("they may run r"), "{said}");
+    let (code, out, stderr) = outcome(&run(Some(&daemon), "crm_mon -1 -r"));
+    assert!(code == 0 && out.contains("r\t(ocf:pacemaker:Dummy):\t Unknown"), "{out}\n{stderr}");
+    assert!(stderr.contains("they may run r"), "{stderr}");
     let (_, xml, _) = outcome(&run(Some(&daemon), "crm_mon --output-as=xml"));
     assert!(xml.contains("role=\"Stopped\""), "programs read what they always did: {xml}");
 }
@@ -84,20 +84,20 @@ fn crm_mon_does_not_call_stopped_what_others_may_run() {
 #[test]
 fn crm_mon_ends_where_no_cluster_is() {
     for line in ["crm_mon -i 1", "crm_mon -i 1 --output-as=html"] {
-        let (code, _, said) = outcome(&run(None, line));
+        let (code, _, stderr) = outcome(&run(None, line));
         assert_eq!(
-            (code, said.as_str()),
+            (code, stderr.as_str()),
             (102, "crm_mon: Connection to cluster failed: Connection refused"),
             "{line}"
         );
     }
-    let (code, _, said) = outcome(&run(None, "crm_mon -d --output-to=-"));
+    let (code, _, stderr) = outcome(&run(None, "crm_mon -d --output-to=-"));
     assert_eq!(code, 64);
-    assert!(said.contains("--daemonize requires at least one of --output-to"), "{said}");
+    assert!(stderr.contains("--daemonize requires at least one of --output-to"), "{stderr}");
 }
 
 #[test]
-fn crm_mon_tells_as_many_fencings_as_are_asked_for() {
+fn crm_mon_lists_as_many_fencings_as_requested() {
     let daemon = FakeDaemon::start();
     let pending = "  * reboot of host2 pending: delegate=host1, client=hafen, origin=host1";
     let succeeded = "  * turning off of host2 successful: delegate=host1, client=hafen, origin=host1";
@@ -110,8 +110,8 @@ fn crm_mon_tells_as_many_fencings_as_are_asked_for() {
     ];
     for (level, printed) in cases {
         let line = format!("crm_mon -1 --exclude=all --include=dc -m {level}");
-        let (code, out, said) = outcome(&run(Some(&daemon), &line));
+        let (code, out, stderr) = outcome(&run(Some(&daemon), &line));
         let fencings = out.split_once("\n\n").map_or("", |(_, rest)| rest);
-        assert_eq!((code, fencings), (0, printed.as_str()), "{line}: {said}");
+        assert_eq!((code, fencings), (0, printed.as_str()), "{line}: {stderr}");
     }
 }

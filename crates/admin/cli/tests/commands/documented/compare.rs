@@ -25,12 +25,12 @@ pub(crate) fn difference(command: &str, theirs: &Outcome, ours: &Outcome, exactl
     }
     let printed = |outcome: &Outcome| masked(&format!("{}{}", outcome.out, outcome.err));
     let (their_text, our_text) = (printed(theirs), printed(ours));
-    let tell_alike = || match command.contains(" --help") {
+    let output_matches = || match command.contains(" --help") {
         true => options(&their_text).difference(&options(&our_text)).next().is_none(),
         false => facts(&their_text, theirs) == facts(&our_text, theirs),
     };
     let words_alone = theirs.status.is_some_and(|status| WORDS_ALONE.contains(&status));
-    if their_text != our_text && (exactly || !words_alone && !tell_alike()) {
+    if their_text != our_text && (exactly || !words_alone && !output_matches()) {
         text += &format!("    printed:\n{}", lines(&their_text, &our_text));
     }
     (!text.is_empty()).then_some(text)

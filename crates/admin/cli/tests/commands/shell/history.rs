@@ -95,9 +95,9 @@ fn a_transition_is_decided_again() {
 #[test]
 fn two_transitions_are_compared() {
     let (first, now) = ("2", "live");
-    let told = done(&["diff", first, now]);
-    assert!(told.contains("- primitive r ocf:pacemaker:Dummy"), "{told}");
-    assert_eq!(done(&["transition", "diff", first, now]), told);
+    let difference = done(&["diff", first, now]);
+    assert!(difference.contains("- primitive r ocf:pacemaker:Dummy"), "{difference}");
+    assert_eq!(done(&["transition", "diff", first, now]), difference);
     assert_eq!(done(&["diff", "2", "2"]), "They do not differ.\n");
     assert!(done(&["show", "2"]).contains("primitive r ocf:pacemaker:Dummy"));
     assert!(refused(&["diff", "2"]).contains("takes two transitions"));

@@ -43,10 +43,10 @@ fn location(id: &str, resource: &str, host: &str, score: &str) -> String {
 /// Runs a command that must fail without changing the CIB, and returns its stderr.
 fn refused(cluster: &Cluster, words: &str) -> String {
     let before = cluster.cib();
-    let said = cluster.crm(words);
-    assert_ne!(said.status, 0, "crm {words}: {said:?}");
+    let output = cluster.crm(words);
+    assert_ne!(output.status, 0, "crm {words}: {output:?}");
     assert_eq!(cluster.cib(), before, "{words}");
-    said.err
+    output.err
 }
 
 #[test]
@@ -57,31 +57,31 @@ fn a_move_says_which_constraint_it_leaves() {
         "This created a constraint:\n  location cli-prefer-d d role=Started inf: node2\n\
          It holds until you remove it: `hafen crm resource clear d`\n"
     );
-    let said = cluster.done("resource ban g node3");
+    let output = cluster.done("resource ban g node3");
     assert!(
-        said.contains(
+        output.contains(
             "This created a constraint:\n  location cli-ban-g-on-node3 g role=Started -inf: node3\n"
         ),
-        "{said}"
+        "{output}"
     );
-    assert!(said.ends_with("It holds until you remove it: `hafen crm resource clear g`\n"), "{said}");
-    let said = cluster.done("resource move g node2 force");
+    assert!(output.ends_with("It holds until you remove it: `hafen crm resource clear g`\n"), "{output}");
+    let output = cluster.done("resource move g node2 force");
     assert!(
-        said.contains(
+        output.contains(
             "This created constraints:\n  location cli-ban-g-on-node1 g role=Started -inf: node1\n  \
              location cli-prefer-g g role=Started inf: node2\n"
         ),
-        "{said}"
+        "{output}"
     );
-    assert!(said.contains("They hold until you remove them"), "{said}");
+    assert!(output.contains("They hold until you remove them"), "{output}");
 }
 
 #[test]
 fn a_move_without_effect_says_so_and_why() {
     let never = location("never", "d", "node2", "-INFINITY");
-    let said = running(&never).done("resource move d node2");
-    assert!(said.contains("The move has no effect now: d was not moved and still runs on node1"), "{said}");
-    assert!(said.contains("location constraint never"), "{said}");
+    let output = running(&never).done("resource move d node2");
+    assert!(output.contains("The move has no effect now: d was not moved and still runs on node1"), "{output}");
+    assert!(output.contains("location constraint never"), "{output}");
     assert!(!running("").done("resource move d node2").contains("no effect"));
 }
 
@@ -93,68 +93,68 @@ fn a_move_with_an_end_says_when_that_is() {
         ("resource ban d node1 --until 1h30m", "cli-ban-d-on-node1"),
     ] {
         let cluster = running("");
-        let said = cluster.done(words);
+        let output = cluster.done(words);
         let cib = cluster.cib();
         let end = cib.split_once("end=\"").and_then(|(_, rest)| rest.split_once('"')).expect("an end").0;
         assert!(end.ends_with('Z') && end.len() == "2026-11-22 17:44:58Z".len(), "{end}");
-        assert!(said.contains(&format!("  location {id} d role=Started ")), "{said}");
-        assert!(said.contains(&format!(" and date lt \"{end}\"\n")), "{said}");
+        assert!(output.contains(&format!("  location {id} d role=Started ")), "{output}");
+        assert!(output.contains(&format!(" and date lt \"{end}\"\n")), "{output}");
         assert!(
-            said.ends_with(&format!(
+            output.ends_with(&format!(
                 "It holds until {end}; `hafen crm resource clear d` removes it at any time.\n"
             )),
-            "{said}"
+            "{output}"
         );
-        assert_eq!(said.matches("created a constraint").count(), 1);
+        assert_eq!(output.matches("created a constraint").count(), 1);
     }
 }
 
 #[test]
 fn once_is_refused_where_the_policy_moves_it_back() {
     let home = location("home", "d", "node1", "200");
-    let told = refused(&running(&home), "resource move d node2 --once");
+    let refusal = refused(&running(&home), "resource move d node2 --once");
     assert!(
-        told.starts_with(
+        refusal.starts_with(
             "error: d was not moved and still runs on node1: it would go back there at once. To keep it on node2 for two \
              hours: `hafen crm resource move d node2 --until 2h`\n"
         ),
-        "{told}"
+        "{refusal}"
     );
     // The message shows both hosts' scores and their components.
     for part in
         ["Scores of d:", "node1", "200", "location constraint home", "node2", "100", "resource-stickiness"]
     {
-        assert!(told.contains(part), "{part}: {told}");
+        assert!(refusal.contains(part), "{part}: {refusal}");
     }
-    assert!(!told.contains("moves to node1"), "nothing was moved: {told}");
+    assert!(!refusal.contains("moves to node1"), "nothing was moved: {refusal}");
     // A group's stickiness is the sum of its members'.
     let home = location("home", "g", "node1", "300");
-    let told = refused(&running(&home), "resource move g node2 --once");
-    assert!(told.contains("g was not moved and still runs on node1") && told.contains("home"), "{told}");
+    let refusal = refused(&running(&home), "resource move g node2 --once");
+    assert!(refusal.contains("g was not moved and still runs on node1") && refusal.contains("home"), "{refusal}");
 }
 
 #[test]
 fn once_is_refused_where_it_never_gets_there() {
     let never = location("never", "d", "node2", "-INFINITY");
-    let told = refused(&running(&never), "resource move d node2 --once");
+    let refusal = refused(&running(&never), "resource move d node2 --once");
     assert!(
-        told.starts_with(
+        refusal.starts_with(
             "error: d was not moved and still runs on node1: it would not get to node2, whatever"
         ),
-        "{told}"
+        "{refusal}"
     );
-    assert!(told.contains("location constraint never"), "{told}");
+    assert!(refusal.contains("location constraint never"), "{refusal}");
     let half = location("half", "b", "node2", "-INFINITY");
-    let told = refused(&running(&half), "resource move g node2 --once");
-    assert!(told.contains("it would not get to node2") && told.contains("half"), "{told}");
+    let refusal = refused(&running(&half), "resource move g node2 --once");
+    assert!(refusal.contains("it would not get to node2") && refusal.contains("half"), "{refusal}");
 }
 
 #[test]
 fn once_needs_a_host_and_a_cluster() {
     // A preference weaker than the stickiness does not move the resource back.
     let cluster = running(&location("home", "d", "node1", "50"));
-    let told = refused(&cluster, "resource move d node2 --once");
-    assert!(told.contains("nothing is changed") && told.contains("behind a file"), "{told}");
+    let refusal = refused(&cluster, "resource move d node2 --once");
+    assert!(refusal.contains("nothing is changed") && refusal.contains("behind a file"), "{refusal}");
     assert!(refused(&cluster, "resource move d --once").contains("needs the host"));
     assert!(refused(&cluster, "resource move d node9 --once").contains("Node 'node9' not found"));
     assert!(refused(&cluster, "resource move x node2 --once").contains("Resource 'x' not found"));
@@ -206,7 +206,7 @@ fn status_reminds_of_what_is_left_and_says_how_to_clear_it() {
 }
 
 #[test]
-fn what_has_ended_is_said_to_be_over() {
+fn an_expired_move_is_reported_as_over() {
     let over = r##"<rsc_location id="cli-prefer-d" rsc="d" role="Started"><rule id="r1" score="INFINITY" boolean-op="and">
         <expression id="e1" attribute="#uname" operation="eq" value="node2" type="string"/>
         <date_expression id="d1" operation="lt" end="2020-01-01 00:00:00Z"/></rule></rsc_location>"##;

@@ -97,16 +97,16 @@ impl Host {
     }
 
     #[track_caller]
-    pub(crate) fn says(&self, action: &str, status: i32, words: &str) -> &Self {
+    pub(crate) fn expect_stderr(&self, action: &str, status: i32, words: &str) -> &Self {
         let output = self.command(action).output().expect("it runs");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(status), "{action}: {said}\n{}", self.read("calls"));
-        assert!(said.contains(words), "{action} does not say '{words}': {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(status), "{action}: {stderr}\n{}", self.read("calls"));
+        assert!(stderr.contains(words), "{action} does not say '{words}': {stderr}");
         self
     }
 
     #[track_caller]
     pub(crate) fn gives(&self, action: &str, status: i32) -> &Self {
-        self.says(action, status, "")
+        self.expect_stderr(action, status, "")
     }
 }

@@ -65,7 +65,7 @@ fn a_broken_xl_never_means_stopped() {
     for fault in ["list-fails", "list-hangs", "list-idles"] {
         let [a, _] = hosts();
         a.write(fault, "");
-        a.hurried().says("monitor", 1, "xl list").gives("stop", 1).gives("migrate_discard", 1);
+        a.hurried().expect_stderr("monitor", 1, "xl list").gives("stop", 1).gives("migrate_discard", 1);
     }
     let [a, _] = hosts();
     a.gives("start", 0).write("destroy-idles", "");
@@ -78,7 +78,7 @@ fn a_host_that_booted_without_xen_has_no_guests() {
     a.write("list-fails", "");
     a.write("sys/bus/xen", "");
     a.remove("sys/hypervisor/properties/features");
-    a.gives("monitor", 7).says("start", 5, "does not run Xen").gives("stop", 0);
+    a.gives("monitor", 7).expect_stderr("start", 5, "does not run Xen").gives("stop", 0);
     a.write("sys/class/misc/xen!xenbus", "");
     a.gives("monitor", 1);
 }
@@ -100,7 +100,7 @@ fn each_state_of_a_domain_has_its_answer() {
     let [a, _] = hosts();
     a.write("domains/1", "--ps-d 4.2 (null)\n");
     a.gives("monitor", 7).write("domains/2", "-b---- 4.2 (null)\n");
-    a.says("monitor", 1, "lost its name");
+    a.expect_stderr("monitor", 1, "lost its name");
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn a_guest_is_found_after_its_file_has_changed_or_gone() {
     let [a, _] = hosts();
     a.gives("start", 0).write("guest.cfg", "name='other'");
     a.gives("monitor", 0).remove("guest.cfg");
-    a.gives("monitor", 0).gives("stop", 0).gives("monitor", 7).says("start", 5, "cannot read xmfile");
+    a.gives("monitor", 0).gives("stop", 0).gives("monitor", 7).expect_stderr("start", 5, "cannot read xmfile");
     assert_eq!(a.domains(), "");
 }
 
@@ -139,7 +139,7 @@ fn without_a_file_an_unexplained_domain_may_be_the_guest() {
     b.gives("stop", 0).gives("monitor", 7);
     a.remove("guest.cfg");
     a.write("domains/1", "-b---- 3.0 web\n");
-    a.gives("stop", 6).says("monitor", 6, "may be the domain web").gives("stop", 0).gives("monitor", 6);
+    a.gives("stop", 6).expect_stderr("monitor", 6, "may be the domain web").gives("stop", 0).gives("monitor", 6);
     a.with("name", "web").gives("monitor", 0);
 }
 
@@ -157,7 +157,7 @@ fn wrong_parameters_fail_a_start_but_no_stop() {
         let wrong = a.with(name, value);
         // Only an invalid parameter that identifies the VM prevents the start.
         let status = if ["xmfile", "name"].contains(&name) { 6 } else { 0 };
-        wrong.says("start", status, name).gives("validate-all", 6).gives("stop", 0).gives("monitor", 7);
+        wrong.expect_stderr("start", status, name).gives("validate-all", 6).gives("stop", 0).gives("monitor", 7);
         a.gives("start", 0);
         assert_eq!(wrong.gives("monitor", 0).gives("stop", 0).domains(), "");
     }
@@ -168,8 +168,8 @@ fn a_monitor_script_that_cannot_be_started_fails_no_guest() {
     for script in ["/nowhere/check", "/etc/passwd"] {
         let [a, _] = hosts();
         a.with("monitor_scripts", script).gives("start", 0);
-        a.with("monitor_scripts", script).says("monitor", 190, script);
-        a.with("monitor_scripts", &format!("{script} /bin/false")).says("monitor", 1, "/bin/false");
+        a.with("monitor_scripts", script).expect_stderr("monitor", 190, script);
+        a.with("monitor_scripts", &format!("{script} /bin/false")).expect_stderr("monitor", 1, "/bin/false");
     }
 }
 
@@ -178,7 +178,7 @@ fn the_optional_parameters_have_their_effect() {
     let [a, _] = hosts();
     a.write("domains/1", "-b---- 3.0 mail\n");
     let a = a.with("allow_mem_management", "1").with("shutdown_acpi", "yes");
-    a.gives("start", 0).with("monitor_scripts", "/bin/true /bin/false").says("monitor", 1, "/bin/false");
+    a.gives("start", 0).with("monitor_scripts", "/bin/true /bin/false").expect_stderr("monitor", 1, "/bin/false");
     a.with("autoset_utilization_cpu", "true")
         .with("autoset_utilization_hv_memory", "true")
         .gives("monitor", 0);

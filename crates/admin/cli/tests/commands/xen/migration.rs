@@ -40,8 +40,8 @@ fn a_start_never_resumes_what_arrived() {
 fn only_pv_guests_need_shadow_paging() {
     let [a, _] = hosts();
     a.write("info", "virt_caps : pv hvm hap\n");
-    a.says("validate-all", 0, "shadow paging").gives("start", 0);
-    a.says("migrate_to", 1, "on-fail=restart").gives("migrate_abort", 0);
+    a.expect_stderr("validate-all", 0, "shadow paging").gives("start", 0);
+    a.expect_stderr("migrate_to", 1, "on-fail=restart").gives("migrate_abort", 0);
     assert!(!a.read("calls").contains("migrate"));
     a.write("config.json", &a.read("config.json").replace("pv", "pvh"));
     a.gives("migrate_to", 0);
@@ -64,11 +64,11 @@ fn the_target_is_checked_first() {
     ] {
         let [a, _] = hosts();
         a.gives("start", 0).write(file, text);
-        assert!(!a.says("migrate_to", 1, reason).read("calls").contains("migrate"));
+        assert!(!a.expect_stderr("migrate_to", 1, reason).read("calls").contains("migrate"));
     }
     let [a, _] = hosts();
     for target in ["b; true", "-v"] {
-        a.gives("start", 0).with("CRM_meta_migrate_target", target).says("migrate_to", 1, "no host name");
+        a.gives("start", 0).with("CRM_meta_migrate_target", target).expect_stderr("migrate_to", 1, "no host name");
     }
 }
 
@@ -123,5 +123,5 @@ fn a_stop_ends_a_transfer() {
 fn what_a_migration_by_hand_has_left_is_never_resumed() {
     let [a, _] = hosts();
     a.write("domains/1", "---ss- 4.2 web--migratedaway\n");
-    a.says("migrate_resume", 1, "outside the cluster");
+    a.expect_stderr("migrate_resume", 1, "outside the cluster");
 }

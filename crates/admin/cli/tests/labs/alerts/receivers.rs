@@ -102,14 +102,14 @@ pub(crate) fn smtp(lab: &Lab, host: &str, folder: &Path) -> Arc<Mutex<String>> {
 }
 
 /// Speaks SMTP until STARTTLS, or until the client hangs up, which is an error.
-fn converse(stream: impl Read + Write, greets: bool, offer: &str, heard: &Mutex<String>) -> io::Result<()> {
+fn converse(stream: impl Read + Write, sends_banner: bool, offer: &str, heard: &Mutex<String>) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
-    let mut answer = if greets { "220 mock\r\n".to_owned() } else { String::new() };
+    let mut answer = if sends_banner { "220 mock\r\n".to_owned() } else { String::new() };
     loop {
         reader.get_mut().write_all(answer.as_bytes())?;
-        let said = read_until(&mut reader, if answer.starts_with("354") { "\r\n.\r\n" } else { "\r\n" })?;
-        heard.lock().expect("not poisoned").push_str(&said);
-        answer = match said.split_whitespace().next().unwrap_or_default() {
+        let received = read_until(&mut reader, if answer.starts_with("354") { "\r\n.\r\n" } else { "\r\n" })?;
+        heard.lock().expect("not poisoned").push_str(&received);
+        answer = match received.split_whitespace().next().unwrap_or_default() {
             "STARTTLS" => return reader.get_mut().write_all(b"220 go on\r\n"),
             "EHLO" => format!("250-mock\r\n250 {offer}\r\n"),
             "AUTH" => "334 \r\n".to_owned(),

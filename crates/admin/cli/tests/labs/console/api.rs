@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::http::{Answer, ask};
+use super::http::{HttpResponse, ask};
 use super::{Console, JSON, eventually, hafen, settled};
-use crate::support::{Place, can_hold_a_lab, hosts, up};
+use crate::support::{LabFolder, can_hold_a_lab, hosts, up};
 
-fn parsed(answer: &Answer) -> Value {
+fn parsed(answer: &HttpResponse) -> Value {
     serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("{answer:?}"))
 }
 
 /// Previews a change and applies it.
-fn apply(console: &Console, session: &str, change: &Value) -> Answer {
+fn apply(console: &Console, session: &str, change: &Value) -> HttpResponse {
     let post = |path: &str, body: Value| {
         console.ask(session, &format!("POST /api/v1/proposals/{path}"), &body.to_string())
     };
@@ -29,7 +29,7 @@ fn access_lists_hold_and_the_audit_log_says_who_did_what() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     settled(&lab);
     let dummy = |id: &str| {
@@ -106,7 +106,7 @@ fn a_preview_names_an_edit_in_another_tab_and_a_vm_that_fits_nowhere() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     settled(&lab);
     let edit = |value: u8| {
@@ -140,7 +140,7 @@ fn events_resume_and_metrics_need_no_quorum() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     settled(&lab);
     let console = Console::start(&lab, "host1");
@@ -177,7 +177,7 @@ fn an_end_of_maintenance_mode_that_would_fence_a_lost_host_needs_force() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     settled(&lab);
     hafen(&lab, "crm_attribute -n maintenance-mode -v true");

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 /// An HTTP response.
 #[derive(Debug, Default)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) head: String,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl HttpResponse {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
         lines.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| value)
@@ -20,7 +20,7 @@ impl Answer {
 }
 
 /// Sends a request such as `GET /`, with `headers` in addition to the standard ones.
-pub(crate) fn ask(server: SocketAddr, request: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+pub(crate) fn ask(server: SocketAddr, request: &str, headers: &[(&str, &str)], body: &str) -> HttpResponse {
     let mut stream = TcpStream::connect(server).expect("it listens");
     stream.set_read_timeout(Some(Duration::from_secs(90))).expect("a time limit");
     let more: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
@@ -35,5 +35,5 @@ pub(crate) fn ask(server: SocketAddr, request: &str, headers: &[(&str, &str)], b
     let text = String::from_utf8_lossy(&answer).into_owned();
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or((&text, ""));
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or(0);
-    Answer { status, head: head.to_owned(), body: body.to_owned() }
+    HttpResponse { status, head: head.to_owned(), body: body.to_owned() }
 }

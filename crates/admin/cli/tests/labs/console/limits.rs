@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::http::ask;
 use super::{Console, JSON, eventually, hafen, operations, settled};
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Strings for random requests. `host1` is left out, so that no request confirms its fencing.
 const TEXTS: [&str; 10] = [
@@ -90,7 +90,7 @@ fn random_requests_are_answered_and_no_fault_of_the_server() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     settled(&lab);
     hafen(&lab, "crm configure primitive vm1 ocf:pacemaker:Dummy");
@@ -215,7 +215,7 @@ fn the_cluster_does_not_notice_what_happens_to_the_console() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let console = Console::start(&lab, "host1");
     let session = console.session();
@@ -245,8 +245,8 @@ fn the_cluster_does_not_notice_what_happens_to_the_console() {
     assert!(change(5).ends_with("[0]"));
     console.signal(Signal::STOP);
     for value in 6..12 {
-        let said = change(value);
-        assert!(said.ends_with("[0]"), "while the console stands still: {said}");
+        let output = change(value);
+        assert!(output.ends_with("[0]"), "while the console stands still: {output}");
     }
     console.signal(Signal::CONT);
     drop(pages);

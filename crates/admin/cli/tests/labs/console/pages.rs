@@ -10,8 +10,8 @@ use hafen_lab::heartbeat::History;
 use hafen_lab::{Lab, LabSpec};
 
 use super::{Console, PASSWORD, large, settled};
-use crate::stand::Stand;
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, shell, up};
+use crate::fixture::Fixture;
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, guest, hosts, shell, up};
 
 /// Whether the browser tests' dependencies are installed. Skips the test if not.
 fn has_browser() -> bool {
@@ -38,7 +38,7 @@ fn pages_in_a_browser() {
         return;
     }
     let Some(guest) = guest() else { return };
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, LabSpec { vms: 3, guest_dir: Some(guest), ..hosts(3) });
     let history = |vm: u32| History::read(lab.layout(), &format!("vm{vm}")).expect("read");
     let boots = || {
@@ -79,7 +79,7 @@ fn markup_stays_text() {
     if !can_hold_a_lab() || !has_browser() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let folder = lab.layout().bin().join("resource.d/test");
     std::fs::create_dir_all(&folder).expect("a folder");
@@ -103,7 +103,7 @@ pub(crate) fn with_hosts(count: u32, tests: &str) {
     if !can_hold_a_lab() || !has_browser() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(count));
     settled(&lab);
     browse(tests, &Console::start(&lab, "host1"), ("HAFEN_LAB", lab.layout().root()));
@@ -111,19 +111,19 @@ pub(crate) fn with_hosts(count: u32, tests: &str) {
 
 /// Runs tests against two hosts with Corosync, libvirt and ifupdown. Only host1's libvirt knows the VM vm1.
 pub(crate) fn with_real_hosts(tests: &str) {
-    let Some(stand) = has_browser().then(|| Stand::cluster(2)).flatten() else { return };
+    let Some(fixture) = has_browser().then(|| Fixture::cluster(2)).flatten() else { return };
     for n in 1..=2 {
         let text = format!(
             "auto eth0 eth1\niface eth0 inet static\n address 10.77.0.{n}/24\niface eth1 inet static\n address 10.77.1.{n}/24"
         );
-        stand.run(&format!("host{n}"), &format!("echo '{text}' >/etc/network/interfaces"));
+        fixture.run(&format!("host{n}"), &format!("echo '{text}' >/etc/network/interfaces"));
     }
-    let pool = stand.lab.layout().shared().join("pool");
-    stand.run(
+    let pool = fixture.lab.layout().shared().join("pool");
+    fixture.run(
         "host1",
-        &format!("mkdir -m 777 {} && virsh define {}", pool.display(), stand.define(1, |xml| xml)),
+        &format!("mkdir -m 777 {} && virsh define {}", pool.display(), fixture.define(1, |xml| xml)),
     );
-    browse(tests, &Console::start(&stand.lab, "host1"), ("HAFEN_LAB", stand.lab.layout().root()));
+    browse(tests, &Console::start(&fixture.lab, "host1"), ("HAFEN_LAB", fixture.lab.layout().root()));
 }
 
 /// Runs tests against three hosts with three VMs. When host1's console is cut off, it offers that of host2.
@@ -132,7 +132,7 @@ pub(crate) fn with_guests(tests: &str) {
         return;
     }
     let Some(guest) = guest() else { return };
-    let place = Place::new();
+    let place = LabFolder::new();
     // The long timeout keeps a host from being fenced while a test keeps its daemon down.
     let spec = LabSpec { vms: 3, guest_dir: Some(guest), daemon_restart_timeout_ms: 600_000, ..hosts(3) };
     let (lab, _lease) = up(&place, spec);

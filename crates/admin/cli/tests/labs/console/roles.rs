@@ -4,14 +4,14 @@ use hafen_lab::Lab;
 use serde_json::{Value, json};
 
 use super::api::events;
-use super::http::{Answer, ask};
+use super::http::{HttpResponse, ask};
 use super::screens::{Screen, offer_serial_port};
 use super::{Console, JSON, PASSWORD, hafen, settled};
-use crate::support::{Place, can_hold_a_lab, hosts, up};
+use crate::support::{LabFolder, can_hold_a_lab, hosts, up};
 
 const RIGHTS: [&str; 5] = ["public", "session", "viewer", "operator", "administrator"];
 
-fn log_in(console: &Console, user: &str) -> Answer {
+fn log_in(console: &Console, user: &str) -> HttpResponse {
     let body = json!({ "user": user, "password": PASSWORD }).to_string();
     ask(console.address, "POST /api/v1/log-in", &[JSON], &body)
 }
@@ -22,8 +22,8 @@ fn session(console: &Console, user: &str) -> String {
 }
 
 /// Sends a request. For a stream or a WebSocket, the first message counts as the response.
-fn play(console: &Console, user: &str, cookie: &str, request: &str, body: &Value) -> Answer {
-    let message = |status, body| Answer { status, body, ..Answer::default() };
+fn play(console: &Console, user: &str, cookie: &str, request: &str, body: &Value) -> HttpResponse {
+    let message = |status, body| HttpResponse { status, body, ..HttpResponse::default() };
     let answer = match request.rsplit('/').next() {
         Some("log-in") => log_in(console, user),
         Some("log-out") => console.ask(&session(console, user), request, ""),
@@ -64,7 +64,7 @@ fn every_route_needs_its_declared_right_and_shows_no_secret() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     settled(&lab);
     let version = configure(&lab);

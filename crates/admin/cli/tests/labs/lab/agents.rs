@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use hafen_lab::Lab;
 
-use crate::support::{EXECUTABLE, Place, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, hosts, shell, up};
 
 /// A file of the oracle. Skips the test if it is missing.
 fn oracle(file: &str) -> Option<PathBuf> {
@@ -67,13 +67,13 @@ fn debians_dummy_is_reloaded_and_its_failure_obeyed() {
     let Some(dummy) = oracle("usr/lib/ocf/resource.d/pacemaker/Dummy") else {
         return;
     };
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     install(&lab, "pacemaker", &[dummy], str::to_owned);
-    until(&lab, "host1", "crmadmin -D", |told| told.contains("is: host"));
+    until(&lab, "host1", "crmadmin -D", |output| output.contains("is: host"));
     assert_eq!(hafen(&lab, "host1", &format!("cibadmin -C -o resources -X '{DUMMY}'")), "[0]");
-    let told = until(&lab, "host1", "crm_resource -W -r d", |told| told.contains("running on"));
-    let host = if told.contains("host1") { "host1" } else { "host2" };
+    let output = until(&lab, "host1", "crm_resource -W -r d", |output| output.contains("running on"));
+    let host = if output.contains("host1") { "host1" } else { "host2" };
     hafen(&lab, host, "crm_resource --wait -T 60s");
     let status = hafen(&lab, host, "cibadmin -Q -o status");
     assert!(status.contains("op-force-restart=\"  state  \""), "as Pacemaker writes it: {status}");
@@ -97,7 +97,7 @@ fn debians_dummy_is_reloaded_and_its_failure_obeyed() {
     );
     shell(&lab, host, "rm /run/other.state");
     let other = if host == "host1" { "host2" } else { "host1" };
-    until(&lab, host, "crm_resource -W -r d", |told| told.contains(other));
+    until(&lab, host, "crm_resource -W -r d", |output| output.contains(other));
     let shown = hafen(&lab, host, "crm_mon -1");
     assert!(shown.contains(&format!("Node {host}: standby (on-fail)")), "{shown}");
     // A deleted resource is stopped with the parameters that it had.
@@ -127,7 +127,7 @@ fn drbd(state: &Path) -> String {
 fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
     let folder = "opt/drbd-utils/usr/lib/ocf/resource.d/linbit";
     let Some(folder) = oracle(folder) else { return };
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     let files = ["drbd", "drbd.shellfuncs.sh"].map(|file| folder.join(file));
     install(&lab, "linbit", &files, |text| text.replace("/proc/drbd", "/run/drbd.proc"));
@@ -141,7 +141,7 @@ fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
         state.display(),
         data.display()
     );
-    until(&lab, "host1", "crmadmin -D", |told| told.contains("is: host"));
+    until(&lab, "host1", "crmadmin -D", |output| output.contains("is: host"));
     for host in ["host1", "host2"] {
         assert_eq!(shell(&lab, host, &prepare), "/run/hafen/tools/drbdadm", "{host}");
     }
@@ -149,8 +149,8 @@ fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
     assert_eq!(hafen(&lab, "host3", &format!("cibadmin -C -o resources -X '{}'", drbd(&state))), "[0]");
     assert_eq!(hafen(&lab, "host3", &format!("cibadmin -C -o constraints -X '{away}'")), "[0]");
     let locate = "crm_resource --resource drbd0 --locate";
-    let told = until(&lab, "host3", locate, |told| told.contains("Promoted"));
-    let promoted = if told.contains("host1 Promoted") { "host1" } else { "host2" };
+    let output = until(&lab, "host3", locate, |output| output.contains("Promoted"));
+    let promoted = if output.contains("host1 Promoted") { "host1" } else { "host2" };
     let other = if promoted == "host1" { "host2" } else { "host1" };
     let calls = |host: &str| fs::read_to_string(state.join(format!("{host}.calls"))).unwrap_or_default();
     // As in Pacemaker, an instance that is about to be promoted is already shown as promoted, so wait.
@@ -158,7 +158,7 @@ fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
     let promotions = |host: &str| calls(host).contains(" primary data");
     let all = || {
         format!(
-            "{told}\nhost1:\n{}host2:\n{}{}",
+            "{output}\nhost1:\n{}host2:\n{}{}",
             calls("host1"),
             calls("host2"),
             hafen(&lab, "host3", "events")
@@ -166,12 +166,12 @@ fn drbds_agent_is_promoted_and_moves_to_the_survivor() {
     };
     assert!(promotions(promoted) && !promotions(other), "{}", all());
     let score = format!("crm_attribute -N {promoted} -l reboot -n master-drbd0 -G -q");
-    until(&lab, "host3", &score, |told| told == "10000\n[0]");
+    until(&lab, "host3", &score, |output| output == "10000\n[0]");
     hafen(&lab, "host3", "crm_resource --wait -T 60s");
     assert_eq!(hafen(&lab, "host3", locate).matches("running on").count(), 2);
     lab.power().off(promoted).expect("off");
     fs::remove_file(state.join(format!("{promoted}.role"))).expect("its DRBD is gone with it");
-    let is_promoted = |told: &str| told.contains(&format!("{other} Promoted")) && promotions(other);
+    let is_promoted = |output: &str| output.contains(&format!("{other} Promoted")) && promotions(other);
     until(&lab, "host3", locate, is_promoted);
     let events = hafen(&lab, "host3", "events");
     assert!(events.contains(promoted) && events.contains("fence"), "it was fenced before: {events}");

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hafen_lab::Lab;
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Number of resources in the committed configuration.
 const RESOURCES: usize = 300;
@@ -64,11 +64,11 @@ fn commit(lab: &Lab, value: usize) -> std::process::Child {
 
 /// A commit is atomic even if the coordinator's daemon is killed, and an acknowledged commit is never lost.
 #[test]
-fn a_commit_is_whole_or_not_made_whoever_dies() {
+fn a_commit_is_atomic_whichever_host_dies() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     coordinator(&lab);
     let made = commit(&lab, 0).wait_with_output().expect("it ends");
@@ -85,18 +85,18 @@ fn a_commit_is_whole_or_not_made_whoever_dies() {
             assert!(Instant::now() < deadline, "{victim} has no daemon");
             std::thread::sleep(Duration::from_millis(10));
         }
-        let said = child.wait_with_output().expect("it ends");
+        let output = child.wait_with_output().expect("it ends");
         coordinator(&lab);
         let (count, values) = values(&lab);
         assert_eq!((count, values.len()), (RESOURCES, 1), "round {round}: {values:?}");
         let now = values.into_iter().next().expect("one");
         assert!(now == value.to_string() || now == before, "round {round}: {now}");
-        let told = String::from_utf8_lossy(&said.stderr).into_owned();
-        println!("round {round}, {victim} dies after {delay_ms} ms: {now}, {}, {told}", said.status);
-        if said.status.success() {
-            assert_eq!(now, value.to_string(), "round {round}: it was acknowledged: {told}");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        println!("round {round}, {victim} dies after {delay_ms} ms: {now}, {}, {stderr}", output.status);
+        if output.status.success() {
+            assert_eq!(now, value.to_string(), "round {round}: it was acknowledged: {stderr}");
         } else {
-            assert!(!told.trim().is_empty(), "round {round}: a failure says why");
+            assert!(!stderr.trim().is_empty(), "round {round}: a failure says why");
         }
         before = now;
     }
@@ -111,7 +111,7 @@ fn old_names_are_translated_in_a_running_cluster() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     let hafen = |line: &str| shell(&lab, "host1", &format!("{EXECUTABLE} {line} 2>&1; echo \"[$?]\""));
     let deadline = Instant::now() + WAIT;

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, up};
 
 /// Creates a shadow copy of the cluster, changes it and commits it. Also checks that the levels reach hafen's own commands.
 #[test]
@@ -11,7 +11,7 @@ fn a_copy_of_a_running_cluster_is_committed() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let copies = tempfile::tempdir().expect("a folder");
     let coordinator = std::cell::OnceCell::new();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Command prefix that runs as a member of the group `haclient`, as far as the kernel is concerned.
 const MEMBER: &str = "setpriv --reuid daemon --regid daemon --groups haclient";
@@ -14,7 +14,7 @@ fn locks_and_connections_are_not_taken_away() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     let sh = |line: &str| shell(&lab, "host1", line);
     if sh("grep -c -e ^haclient: /etc/group; grep -c -e ^daemon: -e ^bin: /etc/passwd") != "1\n2" {
@@ -36,11 +36,11 @@ fn locks_and_connections_are_not_taken_away() {
     assert_eq!(sh("find /run/hafen /var/lib/hafen ! -type l ! -type s -perm /022"), "");
 
     // One user tries to take all available connections.
-    let told = sh(&format!(
+    let output = sh(&format!(
         "for n in $(seq 130); do {MEMBER} {EXECUTABLE} events --follow >/dev/null 2>&1 & all=\"$all $!\"; done; \
          for n in $(seq 240); do {MEMBER} {EXECUTABLE} status >/run/told 2>&1 || break; sleep 0.25; done; \
          {EXECUTABLE} status >/run/of-root 2>&1; echo \"root: $?\"; cat /run/told; kill $all"
     ));
-    assert!(told.starts_with("root: 0"), "{told} {}", sh("cat /run/of-root"));
-    assert!(told.contains("you have 32 connections"), "{told}");
+    assert!(output.starts_with("root: 0"), "{output} {}", sh("cat /run/of-root"));
+    assert!(output.contains("you have 32 connections"), "{output}");
 }

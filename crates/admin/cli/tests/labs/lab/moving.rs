@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Returns a function that runs `crm` on host1. The last line of its output is the exit status.
 fn crm<'l>(lab: &'l hafen_lab::Lab) -> impl Fn(&str) -> String + 'l {
@@ -11,13 +11,13 @@ fn crm<'l>(lab: &'l hafen_lab::Lab) -> impl Fn(&str) -> String + 'l {
 }
 
 fn settled(crm: &dyn Fn(&str) -> String, wanted: &str) {
-    let mut told = String::new();
+    let mut output = String::new();
     let is_so = (0..240).any(|_| {
         std::thread::sleep(Duration::from_millis(250));
-        told = crm("resource locate d");
-        told.contains(wanted)
+        output = crm("resource locate d");
+        output.contains(wanted)
     });
-    assert!(is_so, "{wanted}: {told}\n{}", crm("status"));
+    assert!(is_so, "{wanted}: {output}\n{}", crm("status"));
 }
 
 /// Creates `d` and makes it run on host1, without a location constraint.
@@ -44,7 +44,7 @@ fn once_leaves_nothing_behind() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     let crm = crm(&lab);
     prepared(&lab, "ocf:pacemaker:Dummy");
@@ -92,7 +92,7 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     let crm = crm(&lab);
     install_agent(&lab);
@@ -112,9 +112,9 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
          for i in $(seq 600); do grep -q 'd moves to host3' /run/told && break; sleep 0.1; done\n\
          kill -INT $p; wait $p; echo \"[$?]\"; cat /run/told"
     );
-    let told = shell(&lab, "host1", &script);
-    assert!(told.starts_with("[130]") && told.contains("interrupted: d goes on moving to host3"), "{told}");
-    assert!(told.contains("cli-prefer-d stays: `hafen crm resource clear d` removes it"), "{told}");
+    let output = shell(&lab, "host1", &script);
+    assert!(output.starts_with("[130]") && output.contains("interrupted: d goes on moving to host3"), "{output}");
+    assert!(output.contains("cli-prefer-d stays: `hafen crm resource clear d` removes it"), "{output}");
     assert!(crm("configure show").contains("cli-prefer-d"));
     shell(&lab, "host3", "rm /run/slow");
     settled(&crm, "on: host3");
@@ -136,7 +136,7 @@ fn a_move_that_has_to_wait_names_the_cause() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     let crm = crm(&lab);
     prepared(&lab, "ocf:pacemaker:Dummy");
@@ -158,7 +158,7 @@ fn the_history_of_a_cluster_is_read() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     let inside = crm(&lab);
     prepared(&lab, "ocf:pacemaker:Dummy");

@@ -2,24 +2,24 @@
 
 use std::time::Duration;
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
 
 #[test]
 fn protection_that_is_off_is_what_status_begins_with() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let hafen = |line: &str| shell(&lab, "host1", &format!("{EXECUTABLE} {line} 2>&1"));
     let until = |line: &str, begin: &str| {
-        let mut told = String::new();
+        let mut output = String::new();
         let is_so = (0..120).any(|_| {
             std::thread::sleep(Duration::from_millis(250));
-            told = hafen(line);
-            told.starts_with(begin)
+            output = hafen(line);
+            output.starts_with(begin)
         });
-        assert!(is_so, "{line}: {begin}: {told}");
+        assert!(is_so, "{line}: {begin}: {output}");
     };
     until("status", "Cluster ");
     until("crmadmin -S host1", "Controller on host1");
@@ -41,7 +41,7 @@ fn protection_that_is_off_is_what_status_begins_with() {
     let undone = hafen("config undo");
     assert!(undone.contains("is undone"), "{undone}");
     until("status", "Cluster ");
-    let told = hafen("crm resource stop fencing");
-    assert!(told.contains("the fence device fencing is stopped"), "{told}");
+    let output = hafen("crm resource stop fencing");
+    assert!(output.contains("the fence device fencing is stopped"), "{output}");
     until("status", "NOT PROTECTED: the fence device fencing is stopped: what host1 and host2 run");
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
 
 /// Access control lists apply to the connecting user, as identified by the kernel.
 #[test]
@@ -11,7 +11,7 @@ fn users_are_kept_to_their_rights() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     if shell(&lab, "host1", "grep -c -e ^haclient: /etc/group; grep -c -e ^daemon: -e ^bin: /etc/passwd")
         != "1\n2"
@@ -53,8 +53,8 @@ fn users_are_kept_to_their_rights() {
         "cibadmin -B",
         "crm_resource -C -r d",
     ] {
-        let told = by(daemon, line);
-        assert!(told.contains("may not") && told.ends_with("[4]"), "{line}: {told}");
+        let output = by(daemon, line);
+        assert!(output.contains("may not") && output.ends_with("[4]"), "{line}: {output}");
     }
     assert!(by(daemon, "stonith_admin -F host2").contains("may not"));
     assert!(by(daemon, "events").contains("may not"));
@@ -62,10 +62,10 @@ fn users_are_kept_to_their_rights() {
         "setpriv --reuid bin --regid bin --groups haclient",
         "setpriv --reuid 12345 --regid haclient --clear-groups",
     ] {
-        let told = by(who, "cibadmin -Q");
+        let output = by(who, "cibadmin -Q");
         assert!(
-            told.starts_with("Call cib_query failed: Permission denied") && told.ends_with("[4]"),
-            "{told}"
+            output.starts_with("Call cib_query failed: Permission denied") && output.ends_with("[4]"),
+            "{output}"
         );
     }
     // With `-U`, root queries with another user's rights. Other users keep their own.
@@ -81,7 +81,7 @@ fn secrets_are_in_no_log_and_in_no_report() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
     let script = "#!/bin/sh\necho \"tried $OCF_RESKEY_passwd\"\necho \"ocf-exit-reason:login with $OCF_RESKEY_passwd failed\" >&2\n\
                   [ \"$1\" = monitor ] && exit 7\n[ \"$1\" = start ] && exit 1\nexit 0\n";
@@ -127,8 +127,8 @@ fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     let rsh = "printf '#!/bin/sh\\n[ \"$1 $2 $3\" = \"-l root OTHER\" ] || exit 9\\nexec sh -c \"EXE $4\"\\n' >/run/rsh; chmod 755 /run/rsh";
     sh(&rsh.replace("EXE", EXECUTABLE).replace("OTHER", other));
     sh("printf 'ERROR: password=Vogelbeere\\npin: Schlehe\\n' >/run/own.log");
-    let told = hafen("crm_report -f 0:00 -M -l /run/own.log -e /run/rsh /run/trouble");
-    assert!(told.ends_with("Collected results are available in /run/trouble.tar.gz\n[0]"), "{told}");
+    let output = hafen("crm_report -f 0:00 -M -l /run/own.log -e /run/rsh /run/trouble");
+    assert!(output.ends_with("Collected results are available in /run/trouble.tar.gz\n[0]"), "{output}");
     let listed = sh("cd /run; tar xzf trouble.tar.gz && find trouble -type f | sort");
     for host in ["host1", "host2"] {
         for file in [
@@ -151,8 +151,8 @@ fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     assert_ne!(sh("grep -l 'name=\"passwd\" value=\"\\*\\*\\*\\*\\*\\*\"' /run/trouble/host2/cib.xml"), "");
     assert!(sh("cat /run/trouble/host1/analysis.txt").contains("ERROR: password=******"));
     // If the other host is unreachable, the report still covers this host and names the missing one.
-    let told = hafen("crm_report -f 0:00 -d -e /bin/false /run/alone");
-    assert!(told.contains(&format!("ERROR: cannot connect to {other}")) && told.ends_with("[0]"), "{told}");
+    let output = hafen("crm_report -f 0:00 -d -e /bin/false /run/alone");
+    assert!(output.contains(&format!("ERROR: cannot connect to {other}")) && output.ends_with("[0]"), "{output}");
     assert!(
         sh("cat /run/alone/report.summary").contains(&format!(
             "No data from these nodes (see the file ERROR in their directories): {other}"

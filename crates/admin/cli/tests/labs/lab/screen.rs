@@ -11,9 +11,9 @@ use hafen_client::Client;
 use hafen_lab::Lab;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{EXECUTABLE, Place, can_hold_a_lab, hosts, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, up};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const COLUMNS: usize = 80;
 const LINES: usize = 24;
 /// Escape sequences that enter and leave the terminal's alternate screen.
@@ -62,7 +62,7 @@ impl Terminal {
 
     /// Waits until `holds` accepts the raw output (first argument) and the rendered screen (second argument).
     fn until(&mut self, what: &str, holds: impl Fn(&str, &str) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let (text, seen) = (self.text(), seen(&self.text()));
             if holds(&text, &seen) {
@@ -124,9 +124,9 @@ fn seen(text: &str) -> String {
 /// Returns a client once the cluster has quorum and all hosts are online. A coordinator alone is not enough: a lone host has one
 /// too.
 fn answering(lab: &Lab) -> Client {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        let mut client = lab.any_client(PATIENCE).ok().map(|(_, client)| client);
+        let mut client = lab.any_client(TIMEOUT).ok().map(|(_, client)| client);
         let status = client.as_mut().and_then(|client| client.status().ok());
         let is_ready = status.is_some_and(|status| {
             let all_online = status.hosts.iter().all(|host| host.state.as_str() == "online");
@@ -164,7 +164,7 @@ fn the_screen_shows_a_cluster_and_moves_what_runs_in_it() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(3));
     let mut client = answering(&lab);
     client.change(vec![dummy("first")], false, "test").expect("changed");
@@ -231,7 +231,7 @@ fn a_signal_ends_the_screen_and_the_terminal_is_as_it_was() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(1));
     drop(answering(&lab));
     let file = place.layout().root().join("screen.pid");
@@ -254,7 +254,7 @@ fn a_signal_ends_the_screen_and_the_terminal_is_as_it_was() {
     let number = std::fs::read_to_string(&file).expect("a number");
     drop(terminal);
     let process = Path::new("/proc").join(number.trim());
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while process.exists() {
         assert!(Instant::now() < deadline, "it goes on without a terminal");
         std::thread::sleep(Duration::from_millis(100));

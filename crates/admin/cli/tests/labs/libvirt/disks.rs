@@ -3,9 +3,9 @@
 use hafen_sys::Signal;
 use hafen_vm_definition::VmDefinition;
 
-use crate::stand::{Stand, until};
+use crate::fixture::{Fixture, until};
 
-impl Stand {
+impl Fixture {
     /// Creates a VM without an operating system. Returns its host and the other host.
     pub(super) fn tiny(&self, name: &str, options: &str) -> [&'static str; 2] {
         self.run(
@@ -44,44 +44,44 @@ impl Stand {
 }
 
 pub(crate) fn are_followed() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
-    stand.run(
+    let fixture = Fixture::cluster(2)?;
+    let (shared, [first, second]) = (fixture.shared(), fixture.tiny("vm1", "--disk 2M"));
+    fixture.run(
         first,
         &format!(
             "virsh snapshot-create-as vm1 --disk-only --no-metadata --diskspec vda,file={shared}/over.qcow2"
         ),
     );
-    stand.follows_to(second, "over.qcow2");
-    assert_eq!(stand.stored(second).disks[0].format, "qcow2");
-    stand.run(first, "virsh blockcommit vm1 vda --active --wait --pivot");
-    stand.follows_to(second, "vm1-disk1.img");
+    fixture.follows_to(second, "over.qcow2");
+    assert_eq!(fixture.stored(second).disks[0].format, "qcow2");
+    fixture.run(first, "virsh blockcommit vm1 vda --active --wait --pivot");
+    fixture.follows_to(second, "vm1-disk1.img");
     // The leftover overlay must not block a start.
-    stand.run(first, "virsh destroy vm1");
-    stand.starts_from(first, "vm1-disk1.img");
-    stand.run(first, &format!("hafen crm_resource --wait && virsh blockcopy vm1 vda {shared}/copy.img --format raw --wait --pivot"));
-    stand.follows_to(second, "copy.img");
+    fixture.run(first, "virsh destroy vm1");
+    fixture.starts_from(first, "vm1-disk1.img");
+    fixture.run(first, &format!("hafen crm_resource --wait && virsh blockcopy vm1 vda {shared}/copy.img --format raw --wait --pivot"));
+    fixture.follows_to(second, "copy.img");
 
-    stand.run(first, &format!("virsh blockcopy vm1 vda {shared}/third.img --format raw --wait"));
-    until("the job is recorded", || !stand.stored(second).disk_log.jobs.is_empty());
-    stand.lab.power().off(first).expect("off");
-    stand.stays_off_for(second, ["copy.img", "third.img"]);
-    stand.reboot(&[]);
-    stand.refuses(second, "hafen vm resolve vm1 --keep /etc/passwd", 65, &["copy.img", "third.img"]);
-    stand.run(second, &format!("hafen vm resolve vm1 --keep {shared}/third.img"));
-    let host = stand.host_of(second, "vm1");
-    stand.starts_from(&host, "third.img");
+    fixture.run(first, &format!("virsh blockcopy vm1 vda {shared}/third.img --format raw --wait"));
+    until("the job is recorded", || !fixture.stored(second).disk_log.jobs.is_empty());
+    fixture.lab.power().off(first).expect("off");
+    fixture.stays_off_for(second, ["copy.img", "third.img"]);
+    fixture.reboot(&[]);
+    fixture.refuses(second, "hafen vm resolve vm1 --keep /etc/passwd", 65, &["copy.img", "third.img"]);
+    fixture.run(second, &format!("hafen vm resolve vm1 --keep {shared}/third.img"));
+    let host = fixture.host_of(second, "vm1");
+    fixture.starts_from(&host, "third.img");
     Some(())
 }
 
 pub(crate) fn storage_that_was_left_is_released() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let shared = stand.shared();
+    let fixture = Fixture::cluster(2)?;
+    let shared = fixture.shared();
     // The `Filesystem` agent requires these programs, but uses neither for a bind mount.
     let tools =
         "for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
-    for host in stand.hosts() {
-        stand.run(host, &format!("mkdir -p {shared}/old {shared}/new /var/lib/old /var/lib/new && {tools}"));
+    for host in fixture.hosts() {
+        fixture.run(host, &format!("mkdir -p {shared}/old {shared}/new /var/lib/old /var/lib/new && {tools}"));
     }
     for pool in ["old", "new"] {
         let mount = format!(
@@ -90,93 +90,93 @@ pub(crate) fn storage_that_was_left_is_released() -> Option<()> {
         let text = format!(
             "primitive {pool}-fs ocf:heartbeat:Filesystem params {mount}\nclone {pool} {pool}-fs meta interleave=true"
         );
-        stand.run(
+        fixture.run(
             "host1",
             &format!("echo '{text}' | hafen crm configure load update - && hafen crm_resource --wait"),
         );
     }
-    stand.run("host1", "truncate -s 2M /var/lib/old/a.img /var/lib/old/b.img");
-    let [first, second] = stand.tiny("vm1", "--disk /var/lib/old/a.img --disk /var/lib/old/b.img");
+    fixture.run("host1", "truncate -s 2M /var/lib/old/a.img /var/lib/old/b.img");
+    let [first, second] = fixture.tiny("vm1", "--disk /var/lib/old/a.img --disk /var/lib/old/b.img");
     let depends_on = |pool: &str| {
-        let constraints = stand.run(second, "hafen cibadmin -Q -o constraints");
+        let constraints = fixture.run(second, "hafen cibadmin -Q -o constraints");
         ["after", "with"].map(|kind| constraints.contains(&format!("vm1-{kind}-{pool}")))
     };
-    stand.run(first, "virsh snapshot-create-as vm1 --disk-only --no-metadata --diskspec vda,file=/var/lib/new/a.qcow2 --diskspec vdb,snapshot=no");
-    stand.follows_to(second, "a.qcow2");
-    stand.run(first, "virsh blockcopy vm1 vdb /var/lib/new/b.img --format raw --wait --pivot");
-    until("the second disk has moved", || stand.stored(second).disks[1].source == "/var/lib/new/b.img");
-    stand.run(first, "hafen crm_resource --wait && sleep 2");
+    fixture.run(first, "virsh snapshot-create-as vm1 --disk-only --no-metadata --diskspec vda,file=/var/lib/new/a.qcow2 --diskspec vdb,snapshot=no");
+    fixture.follows_to(second, "a.qcow2");
+    fixture.run(first, "virsh blockcopy vm1 vdb /var/lib/new/b.img --format raw --wait --pivot");
+    until("the second disk has moved", || fixture.stored(second).disks[1].source == "/var/lib/new/b.img");
+    fixture.run(first, "hafen crm_resource --wait && sleep 2");
     assert_eq!(
         (depends_on("old"), depends_on("new")),
         ([true; 2], [true; 2]),
         "a backing file is still in the old pool"
     );
 
-    stand.run(first, "virsh blockcopy vm1 vda /var/lib/new/a.img --format raw --wait --pivot");
+    fixture.run(first, "virsh blockcopy vm1 vda /var/lib/new/a.img --format raw --wait --pivot");
     until("the old pool is released", || depends_on("old") == [false; 2]);
-    let process = stand.processes(first, &["guest=vm1,"]);
-    stand.run(first, "hafen crm resource stop old && hafen crm_resource --wait");
-    assert_eq!(stand.processes(first, &["guest=vm1,"]), process);
+    let process = fixture.processes(first, &["guest=vm1,"]);
+    fixture.run(first, "hafen crm resource stop old && hafen crm_resource --wait");
+    assert_eq!(fixture.processes(first, &["guest=vm1,"]), process);
 
-    stand.run(first, "hafen crm resource start old && hafen crm resource param vm1 set shutdown_timeout 1");
-    stand.run(first, "hafen vm stop vm1 && hafen crm_resource --wait");
-    let output = stand.run(first, "EDITOR='sed -i s,/var/lib/new,/var/lib/old,' hafen vm edit vm1 --yes");
+    fixture.run(first, "hafen crm resource start old && hafen crm resource param vm1 set shutdown_timeout 1");
+    fixture.run(first, "hafen vm stop vm1 && hafen crm_resource --wait");
+    let output = fixture.run(first, "EDITOR='sed -i s,/var/lib/new,/var/lib/old,' hafen vm edit vm1 --yes");
     assert!(output.contains("It no longer depends on new."), "{output}");
     assert_eq!((depends_on("old"), depends_on("new")), ([true; 2], [false; 2]));
 
-    stand.run(first, "hafen vm start vm1 && hafen crm_resource --wait");
-    stand.run(first, "EDITOR='sed -i s,/var/lib/old,/var/lib/new,' hafen vm edit vm1 --yes");
-    stand.run(first, "hafen crm_resource --wait && sleep 15");
+    fixture.run(first, "hafen vm start vm1 && hafen crm_resource --wait");
+    fixture.run(first, "EDITOR='sed -i s,/var/lib/old,/var/lib/new,' hafen vm edit vm1 --yes");
+    fixture.run(first, "hafen crm_resource --wait && sleep 15");
     assert_eq!(
         (depends_on("old"), depends_on("new")),
         ([true; 2], [true; 2]),
         "it still runs from the old pool"
     );
-    stand.run(first, "hafen crm resource restart vm1 && hafen crm_resource --wait");
+    fixture.run(first, "hafen crm resource restart vm1 && hafen crm_resource --wait");
     until("the restart has released the old pool", || depends_on("old") == [false; 2]);
     assert_eq!(depends_on("new"), [true; 2]);
-    assert!(!stand.run(first, "hafen cibadmin -Q").contains("old-storage"));
+    assert!(!fixture.run(first, "hafen cibadmin -Q").contains("old-storage"));
     Some(())
 }
 
 pub(crate) fn a_newer_overlay_is_not_passed_over() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
-    stand.run(
+    let fixture = Fixture::cluster(2)?;
+    let (shared, [first, second]) = (fixture.shared(), fixture.tiny("vm1", "--disk 2M"));
+    fixture.run(
         first,
         &format!("cd {shared} && qemu-img create -f qcow2 -u -b vm1-disk1.img -F raw night.qcow2 2M"),
     );
-    stand.refuses(
+    fixture.refuses(
         first,
         &format!("hafen vm create two --kvm --disk {shared}/night.qcow2"),
         65,
         &["would damage two"],
     );
-    stand.run(first, "virsh destroy vm1");
-    stand.stays_off_for(second, ["vm1-disk1.img", "night.qcow2"]);
-    stand.run(second, &format!("hafen vm resolve vm1 --keep {shared}/night.qcow2"));
-    stand.starts_from(&stand.host_of(second, "vm1"), "night.qcow2");
+    fixture.run(first, "virsh destroy vm1");
+    fixture.stays_off_for(second, ["vm1-disk1.img", "night.qcow2"]);
+    fixture.run(second, &format!("hafen vm resolve vm1 --keep {shared}/night.qcow2"));
+    fixture.starts_from(&fixture.host_of(second, "vm1"), "night.qcow2");
     Some(())
 }
 
 pub(crate) fn a_backup_changes_nothing() -> Option<()> {
-    let stand = hafen_test_support::require_program("virtnbdbackup").then(|| Stand::cluster(2))??;
-    let shared = stand.shared();
-    stand.run("host1", &format!("qemu-img create -f qcow2 {shared}/data.qcow2 8M"));
-    let [first, second] = stand.tiny("vm1", &format!("--disk {shared}/data.qcow2"));
-    let before = stand.stored(second);
+    let fixture = hafen_test_support::require_program("virtnbdbackup").then(|| Fixture::cluster(2))??;
+    let shared = fixture.shared();
+    fixture.run("host1", &format!("qemu-img create -f qcow2 {shared}/data.qcow2 8M"));
+    let [first, second] = fixture.tiny("vm1", &format!("--disk {shared}/data.qcow2"));
+    let before = fixture.stored(second);
     for level in ["full", "inc"] {
-        stand.run(first, &format!("virtnbdbackup -d vm1 -l {level} -o {shared}/backup"));
+        fixture.run(first, &format!("virtnbdbackup -d vm1 -l {level} -o {shared}/backup"));
     }
-    assert_eq!((stand.stored(second), stand.status(second).failures), (before, Vec::new()));
-    stand.lab.power().off(first).expect("off");
-    stand.starts_from(second, "data.qcow2");
+    assert_eq!((fixture.stored(second), fixture.status(second).failures), (before, Vec::new()));
+    fixture.lab.power().off(first).expect("off");
+    fixture.starts_from(second, "data.qcow2");
     Some(())
 }
 
 pub(crate) fn a_drain_cancels_what_hinders_a_migration() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let shared = stand.shared();
+    let fixture = Fixture::cluster(2)?;
+    let shared = fixture.shared();
     let backup = "<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup'/></domainbackup>";
     let hindrances = [
         format!("virsh blockcopy vm1 vda {shared}/copy.img --format raw --wait"),
@@ -184,58 +184,58 @@ pub(crate) fn a_drain_cancels_what_hinders_a_migration() -> Option<()> {
         "virsh snapshot-create-as vm3 night --disk-only".to_owned(),
         "virsh snapshot-create-as vm4 --disk-only --no-metadata && virsh blockpull vm4 vda --bandwidth 1 --bytes".to_owned(),
     ];
-    stand.run("host1", "hafen node standby host2 --yes");
+    fixture.run("host1", "hafen node standby host2 --yes");
     for (n, command) in (1..).zip(&hindrances) {
-        stand.run("host1", &format!("head -c 8M /dev/urandom >{shared}/vm{n}.img"));
-        stand.tiny(&format!("vm{n}"), &format!("--disk {shared}/vm{n}.img"));
-        stand.run("host1", &format!("hafen crm resource param vm{n} set shutdown_timeout 1"));
-        stand.run("host1", &format!("hafen crm_resource --wait && {command}"));
+        fixture.run("host1", &format!("head -c 8M /dev/urandom >{shared}/vm{n}.img"));
+        fixture.tiny(&format!("vm{n}"), &format!("--disk {shared}/vm{n}.img"));
+        fixture.run("host1", &format!("hafen crm resource param vm{n} set shutdown_timeout 1"));
+        fixture.run("host1", &format!("hafen crm_resource --wait && {command}"));
     }
     // A move that is not part of a drain does not cancel the job.
-    stand.run("host1", "hafen node online host2 && hafen crm_resource --wait");
-    stand.try_run("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
-    stand.says("host1", "LC_ALL=C virsh domjobinfo vm2", "Backup");
-    stand.run("host1", "hafen crm_resource --clear --resource vm2 && hafen crm_resource --wait");
+    fixture.run("host1", "hafen node online host2 && hafen crm_resource --wait");
+    fixture.try_run("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
+    fixture.expect_output("host1", "LC_ALL=C virsh domjobinfo vm2", "Backup");
+    fixture.run("host1", "hafen crm_resource --clear --resource vm2 && hafen crm_resource --wait");
 
-    stand.signal("host1", &["hafen", "daemon"], Signal::TERM);
-    until("all have moved", || stand.run("host2", "virsh list --name --state-running").lines().count() == 4);
-    let migrated = stand.run("host2", "cd /var/log/libvirt/qemu && grep -l -e -incoming vm?.log | xargs");
+    fixture.signal("host1", &["hafen", "daemon"], Signal::TERM);
+    until("all have moved", || fixture.run("host2", "virsh list --name --state-running").lines().count() == 4);
+    let migrated = fixture.run("host2", "cd /var/log/libvirt/qemu && grep -l -e -incoming vm?.log | xargs");
     assert_eq!(migrated, "vm1.log vm2.log vm3.log vm4.log");
-    assert_eq!(stand.run("host2", "cat /var/log/libvirt/qemu/vm?.log | grep -c 'starting up'"), "4");
-    stand.follows_to("host2", "vm1.img");
+    assert_eq!(fixture.run("host2", "cat /var/log/libvirt/qemu/vm?.log | grep -c 'starting up'"), "4");
+    fixture.follows_to("host2", "vm1.img");
     Some(())
 }
 
 pub(crate) fn a_header_that_a_guest_wrote_is_not_believed() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let shared = stand.shared();
+    let fixture = Fixture::cluster(2)?;
+    let shared = fixture.shared();
     let overlay = |file: &str, base: &str| {
         let create = format!("qemu-img create -f qcow2 -u -b {base} -F raw {shared}/{file} 2M");
-        stand.run("host1", &format!("{create} && truncate -s 2M {shared}/{file}"));
+        fixture.run("host1", &format!("{create} && truncate -s 2M {shared}/{file}"));
     };
     let create = |disk: &str| format!("hafen vm create vm1 --kvm --memory 16 --disk {shared}/{disk}");
-    stand.run("host1", &format!("echo secret >{shared}/secret"));
+    fixture.run("host1", &format!("echo secret >{shared}/secret"));
     overlay("old.img", &format!("{shared}/secret"));
-    stand.refuses(
+    fixture.refuses(
         "host1",
         &create("old.img"),
         65,
         &["/secret", "old.img,format=raw", "old.img,format=qcow2"],
     );
-    stand.says("host1", &format!("{} --dry-run", create("old.img,format=qcow2")), "/secret");
-    stand.refuses("host1", &create("secret,format=qcow2"), 65, &["is not a qcow2 image"]);
+    fixture.expect_output("host1", &format!("{} --dry-run", create("old.img,format=qcow2")), "/secret");
+    fixture.refuses("host1", &create("secret,format=qcow2"), 65, &["is not a qcow2 image"]);
 
     overlay("old.img", "/missing");
-    stand.refuses("host1", &create("old.img"), 65, &["old.img,format=raw"]);
+    fixture.refuses("host1", &create("old.img"), 65, &["old.img,format=raw"]);
     // The overlay declares its backing file as raw.
     overlay("top.qcow2", "old.img");
-    stand.says("host1", &format!("{} --dry-run", create("top.qcow2")), "old.img");
-    stand.run("host1", &format!("rm {shared}/top.qcow2 && {}", create("old.img,format=raw")));
-    assert_eq!(stand.stored("host1").disks[0].format, "raw");
+    fixture.expect_output("host1", &format!("{} --dry-run", create("top.qcow2")), "old.img");
+    fixture.run("host1", &format!("rm {shared}/top.qcow2 && {}", create("old.img,format=raw")));
+    assert_eq!(fixture.stored("host1").disks[0].format, "raw");
 
-    stand.run("host1", &format!("mkfifo {shared}/pipe"));
+    fixture.run("host1", &format!("mkfifo {shared}/pipe"));
     overlay("piped.qcow2", "pipe");
     let piped = format!("hafen vm create two --kvm --disk {shared}/piped.qcow2");
-    stand.refuses("host1", &piped, 65, &["neither a file nor a block device"]);
+    fixture.refuses("host1", &piped, 65, &["neither a file nor a block device"]);
     Some(())
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use hafen_cib::Cib;
 use hafen_vm_definition::VmDefinition;
 
-use crate::stand::{Stand, until};
+use crate::fixture::{Fixture, until};
 
 /// Number of rounds. Each migrates there and back, once with Hafen and once with `virsh`.
 const ROUNDS: usize = 5;
@@ -18,8 +18,8 @@ const DOWNTIME_MS: u32 = 100;
 
 /// Returns the longest gap between two heartbeats during `work`, in seconds. It is measured outside the VM, because the guest's
 /// clock stops during a pause.
-fn longest_gap(stand: &Stand, work: impl FnOnce()) -> f64 {
-    let serial = stand.lab.layout().guest_serial("vm1");
+fn longest_gap(fixture: &Fixture, work: impl FnOnce()) -> f64 {
+    let serial = fixture.lab.layout().guest_serial("vm1");
     let (working, ended) = std::sync::mpsc::channel::<()>();
     let watcher = thread::spawn(move || {
         let (mut size, mut since, mut longest) = (0, Instant::now(), Duration::ZERO);
@@ -33,8 +33,8 @@ fn longest_gap(stand: &Stand, work: impl FnOnce()) -> f64 {
         longest.as_secs_f64()
     });
     work();
-    let count = stand.history().count();
-    until("vm1 beats", || stand.history().count() > count + 1);
+    let count = fixture.history().count();
+    until("vm1 beats", || fixture.history().count() > count + 1);
     drop(working);
     watcher.join().expect("a gap")
 }
@@ -47,54 +47,54 @@ fn median(what: &str, mut values: Vec<f64>) -> f64 {
 }
 
 pub(crate) fn pause_and_recovery() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let config = stand.define(1, |xml| xml.replace("interval=0.5", "interval=0.02"));
-    stand.add(1, &config, &format!("migration_downtime={DOWNTIME_MS}"));
-    stand.runs_on("host1", 1);
+    let fixture = Fixture::cluster(2)?;
+    let config = fixture.define(1, |xml| xml.replace("interval=0.5", "interval=0.02"));
+    fixture.add(1, &config, &format!("migration_downtime={DOWNTIME_MS}"));
+    fixture.runs_on("host1", 1);
     let (mut ours, mut by_hand) = (Vec::new(), Vec::new());
     let ways = [("host1", "host2"), ("host2", "host1")];
     for _ in 0..ROUNDS {
         for (from, to) in ways {
-            ours.push(longest_gap(&stand, || {
-                drop(stand.run(from, &format!("hafen vm migrate vm1 {to} && hafen crm_resource --wait")))
+            ours.push(longest_gap(&fixture, || {
+                drop(fixture.run(from, &format!("hafen vm migrate vm1 {to} && hafen crm_resource --wait")))
             }));
-            stand.runs_on(to, 1);
+            fixture.runs_on(to, 1);
         }
-        stand.run("host1", "hafen crm resource maintenance vm1 on && hafen crm_resource --wait");
+        fixture.run("host1", "hafen crm resource maintenance vm1 on && hafen crm_resource --wait");
         for (from, to) in ways {
-            stand.run(from, &format!("virsh migrate-setmaxdowntime vm1 {DOWNTIME_MS}"));
-            by_hand.push(longest_gap(&stand, || {
-                stand.run(from, &format!("virsh migrate --live --p2p --tls --unsafe --auto-converge --suspend vm1 qemu+tls://{to}/system"));
-                stand.run(to, "virsh resume vm1");
+            fixture.run(from, &format!("virsh migrate-setmaxdowntime vm1 {DOWNTIME_MS}"));
+            by_hand.push(longest_gap(&fixture, || {
+                fixture.run(from, &format!("virsh migrate --live --p2p --tls --unsafe --auto-converge --suspend vm1 qemu+tls://{to}/system"));
+                fixture.run(to, "virsh resume vm1");
             }));
         }
-        stand.run("host1", "hafen crm resource maintenance vm1 off && hafen crm_resource --wait");
+        fixture.run("host1", "hafen crm resource maintenance vm1 off && hafen crm_resource --wait");
     }
     let (ours, by_hand) = (median("pause with Hafen", ours), median("pause with virsh", by_hand));
     println!("Hafen against virsh: {:+.3} s, ratio {:.2}", ours - by_hand, ours / by_hand);
 
-    stand.run("host1", "hafen vm migrate vm1 --clear");
-    stand.runs_on("host1", 1);
-    let (before, killed) = (stand.history(), Instant::now());
-    stand.lab.power().off("host1").expect("off");
-    until("QEMU runs", || !stand.processes("host2", &["guest=vm1,"]).is_empty());
+    fixture.run("host1", "hafen vm migrate vm1 --clear");
+    fixture.runs_on("host1", 1);
+    let (before, killed) = (fixture.history(), Instant::now());
+    fixture.lab.power().off("host1").expect("off");
+    until("QEMU runs", || !fixture.processes("host2", &["guest=vm1,"]).is_empty());
     let started = killed.elapsed().as_secs_f64();
-    until("vm1 beats", || stand.history().boot() != before.boot());
+    until("vm1 beats", || fixture.history().boot() != before.boot());
     println!(
         "host killed: QEMU runs after {started:.1} s, the guest after {:.1} s",
         killed.elapsed().as_secs_f64()
     );
-    stand.runs_on("host2", 2);
+    fixture.runs_on("host2", 2);
     Some(())
 }
 
 /// Returns the CPU use, in percent of a core, of Hafen's daemon, its executor with the agents, its hypervisor helper, and
 /// libvirtd.
-fn cpu_percent(stand: &Stand) -> [f64; 4] {
+fn cpu_percent(fixture: &Fixture) -> [f64; 4] {
     let ticks = || {
         [&["hafen", "daemon"][..], &["hafen", "executor"], &["hafen", "hypervisor"], &["libvirtd"]].map(
             |words| {
-                let stat = fs::read_to_string(format!("/proc/{}/stat", stand.processes("host1", words)[0]))
+                let stat = fs::read_to_string(format!("/proc/{}/stat", fixture.processes("host1", words)[0]))
                     .expect("read");
                 // User and system time of the process and its children, in hundredths of a second.
                 let times = stat.rsplit(") ").next().expect("fields").split(' ').skip(11).take(4);
@@ -110,28 +110,28 @@ fn cpu_percent(stand: &Stand) -> [f64; 4] {
 
 /// Prints how much more CPU time host1 uses with `count` VMs than with none.
 fn cost_of_vms(count: u32, operations: &str, what: &str) -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    until("the listing has begun", || !stand.processes("host1", &["hafen", "hypervisor"]).is_empty());
-    stand.run("host1", "hafen crm_resource --wait");
-    let idle = cpu_percent(&stand);
+    let fixture = Fixture::cluster(2)?;
+    until("the listing has begun", || !fixture.processes("host1", &["hafen", "hypervisor"]).is_empty());
+    fixture.run("host1", "hafen crm_resource --wait");
+    let idle = cpu_percent(&fixture);
     let empty = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
     let statements = |number: u32| {
         format!(
             "primitive vm{number} ocf:hafen:libvirt params config={} op start timeout=90s {operations}\n\
              location first{number} vm{number} 1000: host1\n",
-            stand.define(number, |_| empty.to_owned())
+            fixture.define(number, |_| empty.to_owned())
         )
     };
-    let file = stand.lab.layout().shared().join("vms.crm");
+    let file = fixture.lab.layout().shared().join("vms.crm");
     fs::write(&file, (1..=count).map(statements).collect::<String>()).expect("written");
-    stand.run("host1", &format!("hafen crm -F configure load update {}", file.display()));
+    fixture.run("host1", &format!("hafen crm -F configure load update {}", file.display()));
     for number in 1..=count as usize {
-        until("one more VM runs", || stand.processes("host1", &["guest=vm"]).len() >= number);
+        until("one more VM runs", || fixture.processes("host1", &["guest=vm"]).len() >= number);
     }
-    stand.run("host1", "hafen crm_resource --wait");
-    let busy = cpu_percent(&stand);
-    assert_eq!(stand.processes("host1", &["guest=vm"]).len(), count as usize);
-    assert_eq!(stand.status("host1").failures, Vec::<String>::new());
+    fixture.run("host1", "hafen crm_resource --wait");
+    let busy = cpu_percent(&fixture);
+    assert_eq!(fixture.processes("host1", &["guest=vm"]).len(), count as usize);
+    assert_eq!(fixture.status("host1").failures, Vec::<String>::new());
     println!(
         "% of a core for daemon, executor with agents, helper, libvirtd: {idle:.2?} without VMs, {busy:.2?} with them"
     );
@@ -151,16 +151,16 @@ pub(crate) fn cost_of_listing() -> Option<()> {
 
 /// Measures the time from the end of `virsh blockcopy --pivot` until the other host has the new disk in the stored definition.
 pub(crate) fn delay_of_following_a_disk() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
-    let mut client = stand.lab.client(second, Duration::from_secs(30)).expect("a daemon");
+    let fixture = Fixture::cluster(2)?;
+    let (shared, [first, second]) = (fixture.shared(), fixture.tiny("vm1", "--disk 2M"));
+    let mut client = fixture.lab.client(second, Duration::from_secs(30)).expect("a daemon");
     let mut stored_disk = || {
         let cib = Cib::parse(&client.cib(false).expect("an answer")).expect("a configuration");
         VmDefinition::stored(&cib, "vm1").expect("a VM").expect("a definition").disks[0].source.clone()
     };
     let delays = (0..2 * ROUNDS).map(|round| {
         let file = format!("{shared}/copy{round}.img");
-        stand.run(first, &format!("virsh blockcopy vm1 vda {file} --format raw --wait --pivot"));
+        fixture.run(first, &format!("virsh blockcopy vm1 vda {file} --format raw --wait --pivot"));
         let began = Instant::now();
         while stored_disk() != file {
             assert!(began.elapsed().as_secs() < WINDOW_SECONDS.into(), "{file} is not stored");

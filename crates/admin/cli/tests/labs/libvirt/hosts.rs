@@ -1,10 +1,10 @@
 //! Tests how the cluster tracks the state of VMs, and which hosts can run them.
 
-use crate::stand::{Stand, until};
+use crate::fixture::{Fixture, until};
 
-impl Stand {
+impl Fixture {
     #[track_caller]
-    pub(super) fn comes_to_say(&self, command: &str, words: &str, does: bool) {
+    pub(super) fn wait_for_output(&self, command: &str, words: &str, does: bool) {
         until(&format!("`{command}` says '{words}': {does}"), || {
             self.try_run("host1", command).contains(words) == does
         });
@@ -12,92 +12,92 @@ impl Stand {
 }
 
 pub(crate) fn a_pause_is_shown_and_stops_fit_a_battery() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let [first, _] = stand.tiny("vm1", "--disk 1M");
-    stand.refuses(first, "hafen config undo", 65, &["would be shut down"]);
-    stand.run(first, "virsh suspend vm1");
-    stand.comes_to_say("hafen vm list", "paused", true);
-    stand.run(first, "virsh resume vm1");
-    stand.comes_to_say("hafen vm list", "paused", false);
+    let fixture = Fixture::cluster(2)?;
+    let [first, _] = fixture.tiny("vm1", "--disk 1M");
+    fixture.refuses(first, "hafen config undo", 65, &["would be shut down"]);
+    fixture.run(first, "virsh suspend vm1");
+    fixture.wait_for_output("hafen vm list", "paused", true);
+    fixture.run(first, "virsh resume vm1");
+    fixture.wait_for_output("hafen vm list", "paused", false);
     // The VM ignores the power button, and its stop timeout is three minutes.
-    stand.says(first, "timeout 100 hafen shutdown --all --yes --keep-on --within 10s", "Each guest gets 5 s");
-    assert!(stand.processes(first, &["guest=vm1,"]).is_empty());
+    fixture.expect_output(first, "timeout 100 hafen shutdown --all --yes --keep-on --within 10s", "Each guest gets 5 s");
+    assert!(fixture.processes(first, &["guest=vm1,"]).is_empty());
     Some(())
 }
 
 pub(crate) fn a_stop_ends_with_the_boot_of_all_hosts() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    stand.tiny("vm1", "--disk 1M");
-    stand.run(
+    let fixture = Fixture::cluster(2)?;
+    fixture.tiny("vm1", "--disk 1M");
+    fixture.run(
         "host1",
         "hafen crm resource param vm1 set shutdown_timeout 1 && hafen vm stop vm1 --until-boot",
     );
-    stand.reboot(&["host2"]);
-    assert_eq!(stand.host_of("host1", "vm1"), "");
-    stand.reboot(&["host1", "host2"]);
-    until("it runs again", || !stand.host_of("host1", "vm1").is_empty());
+    fixture.reboot(&["host2"]);
+    assert_eq!(fixture.host_of("host1", "vm1"), "");
+    fixture.reboot(&["host1", "host2"]);
+    until("it runs again", || !fixture.host_of("host1", "vm1").is_empty());
     Some(())
 }
 
 pub(crate) fn a_host_that_loses_a_bridge_is_banned_until_it_has_it() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    stand.hosts().for_each(|host| drop(stand.run(host, "ip link add br1 up type bridge")));
-    let [_, second] = stand.tiny("vm1", "--disk 1M --bridge br1");
-    stand.reboot(&[second]);
-    stand.comes_to_say("hafen config show", &format!("lacks-on-{second}"), true);
-    stand.run(second, "ip link add br1 up type bridge");
-    stand.comes_to_say("hafen config show", "lacks-on", false);
+    let fixture = Fixture::cluster(2)?;
+    fixture.hosts().for_each(|host| drop(fixture.run(host, "ip link add br1 up type bridge")));
+    let [_, second] = fixture.tiny("vm1", "--disk 1M --bridge br1");
+    fixture.reboot(&[second]);
+    fixture.wait_for_output("hafen config show", &format!("lacks-on-{second}"), true);
+    fixture.run(second, "ip link add br1 up type bridge");
+    fixture.wait_for_output("hafen config show", "lacks-on", false);
     Some(())
 }
 
 pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let config = stand.define(1, |xml| xml.replace("<os>", "<cpu mode='maximum'/><os>"));
-    stand.run(
+    let fixture = Fixture::cluster(2)?;
+    let config = fixture.define(1, |xml| xml.replace("<os>", "<cpu mode='maximum'/><os>"));
+    fixture.run(
         "host2",
         "sed 's/ sse2 / /' /proc/cpuinfo >/run/cpuinfo && mount --bind /run/cpuinfo /proc/cpuinfo",
     );
-    stand.add(1, &config, "");
-    stand.runs_on("host1", 1);
+    fixture.add(1, &config, "");
+    fixture.runs_on("host1", 1);
     until("the obstacle is known", || {
-        stand.status("host1").hosts[0].attributes.values().any(|value| value.contains("sse2"))
+        fixture.status("host1").hosts[0].attributes.values().any(|value| value.contains("sse2"))
     });
     // The agent also compares the CPUs, because the cluster's last check can be outdated.
     let call = format!(
         "OCF_RESOURCE_INSTANCE=vm1 OCF_RESKEY_config={config} OCF_RESKEY_CRM_meta_migrate_target=host2"
     );
-    stand.refuses(
+    fixture.refuses(
         "host1",
         &format!("{call} /usr/lib/ocf/resource.d/hafen/libvirt migrate_to"),
         1,
         &["host2 lacks sse2"],
     );
-    stand.says("host1", "hafen node standby host1 --yes", "sse2");
-    stand.runs_on("host2", 2);
-    stand.run("host1", "hafen node online host1 && hafen crm_resource --wait && hafen vm migrate vm1 host1");
-    stand.runs_on("host1", 2);
+    fixture.expect_output("host1", "hafen node standby host1 --yes", "sse2");
+    fixture.runs_on("host2", 2);
+    fixture.run("host1", "hafen node online host1 && hafen crm_resource --wait && hafen vm migrate vm1 host1");
+    fixture.runs_on("host1", 2);
     Some(())
 }
 
 pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<()> {
-    let stand = Stand::with_guest("migration_streams=2 migration_speed=8")?;
+    let fixture = Fixture::with_guest("migration_streams=2 migration_speed=8")?;
     let files = |n| {
         format!(
             "printf 'auto eth0 eth1\\niface eth0 inet static\\n address 10.77.0.{n}/24\\niface eth1 inet static\\n address 10.77.1.{n}/24\\n' >/etc/network/interfaces"
         )
     };
-    stand.hosts().zip(1..).for_each(|(host, n)| drop(stand.run(host, &files(n))));
+    fixture.hosts().zip(1..).for_each(|(host, n)| drop(fixture.run(host, &files(n))));
     let site =
         r#"[hosts]\nhost1 = 1\nhost2 = 2\n[card.eth1]\naddress = "10.77.1.{n}/24"\nmigration = true\n"#;
-    stand.run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
-    stand.run("host1", "hafen crm -F resource move vm1 host2");
+    fixture.run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
+    fixture.run("host1", "hafen crm -F resource move vm1 host2");
     // Expect three connections to QEMU's first migration port: one is for control.
     until("two streams run", || {
-        stand.run("host2", "ss -Htn state established sport = :49152 | wc -l") == "3"
+        fixture.run("host2", "ss -Htn state established sport = :49152 | wc -l") == "3"
     });
-    stand.runs_on("host2", 1);
+    fixture.runs_on("host2", 1);
     let [first, second] = ["eth0", "eth1"].map(|card| {
-        let line = stand.run("host2", &format!("sed -n 's/^ *{card}: *//p' /proc/net/dev"));
+        let line = fixture.run("host2", &format!("sed -n 's/^ *{card}: *//p' /proc/net/dev"));
         line.split(' ').next().and_then(|bytes| bytes.parse::<u64>().ok()).expect("a number")
     });
     assert!(second > 4 * first, "received on eth0: {first}, on eth1: {second}");
@@ -105,28 +105,28 @@ pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<
 }
 
 pub(crate) fn a_drain_of_25_guests_over_a_slow_link_restarts_none() -> Option<()> {
-    let stand = Stand::cluster(2)?;
+    let fixture = Fixture::cluster(2)?;
     let define = "for n in $(seq 25); do echo \"<domain type='qemu'><name>vm$n</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>\" \
                   >/tmp/vm.xml && virsh create /tmp/vm.xml || exit; done";
-    stand.run("host1", &format!("{define}; hafen vm import --all && hafen crm_resource --wait"));
-    stand.run("host1", "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 200ms");
+    fixture.run("host1", &format!("{define}; hafen vm import --all && hafen crm_resource --wait"));
+    fixture.run("host1", "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 200ms");
     // Use the action limit of a host with 16 threads.
-    stand.run("host1", "hafen crm configure property node-action-limit=32 && hafen node standby host1 --yes");
-    let count = || stand.run("host2", "virsh list --name --state-running").lines().count();
+    fixture.run("host1", "hafen crm configure property node-action-limit=32 && hafen node standby host1 --yes");
+    let count = || fixture.run("host2", "virsh list --name --state-running").lines().count();
     for arrived in (5..=25).step_by(5) {
         until("more guests arrive", || count() >= arrived);
     }
-    stand.run("host2", "hafen crm_resource --wait");
-    let reasons = stand.run("host2", "for n in $(seq 25); do LC_ALL=C virsh -q domstate --reason vm$n; done");
+    fixture.run("host2", "hafen crm_resource --wait");
+    let reasons = fixture.run("host2", "for n in $(seq 25); do LC_ALL=C virsh -q domstate --reason vm$n; done");
     assert!(!reasons.contains("booted"), "{reasons}");
-    assert_eq!(stand.run("host2", "grep -l -e -incoming /var/log/libvirt/qemu/vm*.log | wc -l"), "25");
-    assert_eq!(stand.run("host2", "cat /var/log/libvirt/qemu/vm*.log | grep -c 'starting up'"), "25");
-    assert_eq!(stand.status("host2").failures, Vec::<String>::new());
+    assert_eq!(fixture.run("host2", "grep -l -e -incoming /var/log/libvirt/qemu/vm*.log | wc -l"), "25");
+    assert_eq!(fixture.run("host2", "cat /var/log/libvirt/qemu/vm*.log | grep -c 'starting up'"), "25");
+    assert_eq!(fixture.status("host2").failures, Vec::<String>::new());
     Some(())
 }
 
 pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
-    let stand = Stand::cluster(2)?;
+    let fixture = Fixture::cluster(2)?;
     let import = |name: &str, more: &str, devices: &str| {
         format!(
             "echo \"<domain type='qemu'><name>{name}</name><memory unit='MiB'>64</memory>{more}<os><type>hvm</type></os>\
@@ -136,13 +136,13 @@ pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
     let reserve = |host: &str, pages: u32| {
         let folder = "/sys/kernel/mm/hugepages";
         let fake = format!("mount -t tmpfs pages {folder} && mkdir {folder}/hugepages-2048kB");
-        stand.run(host, &format!("{fake} && echo {pages} >{folder}/hugepages-2048kB/nr_hugepages"));
+        fixture.run(host, &format!("{fake} && echo {pages} >{folder}/hugepages-2048kB/nr_hugepages"));
     };
     reserve("host1", 32);
     reserve("host2", 8);
     let huge =
         import("huge", "<memoryBacking><hugepages><page size='2' unit='M'/></hugepages></memoryBacking>", "");
-    stand.refuses(
+    fixture.refuses(
         "host1",
         &huge,
         65,
@@ -151,17 +151,17 @@ pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
 
     let state = format!(
         "mkdir -p {0}/tpm /var/lib/libvirt/swtpm && mount --bind {0}/tpm /var/lib/libvirt/swtpm",
-        stand.shared()
+        fixture.shared()
     );
-    stand.hosts().for_each(|host| drop(stand.run(host, &state)));
+    fixture.hosts().for_each(|host| drop(fixture.run(host, &state)));
     let sealed = import("sealed", "", "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>");
-    stand.says("host1", &format!("{sealed} --dry-run"), "swtpm before 0.8 cannot hand over its TPM");
+    fixture.expect_output("host1", &format!("{sealed} --dry-run"), "swtpm before 0.8 cannot hand over its TPM");
     Some(())
 }
 
 pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
-    let stand = Stand::cluster(2)?;
-    let shared = stand.shared();
+    let fixture = Fixture::cluster(2)?;
+    let shared = fixture.shared();
     let import = |more: &str, devices: &str| {
         format!(
             "echo \"<domain type='qemu'><name>web</name><memory unit='MiB'>32</memory>{more}<os><type>hvm</type></os>\
@@ -171,8 +171,8 @@ pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
     let disk = |kind: &str, source: &str| {
         format!("<disk type='{kind}'><driver type='qcow2'/><source {source}/><target dev='vda'/></disk>")
     };
-    stand.hosts().for_each(|host| drop(stand.run(host, "head -c 1M /dev/urandom >/root/base")));
-    stand.run("host1", &format!("mkdir {shared}/export && cp /root/base {shared}/raw.img && qemu-img create -f qcow2 -b /root/base -F raw {shared}/over.qcow2"));
+    fixture.hosts().for_each(|host| drop(fixture.run(host, "head -c 1M /dev/urandom >/root/base")));
+    fixture.run("host1", &format!("mkdir {shared}/export && cp /root/base {shared}/raw.img && qemu-img create -f qcow2 -b /root/base -F raw {shared}/over.qcow2"));
     for (more, devices, words) in [
         (
             "",
@@ -190,26 +190,26 @@ pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
         ),
         ("<numatune><memory nodeset='900'/></numatune>", String::new(), "900 is missing"),
     ] {
-        stand.refuses("host1", &import(more, &devices), 65, &["web", words]);
+        fixture.refuses("host1", &import(more, &devices), 65, &["web", words]);
     }
 
     // The `Filesystem` agent requires these two programs, but uses neither for a bind mount.
     let tools = "mkdir /var/lib/vms; for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
-    stand.hosts().for_each(|host| drop(stand.run(host, tools)));
+    fixture.hosts().for_each(|host| drop(fixture.run(host, tools)));
     let mount = format!(
         "ocf:heartbeat:Filesystem params device={shared}/export directory=/var/lib/vms fstype=none options=bind"
     );
-    stand.run(
+    fixture.run(
         "host1",
         &format!(
             "printf 'primitive images {mount}\\nclone mounts images' | hafen crm -F configure load update -"
         ),
     );
-    stand.run("host1", "hafen crm_resource --wait && qemu-img create -f qcow2 /var/lib/vms/web.qcow2 1M");
-    stand
+    fixture.run("host1", "hafen crm_resource --wait && qemu-img create -f qcow2 /var/lib/vms/web.qcow2 1M");
+    fixture
         .hosts()
-        .for_each(|host| drop(stand.run(host, "virsh pool-create-as vms dir --target /var/lib/vms")));
-    stand.run("host1", &import("", &disk("volume", "pool='vms' volume='web.qcow2'")));
-    stand.says("host1", "hafen cibadmin -Q -o constraints | grep rsc_order | grep 'then=.web'", "mounts");
+        .for_each(|host| drop(fixture.run(host, "virsh pool-create-as vms dir --target /var/lib/vms")));
+    fixture.run("host1", &import("", &disk("volume", "pool='vms' volume='web.qcow2'")));
+    fixture.expect_output("host1", "hafen cibadmin -Q -o constraints | grep rsc_order | grep 'then=.web'", "mounts");
     Some(())
 }

@@ -7,8 +7,8 @@ use hafen_api::Event;
 use hafen_lab::power::power_events;
 use hafen_lab::{Lab, LabSpec, NetSpec};
 
-use crate::stand::{Stand, until};
-use crate::support::{Place, can_hold_a_lab, events, hosts, shell, up, wall_ms};
+use crate::fixture::{Fixture, until};
+use crate::support::{LabFolder, can_hold_a_lab, events, hosts, shell, up, wall_ms};
 
 /// A VM without an operating system. It ignores the power button.
 const EMPTY: &str =
@@ -30,9 +30,9 @@ fn print_stages(title: &str, began_ms: u64, stages: &[(&str, u64)]) {
 }
 
 /// Kills host3, and prints the stages until its VMs run again.
-fn kill_host3(stand: &Stand, title: &str, vms: &[u32]) {
+fn kill_host3(fixture: &Fixture, title: &str, vms: &[u32]) {
     let killed_ms = wall_ms();
-    stand.lab.power().off("host3").expect("off");
+    fixture.lab.power().off("host3").expect("off");
     // Sleep first, because polling would slow the daemons down.
     std::thread::sleep(std::time::Duration::from_secs(8));
     let times = |kind: &str| -> Vec<u64> {
@@ -40,7 +40,7 @@ fn kill_host3(stand: &Stand, title: &str, vms: &[u32]) {
             event.operation.as_deref() == Some("start")
                 && vms.iter().any(|vm| event.subject == format!("vm{vm}"))
         };
-        let all = ["host1", "host2"].into_iter().flat_map(|host| events(&stand.lab, host, killed_ms));
+        let all = ["host1", "host2"].into_iter().flat_map(|host| events(&fixture.lab, host, killed_ms));
         let wanted = all.filter(|event| match kind {
             "execute" | "result" => {
                 event.kind.as_str() == kind
@@ -67,41 +67,41 @@ fn kill_host3(stand: &Stand, title: &str, vms: &[u32]) {
 
 #[test]
 fn full_figures_of_libvirt_vms() {
-    let Some(stand) = Stand::cluster(3) else { return };
-    stand.run("host1", "hafen crm -F configure property stonith-action=off load-threshold=0%");
+    let Some(fixture) = Fixture::cluster(3) else { return };
+    fixture.run("host1", "hafen crm -F configure property stonith-action=off load-threshold=0%");
     let add_on_host3 = |number: u32| {
-        stand.add(number, &stand.define(number, |_| EMPTY.to_owned()), "force_stop=true");
+        fixture.add(number, &fixture.define(number, |_| EMPTY.to_owned()), "force_stop=true");
         let location = format!("hafen crm -F configure location lost{number} vm{number} 1000: host3");
-        stand.run("host1", &format!("{location} && hafen crm_resource --wait"));
+        fixture.run("host1", &format!("{location} && hafen crm_resource --wait"));
     };
     // At its first start of a VM, libvirt spends seconds on probing QEMU.
-    let file = stand.define(9, |_| EMPTY.to_owned());
+    let file = fixture.define(9, |_| EMPTY.to_owned());
     for host in ["host1", "host2"] {
-        stand.run(host, &format!("virsh create {file} && virsh destroy vm9"));
+        fixture.run(host, &format!("virsh create {file} && virsh destroy vm9"));
     }
     add_on_host3(3);
-    kill_host3(&stand, "Hafen, one libvirt VM", &[3]);
+    kill_host3(&fixture, "Hafen, one libvirt VM", &[3]);
     let timed = |command: &str| {
         let began = Instant::now();
-        stand.run("host1", command);
+        fixture.run("host1", command);
         began.elapsed()
     };
     let own = timed(&format!("virsh create {file}")).saturating_sub(timed("virsh uri"));
     println!("  libvirt alone takes {} ms for the same start", own.as_millis());
-    stand.run("host1", "virsh destroy vm9");
+    fixture.run("host1", "virsh destroy vm9");
 
-    stand.reboot(&["host3"]);
+    fixture.reboot(&["host3"]);
     (4..=6).for_each(add_on_host3);
-    stand.add(1, &stand.define(1, |xml| xml), "migration_speed=1");
-    stand.add(2, &stand.define(2, |_| EMPTY.to_owned()), "");
-    stand.runs_on("host1", 1);
-    stand.run("host1", "hafen crm -F resource move vm1 host2 && hafen crm -F resource stop vm2");
+    fixture.add(1, &fixture.define(1, |xml| xml), "migration_speed=1");
+    fixture.add(2, &fixture.define(2, |_| EMPTY.to_owned()), "");
+    fixture.runs_on("host1", 1);
+    fixture.run("host1", "hafen crm -F resource move vm1 host2 && hafen crm -F resource stop vm2");
     let is_busy = || {
-        let resources = stand.status("host1").resources;
+        let resources = fixture.status("host1").resources;
         ["migrating", "stopping"].iter().all(|state| resources.iter().any(|one| one.state.as_str() == *state))
     };
     until("a migration and a stop are under way", is_busy);
-    kill_host3(&stand, "Hafen, four libvirt VMs, during a migration and a stop", &[3, 4, 5, 6]);
+    kill_host3(&fixture, "Hafen, four libvirt VMs, during a migration and a stop", &[3, 4, 5, 6]);
     assert!(is_busy(), "the recovery has waited for the migration or the stop");
 }
 
@@ -115,7 +115,7 @@ fn logged_ms(lab: &Lab, name: &str, word: &str, host: &str) -> Option<u64> {
 /// Measures the recovery from a host failure from outside, under Hafen or Pacemaker. `pacemaker` is a root folder with Pacemaker
 /// installed, or `None` for Hafen.
 fn recover_recorders(pacemaker: Option<&str>, is_busy: bool) {
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, LabSpec { net: Some(NetSpec::default()), ..hosts(3) });
     let (layout, lost) = (lab.layout(), ["a", "b", "c", "d"]);
     let (manager, prefix) = if pacemaker.is_some() {

@@ -21,7 +21,7 @@ fn change_agent(before: &str, after: &str) {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) =
         up(&place, LabSpec { net: Some(NetSpec { recorders: 1, ..NetSpec::default() }), ..hosts(1) });
     let logged = |word: &str| {

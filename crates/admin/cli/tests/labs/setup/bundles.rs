@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use hafen_lab::Lab;
 
-use super::{bare, does, join_line, refuses, said, set_up, until};
-use crate::support::{Place, can_hold_a_lab, shell, up};
+use super::{bare, does, join_line, refuses, output_of, set_up, until};
+use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 /// Agent of a promotable web server. Like the Galera and Redis agents, it stores node attributes and cluster options.
 const AGENT: &str = r#"#!/bin/sh
@@ -60,7 +60,7 @@ bundle box podman image=localhost/small replicas=2 promoted-max=1 \
   primitive db meta container-attribute-target=host resource-stickiness=100
 "#;
 
-struct Stand<'l> {
+struct Fixture<'l> {
     lab: &'l Lab,
     shared: PathBuf,
 }
@@ -69,9 +69,9 @@ fn has_podman() -> bool {
     ["/usr/bin/podman", "/usr/bin/crun"].iter().all(hafen_test_support::require_file)
 }
 
-impl<'l> Stand<'l> {
+impl<'l> Fixture<'l> {
     /// Creates a cluster of the first `hosts` lab hosts with a fence device, and installs the image on the first `machines`.
-    fn new(lab: &'l Lab, place: &Place, hosts: u32, machines: u32) -> Self {
+    fn new(lab: &'l Lab, place: &LabFolder, hosts: u32, machines: u32) -> Self {
         set_up(lab, hosts);
         let switch = place.layout().power_socket();
         let shared = switch.with_file_name("shared-with-containers");
@@ -120,13 +120,13 @@ impl<'l> Stand<'l> {
     }
 }
 
-impl Drop for Stand<'_> {
+impl Drop for Fixture<'_> {
     fn drop(&mut self) {
         if std::thread::panicking()
             && let Some(host) =
                 ["host1", "host2"].into_iter().find(|host| self.lab.power().is_on(host).unwrap_or(false))
         {
-            eprintln!("{}", said(self.lab, host, "hafen status; hafen events | tail -60"));
+            eprintln!("{}", output_of(self.lab, host, "hafen status; hafen events | tail -60"));
         }
     }
 }
@@ -136,14 +136,14 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     if !can_hold_a_lab() || !has_podman() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
-    let stand = Stand::new(&lab, &place, 3, 3);
+    let fixture = Fixture::new(&lab, &place, 3, 3);
     // With a secret in the configuration, the agent makes its changes on a masked copy.
     does(&lab, "host1", "hafen crm_attribute -t rsc_defaults -n password -v rowan");
-    stand.configure(BUNDLE);
-    let first = stand.promotions("host1", 1).remove(0);
-    stand.both_answer("host1");
+    fixture.configure(BUNDLE);
+    let first = fixture.promotions("host1", 1).remove(0);
+    fixture.both_answer("host1");
     assert_eq!(shell(&lab, "host2", "crm_attribute -n db_REPL_INFO -G -q"), first);
     assert_eq!(shell(&lab, "host2", &format!("crm_attribute -l reboot -N {first} -n master-db -G -q")), "10");
 
@@ -152,35 +152,35 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     assert!(!does(&lab, "host2", "hafen capacity").contains("box-0"));
 
     let size =
-        does(&lab, &first, &format!("podman exec {} df -k /run/hafen-bundle", stand.containers(&first)));
+        does(&lab, &first, &format!("podman exec {} df -k /run/hafen-bundle", fixture.containers(&first)));
     assert!(size.contains(" 1024 "), "it cannot fill the host's /run: {size}");
 
     // The service dies, and only the container's init process can reap it.
-    let container = stand.containers(&first);
+    let container = fixture.containers(&first);
     does(
         &lab,
         &first,
         &format!("podman exec {container} sh -c 'touch /kept; kill -KILL $(cat /run/db.pid)'"),
     );
-    let second = stand.promotions("host1", 2).remove(1);
+    let second = fixture.promotions("host1", 2).remove(1);
     does(&lab, &first, &format!("podman exec {container} ls /kept"));
 
-    does(&lab, &second, &format!("podman kill {}", stand.containers(&second)));
-    let third = stand.promotions("host1", 3).remove(2);
-    stand.both_answer("host1");
+    does(&lab, &second, &format!("podman kill {}", fixture.containers(&second)));
+    let third = fixture.promotions("host1", 3).remove(2);
+    fixture.both_answer("host1");
     assert!(!does(&lab, "host1", "hafen fence history").contains("succeeded"));
 
     let at = if third == "host1" { "host2" } else { "host1" };
     does(&lab, at, "crm_attribute -n stonith-action -v off; hafen crm_resource --cleanup");
     lab.power().off(&third).expect("off");
-    assert_ne!(stand.promotions(at, 4)[3], third);
-    stand.both_answer(at);
+    assert_ne!(fixture.promotions(at, 4)[3], third);
+    fixture.both_answer(at);
 
     // A bundle that is deleted while it runs leaves nothing behind.
     does(&lab, at, "hafen cibadmin -D --xml-text '<bundle id=\"box\"/>'");
-    stand.until(at, "hafen crm_resource --wait -T 5s; hafen status --json", |status| !status.contains("box"));
+    fixture.until(at, "hafen crm_resource --wait -T 5s; hafen status --json", |status| !status.contains("box"));
     for host in ["host1", "host2", "host3"].into_iter().filter(|host| *host != third) {
-        assert_eq!(stand.containers(host), "");
+        assert_eq!(fixture.containers(host), "");
         assert!(!shell(&lab, host, "ip address").contains("10.77.0.10"));
     }
 }
@@ -190,21 +190,21 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     if !can_hold_a_lab() || !has_podman() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
-    let stand = Stand::new(&lab, &place, 2, 3);
+    let fixture = Fixture::new(&lab, &place, 2, 3);
     does(&lab, "host3", &join_line(&does(&lab, "host1", "hafen token --remote")));
     does(&lab, "host1", "hafen node online host3");
     // A host without a container runtime runs no container, whatever the agent would report.
     does(&lab, "host2", "rm /usr/bin/podman");
     // This `run-command` is typical of a configuration written for Pacemaker.
     let own_command = BUNDLE.replace("replicas=2", "replicas=2 run-command=/usr/sbin/pacemaker_remoted");
-    stand.configure(&format!(
+    fixture.configure(&format!(
         "{own_command}location box-there box 100: host3\nlocation box-not box -inf: host2\n"
     ));
-    stand.promotions("host1", 1);
-    stand.both_answer("host2");
-    assert!(stand.containers("host3").starts_with("box-podman-"));
+    fixture.promotions("host1", 1);
+    fixture.both_answer("host2");
+    assert!(fixture.containers("host3").starts_with("box-podman-"));
     assert!(!does(&lab, "host1", "hafen events").contains("stop box-podman"));
     // The Redis and Galera agents read the status this way.
     assert!(
@@ -212,17 +212,17 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     );
 
     does(&lab, "host1", "hafen crm resource restart db");
-    stand.promotions("host1", 2);
+    fixture.promotions("host1", 2);
     does(
         &lab,
         "host1",
         "hafen crm resource demote box && hafen crm_resource --wait && hafen crm resource promote box",
     );
-    stand.promotions("host1", 3);
+    fixture.promotions("host1", 3);
     does(&lab, "host1", "hafen crm resource restart box");
-    stand.promotions("host1", 4);
+    fixture.promotions("host1", 4);
     does(&lab, "host1", "hafen crm resource maintenance box");
-    assert!(said(&lab, "host1", "hafen status").contains("box is in maintenance"));
+    assert!(output_of(&lab, "host1", "hafen status").contains("box is in maintenance"));
     does(&lab, "host1", "hafen crm resource maintenance box off");
     refuses(
         &lab,
@@ -232,22 +232,22 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     );
     refuses(&lab, "host1", "hafen crm resource param box set replicas 1", &["configure set box.replicas 1"]);
     does(&lab, "host1", "hafen crm configure set box.replicas 1");
-    stand.until("host1", "hafen crm_resource --wait -T 5s; hafen status", |status| !status.contains("box-1"));
+    fixture.until("host1", "hafen crm_resource --wait -T 5s; hafen status", |status| !status.contains("box-1"));
     does(&lab, "host1", "hafen crm resource stop box");
-    stand.until("host3", "podman ps -aq", str::is_empty);
+    fixture.until("host3", "podman ps -aq", str::is_empty);
     does(&lab, "host2", "rm -f /usr/sbin/docker /usr/bin/docker /usr/local/bin/docker");
-    stand.configure("bundle plain docker image=localhost/small run-command=\"httpd -f\"\nlocation plain-there plain 100: host1\n");
-    stand.until(
+    fixture.configure("bundle plain docker image=localhost/small run-command=\"httpd -f\"\nlocation plain-there plain 100: host1\n");
+    fixture.until(
         "host1",
         "hafen crm_resource --wait -T 5s && hafen crm_resource -r plain --locate",
         |place| place.ends_with("host1"),
     );
-    assert_eq!(stand.containers("host1"), "plain-docker-0");
+    assert_eq!(fixture.containers("host1"), "plain-docker-0");
     assert!(!does(&lab, "host1", "hafen status").contains("start of plain"));
 
     // If the image lacks the agent, the failure is reported and the container keeps running.
-    stand.configure("primitive other ocf:heartbeat:Dummy\nbundle bare podman image=localhost/small network control-port=3122 primitive other\nlocation bare-there bare inf: host1\n");
-    stand.until("host1", "hafen crm_resource --wait -T 5s && hafen status", |status| {
+    fixture.configure("primitive other ocf:heartbeat:Dummy\nbundle bare podman image=localhost/small network control-port=3122 primitive other\nlocation bare-there bare inf: host1\n");
+    fixture.until("host1", "hafen crm_resource --wait -T 5s && hafen status", |status| {
         status.contains("start of other on bare-0 failed")
     });
     assert!(!does(&lab, "host1", "hafen events").contains("stop bare-podman"));

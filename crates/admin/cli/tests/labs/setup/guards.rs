@@ -7,13 +7,13 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     settled(&lab, 3);
     let run = |command: &str| does(&lab, "host1", command);
     let refused = |command: &str, words: &str| {
-        let text = said(&lab, "host1", command);
+        let text = output_of(&lab, "host1", command);
         assert!(text.contains(words) && !text.ends_with("exit 0"), "{command}: {text}");
     };
     run(&format!("hafen fence add fence_hafen_lab switch={}", lab.layout().power_socket().display()));
@@ -46,7 +46,7 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     run("touch /etc/hafen/switch-over-unfinished");
     does(&lab, "host3", "lab-service stop hafen");
     until("host1 misses that daemon", || {
-        let status = lab.client("host1", PATIENCE).expect("a daemon").status().expect("a status");
+        let status = lab.client("host1", TIMEOUT).expect("a daemon").status().expect("a status");
         status.hosts.iter().any(|host| host.name == "host3" && host.state.as_str() != "online")
     });
     refused("hafen crm_attribute -n maintenance-mode -D", "host3 does not run Hafen yet");
@@ -54,7 +54,7 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     does(&lab, "host3", "lab-service start hafen");
     until("host3 is back", || run("hafen crm_mon -1").contains("host1 host2 host3"));
     lab.power().off("host3").expect("off");
-    until("host3 is lost", || said(&lab, "host1", "hafen crm_mon -1").contains("UNCLEAN"));
+    until("host3 is lost", || output_of(&lab, "host1", "hafen crm_mon -1").contains("UNCLEAN"));
     for words in ["configure property maintenance-mode=false", "maintenance off", "cluster maintenance off"] {
         refused(&format!("hafen crm {words}"), "would fence host3");
     }
@@ -95,7 +95,7 @@ fn a_second_link_is_refused_while_the_dlm_runs() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(1));
     let run = |command: &str| does(&lab, "host1", command);
     // A stand-in for the DLM, on the host's own /usr.

@@ -2,8 +2,8 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, kill_and_complete, refuses, said, set_up, settled, settled_on, until};
-use crate::support::{Place, can_hold_a_lab, shell, up};
+use super::{bare, does, kill_and_complete, refuses, output_of, set_up, settled, settled_on, until};
+use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 const STOP: &str = "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync";
 const START: &str = "/usr/bin/lab-service start corosync && /usr/bin/lab-service start hafen";
@@ -22,7 +22,7 @@ fn a_removal_renews_all_keys_and_keeps_the_ring() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     does(&lab, "host3", STOP);
@@ -32,10 +32,10 @@ fn a_removal_renews_all_keys_and_keeps_the_ring() {
     assert!(removed.contains("Corosync has a new key"), "{removed}");
     let new = keys(&lab, "host1");
     assert!(new[0] != old[0] && new[1] != old[1] && new == keys(&lab, "host2"), "{new:?}");
-    assert!(!said(&lab, "host2", "hafen check").contains("former hosts"));
+    assert!(!output_of(&lab, "host2", "hafen check").contains("former hosts"));
 
     does(&lab, "host3", START);
-    until("host3 learns of its removal", || said(&lab, "host3", "hafen status").contains("was removed"));
+    until("host3 learns of its removal", || output_of(&lab, "host3", "hafen status").contains("was removed"));
     let status = shell(&lab, "host3", "hafen status");
     assert!(status.lines().next().is_some_and(|line| line.contains("was removed")), "{status}");
     assert!(status.contains("hafen leave") && !status.contains("network"), "{status}");
@@ -54,7 +54,7 @@ fn a_removal_renews_all_keys_and_keeps_the_ring() {
             "openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=x -addext subjectAltName={name} \
              -CA /etc/hafen/pki/ca.pem -CAkey /etc/hafen/pki/ca-key.pem | openssl verify -CAfile /run/browser.pem"
         );
-        let verdict = said(&lab, "host1", &signed);
+        let verdict = output_of(&lab, "host1", &signed);
         assert!(
             verdict.contains(if is_trusted { "stdin: OK" } else { "permitted subtree violation" }),
             "{name}: {verdict}"
@@ -76,21 +76,21 @@ fn the_daemons_load_the_key_of_a_renewal_that_was_killed_before_the_reload() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let before = ring(&lab);
     let version = |host| does(&lab, host, "corosync-cmapctl -g totem.config_version");
     let old_version = version("host1");
     kill_before_the_reload(&lab, "host2");
-    let check = said(&lab, "host1", "hafen check").split_whitespace().collect::<Vec<_>>().join(" ");
+    let check = output_of(&lab, "host1", "hafen check").split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(check.contains("Corosync's key is not complete") && !check.contains("not renewed"), "{check}");
     until("Corosync has reloaded", || version("host1") != old_version);
     assert_eq!(ring(&lab), before);
     does(&lab, "host3", &format!("{STOP} && {START}"));
     settled(&lab, 3);
     assert!(does(&lab, "host1", "hafen pki renew").contains("Corosync has a new key"));
-    assert!(!said(&lab, "host1", "hafen check").contains("pki renew"));
+    assert!(!output_of(&lab, "host1", "hafen check").contains("pki renew"));
 
     // A host that restarts before the reload initially has a different key than the ring.
     kill_before_the_reload(&lab, "host2");
@@ -103,7 +103,7 @@ fn full_a_key_renewal_that_is_killed_anywhere_keeps_the_ring() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let (before, began) = (ring(&lab), std::time::Instant::now());

@@ -3,8 +3,8 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, invited, join_line, refuses, said, set_up, settled, settled_on, until};
-use crate::support::{Place, can_hold_a_lab, shell, up};
+use super::{bare, does, invited, join_line, refuses, output_of, set_up, settled, settled_on, until};
+use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 /// Returns the host names in the nodelist of the Corosync that runs on `host`.
 fn corosync_runs_with(lab: &Lab, host: &str) -> String {
@@ -40,7 +40,7 @@ pub(crate) fn dead_hosts_keep_the_living_from_nothing() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(5));
     set_up(&lab, 3);
     // With one of three hosts dead, a fourth can still join, and quorum is kept.
@@ -62,7 +62,7 @@ pub(crate) fn dead_hosts_keep_the_living_from_nothing() {
     // A removed host learns of its removal.
     lab.power().on("host4").expect("on");
     until("host4 knows that it was removed", || shell(&lab, "host4", "hafen status").contains("was removed"));
-    let check = said(&lab, "host4", "hafen check 2>/dev/null");
+    let check = output_of(&lab, "host4", "hafen check 2>/dev/null");
     let check = check.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(check.contains(REMOVED) && !check.contains("5405"), "{check}");
     let line = invited(&lab, "host2");
@@ -77,7 +77,7 @@ fn the_last_of_three_goes_on_by_an_operators_word() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     for host in ["host1", "host2"] {
@@ -124,7 +124,7 @@ fn a_host_that_missed_a_join_forms_a_majority_with_the_new_host() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     host1_misses_a_join(&lab);
     lab.power().off("host2").expect("off");
@@ -143,7 +143,7 @@ fn full_a_host_that_missed_a_join_does_not_proceed_on_its_old_list() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     host1_misses_a_join(&lab);
     lab.power().off("host2").expect("off");
@@ -164,7 +164,7 @@ fn a_host_may_be_lost_while_another_joins() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 2);
     let line = invited(&lab, "host1");
@@ -185,7 +185,7 @@ fn a_host_may_be_lost_while_another_joins() {
     does(&lab, "host1", "hafen fence confirm host2 --yes-host host2");
     // host3 picks up changes made before its join completes. The change that added it may still be waiting for host2, so retry.
     until("the timings are changed", || {
-        said(&lab, "host1", "hafen quorum tune --detection 4700 --apply").ends_with("exit 0")
+        output_of(&lab, "host1", "hafen quorum tune --detection 4700 --apply").ends_with("exit 0")
     });
     does(&lab, "host3", &line);
     settled_on(&lab, &["host1", "host3"]);
@@ -200,11 +200,11 @@ fn typed(lab: &Lab, host: &str, command: &str, answer: &str) -> String {
 }
 
 #[test]
-fn who_sits_at_the_terminal_is_asked_and_told() {
+fn a_user_at_a_terminal_is_prompted_and_informed() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     set_up(&lab, 2);
     let switch = place.layout().power_socket().display().to_string();
@@ -217,22 +217,22 @@ fn who_sits_at_the_terminal_is_asked_and_told() {
     settled(&lab, 2);
     let status = shell(&lab, "host1", "hafen status | grep ' d '");
     let host = if status.contains("host1") { "host1" } else { "host2" };
-    let said = typed(&lab, host, "hafen leave", "n");
+    let output = typed(&lab, host, "hafen leave", "n");
     for part in ["! Move", "out of the cluster 'web'. Go on? (y/n)", "nothing was changed"] {
-        assert!(said.contains(part), "{part} is not in {said}");
+        assert!(output.contains(part), "{part} is not in {output}");
     }
     settled(&lab, 2);
     assert!(typed(&lab, host, "hafen leave", "y").contains("has left the cluster 'web'"));
-    let status = said_by_status(&lab, host);
+    let status = status_output(&lab, host);
     assert!(status.contains("This host is in no cluster"), "{status}");
     // Imitate a `leave` that has stopped the services but not yet removed the files.
     shell(&lab, host, "mkdir -p /run/hafen; touch /run/hafen/leaving");
-    let status = said_by_status(&lab, host);
+    let status = status_output(&lab, host);
     assert!(status.contains("`hafen leave` has not ended") && status.contains("run it again"), "{status}");
 }
 
-fn said_by_status(lab: &Lab, host: &str) -> String {
-    said(lab, host, "hafen status")
+fn status_output(lab: &Lab, host: &str) -> String {
+    output_of(lab, host, "hafen status")
 }
 
 /// Delays after which commands are killed, in milliseconds.
@@ -255,7 +255,7 @@ pub(crate) fn a_remove_that_was_killed_is_completed_in_what_runs() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     for ms in MOMENTS_MS {
@@ -274,7 +274,7 @@ pub(crate) fn a_leave_that_was_killed_is_completed_in_what_runs() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     for ms in MOMENTS_MS {
@@ -288,7 +288,7 @@ pub(crate) fn a_leave_that_was_killed_is_completed_in_what_runs() {
 
 /// Asserts that after a killed command, the host either runs or its status gives the next step.
 fn knows_what_to_do(lab: &Lab, host: &str, ms: u32) {
-    let status = said(lab, host, "hafen status");
+    let status = output_of(lab, host, "hafen status");
     let known = ["Cluster ", "run it again", "in no cluster", "no daemon answers"];
     assert!(known.iter().any(|words| status.contains(words)), "killed after {ms} ms: {status}");
     if shell(lab, host, "ls /etc/hafen").contains("pending") {
@@ -301,7 +301,7 @@ fn an_init_that_was_killed_is_completed() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(1));
     for ms in MOMENTS_MS {
         let init = "hafen init --name web --bind 10.77.0.0/24";
@@ -319,7 +319,7 @@ fn a_join_that_was_killed_is_completed_in_what_runs() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 2);
     for ms in MOMENTS_MS {
@@ -342,7 +342,7 @@ fn a_push_that_was_killed_is_completed_in_what_runs() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let conf = "/etc/corosync/corosync.conf";
@@ -364,11 +364,11 @@ fn a_push_that_was_killed_is_completed_in_what_runs() {
 }
 
 #[test]
-fn who_has_left_is_forgotten_when_that_is_said() {
+fn a_host_that_has_left_is_forgotten_on_request() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     does(&lab, "host2", "hafen leave");
@@ -391,7 +391,7 @@ fn files_are_looked_at_before_they_leave() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let conf = "/etc/corosync/corosync.conf";
@@ -408,7 +408,7 @@ fn files_are_looked_at_before_they_leave() {
     // All hosts know about an added file immediately.
     shell(&lab, "host1", "echo x >/etc/drbd.conf");
     does(&lab, "host1", "hafen files add /etc/drbd.conf");
-    assert!(said(&lab, "host1", "hafen files diff").contains("-x"));
+    assert!(output_of(&lab, "host1", "hafen files diff").contains("-x"));
     does(&lab, "host1", "hafen files push");
     assert_eq!(shell(&lab, "host3", "cat /etc/drbd.conf"), "x");
 }
@@ -418,7 +418,7 @@ fn the_shell_removes_hosts_as_hafen_does() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(4));
     set_up(&lab, 4);
     for (host, command) in
@@ -439,7 +439,7 @@ fn what_is_asked_for_is_used_or_named() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     // `init` is interrupted with one link, then run again with two.
     for ms in ["0.04", "0.1", "0.3"] {
@@ -472,7 +472,7 @@ fn what_is_asked_for_is_used_or_named() {
     until("both links are connected", || {
         shell(&lab, "host1", "corosync-cfgtool -n | grep -c 'enabled connected'") == "2"
     });
-    let status = said(&lab, "host3", "hafen status");
+    let status = output_of(&lab, "host3", "hafen status");
     assert!(status.contains("This host is in no cluster") && status.contains("hafen init"), "{status}");
     settled(&lab, 2);
 }

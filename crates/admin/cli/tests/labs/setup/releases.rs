@@ -50,7 +50,7 @@ fn full_hosts_are_upgraded_one_by_one() {
     {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     let (program, old) =
         (lab.layout().executable().display().to_string(), lab.layout().shared().join("previous"));

@@ -3,8 +3,8 @@
 use hafen_lab::Lab;
 use serde_json::Value;
 
-use super::{bare, does, join_line, refuses, said, set_up, until};
-use crate::support::{Place, can_hold_a_lab, shell, up};
+use super::{bare, does, join_line, refuses, output_of, set_up, until};
+use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 /// Agent of a service that logs each start in the lab's folder. Its state is lost when the node loses power.
 const SERVICE: &str = r#"#!/bin/sh
@@ -28,14 +28,14 @@ case $1 in
 esac
 "#;
 
-struct Stand<'l> {
+struct Fixture<'l> {
     lab: &'l Lab,
     log: std::path::PathBuf,
 }
 
-impl<'l> Stand<'l> {
+impl<'l> Fixture<'l> {
     /// Creates a cluster of the first `hosts` lab hosts with a fence device. Installs the agents on those and on the next one.
-    fn new(lab: &'l Lab, place: &Place, hosts: u32) -> Self {
+    fn new(lab: &'l Lab, place: &LabFolder, hosts: u32) -> Self {
         set_up(lab, hosts);
         let switch = place.layout().power_socket();
         let log = switch.with_file_name("starts");
@@ -87,7 +87,7 @@ impl<'l> Stand<'l> {
             "meta": {"hafen_server": "10.77.0.4", "hafen_port": "3121", "hafen_certificate": certificate, "hafen_session": "earlier"},
             "ordered_at": 0,
         });
-        said(
+        output_of(
             self.lab,
             "host1",
             &format!("OCF_RESKEY_CRM_meta_hafen_order='{order}' hafen ocf remote-call start"),
@@ -111,19 +111,19 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(4));
-    let stand = Stand::new(&lab, &place, 3);
+    let fixture = Fixture::new(&lab, &place, 3);
     let line = remote_line(&lab);
     refuses(&lab, "host4", line.trim_end_matches(" --remote"), &["the token is for a remote node"]);
     refuses(&lab, "host4", &format!("{line} --name host2"), &["a host has that name"]);
     assert!(does(&lab, "host4", &line).contains("It is in standby"));
     assert_eq!(shell(&lab, "host4", "ls /etc/hafen/pki/ca-key.pem /etc/corosync/authkey 2>/dev/null"), "");
-    stand.until("host1", "standby", str::is_empty);
+    fixture.until("host1", "standby", str::is_empty);
     does(&lab, "host1", "hafen node online host4");
-    stand.add_web("host4");
+    fixture.add_web("host4");
     let on_node = |place: &str| place == "host4";
-    let status = stand.until("host1", "online", on_node);
+    let status = fixture.until("host1", "online", on_node);
     assert!(does(&lab, "host2", "attrd_updater -Q -n serves -N host4").contains(r#"value="host4""#));
     assert!(does(&lab, "host2", "crm_mon -1").contains("RemoteOnline: [ host4 ]"));
     refuses(&lab, "host4", "crm_attribute -n maintenance-mode -v true", &["may only read"]);
@@ -140,9 +140,9 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     refuses(&lab, "host1", "hafen remove host4", &["may run resources"]);
     refuses(&lab, "host1", "hafen crm node delete host4", &["hafen remove host4"]);
     refuses(&lab, "host4", "hafen token", &["is a remote node"]);
-    assert!(said(&lab, "host4", "hafen check").contains("is a remote node"));
+    assert!(output_of(&lab, "host4", "hafen check").contains("is a remote node"));
 
-    assert!(stand.start_in_another_session().contains("another host has connected to it"));
+    assert!(fixture.start_in_another_session().contains("another host has connected to it"));
 
     // The service survives all of this: the remote daemon is killed, the certificates are renewed, and the connected host dies.
     does(&lab, "host4", "pkill -KILL -f '^/usr/bin/hafen remote$'");
@@ -151,30 +151,30 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     let at = if holder == "host1" { "host2" } else { "host1" };
     lab.power().off(holder).expect("off");
     until("another host is connected", || {
-        stand.status(at)["remote_nodes"][0]["host"].as_str().is_some_and(|host| host != holder)
+        fixture.status(at)["remote_nodes"][0]["host"].as_str().is_some_and(|host| host != holder)
     });
-    stand.until(at, "online", on_node);
-    assert_eq!(stand.starts(), ["host4 a b"]);
+    fixture.until(at, "online", on_node);
+    assert_eq!(fixture.starts(), ["host4 a b"]);
 
     // The isolated node keeps running the service, so the service starts elsewhere only after fencing.
     does(&lab, at, "crm_attribute -n stonith-action -v off");
     does(&lab, "host4", "ip -o link | cut -d: -f2 | cut -d@ -f1 | grep eth | xargs -I{} ip link set {} down");
-    until("it starts elsewhere", || stand.starts().len() == 2);
+    until("it starts elsewhere", || fixture.starts().len() == 2);
     assert!(does(&lab, at, "hafen fence history host4").contains("succeeded"));
     let on_host = |place: &str| !place.is_empty() && place != "host4";
-    stand.until(at, "offline", on_host);
+    fixture.until(at, "offline", on_host);
 
     // The node reconnects automatically, and then leaves cleanly.
     lab.power().on("host4").expect("on");
-    stand.until(at, "online", on_node);
+    fixture.until(at, "online", on_node);
     does(&lab, "host4", "hafen leave");
-    stand.until(at, "offline", on_host);
+    fixture.until(at, "offline", on_host);
     does(&lab, at, "hafen remove host4");
     assert!(!does(&lab, at, "hafen config show").contains("type=\"remote\""));
     until("nothing speaks of it", || {
         !shell(&lab, at, "hafen crm_resource --wait; hafen status").contains("left alone")
     });
-    assert_eq!(stand.starts().len(), 4, "{:?}", stand.starts());
+    assert_eq!(fixture.starts().len(), 4, "{:?}", fixture.starts());
 }
 
 #[test]
@@ -182,9 +182,9 @@ fn a_guest_node_that_does_not_answer_is_restarted_with_its_machine() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
-    let stand = Stand::new(&lab, &place, 2);
+    let fixture = Fixture::new(&lab, &place, 2);
     does(
         &lab,
         "host1",
@@ -194,13 +194,13 @@ fn a_guest_node_that_does_not_answer_is_restarted_with_its_machine() {
     assert!(
         does(&lab, "host3", &format!("{} --name inner", remote_line(&lab))).contains("inner is a guest node")
     );
-    stand.until("host1", "online", str::is_empty);
-    stand.add_web("inner");
-    stand.until("host1", "online", |place| place == "inner");
+    fixture.until("host1", "online", str::is_empty);
+    fixture.add_web("inner");
+    fixture.until("host1", "online", |place| place == "inner");
     assert!(does(&lab, "host2", "crm_mon -1").contains("GuestOnline: [ inner ]"));
     does(&lab, "host3", "touch /run/first-boot; pkill -STOP -f '^/usr/bin/hafen remote$'");
-    until("it starts again", || stand.starts().len() == 2);
-    stand.until("host1", "online", |place| place == "inner");
+    until("it starts again", || fixture.starts().len() == 2);
+    fixture.until("host1", "online", |place| place == "inner");
     assert_eq!(shell(&lab, "host3", "ls /run/first-boot 2>/dev/null"), "");
-    assert_eq!(stand.starts(), ["host3 a b"; 2]);
+    assert_eq!(fixture.starts(), ["host3 a b"; 2]);
 }

@@ -33,7 +33,7 @@ fn full_a_hundred_restarts_at_random_moments_have_no_effect() {
     }
     let properties = vec![("stonith-watchdog-timeout".to_owned(), "60s".to_owned())];
     let net = NetSpec { recorders: 3, needs_lan: true, properties, ..NetSpec::default() };
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, LabSpec { net: Some(net), ..hosts(3) });
     settled(&lab, 3);
     does(

@@ -7,7 +7,7 @@ fn a_host_that_runs_something_in_maintenance_stays_on() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) =
         up(&place, LabSpec { net: Some(NetSpec { recorders: 1, ..NetSpec::default() }), ..hosts(1) });
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();

@@ -2,8 +2,8 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, refuses, said, until};
-use crate::support::{Place, can_hold_a_lab, up};
+use super::{bare, does, refuses, output_of, until};
+use crate::support::{LabFolder, can_hold_a_lab, up};
 
 const HOSTS: [&str; 2] = ["host1", "host2"];
 
@@ -16,10 +16,10 @@ fn start_pacemaker(lab: &Lab) {
     }
     for host in HOSTS {
         until("Pacemaker answers", || {
-            said(lab, host, "crm_attribute -n dc-deadtime -v 2s").ends_with("exit 0")
+            output_of(lab, host, "crm_attribute -n dc-deadtime -v 2s").ends_with("exit 0")
         });
     }
-    until("both hosts are online", || said(lab, "host1", "crm_mon -1").contains("Online: [ host1 host2 ]"));
+    until("both hosts are online", || output_of(lab, "host1", "crm_mon -1").contains("Online: [ host1 host2 ]"));
     let configuration = format!(
         r#"<configuration>
              <resources><primitive id="a" class="ocf" provider="lab" type="recorder">
@@ -55,7 +55,7 @@ fn pacemaker_starts_nothing_while_a_host_runs_hafen() {
     if !can_hold_a_lab() || hafen_test_support::require_oracle("usr/sbin/pacemakerd").is_none() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     start_pacemaker(&lab);
     let nodes = does(&lab, "host1", "cibadmin --query --scope nodes");

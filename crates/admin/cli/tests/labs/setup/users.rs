@@ -2,8 +2,8 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, refuses, said, set_up, settled, until};
-use crate::support::{Place, can_hold_a_lab, up};
+use super::{bare, does, refuses, output_of, set_up, settled, until};
+use crate::support::{LabFolder, can_hold_a_lab, up};
 
 /// Adds accounts to a lab host. Fails unless `/etc` is an overlay, so that the test machine's own accounts are never changed.
 fn add_accounts(lab: &Lab, host: &str, names: &str) {
@@ -23,7 +23,7 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
     add_accounts(&lab, "host1", "ann bob");
     add_accounts(&lab, "host2", "eve");
@@ -63,7 +63,7 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
         refuses(&lab, "host1", &by("bob", &format!("hafen {line}")), &["bob may not"]);
     }
     for line in ["crm configure property stop-all-resources=true", "crm node standby host1 host2"] {
-        let seen = said(&lab, "host1", &by("bob", &format!("hafen {line}")));
+        let seen = output_of(&lab, "host1", &by("bob", &format!("hafen {line}")));
         assert!(seen.contains("bob may not") && !seen.contains("Effects"), "no preview comes first: {seen}");
     }
     run("hafen crm configure primitive bob ocf:pacemaker:Dummy meta target-role=Stopped");
@@ -76,7 +76,7 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
         "crm configure show",
         "explain web",
     ] {
-        let seen = said(&lab, "host1", &by("bob", &format!("hafen {line}")));
+        let seen = output_of(&lab, "host1", &by("bob", &format!("hafen {line}")));
         assert!(
             seen.contains("web") && !seen.contains("rowan") && !seen.contains("may not"),
             "{line}: {seen}"
@@ -89,7 +89,7 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
         by("bob", "hafen cibadmin -Q -o resources")
     ));
     assert!(run("hafen crm configure show web").contains("rowan2"), "a mask stands for the present value");
-    assert!(said(&lab, "host1", &by("ann", "hafen status")).contains("ann may not read everything"));
+    assert!(output_of(&lab, "host1", &by("ann", "hafen status")).contains("ann may not read everything"));
 
     // A role for a tag covers members added later. Deleting a resource also deletes its role.
     run("hafen crm configure tag prod web && hafen user add ann --role operator --tag prod");
@@ -111,7 +111,7 @@ fn the_consoles_server_has_only_the_rights_of_those_who_are_logged_in() {
     if !can_hold_a_lab() {
         return;
     }
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(1));
     add_accounts(&lab, "host1", "ann bob");
     let run = |line: &str| does(&lab, "host1", line);
@@ -123,12 +123,12 @@ fn the_consoles_server_has_only_the_rights_of_those_who_are_logged_in() {
     run("hafen pki browser-ca >/run/browser.pem");
     let curl = |rest: &str| {
         let client = "curl -sS --noproxy '*' --cacert /run/browser.pem -b /run/jar -c /run/jar -H 'content-type: application/json'";
-        said(&lab, "host1", &format!("{client} https://localhost:7631/{rest}"))
+        output_of(&lab, "host1", &format!("{client} https://localhost:7631/{rest}"))
     };
     until("the metrics need no log-in", || curl("metrics").contains("hafen_up 1"));
     run("pgrep -u hafen-console -P $(cat /run/guard.pid)");
     let reads_as = |user: &str| {
-        said(&lab, "host1", &by("hafen-console", &format!("hafen cibadmin -Q {user}"))).contains("<cib")
+        output_of(&lab, "host1", &by("hafen-console", &format!("hafen cibadmin -Q {user}"))).contains("<cib")
     };
     let users = ["", "-U root", "-U hacluster", "-U bob", "-U ann"];
     assert_eq!(users.map(reads_as), [false; 5]);

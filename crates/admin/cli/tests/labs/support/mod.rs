@@ -29,12 +29,12 @@ pub(crate) fn guest() -> Option<PathBuf> {
 
 /// A temporary folder for a lab, and the lock that serializes labs. The folder is not below `/tmp`, so that the lab's disks are
 /// on real storage.
-pub(crate) struct Place {
+pub(crate) struct LabFolder {
     _turn: MutexGuard<'static, ()>,
     folder: tempfile::TempDir,
 }
 
-impl Place {
+impl LabFolder {
     pub(crate) fn new() -> Self {
         let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let folder =
@@ -48,7 +48,7 @@ impl Place {
 }
 
 /// Starts a lab. `HAFEN_PROGRAM` selects another executable than the test build, such as a release build.
-pub(crate) fn up(place: &Place, spec: LabSpec) -> (Lab, Lease) {
+pub(crate) fn up(place: &LabFolder, spec: LabSpec) -> (Lab, Lease) {
     // Probe KVM with one trial boot for all labs. They copy the result along with the guest folder.
     if let Some(guest) = spec.guest_dir.as_ref().filter(|_| spec.vms > 0) {
         hafen_resource_agents::accel::kvm_works("qemu-system-x86_64", Some(&guest.join("kernel")), guest);
@@ -83,7 +83,7 @@ pub(crate) fn events(lab: &Lab, host: &str, since_ms: u64) -> Vec<hafen_api::Eve
 
 /// Runs a scenario in its own lab.
 pub(crate) fn scenario(name: &str, spec: LabSpec) {
-    let place = Place::new();
+    let place = LabFolder::new();
     let (lab, _lease) = up(&place, spec);
     let scenario = Scenario::load(name).expect("the scenario is built in");
     let report = play(&lab, &scenario, &mut |step| println!("{step}"));

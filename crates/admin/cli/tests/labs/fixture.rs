@@ -9,27 +9,27 @@ use hafen_lab::heartbeat::History;
 use hafen_lab::{Lab, LabSpec, Lease, NetSpec, guests};
 use hafen_sys::{PidFd, Signal};
 
-use crate::support::{Place, can_hold_a_lab, guest, hosts, shell, up};
+use crate::support::{LabFolder, can_hold_a_lab, guest, hosts, shell, up};
 
 /// Timeout of every wait.
-const PATIENCE: Duration = Duration::from_secs(150);
+const TIMEOUT: Duration = Duration::from_secs(150);
 
 #[track_caller]
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline, "never came about: {what}");
         std::thread::sleep(Duration::from_millis(100));
     }
 }
 
-pub(crate) struct Stand {
+pub(crate) struct Fixture {
     pub(crate) lab: Lab,
     _lease: Lease,
-    _place: Place,
+    _place: LabFolder,
 }
 
-impl Stand {
+impl Fixture {
     /// Starts hosts with libvirt that are in no cluster. libvirt comes from the subfolder `libvirt` of the guest folder, or the
     /// one that `HAFEN_LIBVIRT` names.
     pub(crate) fn bare(count: u32) -> Option<Self> {
@@ -39,17 +39,17 @@ impl Stand {
             return None;
         }
         let net = NetSpec { bare: true, libvirt: Some(libvirt), ..NetSpec::default() };
-        let place = Place::new();
+        let place = LabFolder::new();
         let (lab, lease) = up(&place, LabSpec { net: Some(net), guest_dir: Some(guest_dir), ..hosts(count) });
         // QEMU does not run as root.
         for folder in lab.layout().root().ancestors().take(2) {
             fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("opened");
         }
-        let stand = Self { lab, _lease: lease, _place: place };
-        for host in stand.hosts() {
-            until("libvirtd answers", || stand.try_run(host, "virsh list").ends_with("exit 0"));
+        let fixture = Self { lab, _lease: lease, _place: place };
+        for host in fixture.hosts() {
+            until("libvirtd answers", || fixture.try_run(host, "virsh list").ends_with("exit 0"));
         }
-        Some(stand)
+        Some(fixture)
     }
 
     /// Starts a cluster with fencing.
@@ -72,7 +72,7 @@ impl Stand {
         hosts.iter().for_each(|host| self.lab.power().off(host).expect("off"));
         hosts.iter().for_each(|host| self.lab.power().on(host).expect("on"));
         for host in self.hosts() {
-            let status = || self.lab.client(host, PATIENCE).ok()?.status().ok();
+            let status = || self.lab.client(host, TIMEOUT).ok()?.status().ok();
             let is_whole = |status: StatusReport| {
                 status.waiting_for.is_none() && status.hosts.iter().all(|one| one.state.as_str() == "online")
             };
@@ -82,10 +82,10 @@ impl Stand {
 
     /// Starts two hosts, with vm1 running on host1. `parameters` are additional resource parameters.
     pub(crate) fn with_guest(parameters: &str) -> Option<Self> {
-        let stand = Self::cluster(2)?;
-        stand.add(1, &stand.define(1, |xml| xml), parameters);
-        stand.runs_on("host1", 1);
-        Some(stand)
+        let fixture = Self::cluster(2)?;
+        fixture.add(1, &fixture.define(1, |xml| xml), parameters);
+        fixture.runs_on("host1", 1);
+        Some(fixture)
     }
 
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &str> {
@@ -157,7 +157,7 @@ impl Stand {
     }
 
     pub(crate) fn status(&self, host: &str) -> StatusReport {
-        self.lab.client(host, PATIENCE).expect("a daemon").status().expect("a status")
+        self.lab.client(host, TIMEOUT).expect("a daemon").status().expect("a status")
     }
 
     pub(crate) fn history(&self) -> History {
@@ -186,7 +186,7 @@ impl Stand {
     }
 }
 
-impl Drop for Stand {
+impl Drop for Fixture {
     fn drop(&mut self) {
         for host in self.hosts().filter(|_| std::thread::panicking()) {
             let log = fs::read_to_string(self.lab.layout().console(host)).unwrap_or_default();
