@@ -50,7 +50,7 @@ struct Agent<'a> {
 }
 
 /// Builds the XML of a benchmark CIB, including the placement and the operation history.
-struct Book {
+struct CibBuilder {
     text: String,
     hosts: usize,
     state: State,
@@ -59,23 +59,23 @@ struct Book {
 
 /// Returns the CIB of a cluster with the given numbers of hosts and VMs.
 #[must_use]
-pub fn cib(hosts: usize, machines: usize, state: State) -> String {
-    let mut book = Book::begin(hosts, state);
-    book.resources(machines);
+pub fn cib(hosts: usize, vms: usize, state: State) -> String {
+    let mut book = CibBuilder::begin(hosts, state);
+    book.resources(vms);
     book.add("</resources>\n<constraints>\n");
-    book.constraints(machines);
+    book.constraints(vms);
     book.begin_status();
     for host in 1..=hosts {
-        book.host(host, machines);
+        book.host(host, vms);
     }
     book.add("</status></cib>\n");
     book.text
 }
 
-impl Book {
+impl CibBuilder {
     /// Writes the CIB up to the start of the resources.
-    fn begin(hosts: usize, state: State) -> Book {
-        let mut book = Book { text: String::new(), hosts, state, calls: 0 };
+    fn begin(hosts: usize, state: State) -> CibBuilder {
+        let mut book = CibBuilder { text: String::new(), hosts, state, calls: 0 };
         book.add(
         "<cib crm_feature_set=\"3.20.0\" validate-with=\"pacemaker-4.0\" epoch=\"1\" num_updates=\"0\" \
          admin_epoch=\"0\" have-quorum=\"1\" dc-uuid=\"2\" execution-date=\"1764000000\"><configuration><crm_config>\
@@ -100,7 +100,7 @@ impl Book {
         self.text.push_str(text);
     }
 
-    fn resources(&mut self, machines: usize) {
+    fn resources(&mut self, vms: usize) {
         for host in 1..=self.hosts {
             self.primitive(&device(&format!("fence{host}"), host), "");
             self.add("\n");
@@ -115,14 +115,14 @@ impl Book {
             self.primitive(&agent, "");
             self.add("</clone>\n");
         }
-        for machine in 1..=machines {
-            self.primitive(&volume_group(&format!("vg{machine}"), machine), "");
+        for vm in 1..=vms {
+            self.primitive(&volume_group(&format!("vg{vm}"), vm), "");
             self.add("\n");
             let meta = format!(
-                "<meta_attributes id=\"vm{machine}-meta\"><nvpair id=\"vm{machine}-migrate\" \
+                "<meta_attributes id=\"vm{vm}-meta\"><nvpair id=\"vm{vm}-migrate\" \
                  name=\"allow-migrate\" value=\"true\"/></meta_attributes>"
             );
-            self.primitive(&domain(&format!("vm{machine}"), machine), &meta);
+            self.primitive(&domain(&format!("vm{vm}"), vm), &meta);
             self.add("\n");
         }
     }
@@ -151,7 +151,7 @@ impl Book {
         self.add("</primitive>");
     }
 
-    fn constraints(&mut self, machines: usize) {
+    fn constraints(&mut self, vms: usize) {
         for host in 1..=self.hosts {
             let _ = writeln!(
                 self.text,
@@ -159,9 +159,9 @@ impl Book {
             );
         }
         self.stack("clvm-clone", "dlm-clone");
-        for machine in 1..=machines {
-            self.stack(&format!("vg{machine}"), "clvm-clone");
-            self.stack(&format!("vm{machine}"), &format!("vg{machine}"));
+        for vm in 1..=vms {
+            self.stack(&format!("vg{vm}"), "clvm-clone");
+            self.stack(&format!("vm{vm}"), &format!("vg{vm}"));
         }
     }
 
@@ -185,7 +185,7 @@ impl Book {
         );
     }
 
-    fn host(&mut self, host: usize, machines: usize) {
+    fn host(&mut self, host: usize, vms: usize) {
         self.begin_host(host);
         if self.state != State::Stopped {
             for other in 1..=self.hosts {
@@ -194,10 +194,10 @@ impl Book {
             }
             self.history(&locks(), host, true);
             self.history(&volumes(), host, true);
-            for machine in 1..=machines {
-                let here = self.is_home(machine, host);
-                self.history(&volume_group(&format!("vg{machine}"), machine), host, here);
-                self.history(&domain(&format!("vm{machine}"), machine), host, here);
+            for vm in 1..=vms {
+                let here = self.is_home(vm, host);
+                self.history(&volume_group(&format!("vg{vm}"), vm), host, here);
+                self.history(&domain(&format!("vm{vm}"), vm), host, here);
             }
         }
         self.add("</lrm_resources></lrm></node_state>\n");
@@ -274,14 +274,14 @@ fn volumes() -> Agent<'static> {
     Agent { id: "clvm", provider: Some("heartbeat"), type_: "clvm", ..locks() }
 }
 
-fn volume_group(id: &str, machine: usize) -> Agent<'_> {
-    let parameter = Some(("volgrpname", format!("group{machine}")));
+fn volume_group(id: &str, vm: usize) -> Agent<'_> {
+    let parameter = Some(("volgrpname", format!("group{vm}")));
     Agent { id, provider: Some("heartbeat"), type_: "LVM", parameter, ..locks() }
 }
 
-fn domain(id: &str, machine: usize) -> Agent<'_> {
-    let parameter = Some(("xmfile", format!("/etc/xen/vm/vm{machine}")));
-    Agent { id, type_: "Xen", parameter, monitor_seconds: Some(10), ..volume_group(id, machine) }
+fn domain(id: &str, vm: usize) -> Agent<'_> {
+    let parameter = Some(("xmfile", format!("/etc/xen/vm/vm{vm}")));
+    Agent { id, type_: "Xen", parameter, monitor_seconds: Some(10), ..volume_group(id, vm) }
 }
 
 #[cfg(test)]

@@ -60,19 +60,19 @@ impl Level {
 
 /// One scheduler's result for a CIB.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Answer {
+pub struct SchedulerResult {
     pub graph: Graph,
     /// The lines of scores, sorted.
     pub scores: Vec<String>,
 }
 
-impl Answer {
+impl SchedulerResult {
     /// Parses a graph's XML and the text of the scores.
-    pub fn read(graph: &str, scores: &str) -> Result<Answer, String> {
+    pub fn read(graph: &str, scores: &str) -> Result<SchedulerResult, String> {
         let mut lines: Vec<String> =
             scores.lines().map(|line| line.trim_end().to_owned()).filter(|line| !line.is_empty()).collect();
         lines.sort();
-        Ok(Answer { graph: Graph::read(graph)?, scores: lines })
+        Ok(SchedulerResult { graph: Graph::read(graph)?, scores: lines })
     }
 }
 
@@ -208,7 +208,7 @@ fn beyond<'a, T: Ord>(
 
 /// Compares our result with the oracle's up to `level`. Returns `None` if they agree.
 #[must_use]
-pub fn compare(oracle: &Answer, ours: &Answer, level: Level) -> Option<Difference> {
+pub fn compare(oracle: &SchedulerResult, ours: &SchedulerResult, level: Level) -> Option<Difference> {
     let (want, got) = (&oracle.graph, &ours.graph);
     let mut signature = Vec::new();
     let mut text = String::new();
@@ -250,15 +250,15 @@ fn compare_details(want: &Graph, got: &Graph, signature: &mut Vec<String>, text:
     for (sign, from, to) in [("missing", want, got), ("extra", got, want)] {
         for (action, attributes, others, priority) in beyond(&from.details, &to.details) {
             let near = to.details.keys().find(|(other, ..)| other == action);
-            let mut told = false;
+            let mut reported = false;
             for (name, value) in attributes {
                 if near.is_none_or(|near| !near.1.contains(&(name.clone(), value.clone()))) {
                     signature.push(format!("{sign} {}[{name}]", kind(action)));
                     let _ = writeln!(text, "{sign}: {} [{name}={value}]", short(action));
-                    told = true;
+                    reported = true;
                 }
             }
-            if !told && near.is_none_or(|near| near.2 != *others || near.3 != *priority) {
+            if !reported && near.is_none_or(|near| near.2 != *others || near.3 != *priority) {
                 signature.push(format!("{sign} {}[element]", kind(action)));
                 let _ = writeln!(text, "{sign}: {} {others:?} priority {priority}", short(action));
             }

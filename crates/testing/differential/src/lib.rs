@@ -4,7 +4,7 @@
 
 pub mod book;
 pub mod case;
-mod dice;
+mod rng;
 pub mod generate;
 pub mod graph;
 pub mod measure;

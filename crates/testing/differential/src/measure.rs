@@ -47,14 +47,14 @@ fn once(words: &[String], rounds: u32) -> io::Result<Cost> {
     let mut command = Command::new("/usr/bin/time");
     command.args(["-f", "cost %U %S %M", "sh", "-c", script, "sh", &rounds.to_string()]).args(words);
     let output = command.stdin(Stdio::null()).output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     if !output.status.success() {
-        return Err(io::Error::other(format!("{}: {}", words.join(" "), said.trim())));
+        return Err(io::Error::other(format!("{}: {}", words.join(" "), stderr.trim())));
     }
-    let line = said.lines().find_map(|line| line.strip_prefix("cost ")).unwrap_or("");
+    let line = stderr.lines().find_map(|line| line.strip_prefix("cost ")).unwrap_or("");
     let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
     let [user, system, kilobytes] = numbers[..] else {
-        return Err(io::Error::other(format!("`time` says: {}", said.trim())));
+        return Err(io::Error::other(format!("`time` says: {}", stderr.trim())));
     };
     let memory_mb = (kilobytes / 1024.0).round() as u64;
     Ok(Cost { seconds: (user + system) / f64::from(rounds), memory_mb })

@@ -154,9 +154,9 @@ for number in range(int(sys.argv[2])):
 /// Turns validation off, because loading the schemas takes the oracle longer than everything else.
 fn without_schema(cib: &str) -> String {
     for schema in ["pacemaker-4.0", "pacemaker-3.10"] {
-        let said = format!("validate-with=\"{schema}\"");
-        if cib.contains(&said) {
-            return cib.replacen(&said, "validate-with=\"none\"", 1);
+        let attribute = format!("validate-with=\"{schema}\"");
+        if cib.contains(&attribute) {
+            return cib.replacen(&attribute, "validate-with=\"none\"", 1);
         }
     }
     cib.to_owned()

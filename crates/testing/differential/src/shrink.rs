@@ -14,7 +14,7 @@ const TRIES: usize = 6000;
 
 /// A CIB on which the schedulers differ.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct DifferingCase {
     pub cib: Tree,
     pub difference: Difference,
     pub oracle: Answer,
@@ -58,19 +58,19 @@ pub fn difference(oracle: &Answer, ours: Result<Answer, String>, level: Level) -
 }
 
 /// Returns for each CIB its difference, or `None` if there is none or the oracle rejects it. Fails if the oracle cannot be run.
-pub fn judge(oracle: &Oracle, cibs: &[Tree], level: Level) -> io::Result<Vec<Option<Found>>> {
+pub fn judge(oracle: &Oracle, cibs: &[Tree], level: Level) -> io::Result<Vec<Option<DifferingCase>>> {
     let sources: Vec<String> = cibs.iter().map(Tree::to_xml).collect();
     let answers = oracle.ask(&sources)?;
     let judged = cibs.iter().zip(sources).zip(answers).map(|((cib, source), answer)| {
         let oracle = answer.ok()?;
         let difference = difference(&oracle, ours::ask(&source), level)?;
-        Some(Found { cib: cib.clone(), difference, oracle })
+        Some(DifferingCase { cib: cib.clone(), difference, oracle })
     });
     Ok(judged.collect())
 }
 
 /// Returns the smallest CIB found that shows the same kind of difference. Fails if the oracle cannot be run.
-pub fn shrink(oracle: &Oracle, found: Found) -> io::Result<Found> {
+pub fn shrink(oracle: &Oracle, found: DifferingCase) -> io::Result<DifferingCase> {
     let level = found.difference.level;
     let mut best = found;
     let mut tries = 0;
@@ -91,7 +91,7 @@ pub fn shrink(oracle: &Oracle, found: Found) -> io::Result<Found> {
             tries += some.len();
             let trees: Vec<Tree> = some.iter().map(|(_, tree)| tree.clone()).collect();
             let judged = judge(oracle, &trees, level)?;
-            let kept: Vec<(Cut, Found)> = some
+            let kept: Vec<(Cut, DifferingCase)> = some
                 .into_iter()
                 .zip(judged)
                 .filter_map(|((cut, _), one)| Some((cut, one?)))
@@ -109,7 +109,7 @@ pub fn shrink(oracle: &Oracle, found: Found) -> io::Result<Found> {
 }
 
 /// Applies as many as possible of the cuts that succeeded alone.
-fn together(oracle: &Oracle, best: &Found, kept: Vec<(Cut, Found)>) -> io::Result<Option<Found>> {
+fn together(oracle: &Oracle, best: &DifferingCase, kept: Vec<(Cut, DifferingCase)>) -> io::Result<Option<DifferingCase>> {
     let mut cuts: Vec<Cut> = kept.iter().map(|(cut, _)| cut.clone()).collect();
     while cuts.len() > 1 {
         let mut made = best.cib.clone();
@@ -120,7 +120,7 @@ fn together(oracle: &Oracle, best: &Found, kept: Vec<(Cut, Found)>) -> io::Resul
             made = apply(&made, cut).unwrap_or(made);
         }
         let judged = judge(oracle, std::slice::from_ref(&made), best.difference.level)?;
-        let same = |one: &Found| alike(&one.difference, &best.difference);
+        let same = |one: &DifferingCase| alike(&one.difference, &best.difference);
         if let Some(one) = judged.into_iter().flatten().find(same) {
             return Ok(Some(one));
         }
@@ -221,15 +221,15 @@ fn natural(cib: &Tree) -> bool {
     let mut promotable = Vec::new();
     let mut unique = Vec::new();
     for clone in cib.all("clone") {
-        let says = |name: &str| {
-            clone.all("nvpair").iter().any(|pair| pair.says("name", name) && pair.says("value", "true"))
+        let is_set = |name: &str| {
+            clone.all("nvpair").iter().any(|pair| pair.has_value("name", name) && pair.has_value("value", "true"))
         };
         let inner: Vec<&str> =
             clone.all("primitive").iter().filter_map(|tree| tree.attribute("id")).collect();
-        if says("promotable") {
+        if is_set("promotable") {
             promotable.extend(inner.iter().copied());
         }
-        if says("globally-unique") {
+        if is_set("globally-unique") {
             unique.extend(inner);
         }
     }
@@ -250,7 +250,7 @@ fn natural(cib: &Tree) -> bool {
         records.children.iter().zip(&bases).all(|(record, base)| {
             let known = configured.contains(&base.as_str());
             let promoted = record.children.iter().any(|op| {
-                op.says("rc-code", "8") || op.says("operation", "promote") || op.says("operation", "demote")
+                op.has_value("rc-code", "8") || op.has_value("operation", "promote") || op.has_value("operation", "demote")
             });
             let alone = bases.iter().filter(|other| *other == base).count() == 1;
             !known
@@ -297,7 +297,7 @@ fn remove_all(tree: &mut Tree, id: &str) {
         let rest = child.attribute("id").and_then(|known| known.strip_prefix(id));
         let own = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '-']));
         let own = own && child.name != "lrm" && child.name != "transient_attributes";
-        !own && !names.iter().any(|name| child.says(name, id))
+        !own && !names.iter().any(|name| child.has_value(name, id))
     });
     for child in &mut tree.children {
         remove_all(child, id);
@@ -317,7 +317,7 @@ fn valid(tree: &Tree) -> bool {
     let fine = match tree.name.as_str() {
         "primitive" => {
             has(&["template"])
-                || (has(&["class", "type"]) && (!tree.says("class", "ocf") || has(&["provider"])))
+                || (has(&["class", "type"]) && (!tree.has_value("class", "ocf") || has(&["provider"])))
         }
         "template" => has(&["class", "type"]),
         "group" => holds(&["primitive"]),
@@ -346,7 +346,7 @@ fn valid(tree: &Tree) -> bool {
         "op_expression" => has(&["name"]),
         "fencing-level" => has(&["index", "devices"]) && (has(&["target"]) || has(&["target-pattern"])),
         "lrm_rsc_op" => has(&["operation", "interval", "transition-key", "call-id", "rc-code", "op-status"]),
-        "lrm_resource" => has(&["class", "type"]) && (!tree.says("class", "ocf") || has(&["provider"])),
+        "lrm_resource" => has(&["class", "type"]) && (!tree.has_value("class", "ocf") || has(&["provider"])),
         "bundle" => holds(&["podman"]) && holds(&["network"]),
         "podman" => has(&["image"]),
         "network" => has(&["control-port"]) || has(&["ip-range-start"]),

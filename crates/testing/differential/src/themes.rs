@@ -93,7 +93,7 @@ themes! {
     Bundles "remote" "bundles",
 }
 
-struct Look<'a> {
+struct ThemeScanner<'a> {
     cib: &'a Tree,
     found: BTreeSet<Theme>,
 }
@@ -101,13 +101,13 @@ struct Look<'a> {
 /// Returns the themes that occur in a CIB.
 #[must_use]
 pub fn occurring(cib: &Tree) -> BTreeSet<Theme> {
-    let mut look = Look { cib, found: BTreeSet::new() };
-    look.constraints();
-    look.rules();
-    look.resources();
-    look.cluster();
-    look.history();
-    look.found
+    let mut scanner = ThemeScanner { cib, found: BTreeSet::new() };
+    scanner.constraints();
+    scanner.rules();
+    scanner.resources();
+    scanner.cluster();
+    scanner.history();
+    scanner.found
 }
 
 /// Counts the areas that a set of themes covers.
@@ -116,7 +116,7 @@ pub fn areas(themes: &BTreeSet<Theme>) -> usize {
     themes.iter().map(|theme| theme.area()).collect::<BTreeSet<_>>().len()
 }
 
-impl<'a> Look<'a> {
+impl<'a> ThemeScanner<'a> {
     fn note(&mut self, theme: Theme, occurs: bool) {
         if occurs {
             self.found.insert(theme);
@@ -127,7 +127,7 @@ impl<'a> Look<'a> {
         let pairs = self.cib.all("nvpair");
         pairs
             .into_iter()
-            .filter(|pair| pair.says("name", name))
+            .filter(|pair| pair.has_value("name", name))
             .filter_map(|pair| pair.attribute("value"))
             .collect()
     }
@@ -143,9 +143,9 @@ impl<'a> Look<'a> {
             self.note(Theme::OrderKinds, matches!(order.attribute("kind"), Some("Optional" | "Serialize")));
             let sets = order.all("resource_set");
             self.note(Theme::OrderSets, !sets.is_empty());
-            let loose = |tree: &&Tree| tree.says("require-all", "false");
+            let loose = |tree: &&Tree| tree.has_value("require-all", "false");
             self.note(Theme::OrderOneOrMore, loose(&order) || sets.iter().any(loose));
-            self.note(Theme::OrderAsymmetrical, order.says("symmetrical", "false"));
+            self.note(Theme::OrderAsymmetrical, order.has_value("symmetrical", "false"));
             let named = |tree: &&Tree| {
                 ["first-action", "then-action", "action"]
                     .iter()
@@ -197,7 +197,7 @@ impl<'a> Look<'a> {
         self.note(Theme::Promotable, self.has("promotable", &["true"]));
         let primitives = self.cib.all("primitive");
         self.note(Theme::Templates, primitives.iter().any(|tree| tree.attribute("template").is_some()));
-        self.note(Theme::RemoteNodes, primitives.iter().any(|tree| tree.says("type", "remote")));
+        self.note(Theme::RemoteNodes, primitives.iter().any(|tree| tree.has_value("type", "remote")));
         self.note(Theme::GuestNodes, !self.pairs("remote-node").is_empty());
         self.note(Theme::Bundles, !self.cib.all("bundle").is_empty());
         self.note(Theme::Tags, !self.cib.all("tag").is_empty());
@@ -206,13 +206,13 @@ impl<'a> Look<'a> {
         self.note(Theme::Placement, self.has("placement-strategy", &strategies));
         self.note(Theme::MaintenanceResource, {
             let resources = self.cib.all("resources");
-            resources.iter().flat_map(|tree| tree.all("nvpair")).any(|pair| pair.says("name", "maintenance"))
+            resources.iter().flat_map(|tree| tree.all("nvpair")).any(|pair| pair.has_value("name", "maintenance"))
         });
         self.note(Theme::Unmanaged, self.has("is-managed", &["false"]));
         for op in self.cib.all("op") {
-            let meta = op.all("nvpair").into_iter().find(|pair| pair.says("name", "on-fail"));
-            let said = op.attribute("on-fail").or_else(|| meta.and_then(|pair| pair.attribute("value")));
-            self.on_fail(said);
+            let meta = op.all("nvpair").into_iter().find(|pair| pair.has_value("name", "on-fail"));
+            let on_fail = op.attribute("on-fail").or_else(|| meta.and_then(|pair| pair.attribute("value")));
+            self.on_fail(on_fail);
         }
     }
 
@@ -234,8 +234,8 @@ impl<'a> Look<'a> {
     fn cluster(&mut self) {
         let fencing = !self.has("stonith-enabled", &["false"]);
         let lost = self.cib.all("node_state").into_iter().any(|state| {
-            !state.says("expected", "down")
-                && (state.says("in_ccm", "false") || state.says("crmd", "offline"))
+            !state.has_value("expected", "down")
+                && (state.has_value("in_ccm", "false") || state.has_value("crmd", "offline"))
         });
         self.note(Theme::Fencing, fencing && lost);
         self.note(
@@ -244,11 +244,11 @@ impl<'a> Look<'a> {
         );
         self.note(Theme::Topology, !self.cib.all("fencing-level").is_empty());
         self.note(Theme::Watchdog, self.has("have-watchdog", &["true"]));
-        self.note(Theme::Quorum, self.cib.says("have-quorum", "false"));
+        self.note(Theme::Quorum, self.cib.has_value("have-quorum", "false"));
         self.note(Theme::MaintenanceMode, self.has("maintenance-mode", &["true"]));
         let nodes: Vec<&Tree> =
             self.cib.all("nodes").into_iter().flat_map(|tree| tree.all("nvpair")).collect();
-        self.note(Theme::MaintenanceNode, nodes.iter().any(|pair| pair.says("name", "maintenance")));
+        self.note(Theme::MaintenanceNode, nodes.iter().any(|pair| pair.has_value("name", "maintenance")));
         self.note(Theme::Standby, self.has("standby", &["true", "on"]));
         self.note(Theme::Shutdown, !self.pairs("shutdown").is_empty());
         let strategies = ["migrate-on-red", "only-green", "progressive", "custom"];
@@ -261,22 +261,22 @@ impl<'a> Look<'a> {
         for op in self.cib.all("lrm_rsc_op") {
             let task = op.attribute("operation").unwrap_or("");
             let moves = task.starts_with("migrate");
-            let failed = op.says("op-status", "4")
+            let failed = op.has_value("op-status", "4")
                 || !matches!(op.attribute("rc-code"), Some("0" | "7" | "8" | "193" | "-1"));
             self.note(Theme::Migration, moves);
             self.note(Theme::MigrationFailed, moves && failed);
             self.note(Theme::Failures, failed);
-            self.note(Theme::Pending, op.says("op-status", "-1"));
+            self.note(Theme::Pending, op.has_value("op-status", "-1"));
             self.note(Theme::Reload, op.attribute("op-restart-digest").is_some());
             // The generator writes this exit reason next to a stale digest.
-            self.note(Theme::Digests, op.says("exit-reason", "ran with other parameters"));
+            self.note(Theme::Digests, op.has_value("exit-reason", "ran with other parameters"));
         }
         let mut configured: BTreeSet<&str> = BTreeSet::new();
         for primitive in self.cib.all("resources").into_iter().flat_map(|tree| tree.all("primitive")) {
             configured.extend(primitive.attribute("id"));
         }
         let states = self.cib.all("node_state");
-        for state in states.into_iter().filter(|state| state.says("join", "member")) {
+        for state in states.into_iter().filter(|state| state.has_value("join", "member")) {
             let records = state.all("lrm_resource");
             let base = |record: &Tree| {
                 let id = record.attribute("id").unwrap_or("");

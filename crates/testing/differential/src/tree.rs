@@ -39,7 +39,7 @@ impl Tree {
 
     /// Whether the attribute `name` has the given value.
     #[must_use]
-    pub fn says(&self, name: &str, value: &str) -> bool {
+    pub fn has_value(&self, name: &str, value: &str) -> bool {
         self.attribute(name) == Some(value)
     }
 

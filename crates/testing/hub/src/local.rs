@@ -29,7 +29,7 @@ pub(crate) struct LocalEngine {
 }
 
 /// The reason why a connection ended.
-enum End {
+enum DisconnectReason {
     /// The member has left, or the daemon has dropped its end.
     Over,
     /// The connection to the hub is lost, and will be retried.
@@ -52,7 +52,7 @@ impl LocalEngine {
         let mut reported = String::new();
         loop {
             let mut joined = false;
-            let End::Lost(reason) = self.connection(&mut joined).await else { return };
+            let DisconnectReason::Lost(reason) = self.connection(&mut joined).await else { return };
             if joined {
                 backoff = BACKOFF_MINIMUM;
                 reported.clear();
@@ -86,14 +86,14 @@ impl LocalEngine {
         }
     }
 
-    async fn connection(&mut self, joined: &mut bool) -> End {
+    async fn connection(&mut self, joined: &mut bool) -> DisconnectReason {
         let stream = match UnixStream::connect(&self.socket).await {
             Ok(stream) => stream,
-            Err(error) => return End::Lost(error.to_string()),
+            Err(error) => return DisconnectReason::Lost(error.to_string()),
         };
         let (read, mut write) = stream.into_split();
         if let Err(error) = write.write_all(&ToHub::Process(self.member).to_bytes()).await {
-            return End::Lost(error.to_string());
+            return DisconnectReason::Lost(error.to_string());
         }
         let reader = BufReader::with_capacity(READ_BYTES, read);
         let deliveries = self.deliveries.clone();
@@ -110,30 +110,30 @@ async fn receive(
     mut reader: BufReader<OwnedReadHalf>,
     deliveries: mpsc::Sender<Delivery>,
     joined: &mut bool,
-) -> End {
+) -> DisconnectReason {
     loop {
         let frame = match read_frame(&mut reader).await {
             Ok(frame) => frame,
-            Err(WireError::Io(error)) => return End::Lost(format!("the connection ended ({error})")),
-            Err(error) => return End::Lost(error.to_string()),
+            Err(WireError::Io(error)) => return DisconnectReason::Lost(format!("the connection ended ({error})")),
+            Err(error) => return DisconnectReason::Lost(error.to_string()),
         };
         match FromHub::parse(&frame) {
             Ok(FromHub::Delivery(delivery)) => {
                 *joined = true;
                 if deliveries.send(delivery).await.is_err() {
-                    return End::Over;
+                    return DisconnectReason::Over;
                 }
             }
             Ok(FromHub::Accepted) => {}
-            Ok(FromHub::Refused(reason)) => return End::Lost(format!("it refused this daemon: {reason}")),
-            Ok(FromHub::Left) => return End::Over,
-            Err(error) => return End::Lost(error.to_string()),
+            Ok(FromHub::Refused(reason)) => return DisconnectReason::Lost(format!("it refused this daemon: {reason}")),
+            Ok(FromHub::Left) => return DisconnectReason::Over,
+            Err(error) => return DisconnectReason::Lost(error.to_string()),
         }
     }
 }
 
 /// Sends until the daemon drops its end, leaves, or the connection fails. Never returns: the reading side ends the connection.
-async fn transmit(mut write: OwnedWriteHalf, transmissions: &mut mpsc::Receiver<Transmission>) -> End {
+async fn transmit(mut write: OwnedWriteHalf, transmissions: &mut mpsc::Receiver<Transmission>) -> DisconnectReason {
     while let Some(transmission) = transmissions.recv().await {
         let leave = transmission == Transmission::Leave;
         if write.write_all(&ToHub::Transmit(transmission).to_bytes()).await.is_err() {

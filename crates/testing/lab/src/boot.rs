@@ -10,7 +10,7 @@ use crate::{LabError, Layout};
 
 /// Timeout for a host's init to prepare the host.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(30);
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Number of bytes from the end of a host's console log that are shown if it fails to boot.
 const CONSOLE_BYTES: usize = 2_000;
 
@@ -28,12 +28,12 @@ pub(crate) fn wait(layout: &Layout, host: &str) -> Result<(), LabError> {
         if init.is_err() || Instant::now() > deadline {
             let console = fs::read(layout.console(host)).unwrap_or_default();
             let last = &console[console.len().saturating_sub(CONSOLE_BYTES)..];
-            let said = String::from_utf8_lossy(last);
+            let last_line = String::from_utf8_lossy(last);
             return Err(LabError::State(format!(
                 "{host} does not come up; its console says: {}",
-                said.trim()
+                last_line.trim()
             )));
         }
-        std::thread::sleep(LOOK_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

@@ -191,9 +191,9 @@ fn await_switch(layout: &Layout, child: &mut Child) -> Result<(), LabError> {
         }
         let ended = child.try_wait().map_err(LabError::system("wait for", "the power switch"))?;
         if ended.is_some() || Instant::now() > deadline {
-            let said = fs::read_to_string(layout.log(SWITCH_PROCESS)).unwrap_or_default();
+            let switch_log = fs::read_to_string(layout.log(SWITCH_PROCESS)).unwrap_or_default();
             let how = if ended.is_some() { "ended at once" } else { "does not answer" };
-            return Err(LabError::State(format!("the power switch {how}: {}", said.trim())));
+            return Err(LabError::State(format!("the power switch {how}: {}", switch_log.trim())));
         }
         std::thread::sleep(Duration::from_millis(10));
     }
@@ -201,9 +201,9 @@ fn await_switch(layout: &Layout, child: &mut Child) -> Result<(), LabError> {
 
 /// Prints the power switch's log, because a lab that failed to start is removed with its logs.
 fn keep_logs_of_failure(layout: &Layout) {
-    let said = fs::read_to_string(layout.log(SWITCH_PROCESS)).unwrap_or_default();
-    if !said.trim().is_empty() {
-        eprintln!("the power switch said:\n{}", said.trim());
+    let switch_log = fs::read_to_string(layout.log(SWITCH_PROCESS)).unwrap_or_default();
+    if !switch_log.trim().is_empty() {
+        eprintln!("the power switch said:\n{}", switch_log.trim());
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use hafen_cib::values::{has_fraction, parse_duration_ms};
 use hafen_sys::Deadline;
 
-use crate::power::{Answer, PowerSwitch, Request};
+use crate::power::{PowerReply, PowerSwitch, Request};
 
 /// Default path of the switch's socket.
 const SWITCH: &str = "/run/hafen/power-switch.sock";
@@ -115,7 +115,7 @@ struct Switch {
 
 impl Switch {
     /// Sends one request. An error reply, a timeout or an I/O error becomes an error message.
-    fn ask(&self, request: &str, host: Option<&str>) -> Result<Answer, String> {
+    fn ask(&self, request: &str, host: Option<&str>) -> Result<PowerReply, String> {
         let message =
             Request { request: request.into(), host: host.map(str::to_owned), ..Request::default() };
         let about = host.map_or_else(|| request.to_owned(), |host| format!("{request} {host}"));

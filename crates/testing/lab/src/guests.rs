@@ -237,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_configuration_holds_fencing_and_the_machines() {
+    fn the_configuration_holds_fencing_and_the_vms() {
         let layout = Layout::new("/var/tmp/lab");
         let spec = LabSpec { vms: 2, ..LabSpec::with_hosts(3).expect("a spec") };
         let cib = Cib::parse(&initial_cib(&layout, &spec).expect("a configuration")).expect("a CIB");

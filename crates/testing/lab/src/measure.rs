@@ -13,11 +13,11 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(240);
 
 /// Recovery times in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Measured {
+pub struct RecoveryTimes {
     milliseconds: Vec<u64>,
 }
 
-impl Measured {
+impl RecoveryTimes {
     /// Returns the median, or 0 if there are no measurements.
     pub fn median_ms(&self) -> u64 {
         let mut sorted = self.milliseconds.clone();
@@ -26,7 +26,7 @@ impl Measured {
     }
 }
 
-impl fmt::Display for Measured {
+impl fmt::Display for RecoveryTimes {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let most = self.milliseconds.iter().max().copied().unwrap_or(0);
         let least = self.milliseconds.iter().min().copied().unwrap_or(0);
@@ -37,7 +37,7 @@ impl fmt::Display for Measured {
 
 /// Repeatedly powers off the host with the most VMs. Measures the time from the view without that host to the last start on
 /// another host, minus the fence agent's run time.
-pub fn failover(lab: &Lab, kills: u32, tell: &mut dyn FnMut(&str)) -> Result<Measured, LabError> {
+pub fn failover(lab: &Lab, kills: u32, progress: &mut dyn FnMut(&str)) -> Result<RecoveryTimes, LabError> {
     let state = |what: String| LabError::State(format!("the cluster does not settle: {what}"));
     let mut milliseconds = Vec::new();
     for number in 1..=kills {
@@ -55,10 +55,10 @@ pub fn failover(lab: &Lab, kills: u32, tell: &mut dyn FnMut(&str)) -> Result<Mea
         let took = recovery_ms(&events, &victim).ok_or_else(|| {
             LabError::State(format!("the event log does not tell how {victim} was recovered from"))
         })?;
-        tell(&format!("kill {number}: {victim} with {} virtual machines: {took} ms", load(&victim)));
+        progress(&format!("kill {number}: {victim} with {} virtual machines: {took} ms", load(&victim)));
         milliseconds.push(took);
     }
-    Ok(Measured { milliseconds })
+    Ok(RecoveryTimes { milliseconds })
 }
 
 /// Returns the time from the first view without `victim` to the last resulting start, minus the fencing time.
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn the_median_is_the_middle_one() {
-        assert_eq!(Measured { milliseconds: vec![30, 10, 20] }.median_ms(), 20);
-        assert_eq!(Measured { milliseconds: vec![] }.median_ms(), 0);
+        assert_eq!(RecoveryTimes { milliseconds: vec![30, 10, 20] }.median_ms(), 20);
+        assert_eq!(RecoveryTimes { milliseconds: vec![] }.median_ms(), 0);
     }
 }

@@ -12,7 +12,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_operation_name::OperationName;
 
-use crate::dice::{Bounds, Dice, bounds};
+use crate::rng::{Bounds, SeededRng, bounds};
 
 /// Duration of a normal operation, in milliseconds.
 pub const OPERATION_MS: Bounds = bounds(20, 3_000);
@@ -37,7 +37,7 @@ pub const STATUS_ERROR: i32 = 4;
 
 /// Current fault rates of the agents, each in per mille of the operations.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Conduct {
+pub struct AgentFaultRates {
     /// A start fails. Half of the time the resource runs anyway.
     pub start_fails: u64,
     /// A start hangs until its timeout.
@@ -77,17 +77,17 @@ pub struct Instance {
 
 /// The effect, duration and result of an operation, drawn when it begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Course {
+pub struct OperationCourse {
     /// Delay until the operation takes effect. `None` if it never does.
     pub holds_after_ms: Option<u64>,
     /// Delay until the agent exits or is killed.
     pub ends_after_ms: u64,
-    pub answer: Answer,
+    pub answer: ResultKind,
 }
 
 /// The kind of result that an agent reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answer {
+pub enum ResultKind {
     /// The true state at the end of the operation.
     Truth,
     /// Success, whatever the true state.
@@ -107,39 +107,39 @@ pub struct Agents {
 
 impl Agents {
     /// Draws the course of an operation.
-    pub fn begin(order: &Execute, conduct: &Conduct, dice: &mut Dice) -> Course {
+    pub fn begin(order: &Execute, fault_rates: &AgentFaultRates, rng: &mut SeededRng) -> OperationCourse {
         let migration = matches!(order.task, OperationName::MigrateTo | OperationName::MigrateFrom);
-        let honest_ms = dice.within(if migration { MIGRATION_MS } else { OPERATION_MS });
+        let honest_ms = rng.within(if migration { MIGRATION_MS } else { OPERATION_MS });
         let ends_after_ms = honest_ms.min(order.timeout_ms.max(1));
-        let holds_after_ms = Some(dice.within(bounds(0, ends_after_ms)));
-        let half = dice.chance(500);
-        let fails = |per_mille: u64, dice: &mut Dice| dice.chance(per_mille);
-        let hang = Course {
+        let holds_after_ms = Some(rng.within(bounds(0, ends_after_ms)));
+        let half = rng.chance(500);
+        let fails = |per_mille: u64, rng: &mut SeededRng| rng.chance(per_mille);
+        let hang = OperationCourse {
             holds_after_ms: holds_after_ms.filter(|_| half),
             ends_after_ms: order.timeout_ms.max(1),
-            answer: Answer::Timeout,
+            answer: ResultKind::Timeout,
         };
-        let honest = Course { holds_after_ms, ends_after_ms, answer: Answer::Truth };
-        let lie = Course { holds_after_ms: None, ends_after_ms, answer: Answer::Good };
+        let honest = OperationCourse { holds_after_ms, ends_after_ms, answer: ResultKind::Truth };
+        let lie = OperationCourse { holds_after_ms: None, ends_after_ms, answer: ResultKind::Good };
         let (hangs, failing, lying) = match &order.task {
-            OperationName::Start => (conduct.start_hangs, conduct.start_fails, conduct.start_lies),
-            OperationName::Stop => (conduct.stop_hangs, conduct.stop_fails, conduct.stop_lies),
-            OperationName::Monitor if order.interval_ms == 0 && conduct.probe_fails > 0 => (0, conduct.probe_fails, 0),
-            OperationName::Promote | OperationName::Demote => (0, conduct.role_change_fails, 0),
-            OperationName::Monitor => (conduct.monitor_hangs, conduct.monitor_fails, conduct.monitor_lies),
-            OperationName::MigrateTo => (conduct.migrate_hangs, conduct.migrate_fails, 0),
+            OperationName::Start => (fault_rates.start_hangs, fault_rates.start_fails, fault_rates.start_lies),
+            OperationName::Stop => (fault_rates.stop_hangs, fault_rates.stop_fails, fault_rates.stop_lies),
+            OperationName::Monitor if order.interval_ms == 0 && fault_rates.probe_fails > 0 => (0, fault_rates.probe_fails, 0),
+            OperationName::Promote | OperationName::Demote => (0, fault_rates.role_change_fails, 0),
+            OperationName::Monitor => (fault_rates.monitor_hangs, fault_rates.monitor_fails, fault_rates.monitor_lies),
+            OperationName::MigrateTo => (fault_rates.migrate_hangs, fault_rates.migrate_fails, 0),
             _ => (0, 0, 0),
         };
-        if fails(hangs, dice) {
+        if fails(hangs, rng) {
             return hang;
         }
-        if fails(failing, dice) {
+        if fails(failing, rng) {
             let holds_after_ms = holds_after_ms.filter(|_| half && order.task != OperationName::Stop);
-            return Course { holds_after_ms, ends_after_ms, answer: Answer::Error };
+            return OperationCourse { holds_after_ms, ends_after_ms, answer: ResultKind::Error };
         }
-        if fails(lying, dice) {
+        if fails(lying, rng) {
             return if order.task == OperationName::Monitor {
-                Course { answer: Answer::Opposite, ..honest }
+                OperationCourse { answer: ResultKind::Opposite, ..honest }
             } else {
                 lie
             };
@@ -176,7 +176,7 @@ impl Agents {
 
     /// Ends an operation, and returns its exit code and op-status. A stop or probe that falsely reports "stopped" hides the
     /// instance.
-    pub fn end(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
+    pub fn end(&mut self, order: &Execute, course: &OperationCourse) -> (i32, i32) {
         let running = self.is_active(order.host, &order.resource);
         let truth = match &order.task {
             OperationName::Monitor if running && self.is_active(order.host, &promoted(&order.resource)) => RC_PROMOTED,
@@ -187,11 +187,11 @@ impl Agents {
             _ => RC_OK,
         };
         let (rc, status) = match course.answer {
-            Answer::Truth => (truth, STATUS_DONE),
-            Answer::Good => (RC_OK, STATUS_DONE),
-            Answer::Opposite => (if running { RC_NOT_RUNNING } else { RC_OK }, STATUS_DONE),
-            Answer::Error => (RC_ERROR, STATUS_DONE),
-            Answer::Timeout => (RC_ERROR, STATUS_TIMEOUT),
+            ResultKind::Truth => (truth, STATUS_DONE),
+            ResultKind::Good => (RC_OK, STATUS_DONE),
+            ResultKind::Opposite => (if running { RC_NOT_RUNNING } else { RC_OK }, STATUS_DONE),
+            ResultKind::Error => (RC_ERROR, STATUS_DONE),
+            ResultKind::Timeout => (RC_ERROR, STATUS_TIMEOUT),
         };
         let probe = order.task == OperationName::Monitor && order.interval_ms == 0;
         let stopped = order.task == OperationName::Stop && rc == RC_OK;

@@ -7,7 +7,7 @@ use hafen_api::{Edit, Request};
 use hafen_protocol::MemberId;
 
 use crate::configuration::{primitive, uname};
-use crate::dice::{Dice, bounds};
+use crate::rng::{SeededRng, bounds};
 
 /// Number of marker attributes that clients write per node. It is enough to have several changes in flight at once.
 const MARKERS: u64 = 6;
@@ -54,7 +54,7 @@ pub fn describe_value(value: &Value) -> &str {
 
 /// The clients' record of one key.
 #[derive(Debug, Clone, Default)]
-pub struct Knowledge {
+pub struct KeyRecord {
     /// The last acknowledged value, and the time of the acknowledgement in simulated microseconds.
     pub acknowledged: Option<(Value, u64)>,
     /// Values requested since then whose outcome is unknown.
@@ -77,12 +77,12 @@ pub struct Pending {
 /// All clients of a cluster.
 #[derive(Debug)]
 pub struct Clients {
-    dice: Dice,
+    rng: SeededRng,
     overrides: bool,
     /// Whether moves are the most frequent kind of change.
     restless: bool,
     next_request: u64,
-    pub ledger: BTreeMap<Key, Knowledge>,
+    pub ledger: BTreeMap<Key, KeyRecord>,
     pending: BTreeMap<(MemberId, u64), Pending>,
     /// Number of acknowledged changes.
     pub acknowledged: u64,
@@ -98,9 +98,9 @@ pub struct Clients {
 
 impl Clients {
     /// Creates the clients. With `overrides`, some of their changes override a missing quorum.
-    pub fn new(dice: Dice, overrides: bool, restless: bool) -> Clients {
+    pub fn new(rng: SeededRng, overrides: bool, restless: bool) -> Clients {
         Clients {
-            dice,
+            rng,
             overrides,
             restless,
             next_request: 1,
@@ -124,12 +124,12 @@ impl Clients {
         movable: &[String],
         now_us: u64,
     ) -> Option<(u64, Request)> {
-        let node = uname(u32::try_from(self.dice.within(bounds(1, u64::from(hosts)))).unwrap_or(1));
+        let node = uname(u32::try_from(self.rng.within(bounds(1, u64::from(hosts)))).unwrap_or(1));
         let (markers, moves) = if self.restless { (4, 12) } else { (10, 3) };
         let kinds =
             [("marker", markers), ("standby", 2), ("move", moves), ("role", 2), ("create", 2), ("delete", 2)];
-        let kind = self.dice.pick_weighted(&kinds)?;
-        let resource = self.dice.pick(movable).cloned();
+        let kind = self.rng.pick_weighted(&kinds)?;
+        let resource = self.rng.pick(movable).cloned();
         let (key, value, edit) = match kind {
             "standby" => self.standby(node)?,
             "move" => self.moving(&resource?, node),
@@ -138,7 +138,7 @@ impl Clients {
             "delete" => self.delete()?,
             _ => self.marker(node),
         };
-        let without_quorum = self.overrides && self.dice.chance(400);
+        let without_quorum = self.overrides && self.rng.chance(400);
         self.ask(to, key, value, edit, without_quorum, now_us)
     }
 
@@ -164,7 +164,7 @@ impl Clients {
     }
 
     fn marker(&mut self, node: String) -> (Key, Value, Edit) {
-        let name = format!("marker-{}", self.dice.within(bounds(1, MARKERS)));
+        let name = format!("marker-{}", self.rng.within(bounds(1, MARKERS)));
         let value = Some(self.next_value.to_string());
         self.next_value += 1;
         let edit = Edit::NodeAttribute { node: node.clone(), name: name.clone(), value: value.clone() };
@@ -172,7 +172,7 @@ impl Clients {
     }
 
     fn standby(&mut self, node: String) -> Option<(Key, Value, Edit)> {
-        let in_standby = |(key, known): (&Key, &Knowledge)| match key {
+        let in_standby = |(key, known): (&Key, &KeyRecord)| match key {
             Key::Attribute { node, name } if name == "standby" => {
                 let may_be = known.possible.iter().any(Option::is_some);
                 let is = known.acknowledged.as_ref().is_some_and(|(value, _)| value.is_some());
@@ -219,7 +219,7 @@ impl Clients {
             .get(&key)
             .and_then(|known| known.acknowledged.clone())
             .is_some_and(|(v, _)| v.is_some());
-        if there && self.dice.chance(500) {
+        if there && self.rng.chance(500) {
             return (key, None, Edit::Delete { id, missing_ok: true });
         }
         let xml = format!(
@@ -231,14 +231,14 @@ impl Clients {
     fn role(&mut self, resource: String) -> (Key, Value, Edit) {
         let name = "target-role".to_owned();
         let value =
-            if self.dice.chance(350) { Some("Stopped".to_owned()) } else { Some("Started".to_owned()) };
+            if self.rng.chance(350) { Some("Stopped".to_owned()) } else { Some("Started".to_owned()) };
         let edit =
             Edit::ResourceMeta { resource: resource.clone(), name: name.clone(), value: value.clone() };
         (Key::Meta { resource, name }, value, edit)
     }
 
     fn create(&mut self) -> Option<(Key, Value, Edit)> {
-        let there = |(key, known): &(&Key, &Knowledge)| {
+        let there = |(key, known): &(&Key, &KeyRecord)| {
             matches!(key, Key::Element { attribute: None, .. })
                 && known.acknowledged.as_ref().is_some_and(|(value, _)| value.is_some())
         };
@@ -248,21 +248,21 @@ impl Clients {
         let id = format!("made{}", self.next_created);
         self.next_created += 1;
         let migrate =
-            if self.dice.chance(500) { vec![("allow-migrate", "true".to_owned())] } else { Vec::new() };
-        let xml = primitive(&id, &migrate, &mut self.dice);
+            if self.rng.chance(500) { vec![("allow-migrate", "true".to_owned())] } else { Vec::new() };
+        let xml = primitive(&id, &migrate, &mut self.rng);
         let key = Key::Element { id, attribute: None };
         Some((key, Some(String::new()), Edit::Create { section: "resources".to_owned(), xml }))
     }
 
     fn delete(&mut self) -> Option<(Key, Value, Edit)> {
-        let made = |(key, known): (&Key, &Knowledge)| match key {
+        let made = |(key, known): (&Key, &KeyRecord)| match key {
             Key::Element { id, attribute: None } => {
                 known.acknowledged.as_ref().is_some_and(|(value, _)| value.is_some()).then(|| id.clone())
             }
             _ => None,
         };
         let all: Vec<String> = self.ledger.iter().filter_map(made).collect();
-        let id = self.dice.pick(&all)?.clone();
+        let id = self.rng.pick(&all)?.clone();
         let key = Key::Element { id: id.clone(), attribute: None };
         Some((key, None, Edit::Delete { id, missing_ok: true }))
     }

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 
 use hafen_protocol::HostId;
 
-use crate::dice::{Bounds, Dice, bounds};
+use crate::rng::{Bounds, SeededRng, bounds};
 use fencing::{Fencing, Parts};
 
 /// Number of resources in the initial configuration. Each member of a group counts as one.
@@ -99,14 +99,14 @@ impl Writer {
 }
 
 /// Draws a configuration for hosts 1 to `hosts`. Hosts with numbers up to `at_most` may join later.
-pub fn draw(hosts: u32, at_most: u32, how: Fencing, dice: &mut Dice) -> Configuration {
-    let wanted = dice.within(RESOURCES);
-    let mut writer = Writer::new(how.parts(at_most, dice));
+pub fn draw(hosts: u32, at_most: u32, how: Fencing, rng: &mut SeededRng) -> Configuration {
+    let wanted = rng.within(RESOURCES);
+    let mut writer = Writer::new(how.parts(at_most, rng));
     while writer.count < wanted {
-        writer.draw_one(wanted - writer.count, hosts, dice);
+        writer.draw_one(wanted - writer.count, hosts, rng);
     }
-    writer.draw_constraints(hosts, dice);
-    let (properties, stickiness) = draw_properties(how, dice);
+    writer.draw_constraints(hosts, rng);
+    let (properties, stickiness) = draw_properties(how, rng);
     let xml = assemble(hosts, &properties, &writer, stickiness);
     let fencing = how != Fencing::None;
     let policy =
@@ -140,9 +140,9 @@ pub fn double_shoot(delay_ms: Option<u64>) -> Configuration {
 }
 
 /// Returns the XML of a primitive that uses the simulated agent.
-pub fn primitive(id: &str, meta: &[(&str, String)], dice: &mut Dice) -> String {
-    let interval_s = dice.within(bounds(5, 30));
-    let stop_s = dice.within(bounds(10, 40));
+pub fn primitive(id: &str, meta: &[(&str, String)], rng: &mut SeededRng) -> String {
+    let interval_s = rng.within(bounds(5, 30));
+    let stop_s = rng.within(bounds(10, 40));
     let mut attributes = String::new();
     for (name, value) in meta {
         let _ = write!(attributes, r#"<nvpair id="{id}-meta-{name}" name="{name}" value="{value}"/>"#);
@@ -166,39 +166,39 @@ pub fn primitive(id: &str, meta: &[(&str, String)], dice: &mut Dice) -> String {
     )
 }
 
-fn draw_meta(dice: &mut Dice) -> Vec<(&'static str, String)> {
+fn draw_meta(rng: &mut SeededRng) -> Vec<(&'static str, String)> {
     let mut meta = Vec::new();
-    if dice.chance(500) {
-        meta.push(("failure-timeout", format!("{}s", dice.within(bounds(30, 180)))));
+    if rng.chance(500) {
+        meta.push(("failure-timeout", format!("{}s", rng.within(bounds(30, 180)))));
     }
-    if dice.chance(400) {
-        meta.push(("migration-threshold", dice.within(bounds(1, 4)).to_string()));
+    if rng.chance(400) {
+        meta.push(("migration-threshold", rng.within(bounds(1, 4)).to_string()));
     }
-    if dice.chance(400) {
-        meta.push(("resource-stickiness", dice.within(bounds(0, 200)).to_string()));
+    if rng.chance(400) {
+        meta.push(("resource-stickiness", rng.within(bounds(0, 200)).to_string()));
     }
     meta
 }
 
 impl Writer {
-    fn draw_one(&mut self, room: u64, hosts: u32, dice: &mut Dice) {
+    fn draw_one(&mut self, room: u64, hosts: u32, rng: &mut SeededRng) {
         let number = self.count;
         let kinds = [("vm", 5), ("plain", 4), ("group", if room >= 3 { 2 } else { 0 }), ("clone", 1)];
-        match dice.pick_weighted(&kinds) {
+        match rng.pick_weighted(&kinds) {
             Some("vm") => {
                 let id = format!("vm{number}");
-                let mut meta = draw_meta(dice);
+                let mut meta = draw_meta(rng);
                 meta.push(("allow-migrate", "true".to_owned()));
-                self.resources.push_str(&primitive(&id, &meta, dice));
+                self.resources.push_str(&primitive(&id, &meta, rng));
                 self.single(id);
             }
             Some("group") => {
                 let group = format!("group{number}");
-                let members = dice.within(bounds(2, 3));
+                let members = rng.within(bounds(2, 3));
                 let _ = write!(self.resources, r#"<group id="{group}">"#);
                 for member in 0..members {
                     let id = format!("{group}-m{member}");
-                    self.resources.push_str(&primitive(&id, &draw_meta(dice), dice));
+                    self.resources.push_str(&primitive(&id, &draw_meta(rng), rng));
                     self.exclusive.insert(id);
                 }
                 self.resources.push_str("</group>");
@@ -207,8 +207,8 @@ impl Writer {
             }
             Some("clone") => {
                 let id = format!("cloned{number}");
-                let child = primitive(&id, &draw_meta(dice), dice);
-                let most = dice.within(bounds(1, u64::from(hosts)));
+                let child = primitive(&id, &draw_meta(rng), rng);
+                let most = rng.within(bounds(1, u64::from(hosts)));
                 let _ = write!(
                     self.resources,
                     r#"<clone id="{id}-clone"><meta_attributes id="{id}-clone-meta"><nvpair id="{id}-clone-max" name="clone-max" value="{most}"/></meta_attributes>{child}</clone>"#
@@ -217,7 +217,7 @@ impl Writer {
             }
             _ => {
                 let id = format!("plain{number}");
-                self.resources.push_str(&primitive(&id, &draw_meta(dice), dice));
+                self.resources.push_str(&primitive(&id, &draw_meta(rng), rng));
                 self.single(id);
             }
         }
@@ -229,11 +229,11 @@ impl Writer {
         self.count += 1;
     }
 
-    fn draw_constraints(&mut self, hosts: u32, dice: &mut Dice) {
+    fn draw_constraints(&mut self, hosts: u32, rng: &mut SeededRng) {
         for (index, resource) in self.movable.iter().enumerate() {
-            if dice.chance(400) {
-                let host = uname(u32::try_from(dice.within(bounds(1, u64::from(hosts)))).unwrap_or(1));
-                let score = dice.pick(&["50", "100", "-50", "200"]).copied().unwrap_or("50");
+            if rng.chance(400) {
+                let host = uname(u32::try_from(rng.within(bounds(1, u64::from(hosts)))).unwrap_or(1));
+                let score = rng.pick(&["50", "100", "-50", "200"]).copied().unwrap_or("50");
                 let _ = write!(
                     self.constraints,
                     r#"<rsc_location id="prefer-{index}" rsc="{resource}" node="{host}" score="{score}"/>"#
@@ -242,15 +242,15 @@ impl Writer {
         }
         for (index, pair) in self.movable.windows(2).enumerate() {
             let (first, second) = (&pair[0], &pair[1]);
-            if dice.chance(200) {
-                let score = if dice.chance(500) { "INFINITY" } else { "-50" };
+            if rng.chance(200) {
+                let score = if rng.chance(500) { "INFINITY" } else { "-50" };
                 let _ = write!(
                     self.constraints,
                     r#"<rsc_colocation id="with-{index}" rsc="{second}" with-rsc="{first}" score="{score}"/>"#
                 );
             }
-            if dice.chance(200) {
-                let kind = if dice.chance(700) { "Mandatory" } else { "Optional" };
+            if rng.chance(200) {
+                let kind = if rng.chance(700) { "Mandatory" } else { "Optional" };
                 let _ = write!(
                     self.constraints,
                     r#"<rsc_order id="order-{index}" first="{first}" then="{second}" kind="{kind}"/>"#
@@ -260,13 +260,13 @@ impl Writer {
     }
 }
 
-fn draw_properties(how: Fencing, dice: &mut Dice) -> (Vec<(&'static str, String)>, &'static str) {
+fn draw_properties(how: Fencing, rng: &mut SeededRng) -> (Vec<(&'static str, String)>, &'static str) {
     let fencing = how != Fencing::None;
-    let policy = dice.pick(&["stop", "stop", "stop", "freeze"]).copied().unwrap_or("stop");
+    let policy = rng.pick(&["stop", "stop", "stop", "freeze"]).copied().unwrap_or("stop");
     let policy = if fencing { policy } else { "stop" };
-    let stickiness = dice.pick(&["0", "1", "100"]).copied().unwrap_or("1");
-    let timeout_s = dice.within(bounds(30, 120));
-    let action = if dice.chance(850) { "reboot" } else { "off" };
+    let stickiness = rng.pick(&["0", "1", "100"]).copied().unwrap_or("1");
+    let timeout_s = rng.within(bounds(30, 120));
+    let action = if rng.chance(850) { "reboot" } else { "off" };
     let mut properties = vec![
         ("stonith-enabled", fencing.to_string()),
         ("stonith-timeout", format!("{timeout_s}s")),

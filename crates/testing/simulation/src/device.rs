@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::dice::{Bounds, Dice, bounds};
+use crate::rng::{Bounds, SeededRng, bounds};
 
 /// Time from a request to its effect, in milliseconds.
 pub const TAKES_MS: Bounds = bounds(200, 4_000);
@@ -30,7 +30,7 @@ pub const BOARD: &str = "fence_simulated_board";
 
 /// The part of a host's power that a device controls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
+pub enum PowerScope {
     /// All power supplies of a host.
     Supplies,
     /// One power supply of a host.
@@ -39,16 +39,16 @@ pub enum Reach {
     Board,
 }
 
-impl Reach {
+impl PowerScope {
     /// Returns the reach of a configured device, or `None` for an unknown agent.
-    pub fn of(agent: &str, parameters: &BTreeMap<String, String>) -> Option<Reach> {
+    pub fn of(agent: &str, parameters: &BTreeMap<String, String>) -> Option<PowerScope> {
         match agent {
-            SWITCH => Some(Reach::Supplies),
+            SWITCH => Some(PowerScope::Supplies),
             OUTLET => {
                 let second = parameters.get("supply").is_some_and(|supply| supply == "b");
-                Some(Reach::Supply(u8::from(second)))
+                Some(PowerScope::Supply(u8::from(second)))
             }
-            BOARD => Some(Reach::Board),
+            BOARD => Some(PowerScope::Board),
             _ => None,
         }
     }
@@ -56,7 +56,7 @@ impl Reach {
 
 /// Current fault rates of the devices, each in per mille of the requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DeviceConduct {
+pub struct DeviceFaultRates {
     /// The device reports a failure. Half of the time the action happens anyway.
     pub fails: u64,
     /// The device does nothing, and the request times out.
@@ -69,7 +69,7 @@ pub struct DeviceConduct {
 
 /// The course of a request. Times count from the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Course {
+pub struct FenceCourse {
     /// Delay until the action takes effect. `None` if it never does.
     pub holds_after_ms: Option<u64>,
     /// Delay until the reply or the timeout.
@@ -81,29 +81,29 @@ pub struct Course {
 /// All fence devices of a cluster.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Devices {
-    pub conduct: DeviceConduct,
+    pub fault_rates: DeviceFaultRates,
     /// Fixed duration of switching the power. With `None` it is drawn for each request.
     pub takes_ms: Option<u64>,
 }
 
 impl Devices {
     /// Draws the course of a request whose timeout is `limit_ms`. `switches` is false for a query.
-    pub fn draw(&self, reach: Reach, switches: bool, limit_ms: u64, dice: &mut Dice) -> Course {
-        let drawn_ms = dice.within(TAKES_MS);
-        let late_ms = dice.within(LATE_BY_MS);
-        let half = dice.chance(500);
+    pub fn draw(&self, reach: PowerScope, switches: bool, limit_ms: u64, rng: &mut SeededRng) -> FenceCourse {
+        let drawn_ms = rng.within(TAKES_MS);
+        let late_ms = rng.within(LATE_BY_MS);
+        let half = rng.chance(500);
         let takes_ms = if switches { self.takes_ms.unwrap_or(drawn_ms) } else { drawn_ms / READS_PER_SWITCH };
         let mut course =
-            Course { holds_after_ms: Some(takes_ms), answer_after_ms: takes_ms + 50, done: true };
-        let conduct = self.conduct;
-        if !conduct.boards_only || reach == Reach::Board {
-            if dice.chance(conduct.hangs) {
-                return Course { holds_after_ms: None, answer_after_ms: limit_ms, done: false };
+            FenceCourse { holds_after_ms: Some(takes_ms), answer_after_ms: takes_ms + 50, done: true };
+        let fault_rates = self.fault_rates;
+        if !fault_rates.boards_only || reach == PowerScope::Board {
+            if rng.chance(fault_rates.hangs) {
+                return FenceCourse { holds_after_ms: None, answer_after_ms: limit_ms, done: false };
             }
-            if dice.chance(conduct.fails) {
+            if rng.chance(fault_rates.fails) {
                 course.done = false;
                 course.holds_after_ms = course.holds_after_ms.filter(|_| half);
-            } else if dice.chance(conduct.answers_late) {
+            } else if rng.chance(fault_rates.answers_late) {
                 course.answer_after_ms += late_ms;
             }
         }

@@ -16,7 +16,7 @@ pub const DELAY_MS: u64 = 5_000;
 
 /// The outcome of a fence race.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Duel {
+pub enum FenceRaceOutcome {
     /// No host was fenced.
     Nobody,
     /// One host was fenced, once.
@@ -27,19 +27,19 @@ pub enum Duel {
     Again,
 }
 
-/// Runs one fence race. With a delay, any outcome but [`Duel::One`] is a violation.
-pub fn play(seed: u64, delay_ms: Option<u64>, keep_all: bool) -> (Duel, Report) {
+/// Runs one fence race. With a delay, any outcome but [`FenceRaceOutcome::One`] is a violation.
+pub fn play(seed: u64, delay_ms: Option<u64>, keep_all: bool) -> (FenceRaceOutcome, Report) {
     let mut world = World::new(Options::double_shoot(seed, delay_ms), None, keep_all);
     world.run();
     let mut report = world.report();
     let shot: BTreeSet<_> = report.shot.iter().map(|(host, _)| *host).collect();
     let duel = match (shot.len(), report.shot.len()) {
-        (0, _) => Duel::Nobody,
-        (1, 1) => Duel::One,
-        (1, _) => Duel::Again,
-        _ => Duel::Both,
+        (0, _) => FenceRaceOutcome::Nobody,
+        (1, 1) => FenceRaceOutcome::One,
+        (1, _) => FenceRaceOutcome::Again,
+        _ => FenceRaceOutcome::Both,
     };
-    if delay_ms.is_some() && duel != Duel::One && report.violation.is_none() {
+    if delay_ms.is_some() && duel != FenceRaceOutcome::One && report.violation.is_none() {
         report.violation = Some(Violation {
             invariant: Invariant::OneSurvives,
             at_ms: report.simulated_ms,

@@ -27,7 +27,7 @@ enum Task {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Real {
+enum ActualState {
     Stopped,
     Paused,
     Running,
@@ -39,7 +39,7 @@ enum Phase {
     Queued,
     Failed,
     /// Holds the resource's state after the operation.
-    Succeeded(Real),
+    Succeeded(ActualState),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -84,8 +84,8 @@ impl Job {
         match (self.task, self.phase) {
             (Task::Stop | Task::Probe, Phase::Failed) => Some(Evidence::Inconclusive),
             (Task::Demote, Phase::Succeeded(_)) => Some(Evidence::Demoted),
-            (_, Phase::Succeeded(Real::Stopped)) => Some(Evidence::Stopped),
-            (Task::Probe, Phase::Succeeded(Real::Promoted)) => Some(Evidence::Promoted),
+            (_, Phase::Succeeded(ActualState::Stopped)) => Some(Evidence::Stopped),
+            (Task::Probe, Phase::Succeeded(ActualState::Promoted)) => Some(Evidence::Promoted),
             (Task::Probe, Phase::Succeeded(_)) => Some(Evidence::Unpromoted),
             _ => None,
         }
@@ -94,7 +94,7 @@ impl Job {
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Host {
-    real: [Real; 2],
+    real: [ActualState; 2],
     claims: Claims,
     standing: Standing,
     jobs: Vec<Job>,
@@ -175,7 +175,7 @@ impl Model {
         let runs = self.kind == Kind::UniqueClone && standing != Standing::Off;
         NAMES.iter().filter(|_| runs).for_each(|name| claims.observe(name, Evidence::Present));
         Host {
-            real: [if runs { Real::Running } else { Real::Stopped }; 2],
+            real: [if runs { ActualState::Running } else { ActualState::Stopped }; 2],
             claims,
             standing,
             jobs: Vec::new(),
@@ -183,11 +183,11 @@ impl Model {
     }
 
     /// The state that must not exist twice, and the role of its claim.
-    fn exclusive(&self) -> (Real, Role) {
+    fn exclusive(&self) -> (ActualState, Role) {
         if self.kind == Kind::OneVm {
-            (Real::Running, Role::Started)
+            (ActualState::Running, Role::Started)
         } else {
-            (Real::Promoted, Role::Promoted)
+            (ActualState::Promoted, Role::Promoted)
         }
     }
 
@@ -233,17 +233,17 @@ impl Model {
             step(&|host| host.claims.doubt(name));
             step(&|host| {
                 host.real[self.slot(index)] =
-                    if self.kind == Kind::UniqueClone { Real::Running } else { Real::Stopped }
+                    if self.kind == Kind::UniqueClone { ActualState::Running } else { ActualState::Stopped }
             });
         }
         if let Some(at) = host.jobs.iter().position(|job| job.phase == Phase::Queued) {
             let (job, slot) = (host.jobs[at], self.slot(host.jobs[at].name));
             let after = match (job.task, host.real[slot]) {
-                (Task::Stop, _) => Real::Stopped,
-                (Task::Start | Task::Receive, Real::Stopped | Real::Paused) => Real::Running,
-                (Task::Resume, Real::Paused) | (Task::Demote, Real::Promoted) => Real::Running,
-                (Task::Promote, Real::Running) => Real::Promoted,
-                (Task::Send(_), Real::Running) => Real::Paused,
+                (Task::Stop, _) => ActualState::Stopped,
+                (Task::Start | Task::Receive, ActualState::Stopped | ActualState::Paused) => ActualState::Running,
+                (Task::Resume, ActualState::Paused) | (Task::Demote, ActualState::Promoted) => ActualState::Running,
+                (Task::Promote, ActualState::Running) => ActualState::Promoted,
+                (Task::Send(_), ActualState::Running) => ActualState::Paused,
                 (_, real) => real,
             };
             let ends =
@@ -309,7 +309,7 @@ impl Model {
     fn is_owned(&self, state: State, name: usize) -> bool {
         let hosts = || state.iter().map(|number| self.host(*number));
         let claims = |host: &Host| host.claims.may_run(NAMES[name]);
-        hosts().any(claims) && hosts().all(|host| host.real[0] == Real::Stopped || claims(host))
+        hosts().any(claims) && hosts().all(|host| host.real[0] == ActualState::Stopped || claims(host))
     }
 
     /// Makes the target of a migration expect the VM. This happens when the migration is ordered, and again when it ends.
@@ -327,15 +327,15 @@ impl Model {
     fn shared_steps(&mut self, state: State, at: usize, next: &mut Vec<State>) {
         let (real, jobs) = (self.host(state[at]).real[0], self.host(state[at]).jobs.clone());
         let queued = jobs.iter().position(|job| job.phase == Phase::Queued);
-        if let Some(index) = queued.filter(|_| real == Real::Running)
+        if let Some(index) = queued.filter(|_| real == ActualState::Running)
             && let Task::Send(distance) = jobs[index].task
             && self.host(state[(at + distance) % 3]).standing != Standing::Off
         {
             let arrived = self
-                .changed(state, (at + distance) % 3, Change::Arrived, |host| host.real[0] = Real::Running);
-            for phase in [Phase::Failed, Phase::Succeeded(Real::Stopped)] {
+                .changed(state, (at + distance) % 3, Change::Arrived, |host| host.real[0] = ActualState::Running);
+            for phase in [Phase::Failed, Phase::Succeeded(ActualState::Stopped)] {
                 next.push(self.changed(arrived, at, Change::Sent(phase), |host| {
-                    (host.real[0], host.jobs[index].phase) = (Real::Stopped, phase);
+                    (host.real[0], host.jobs[index].phase) = (ActualState::Stopped, phase);
                 }));
             }
         }
@@ -356,7 +356,7 @@ impl Model {
         let (real, role) = self.exclusive();
         let claims = |host: &Host| NAMES.iter().any(|name| host.claims.claim(name, role).is_raised());
         let is_free =
-            |host: &Host| !claims(host) && host.real.iter().all(|one| *one != real && *one != Real::Paused);
+            |host: &Host| !claims(host) && host.real.iter().all(|one| *one != real && *one != ActualState::Paused);
         let host = self.host(state[at]);
         if host.standing == Standing::Lost
             && host.jobs.is_empty()

@@ -11,7 +11,7 @@ use hafen_executor_core::watchdog::{Feeding, Refusal};
 use hafen_executor_core::wire::Operation;
 use hafen_protocol::message::Execute;
 
-use crate::agents::Course;
+use crate::agents::OperationCourse;
 use crate::options::DAEMON_RESTART_TIMEOUT_MS;
 
 /// Limit of agents that run concurrently.
@@ -19,11 +19,11 @@ const CONCURRENT_RUNS_LIMIT: usize = 64;
 
 /// A running agent.
 #[derive(Debug, Clone)]
-pub struct Flight {
+pub struct RunningOperation {
     pub order: Arc<Execute>,
     /// Start time, in seconds on the host's wall clock.
     pub began_seconds: u64,
-    pub course: Course,
+    pub course: OperationCourse,
 }
 
 /// The executor of one host.
@@ -38,7 +38,7 @@ pub struct Executor {
     /// The watchdog's refusal of starts, as last passed to the engine.
     pub refusal: Option<Refusal>,
     /// The running resource agents, by run number.
-    pub flights: BTreeMap<u64, Flight>,
+    pub flights: BTreeMap<u64, RunningOperation>,
     /// Whether this process found interrupted operations of its predecessor.
     pub recovered: bool,
     /// Time of the next scheduled wake-up, in simulated microseconds.

@@ -12,7 +12,7 @@ const TIMINGS: u64 = 16;
 
 /// A line of `failed-seeds`.
 #[derive(Debug)]
-pub struct Failed {
+pub struct FailedSeed {
     pub seed: Seed,
     /// The seed's shrunk run, if one was recorded.
     pub cut: Option<Cut>,
@@ -20,7 +20,7 @@ pub struct Failed {
     pub words: &'static str,
 }
 
-impl Failed {
+impl FailedSeed {
     /// Returns the runs to replay: the whole seed, or its shrunk run with the recorded timing and with others.
     pub fn runs(&self) -> Vec<(Seed, Cut)> {
         let Some(cut) = &self.cut else { return vec![(self.seed, Cut::default())] };
@@ -29,20 +29,20 @@ impl Failed {
 }
 
 /// Parses the lines of `failed-seeds`.
-pub fn failed_before() -> impl Iterator<Item = Failed> {
+pub fn failed_before() -> impl Iterator<Item = FailedSeed> {
     let lines = FAILED.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
     lines.map(|line| {
         parse(line).unwrap_or_else(|| panic!("failed-seeds: '{line}' is not SEED [--cut CUT] TEXT"))
     })
 }
 
-fn parse(line: &'static str) -> Option<Failed> {
+fn parse(line: &'static str) -> Option<FailedSeed> {
     let (seed, words) = line.split_once(' ')?;
     let Some(rest) = words.strip_prefix("--cut ") else {
-        return Some(Failed { seed: seed.parse().ok()?, cut: None, words });
+        return Some(FailedSeed { seed: seed.parse().ok()?, cut: None, words });
     };
     let (cut, words) = rest.split_once(' ')?;
-    Some(Failed { seed: seed.parse().ok()?, cut: Some(cut.parse().ok()?), words })
+    Some(FailedSeed { seed: seed.parse().ok()?, cut: Some(cut.parse().ok()?), words })
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::dice::{Bounds, Dice, bounds};
+use crate::rng::{Bounds, SeededRng, bounds};
 
 /// The kinds of faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,7 +78,7 @@ pub enum FaultKind {
 
 /// The host state that a fault waits for, so that it strikes at a critical moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Aim {
+pub enum FaultTrigger {
     /// Any host, at once.
     Anyone,
     /// The coordinator, at once.
@@ -109,15 +109,15 @@ pub struct Fault {
     /// Time at which the fault is armed, in simulated milliseconds.
     pub at_ms: u64,
     pub kind: FaultKind,
-    /// The state that the fault waits for, for at most `AIM_PATIENCE_MS`.
-    pub aim: Aim,
+    /// The state that the fault waits for, for at most `TRIGGER_TIMEOUT_MS`.
+    pub trigger: FaultTrigger,
     pub lasts_ms: u64,
     /// Seed of the random choices made when the fault strikes, such as its victim.
     pub roll: u64,
 }
 
 /// Timeout after which an aimed fault strikes any host, if none has matched its aim.
-pub const AIM_PATIENCE_MS: u64 = 90_000;
+pub const TRIGGER_TIMEOUT_MS: u64 = 90_000;
 
 /// Number of faults in a run.
 pub const FAULTS: Bounds = bounds(21, 34);
@@ -162,8 +162,8 @@ const KINDS: &[(FaultKind, u64, Bounds)] = &[
 
 impl FaultKind {
     /// Returns the aims that suit this kind, with their weights.
-    fn aims(self) -> &'static [(Aim, u64)] {
-        use Aim::*;
+    fn aims(self) -> &'static [(FaultTrigger, u64)] {
+        use FaultTrigger::*;
         match self {
             // Strike during an operation, so that the next daemon finds it in progress.
             FaultKind::DaemonBlinks => &[(BusyHost, 1)],
@@ -216,7 +216,7 @@ impl FaultKind {
 
 /// The features of a cluster that decide which faults apply to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Exposed {
+pub struct ClusterFeatures {
     /// Fencing is enabled.
     pub fencing: bool,
     /// The cluster has fence devices.
@@ -225,7 +225,7 @@ pub struct Exposed {
     pub quorum_device: bool,
 }
 
-impl Exposed {
+impl ClusterFeatures {
     fn to(self, kind: FaultKind) -> bool {
         match kind {
             FaultKind::FailingDevice | FaultKind::HangingDevice | FaultKind::LateDevice => self.device,
@@ -247,7 +247,7 @@ pub struct Kinds {
 
 impl Kinds {
     /// Returns all kinds that apply to a cluster.
-    pub fn all(exposed: Exposed) -> Kinds {
+    pub fn all(exposed: ClusterFeatures) -> Kinds {
         let possible = KINDS.iter().enumerate().filter(|(_, (kind, ..))| exposed.to(*kind));
         let weights = possible.map(|(index, &(_, weight, _))| (index, weight)).collect();
         Kinds { weights, fencing: exposed.fencing }
@@ -260,49 +260,49 @@ impl Kinds {
     }
 
     /// Keeps a few random kinds. In a run with all kinds, the three that break a cluster together would seldom coincide.
-    pub fn few(self, dice: &mut Dice) -> Kinds {
-        let picks = (0..dice.within(STORM_KINDS)).filter_map(|_| dice.pick_weighted(&self.weights));
+    pub fn few(self, rng: &mut SeededRng) -> Kinds {
+        let picks = (0..rng.within(STORM_KINDS)).filter_map(|_| rng.pick_weighted(&self.weights));
         Kinds { weights: picks.map(|index| (index, KINDS[index].1)).collect(), fencing: self.fencing }
     }
 }
 
 impl Fault {
-    fn draw(at_ms: u64, kinds: &Kinds, dice: &mut Dice) -> Fault {
+    fn draw(at_ms: u64, kinds: &Kinds, rng: &mut SeededRng) -> Fault {
         let fencing = kinds.fencing;
-        let index = dice.pick_weighted(&kinds.weights).unwrap_or(0);
+        let index = rng.pick_weighted(&kinds.weights).unwrap_or(0);
         let (kind, _, lasting) = KINDS[index];
-        let aim = dice.pick_weighted(kind.aims()).unwrap_or(Aim::Anyone);
-        let aim =
-            if fencing || !matches!(aim, Aim::FencingCoordinator | Aim::Fencer) { aim } else { Aim::Anyone };
-        Fault { at_ms, kind, aim, lasts_ms: dice.within(lasting), roll: dice.number() }
+        let trigger = rng.pick_weighted(kind.aims()).unwrap_or(FaultTrigger::Anyone);
+        let trigger =
+            if fencing || !matches!(trigger, FaultTrigger::FencingCoordinator | FaultTrigger::Fencer) { trigger } else { FaultTrigger::Anyone };
+        Fault { at_ms, kind, trigger, lasts_ms: rng.within(lasting), roll: rng.number() }
     }
 }
 
 /// Draws the faults of a run between two simulated times, sorted by time. Some come in bursts, because clusters tend to break
 /// when a fault interrupts the recovery from another.
-pub fn draw(from_ms: u64, to_ms: u64, kinds: &Kinds, dice: &mut Dice) -> Vec<Fault> {
-    let count = dice.within(FAULTS);
+pub fn draw(from_ms: u64, to_ms: u64, kinds: &Kinds, rng: &mut SeededRng) -> Vec<Fault> {
+    let count = rng.within(FAULTS);
     let mut faults: Vec<Fault> = Vec::new();
     let mut previous_ms = from_ms;
     for _ in 0..count {
-        let burst = dice.chance(350);
+        let burst = rng.chance(350);
         let soon = bounds(previous_ms, (previous_ms + 25_000).min(to_ms));
-        let at_ms = dice.within(if burst { soon } else { bounds(from_ms, to_ms) });
+        let at_ms = rng.within(if burst { soon } else { bounds(from_ms, to_ms) });
         previous_ms = at_ms;
-        faults.push(Fault::draw(at_ms, kinds, dice));
+        faults.push(Fault::draw(at_ms, kinds, rng));
     }
     faults.sort_by_key(|fault| fault.at_ms);
     faults
 }
 
 /// Draws a maintenance window for one run in eight, independently of the other faults.
-pub fn draw_maintenance(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Option<Fault> {
-    dice.chance(125).then(|| Fault {
-        at_ms: dice.within(bounds(from_ms, to_ms)),
+pub fn draw_maintenance(from_ms: u64, to_ms: u64, rng: &mut SeededRng) -> Option<Fault> {
+    rng.chance(125).then(|| Fault {
+        at_ms: rng.within(bounds(from_ms, to_ms)),
         kind: FaultKind::Maintenance,
-        aim: Aim::Anyone,
-        lasts_ms: dice.within(bounds(15_000, 240_000)),
-        roll: dice.number(),
+        trigger: FaultTrigger::Anyone,
+        lasts_ms: rng.within(bounds(15_000, 240_000)),
+        roll: rng.number(),
     })
 }
 
@@ -317,28 +317,28 @@ const ADMINISTRATION: &[((FaultKind, Bounds), u64)] = &[
 /// Draws cleanups, maintenance windows, failing probes and clock steps. Half of them closely follow the previous one, and a third
 /// of the refreshes coincide with a daemon's restart. Half of the maintenance windows also break a host's agents, as an upgrade
 /// does, and refresh that host.
-pub fn draw_administration(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Vec<Fault> {
+pub fn draw_administration(from_ms: u64, to_ms: u64, rng: &mut SeededRng) -> Vec<Fault> {
     let (mut faults, mut at_ms) = (Vec::new(), from_ms);
-    for _ in 0..dice.within(FAULTS) {
-        let Some((kind, lasting)) = dice.pick_weighted(ADMINISTRATION) else { continue };
+    for _ in 0..rng.within(FAULTS) {
+        let Some((kind, lasting)) = rng.pick_weighted(ADMINISTRATION) else { continue };
         let soon = bounds(at_ms, (at_ms + 5_000).min(to_ms));
-        at_ms = if dice.chance(500) { dice.within(soon) } else { dice.within(bounds(from_ms, to_ms)) };
+        at_ms = if rng.chance(500) { rng.within(soon) } else { rng.within(bounds(from_ms, to_ms)) };
         let fault =
-            Fault { at_ms, kind, aim: Aim::Anyone, lasts_ms: dice.within(lasting), roll: dice.number() };
+            Fault { at_ms, kind, trigger: FaultTrigger::Anyone, lasts_ms: rng.within(lasting), roll: rng.number() };
         faults.push(fault);
-        if kind == FaultKind::Maintenance && dice.chance(500) {
+        if kind == FaultKind::Maintenance && rng.chance(500) {
             // The same roll strikes the same host.
             faults.push(Fault { kind: FaultKind::FailingProbes, ..fault });
             faults.push(Fault { kind: FaultKind::Refresh, at_ms: at_ms + 500, lasts_ms: 1, ..fault });
         }
-        if kind == FaultKind::Refresh && dice.chance(330) {
-            let lasts_ms = dice.within(bounds(500, 15_000));
+        if kind == FaultKind::Refresh && rng.chance(330) {
+            let lasts_ms = rng.within(bounds(500, 15_000));
             faults.push(Fault {
                 at_ms,
                 kind: FaultKind::DaemonKilled,
-                aim: Aim::BusyHost,
+                trigger: FaultTrigger::BusyHost,
                 lasts_ms,
-                roll: dice.number(),
+                roll: rng.number(),
             });
         }
     }
@@ -347,6 +347,6 @@ pub fn draw_administration(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Vec<Fau
 
 impl fmt::Display for Fault {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{:?} aimed at {:?} for {} ms", self.kind, self.aim, self.lasts_ms)
+        write!(formatter, "{:?} aimed at {:?} for {} ms", self.kind, self.trigger, self.lasts_ms)
     }
 }

@@ -12,7 +12,7 @@ use hafen_node::testing::disk::SimulatedDisk;
 use hafen_node::{Input, Node};
 use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Now, View};
 
-use crate::agents::Conduct;
+use crate::agents::AgentFaultRates;
 use crate::executor::Executor;
 use crate::invariants::same_order_same_state::Delivered;
 
@@ -157,7 +157,7 @@ pub struct Host {
     /// The incarnation number of the latest daemon.
     pub incarnations: u64,
     /// The fault rates of its agents.
-    pub conduct: Conduct,
+    pub fault_rates: AgentFaultRates,
     /// Offset of its wall clock from the true time.
     pub ahead_ms: i64,
 }
@@ -192,7 +192,7 @@ impl Host {
             executor: Executor::default(),
             daemon: None,
             incarnations: 0,
-            conduct: Conduct::default(),
+            fault_rates: AgentFaultRates::default(),
             ahead_ms: ahead_ms.cast_signed(),
         }
     }

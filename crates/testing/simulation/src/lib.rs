@@ -9,7 +9,7 @@ pub mod clients;
 pub mod configuration;
 pub mod cut;
 pub mod device;
-pub mod dice;
+pub mod rng;
 pub mod double_shoot;
 pub mod enumeration;
 pub mod executor;

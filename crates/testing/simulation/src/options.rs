@@ -4,8 +4,8 @@ use std::fmt;
 
 use crate::configuration::fencing::Fencing;
 use crate::configuration::{self, Configuration};
-use crate::dice::{Bounds, Dice, bounds};
-use crate::fault::{self, Aim, Exposed, Fault, FaultKind, Kinds};
+use crate::rng::{Bounds, SeededRng, bounds};
+use crate::fault::{self, FaultTrigger, ClusterFeatures, Fault, FaultKind, Kinds};
 use crate::seed::{Kind, Seed};
 use crate::votequorum::QuorumSettings;
 
@@ -73,12 +73,12 @@ pub struct Options {
     /// Selects other random numbers for the choices made during the run, such as timings. 0 uses the seed's own.
     pub chance: u64,
     /// Set for a run that tests a single event. It ends at a fixed time, whether the cluster has settled or not.
-    pub moment: Option<Moment>,
+    pub moment: Option<SingleEventOptions>,
 }
 
 /// The settings of a run that tests a single event, such as a fence race.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Moment {
+pub struct SingleEventOptions {
     /// End of the run, in simulated milliseconds.
     pub ends_ms: u64,
     /// Time that a fence device takes to switch the power.
@@ -90,16 +90,16 @@ impl Options {
     pub fn draw(seed: impl Into<Seed>) -> Options {
         let name: Seed = seed.into();
         let (storm, seed) = (name.is_storm(), name.number);
-        let mut dice = Dice::new(seed, "options");
-        let hosts = u32::try_from(dice.within(if storm { STORM_HOSTS } else { HOSTS })).unwrap_or(3);
+        let mut rng = SeededRng::new(seed, "options");
+        let hosts = u32::try_from(rng.within(if storm { STORM_HOSTS } else { HOSTS })).unwrap_or(3);
         let nodes = configuration::remote::nodes_of(name.kind);
         let fencing =
-            dice.chance(880) || !nodes.is_empty() || matches!(name.kind, Kind::Promotable | Kind::Slow);
-        let overrides = dice.chance(100);
+            rng.chance(880) || !nodes.is_empty() || matches!(name.kind, Kind::Promotable | Kind::Slow);
+        let overrides = rng.chance(100);
         let daemon_restart_timeout_ms = DAEMON_RESTART_TIMEOUT_MS;
-        let startup_wait_ms = dice.within(bounds(10, 40)) * 1_000;
-        let quorum = draw_quorum(hosts, &mut Dice::new(seed, "quorum"));
-        let how = match Fencing::draw(fencing, &mut Dice::new(seed, "fencing")) {
+        let startup_wait_ms = rng.within(bounds(10, 40)) * 1_000;
+        let quorum = draw_quorum(hosts, &mut SeededRng::new(seed, "quorum"));
+        let how = match Fencing::draw(fencing, &mut SeededRng::new(seed, "fencing")) {
             _ if !nodes.is_empty() => Fencing::Switch,
             // With two hosts both partitions may have quorum, so neither watchdog would fire.
             Fencing::Watchdogs if hosts == 2 && !quorum.device => Fencing::Boards,
@@ -107,40 +107,40 @@ impl Options {
         };
         let at_most = hosts + JOINING_AT_MOST;
         let mut configuration =
-            configuration::draw(hosts, at_most, how, &mut Dice::new(seed, "configuration"));
+            configuration::draw(hosts, at_most, how, &mut SeededRng::new(seed, "configuration"));
         if name.kind == Kind::Migration {
             configuration.use_libvirt();
             if !seed.is_multiple_of(2) {
                 configuration.use_pacing();
             }
         }
-        configuration.use_remote_nodes(nodes, &mut Dice::new(seed, "remote nodes"));
+        configuration.use_remote_nodes(nodes, &mut SeededRng::new(seed, "remote nodes"));
         if name.kind == Kind::Bundle {
-            configuration.use_bundles(&mut Dice::new(seed, "bundles"));
+            configuration.use_bundles(&mut SeededRng::new(seed, "bundles"));
         }
         if name.kind == Kind::Promotable {
-            configuration.use_promotable_clone(hosts, &mut Dice::new(seed, "promotable clone"));
+            configuration.use_promotable_clone(hosts, &mut SeededRng::new(seed, "promotable clone"));
         }
         if name.kind == Kind::Slow {
             configuration.allow_slow_operations();
         }
         let exposed =
-            Exposed { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
+            ClusterFeatures { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
         let until_ms =
-            if storm { CALM_START_MS + dice.within(STORM_MS) } else { FAULTS_UNTIL_MS - LAST_FAULT_MS };
+            if storm { CALM_START_MS + rng.within(STORM_MS) } else { FAULTS_UNTIL_MS - LAST_FAULT_MS };
         let kinds = Kinds::all(exposed);
         let kinds = match name.kind {
             Kind::Plain => kinds,
             Kind::Slow => kinds.only(SLOW_KINDS),
-            _ => kinds.few(&mut dice),
+            _ => kinds.few(&mut rng),
         };
-        let mut faults = fault::draw(CALM_START_MS, until_ms, &kinds, &mut Dice::new(seed, "faults"));
-        faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut Dice::new(seed, "maintenance")));
+        let mut faults = fault::draw(CALM_START_MS, until_ms, &kinds, &mut SeededRng::new(seed, "faults"));
+        faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut SeededRng::new(seed, "maintenance")));
         if name.kind == Kind::Promotable {
             faults.extend(fault::draw_administration(
                 CALM_START_MS,
                 until_ms,
-                &mut Dice::new(seed, "administration"),
+                &mut SeededRng::new(seed, "administration"),
             ));
         }
         faults.sort_by_key(|fault| fault.at_ms);
@@ -163,14 +163,14 @@ impl Options {
     /// Returns the options of a fence race between two partitioned hosts. The switch takes two seconds per request, and serves
     /// both concurrently. `delay_ms` is the `pcmk_delay_base` of the device that fences the host with the lower number.
     pub fn double_shoot(seed: u64, delay_ms: Option<u64>) -> Options {
-        let mut dice = Dice::new(seed, "double shoot");
-        let parted_ms = dice.within(bounds(100_000, 130_000));
+        let mut rng = SeededRng::new(seed, "double shoot");
+        let parted_ms = rng.within(bounds(100_000, 130_000));
         let fault = Fault {
             at_ms: parted_ms,
             kind: FaultKind::Partition,
-            aim: Aim::Anyone,
+            trigger: FaultTrigger::Anyone,
             lasts_ms: 1_000_000,
-            roll: dice.number(),
+            roll: rng.number(),
         };
         Options {
             hosts: 2,
@@ -179,7 +179,7 @@ impl Options {
             quorum: QuorumSettings { two_node: true, ..QuorumSettings::default() },
             configuration: configuration::double_shoot(delay_ms),
             faults: vec![fault],
-            moment: Some(Moment { ends_ms: parted_ms + 150_000, device_takes_ms: 2_000 }),
+            moment: Some(SingleEventOptions { ends_ms: parted_ms + 150_000, device_takes_ms: 2_000 }),
             ..Options::draw(seed)
         }
     }
@@ -187,7 +187,7 @@ impl Options {
     /// Returns the seed of the random choices made during the run.
     pub fn run_seed(&self) -> u64 {
         let seed = self.seed.number;
-        if self.chance == 0 { seed } else { Dice::new(seed ^ self.chance << 32, "chance").number() }
+        if self.chance == 0 { seed } else { SeededRng::new(seed ^ self.chance << 32, "chance").number() }
     }
 
     /// Returns the interval between changes by clients.
@@ -203,10 +203,10 @@ impl Options {
 
 /// Draws the quorum settings. Two hosts have `two_node` or a quorum device. Larger clusters may have a device if their size is
 /// even, and sometimes have `wait_for_all`.
-fn draw_quorum(hosts: u32, dice: &mut Dice) -> QuorumSettings {
+fn draw_quorum(hosts: u32, rng: &mut SeededRng) -> QuorumSettings {
     let even = hosts.is_multiple_of(2);
-    let device = even && dice.chance(300);
-    QuorumSettings { two_node: !device, wait_for_all: hosts > 2 && dice.chance(150), device }
+    let device = even && rng.chance(300);
+    QuorumSettings { two_node: !device, wait_for_all: hosts > 2 && rng.chance(150), device }
 }
 
 impl fmt::Display for Options {

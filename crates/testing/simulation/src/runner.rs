@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use crate::cut::Cut;
-use crate::double_shoot::{self, Duel};
+use crate::double_shoot::{self, FenceRaceOutcome};
 use crate::invariants::{Invariant, PANIC, Violation};
 use crate::mutant::Mutant;
 use crate::options::Options;
@@ -132,7 +132,7 @@ pub fn run_duels(
     threads: usize,
     delay_ms: Option<u64>,
     enough: usize,
-) -> (BTreeMap<Duel, u64>, Vec<Report>) {
+) -> (BTreeMap<FenceRaceOutcome, u64>, Vec<Report>) {
     let next = AtomicU64::new(0);
     let outcomes = Mutex::new((BTreeMap::new(), Vec::new()));
     std::thread::scope(|scope| {

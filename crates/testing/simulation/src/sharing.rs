@@ -13,7 +13,7 @@ use hafen_protocol::message::Envelope;
 const KEPT_MAXIMUM: usize = 64;
 
 /// The cached result of applying a patchset.
-struct Step {
+struct CachedPatch {
     /// The digest of the configuration before the patchset.
     from: String,
     patchset: String,
@@ -22,7 +22,7 @@ struct Step {
 
 thread_local! {
     static MESSAGES: RefCell<VecDeque<(Vec<u8>, Envelope)>> = const { RefCell::new(VecDeque::new()) };
-    static STEPS: RefCell<VecDeque<Step>> = const { RefCell::new(VecDeque::new()) };
+    static STEPS: RefCell<VecDeque<CachedPatch>> = const { RefCell::new(VecDeque::new()) };
 }
 
 /// Decodes a message, through the cache. In production each member does this itself.
@@ -40,13 +40,13 @@ pub fn decode(body: &[u8]) -> serde_json::Result<Envelope> {
 /// Applies a patchset, through the cache. In production each member does this itself.
 pub fn follow(before: &Configuration, patchset: &str) -> Result<Arc<Configuration>, PatchError> {
     STEPS.with_borrow_mut(|latest| {
-        let is_it = |step: &&Step| step.from == before.digest() && step.patchset == patchset;
+        let is_it = |step: &&CachedPatch| step.from == before.digest() && step.patchset == patchset;
         if let Some(step) = latest.iter().find(is_it) {
             return Ok(Arc::clone(&step.to));
         }
         let to = before.follow(patchset)?;
         let (from, patchset) = (before.digest().to_owned(), patchset.to_owned());
-        keep(latest, Step { from, patchset, to: Arc::clone(&to) });
+        keep(latest, CachedPatch { from, patchset, to: Arc::clone(&to) });
         Ok(to)
     })
 }

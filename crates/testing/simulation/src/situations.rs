@@ -38,7 +38,7 @@ pub enum Situation {
     /// The network was partitioned while a configuration change waited for its acknowledgement.
     PartitionWithChangeInFlight,
     /// A daemon was killed while its executor held unacknowledged results.
-    DaemonKilledWithUnheardResults,
+    DaemonKilledWithUnacknowledgedResults,
     /// No partition had quorum.
     NobodyQuorate,
     /// A host was fenced while another fencing was in flight.
@@ -96,7 +96,7 @@ pub const SITUATIONS: [(Situation, &str); 36] = [
     (Situation::FencedForFailedStop, "fenced for a failed stop"),
     (Situation::PowerLostInMidMigration, "power lost in mid-migration"),
     (Situation::PartitionWithChangeInFlight, "partition with a change in flight"),
-    (Situation::DaemonKilledWithUnheardResults, "daemon killed with unheard results"),
+    (Situation::DaemonKilledWithUnacknowledgedResults, "daemon killed with unheard results"),
     (Situation::NobodyQuorate, "no part quorate"),
     (Situation::TwoFencingsInFlight, "two fencings in flight"),
     (Situation::TwoPartsQuorate, "two parts quorate at once"),

@@ -32,34 +32,34 @@ struct Sentence {
 #[derive(Debug, Default)]
 pub struct Story {
     /// `None` if the story is not recorded.
-    told: Option<Vec<Sentence>>,
+    sentences: Option<Vec<Sentence>>,
 }
 
 impl Story {
-    /// Creates a story, which records sentences only if `told` is true.
-    pub fn new(told: bool) -> Story {
-        Story { told: told.then(Vec::new) }
+    /// Creates a story, which records sentences only if `is_recorded` is true.
+    pub fn new(is_recorded: bool) -> Story {
+        Story { is_recorded: is_recorded.then(Vec::new) }
     }
 
     /// Whether the story is recorded.
-    pub fn is_told(&self) -> bool {
-        self.told.is_some()
+    pub fn is_recorded(&self) -> bool {
+        self.sentences.is_some()
     }
 
     /// Adds a sentence that is relevant to any violation.
-    pub fn tell(&mut self, at_ms: u64, text: impl fmt::Display) {
+    pub fn narrate(&mut self, at_ms: u64, text: impl fmt::Display) {
         self.add(at_ms, None, text);
     }
 
     /// Adds a sentence about a resource, or about the key of a change.
-    pub fn tell_about(&mut self, at_ms: u64, about: impl fmt::Display, text: impl fmt::Display) {
+    pub fn narrate_about(&mut self, at_ms: u64, about: impl fmt::Display, text: impl fmt::Display) {
         self.add(at_ms, Some(&about), text);
     }
 
     fn add(&mut self, at_ms: u64, about: Option<&dyn fmt::Display>, text: impl fmt::Display) {
-        if let Some(told) = &mut self.told {
+        if let Some(sentences) = &mut self.sentences {
             let about = about.map(|about| about.to_string());
-            told.push(Sentence { at_ms, about, text: text.to_string() });
+            sentences.push(Sentence { at_ms, about, text: text.to_string() });
         }
     }
 
@@ -69,12 +69,12 @@ impl Story {
             let ends = |rest: &str| !rest.starts_with(|next: char| next.is_ascii_alphanumeric());
             violation.text.match_indices(about).any(|(at, _)| ends(&violation.text[at + about.len()..]))
         };
-        let told = self.told.iter().flatten().filter(|one| one.about.as_deref().is_none_or(concerns));
+        let sentences = self.sentences.iter().flatten().filter(|one| one.about.as_deref().is_none_or(concerns));
         let mut times: BTreeMap<&str, usize> = BTreeMap::new();
-        told.clone().for_each(|one| *times.entry(&one.text).or_default() += 1);
+        sentences.clone().for_each(|one| *times.entry(&one.text).or_default() += 1);
         let mut so_far: BTreeMap<&str, usize> = BTreeMap::new();
         let mut lines: Vec<String> = Vec::new();
-        for one in told {
+        for one in sentences {
             let (count, all) = (so_far.entry(&one.text).or_default(), times[one.text.as_str()]);
             *count += 1;
             if *count <= REPEATED || *count == all {
@@ -193,11 +193,11 @@ mod tests {
     }
 
     #[test]
-    fn a_story_tells_what_the_broken_promise_is_about() {
+    fn a_story_covers_the_subject_of_the_violation() {
         let mut story = Story::new(true);
-        story.tell(1_000, "host1 has booted");
-        story.tell_about(2_000, "vm1", "vm1 runs on host1");
-        story.tell_about(3_000, "vm12", "vm12 runs on host1");
+        story.narrate(1_000, "host1 has booted");
+        story.narrate_about(2_000, "vm1", "vm1 runs on host1");
+        story.narrate_about(3_000, "vm12", "vm12 runs on host1");
         let lines = story.lines(&violation("vm12 is active on host1 and host2"));
         assert_eq!(lines, ["0:00:01.000  host1 has booted", "0:00:03.000  vm12 runs on host1"]);
     }
@@ -205,11 +205,11 @@ mod tests {
     #[test]
     fn a_story_stays_short() {
         let mut story = Story::new(true);
-        (0..9).for_each(|at_s| story.tell(at_s * 1_000, "host1 has booted"));
+        (0..9).for_each(|at_s| story.narrate(at_s * 1_000, "host1 has booted"));
         let lines = story.lines(&violation(""));
         assert_eq!(lines.len(), REPEATED + 1, "{lines:?}");
         assert_eq!(lines.last().map(String::as_str), Some("0:00:08.000  host1 has booted"));
-        (0..99).for_each(|resource| story.tell(0, format_args!("vm{resource} starts")));
+        (0..99).for_each(|resource| story.narrate(0, format_args!("vm{resource} starts")));
         assert_eq!(story.lines(&violation("")).len(), SENTENCES_MAXIMUM + 1, "and a word on those left out");
     }
 }

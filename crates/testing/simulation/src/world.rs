@@ -1,6 +1,6 @@
 //! The simulated world: hosts, network, fence devices and clients on one virtual clock, driven by one event queue (the agenda).
 
-mod aims;
+mod triggers;
 mod checks;
 mod clients;
 mod daemon;
@@ -12,7 +12,7 @@ mod fencing;
 mod foreign;
 mod handover;
 mod hang;
-mod happening;
+mod scheduled_event;
 mod hosts;
 mod links;
 mod maintenance;
@@ -37,12 +37,12 @@ use hafen_protocol::view::ViewId;
 use hafen_protocol::{HostId, MemberId, Now};
 use hafen_scheduler::schedule;
 
-use self::happening::Happening;
+use self::scheduled_event::ScheduledEvent;
 use crate::agents::Agents;
 use crate::clients::Clients;
 use crate::configuration::uname;
 use crate::device::Devices;
-use crate::dice::{Dice, bounds};
+use crate::rng::{SeededRng, bounds};
 use crate::fault::Fault;
 use crate::host::Host;
 use crate::invariants::no_fencing_storm::Causes;
@@ -69,13 +69,13 @@ pub struct World {
     pub options: Options,
     mutant: Option<Mutant>,
     now_us: u64,
-    agenda: BTreeMap<(u64, u64), Happening>,
+    agenda: BTreeMap<(u64, u64), ScheduledEvent>,
     agenda_counter: u64,
     network_due_us: Option<u64>,
     mail: VecDeque<NetworkOutput>,
     hosts: BTreeMap<HostId, Host>,
     remotes: BTreeMap<HostId, remote::Remote>,
-    remote_dice: Dice,
+    remote_rng: SeededRng,
     sequencer: Sequencer,
     quorum: Votequorum,
     /// Serial number of the latest pending decision of the quorum device's server.
@@ -105,12 +105,12 @@ pub struct World {
     story: Story,
     inputs: VecDeque<(String, Cib, u64)>,
     violation: Option<Violation>,
-    dice: Dice,
-    disk_dice: Dice,
-    agent_dice: Dice,
+    rng: SeededRng,
+    disk_rng: SeededRng,
+    agent_rng: SeededRng,
     copies: handover::Copies,
-    device_dice: Dice,
-    operator_dice: Dice,
+    device_rng: SeededRng,
+    operator_rng: SeededRng,
     /// Hosts that an operator keeps off, because the cluster proceeds without them.
     kept_off: BTreeSet<HostId>,
     /// Pairs of hosts that continue without each other until they meet again, after an operator's confirmation or because both
@@ -163,7 +163,7 @@ impl World {
     /// Creates the world of a run. With `keep_all`, it keeps the whole log and records the story.
     pub fn new(options: Options, mutant: Option<Mutant>, keep_all: bool) -> World {
         let seed = options.run_seed();
-        let mut skew = Dice::new(seed, "clocks");
+        let mut skew = SeededRng::new(seed, "clocks");
         let hosts = (1..=options.hosts)
             .map(|id| (HostId(id), Host::new(HostId(id), uname(id), skew.within(bounds(0, 1_500)))))
             .collect();
@@ -178,7 +178,7 @@ impl World {
             mail: VecDeque::new(),
             hosts,
             remotes: remote::nodes(options.seed.kind),
-            remote_dice: Dice::new(seed, "remote nodes"),
+            remote_rng: SeededRng::new(seed, "remote nodes"),
             sequencer,
             quorum,
             decision: 0,
@@ -189,7 +189,7 @@ impl World {
             },
             fencings: BTreeMap::new(),
             shot: Vec::new(),
-            clients: Clients::new(Dice::new(seed, "clients"), options.overrides, options.seed.is_storm()),
+            clients: Clients::new(SeededRng::new(seed, "clients"), options.overrides, options.seed.is_storm()),
             armed: BTreeSet::new(),
             active: BTreeMap::new(),
             struck: 0,
@@ -204,12 +204,12 @@ impl World {
             story: Story::new(keep_all),
             inputs: VecDeque::new(),
             violation: None,
-            dice: Dice::new(seed, "world"),
-            disk_dice: Dice::new(seed, "disks"),
+            rng: SeededRng::new(seed, "world"),
+            disk_rng: SeededRng::new(seed, "disks"),
             copies: handover::Copies::default(),
-            agent_dice: Dice::new(seed, "agents"),
-            device_dice: Dice::new(seed, "device"),
-            operator_dice: Dice::new(seed, "operators"),
+            agent_rng: SeededRng::new(seed, "agents"),
+            device_rng: SeededRng::new(seed, "device"),
+            operator_rng: SeededRng::new(seed, "operators"),
             kept_off: BTreeSet::new(),
             divided: BTreeSet::new(),
             set_free: BTreeMap::new(),
@@ -229,12 +229,12 @@ impl World {
         self.begin();
         let mut count = 0;
         while self.violation.is_none() && until_ms.is_none_or(|until_ms| self.now_ms() <= until_ms) {
-            let Some(((at_us, _), happening)) = self.agenda.pop_first() else { break };
+            let Some(((at_us, _), scheduled)) = self.agenda.pop_first() else { break };
             debug_assert!(at_us >= self.now_us, "time does not go back");
             self.now_us = at_us;
-            self.happen(happening);
+            self.happen(scheduled);
             self.strike_armed();
-            self.follow_machines();
+            self.follow_vms();
             count += 1;
             if count > HAPPENINGS_MAXIMUM {
                 self.violate(Invariant::Sound, "too much happens");
@@ -245,115 +245,115 @@ impl World {
     fn begin(&mut self) {
         let ids: Vec<HostId> = self.hosts.keys().copied().collect();
         for host in ids {
-            let after_ms = self.dice.within(bounds(0, 5_000));
-            self.after_ms(after_ms, Happening::PowerOn(host));
+            let after_ms = self.rng.within(bounds(0, 5_000));
+            self.after_ms(after_ms, ScheduledEvent::PowerOn(host));
         }
         for index in 0..self.options.faults.len() {
             let at_ms = self.options.faults[index].at_ms;
-            self.after_ms(at_ms, Happening::FaultArmed(index));
+            self.after_ms(at_ms, ScheduledEvent::FaultArmed(index));
         }
         if let Some(moment) = self.options.moment {
-            return self.after_ms(moment.ends_ms, Happening::End);
+            return self.after_ms(moment.ends_ms, ScheduledEvent::End);
         }
         if !self.remotes.is_empty() {
-            self.after_ms(CALM_START_MS, Happening::RemoteFault);
+            self.after_ms(CALM_START_MS, ScheduledEvent::RemoteFault);
         }
         if self.options.clients {
-            self.after_ms(30_000, Happening::Client);
+            self.after_ms(30_000, ScheduledEvent::Client);
         }
-        self.after_ms(60_000, Happening::OperatorLooks);
-        self.after_ms(60_500, Happening::OperatorHurries);
-        self.after_ms(61_000, Happening::OperatorErrs);
+        self.after_ms(60_000, ScheduledEvent::OperatorChecksStatus);
+        self.after_ms(60_500, ScheduledEvent::OperatorHurries);
+        self.after_ms(61_000, ScheduledEvent::OperatorErrs);
         let last_ms = self.options.faults.iter().map(|fault| fault.at_ms + fault.lasts_ms).max().unwrap_or(0);
         let until_ms = self.options.faults_until_ms;
         let quiet_ms = until_ms.max(last_ms.min(until_ms + 60_000));
-        self.after_ms(quiet_ms, Happening::Quiet);
-        self.after_ms(quiet_ms + SETTLES_WITHIN_MS, Happening::Settled);
+        self.after_ms(quiet_ms, ScheduledEvent::Quiet);
+        self.after_ms(quiet_ms + SETTLES_WITHIN_MS, ScheduledEvent::Settled);
     }
 
-    fn happen(&mut self, happening: Happening) {
-        match happening {
-            Happening::Network => self.network_due(),
-            Happening::Wake(host, run) => self.wake(host, run),
-            Happening::EffectEnds(host, run) => self.effect_ends(host, run),
-            Happening::Connect(host, run) => self.connect(host, run),
-            Happening::Attach(host, run) => self.attach(host, run),
-            Happening::Booted(host, boot) => self.booted(host, boot),
-            Happening::DaemonStarts(host, boot) => self.daemon_starts(host, boot),
-            Happening::ExecutorStarts(host, boot) => self.executor_starts(host, boot),
-            Happening::OperationHolds(host, boot, serial) => self.operation_holds(host, boot, serial),
-            Happening::OperationEnds(host, boot, serial) => self.operation_ends(host, boot, serial),
-            Happening::ResultArrives(to, result) => self.feed(to, Input::OperationEnded(result)),
-            Happening::JobEnds(host, resource, serial) => self.job_ends(host, &resource, serial),
-            Happening::ExecutorWakes(host, boot) => self.executor_wakes(host, boot),
-            Happening::CopyCheckReads(from, command) => self.copy_check_reads(from, command),
-            Happening::CopyCheckEnds(to, result) => self.copy_check_ends(to, result),
-            Happening::LinkEvents(to) => self.link_events(to),
-            Happening::DeviceHolds(request) => self.device_holds(&request),
-            Happening::DeviceAnswers(request) => self.device_answers(&request),
-            Happening::PowerOn(host) => self.restore_power(host),
-            Happening::FaultArmed(index) => self.fault_armed(index),
-            Happening::PatienceEnds(index) => self.patience_ends(index),
-            Happening::FaultEnds(index) => self.fault_ends(index),
-            Happening::StoppedInMaintenance(host, back_after_ms) => self.leave(host, back_after_ms),
-            Happening::MaintenanceEnds => self.end_maintenance(),
-            Happening::RemoteFault => self.remote_fault(),
-            Happening::RemoteOn(node) => self.switch_remote(node, true),
-            Happening::Client => self.client_acts(),
-            Happening::ClientGone(to, request) => self.client_gone(to, request),
-            Happening::Quiet => self.quiet(),
-            Happening::QuorumTold(member, ring) => self.quorum_told(member, ring),
-            Happening::DeviceDecides(decision) => self.device_decides(decision),
-            Happening::RingReforms(index) => self.ring_reforms(index),
-            Happening::WatchdogExpires(host, boot) => self.watchdog_expires(host, boot),
-            Happening::MustHaveStopped(host, boot, since) => self.must_have_stopped(host, boot, since),
-            Happening::MustRecover(member, view, host) => self.must_recover(member, view, host),
-            Happening::ComesBack(host) => self.power_on(host),
-            Happening::OperatorLooks => self.operator_looks(),
-            Happening::OperatorHurries => self.operator_hurries(),
-            Happening::OperatorErrs => self.operator_errs(),
-            Happening::WordCounts(at, word) => self.word_counts(at, &word),
-            Happening::ListReloads(host) => self.list_reloads(host),
-            Happening::RemovalEnds(host) => self.removal_ends(host),
-            Happening::HostGone(host) => self.host_is_gone(host),
-            Happening::CorosyncStarts(host, boot) => {
+    fn happen(&mut self, scheduled: ScheduledEvent) {
+        match scheduled {
+            ScheduledEvent::Network => self.network_due(),
+            ScheduledEvent::Wake(host, run) => self.wake(host, run),
+            ScheduledEvent::EffectEnds(host, run) => self.effect_ends(host, run),
+            ScheduledEvent::Connect(host, run) => self.connect(host, run),
+            ScheduledEvent::Attach(host, run) => self.attach(host, run),
+            ScheduledEvent::Booted(host, boot) => self.booted(host, boot),
+            ScheduledEvent::DaemonStarts(host, boot) => self.daemon_starts(host, boot),
+            ScheduledEvent::ExecutorStarts(host, boot) => self.executor_starts(host, boot),
+            ScheduledEvent::OperationHolds(host, boot, serial) => self.operation_holds(host, boot, serial),
+            ScheduledEvent::OperationEnds(host, boot, serial) => self.operation_ends(host, boot, serial),
+            ScheduledEvent::ResultArrives(to, result) => self.feed(to, Input::OperationEnded(result)),
+            ScheduledEvent::JobEnds(host, resource, serial) => self.job_ends(host, &resource, serial),
+            ScheduledEvent::ExecutorWakes(host, boot) => self.executor_wakes(host, boot),
+            ScheduledEvent::CopyCheckReads(from, command) => self.copy_check_reads(from, command),
+            ScheduledEvent::CopyCheckEnds(to, result) => self.copy_check_ends(to, result),
+            ScheduledEvent::LinkEvents(to) => self.link_events(to),
+            ScheduledEvent::DeviceHolds(request) => self.device_holds(&request),
+            ScheduledEvent::DeviceAnswers(request) => self.device_answers(&request),
+            ScheduledEvent::PowerOn(host) => self.restore_power(host),
+            ScheduledEvent::FaultArmed(index) => self.fault_armed(index),
+            ScheduledEvent::TriggerTimeout(index) => self.on_trigger_timeout(index),
+            ScheduledEvent::FaultEnds(index) => self.fault_ends(index),
+            ScheduledEvent::StoppedInMaintenance(host, back_after_ms) => self.leave(host, back_after_ms),
+            ScheduledEvent::MaintenanceEnds => self.end_maintenance(),
+            ScheduledEvent::RemoteFault => self.remote_fault(),
+            ScheduledEvent::RemoteOn(node) => self.switch_remote(node, true),
+            ScheduledEvent::Client => self.client_acts(),
+            ScheduledEvent::ClientGone(to, request) => self.client_gone(to, request),
+            ScheduledEvent::Quiet => self.quiet(),
+            ScheduledEvent::QuorumNotification(member, ring) => self.deliver_quorum(member, ring),
+            ScheduledEvent::DeviceDecides(decision) => self.device_decides(decision),
+            ScheduledEvent::RingReforms(index) => self.ring_reforms(index),
+            ScheduledEvent::WatchdogExpires(host, boot) => self.watchdog_expires(host, boot),
+            ScheduledEvent::MustHaveStopped(host, boot, since) => self.must_have_stopped(host, boot, since),
+            ScheduledEvent::MustRecover(member, view, host) => self.must_recover(member, view, host),
+            ScheduledEvent::ComesBack(host) => self.power_on(host),
+            ScheduledEvent::OperatorChecksStatus => self.operator_checks_status(),
+            ScheduledEvent::OperatorHurries => self.operator_hurries(),
+            ScheduledEvent::OperatorErrs => self.operator_errs(),
+            ScheduledEvent::ConfirmationAccepted(at, advice) => self.accept_confirmation(at, &advice),
+            ScheduledEvent::ListReloads(host) => self.list_reloads(host),
+            ScheduledEvent::RemovalEnds(host) => self.removal_ends(host),
+            ScheduledEvent::HostGone(host) => self.host_is_gone(host),
+            ScheduledEvent::CorosyncStarts(host, boot) => {
                 // Corosync rereads its node list, which may have changed while it was down.
                 self.list_reloads(host);
                 self.corosync_starts(host, boot);
             }
-            Happening::HungDaemonEnds(host, run) => self.hung_daemon_ends(host, run),
-            Happening::DaemonGoesOn(host, run) => self.daemon_goes_on(host, run),
-            Happening::Settled => self.must_be_settled(),
-            Happening::End => self.agenda.clear(),
-            Happening::StillSettled => self.still_settled(),
+            ScheduledEvent::HungDaemonEnds(host, run) => self.hung_daemon_ends(host, run),
+            ScheduledEvent::DaemonGoesOn(host, run) => self.daemon_goes_on(host, run),
+            ScheduledEvent::Settled => self.must_be_settled(),
+            ScheduledEvent::End => self.agenda.clear(),
+            ScheduledEvent::StillSettled => self.still_settled(),
         }
     }
 
     fn must_be_settled(&mut self) {
         self.check_settled();
         for half_minutes in 1..=STAYS_SETTLED_MS / 30_000 {
-            self.after_ms(half_minutes * 30_000, Happening::StillSettled);
+            self.after_ms(half_minutes * 30_000, ScheduledEvent::StillSettled);
         }
-        let goes_on = |next: &Happening| {
+        let goes_on = |next: &ScheduledEvent| {
             !matches!(
                 next,
-                Happening::Client
-                    | Happening::OperatorLooks
-                    | Happening::OperatorHurries
-                    | Happening::OperatorErrs
+                ScheduledEvent::Client
+                    | ScheduledEvent::OperatorChecksStatus
+                    | ScheduledEvent::OperatorHurries
+                    | ScheduledEvent::OperatorErrs
             )
         };
         self.agenda.retain(|_, next| goes_on(next));
-        self.after_ms(STAYS_SETTLED_MS + 1, Happening::End);
+        self.after_ms(STAYS_SETTLED_MS + 1, ScheduledEvent::End);
     }
 
-    fn after_us(&mut self, us: u64, happening: Happening) {
+    fn after_us(&mut self, us: u64, scheduled: ScheduledEvent) {
         self.agenda_counter += 1;
-        self.agenda.insert((self.now_us + us, self.agenda_counter), happening);
+        self.agenda.insert((self.now_us + us, self.agenda_counter), scheduled);
     }
 
-    fn after_ms(&mut self, ms: u64, happening: Happening) {
-        self.after_us(ms * 1_000, happening);
+    fn after_ms(&mut self, ms: u64, scheduled: ScheduledEvent) {
+        self.after_us(ms * 1_000, scheduled);
     }
 
     fn now_ms(&self) -> u64 {
@@ -380,15 +380,15 @@ impl World {
     }
 
     /// Adds a sentence to the story that is relevant to any violation.
-    fn tell(&mut self, what: impl fmt::Display) {
+    fn narrate(&mut self, what: impl fmt::Display) {
         let now_ms = self.now_ms();
-        self.story.tell(now_ms, what);
+        self.story.narrate(now_ms, what);
     }
 
     /// Adds a sentence to the story about a resource or a change.
-    fn tell_about(&mut self, about: impl fmt::Display, what: impl fmt::Display) {
+    fn narrate_about(&mut self, about: impl fmt::Display, what: impl fmt::Display) {
         let now_ms = self.now_ms();
-        self.story.tell_about(now_ms, about, what);
+        self.story.narrate_about(now_ms, about, what);
     }
 
     fn violate(&mut self, invariant: Invariant, text: impl Into<String>) {

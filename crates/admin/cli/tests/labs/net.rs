@@ -230,14 +230,14 @@ fn scenario(name: &str) {
     if !can_hold_a_lab() {
         return;
     }
-    let stand = Scenario::load(name).expect("it is built in").stand.expect("it has a stand");
-    let guest = if stand.vms > 0 {
+    let fixture = Scenario::load(name).expect("it is built in").fixture.expect("it has a stand");
+    let guest = if fixture.vms > 0 {
         let Some(guest) = guest() else { return };
         Some(guest)
     } else {
         None
     };
-    support::scenario(name, stand.spec(guest).expect("a spec"));
+    support::scenario(name, fixture.spec(guest).expect("a spec"));
 }
 
 macro_rules! scenarios {

@@ -36,7 +36,7 @@ pub struct History {
 }
 
 /// The messages that a member delivered in one view.
-struct Stay<'a> {
+struct ViewHistory<'a> {
     view: &'a View,
     messages: Vec<(MemberId, &'a [u8])>,
     streams: Vec<(MemberId, &'a [u8])>,
@@ -79,12 +79,12 @@ impl History {
     }
 
     /// Returns a member's views, each with its deliveries. `None` marks a loss of the bus.
-    fn stays(&self, member: MemberId) -> Result<Vec<Option<Stay<'_>>>, String> {
-        let mut stays: Vec<Option<Stay<'_>>> = Vec::new();
+    fn stays(&self, member: MemberId) -> Result<Vec<Option<ViewHistory<'_>>>, String> {
+        let mut stays: Vec<Option<ViewHistory<'_>>> = Vec::new();
         for delivery in self.of(member) {
             match delivery {
                 Delivery::View(view) => {
-                    stays.push(Some(Stay { view, messages: Vec::new(), streams: Vec::new() }));
+                    stays.push(Some(ViewHistory { view, messages: Vec::new(), streams: Vec::new() }));
                 }
                 Delivery::Lost { .. } => stays.push(None),
                 Delivery::Quorum { .. } | Delivery::Hosts(_) => {}
@@ -102,11 +102,11 @@ impl History {
     }
 }
 
-type Stays<'a> = BTreeMap<MemberId, Vec<Option<Stay<'a>>>>;
+type ViewHistories<'a> = BTreeMap<MemberId, Vec<Option<ViewHistory<'a>>>>;
 
 /// Runs all checks, and returns the first violation as an error that begins with the name of its check.
 pub fn check(history: &History) -> Result<(), String> {
-    let mut stays: Stays<'_> = BTreeMap::new();
+    let mut stays: ViewHistories<'_> = BTreeMap::new();
     for &member in history.deliveries.keys() {
         stays.insert(member, history.stays(member).map_err(|error| format!("within_views: {error}"))?);
     }
@@ -121,12 +121,12 @@ pub fn check(history: &History) -> Result<(), String> {
     named("streams", streams(history, &stays))
 }
 
-fn all<'a, 'b>(stays: &'b Stays<'a>) -> impl Iterator<Item = (MemberId, &'b Stay<'a>)> {
+fn all<'a, 'b>(stays: &'b ViewHistories<'a>) -> impl Iterator<Item = (MemberId, &'b ViewHistory<'a>)> {
     stays.iter().flat_map(|(&member, stays)| stays.iter().flatten().map(move |stay| (member, stay)))
 }
 
 /// A view ID means the same view on all members, and each member is in its own views.
-fn views_agree(stays: &Stays<'_>) -> Result<(), String> {
+fn views_agree(stays: &ViewHistories<'_>) -> Result<(), String> {
     let mut known: BTreeMap<ViewId, &View> = BTreeMap::new();
     for (member, stay) in all(stays) {
         let first = *known.entry(stay.view.id()).or_insert(stay.view);
@@ -144,7 +144,7 @@ fn views_agree(stays: &Stays<'_>) -> Result<(), String> {
 }
 
 /// Rings and views go forward only.
-fn views_advance(stays: &Stays<'_>) -> Result<(), String> {
+fn views_advance(stays: &ViewHistories<'_>) -> Result<(), String> {
     for (member, stays) in stays {
         let views: Vec<&View> = stays.iter().flatten().map(|stay| stay.view).collect();
         for pair in views.windows(2) {
@@ -157,7 +157,7 @@ fn views_advance(stays: &Stays<'_>) -> Result<(), String> {
     Ok(())
 }
 
-fn senders_are_members(stays: &Stays<'_>) -> Result<(), String> {
+fn senders_are_members(stays: &ViewHistories<'_>) -> Result<(), String> {
     for (member, stay) in all(stays) {
         if let Some((from, _)) = stay.messages.iter().find(|(from, _)| !stay.view.contains(*from)) {
             return Err(format!("{member:?} delivered a message of {from:?} in {:?}", stay.view));
@@ -167,7 +167,7 @@ fn senders_are_members(stays: &Stays<'_>) -> Result<(), String> {
 }
 
 /// Every delivered message was sent by its claimed sender, and reaches each member at most once.
-fn sent_once_delivered_once(history: &History, stays: &Stays<'_>) -> Result<(), String> {
+fn sent_once_delivered_once(history: &History, stays: &ViewHistories<'_>) -> Result<(), String> {
     for (member, stays) in stays {
         let mut seen = BTreeSet::new();
         for (from, bytes) in stays.iter().flatten().flat_map(|stay| stay.messages.iter().chain(&stay.streams))
@@ -185,7 +185,7 @@ fn sent_once_delivered_once(history: &History, stays: &Stays<'_>) -> Result<(), 
 }
 
 /// In one view a sender's messages arrive in the order of sending, and none is missing in between.
-fn senders_order_without_gaps(history: &History, stays: &Stays<'_>) -> Result<(), String> {
+fn senders_order_without_gaps(history: &History, stays: &ViewHistories<'_>) -> Result<(), String> {
     let mut sent: BTreeMap<MemberId, Vec<u64>> = BTreeMap::new();
     for payload in history.sent.iter().filter(|payload| payload.to.is_none()) {
         sent.entry(payload.from).or_default().push(payload.number);
@@ -210,7 +210,7 @@ fn senders_order_without_gaps(history: &History, stays: &Stays<'_>) -> Result<()
 }
 
 /// Two members that delivered the same messages did so in the same order.
-fn total_order(stays: &Stays<'_>) -> Result<(), String> {
+fn total_order(stays: &ViewHistories<'_>) -> Result<(), String> {
     let orders: Vec<(MemberId, Vec<&[u8]>)> = stays
         .iter()
         .map(|(&member, stays)| {
@@ -235,7 +235,7 @@ fn total_order(stays: &Stays<'_>) -> Result<(), String> {
 /// If a member sees another member in two consecutive views, the other also went directly from the first to the second, and
 /// delivered the same messages in the first. So a host or process that was away is missing from some view of the members that
 /// stayed.
-fn pass_together(stays: &Stays<'_>) -> Result<(), String> {
+fn pass_together(stays: &ViewHistories<'_>) -> Result<(), String> {
     for (one, ones) in stays {
         for pair in ones.windows(2) {
             let [Some(before), Some(after)] = pair else { continue };
@@ -262,7 +262,7 @@ fn pass_together(stays: &Stays<'_>) -> Result<(), String> {
 }
 
 /// Stream messages arrive in order, in a view shared with the sender, and never after that view has ended.
-fn streams(history: &History, stays: &Stays<'_>) -> Result<(), String> {
+fn streams(history: &History, stays: &ViewHistories<'_>) -> Result<(), String> {
     let mut last: BTreeMap<(MemberId, MemberId), u64> = BTreeMap::new();
     for (member, stay) in all(stays) {
         for (from, bytes) in &stay.streams {

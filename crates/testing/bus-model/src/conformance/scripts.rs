@@ -2,7 +2,7 @@
 
 use super::harness::Harness;
 use super::{Cluster, HOSTS};
-use crate::sequencer::Dice;
+use crate::sequencer::SeededRng;
 use hafen_protocol::message::Message;
 use hafen_protocol::transport::Transport;
 use hafen_protocol::view::{Delivery, HostId, MESSAGE_BYTES_MAXIMUM, Transmission, View};
@@ -211,7 +211,7 @@ fn longest_messages_and_garbage(cluster: &mut dyn Cluster) -> Result<(), String>
 /// Injects random faults and traffic, repairs all faults, and checks that the cluster works again. Returns the first violation as
 /// an error.
 pub fn storm(cluster: &mut dyn Cluster, seed: u64, steps: u32) -> Result<(), String> {
-    let mut rng = Dice::new(seed);
+    let mut rng = SeededRng::new(seed);
     let mut harness = Harness::new(cluster);
     harness.start()?;
     for _ in 0..steps {
@@ -241,7 +241,7 @@ pub fn storm(cluster: &mut dyn Cluster, seed: u64, steps: u32) -> Result<(), Str
     Err("after the storm the view never stays".to_owned())
 }
 
-fn storm_step(harness: &mut Harness<'_>, rng: &mut Dice) {
+fn storm_step(harness: &mut Harness<'_>, rng: &mut SeededRng) {
     let mut host = || HostId(u32::try_from(rng.between(1, u64::from(HOSTS))).unwrap_or(1));
     let (one, two) = (host(), host());
     match rng.between(0, 99) {

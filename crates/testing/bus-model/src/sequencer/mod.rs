@@ -22,7 +22,7 @@ use hafen_protocol::view::{Delivery, HostId, Incarnation, MemberId, RingId, Tran
 
 use process::Process;
 use ring::Ring;
-pub(crate) use settings::Dice;
+pub(crate) use settings::SeededRng;
 pub use settings::{PerMille, Settings, Span};
 
 /// Size limit for one process's messages that wait to be ordered (64 MiB).
@@ -111,7 +111,7 @@ enum Event {
 #[derive(Debug)]
 pub struct Sequencer {
     settings: Settings,
-    rng: Dice,
+    rng: SeededRng,
     hosts: BTreeMap<HostId, Host>,
     processes: BTreeMap<MemberId, Process>,
     rings: BTreeMap<RingId, Ring>,
@@ -132,7 +132,7 @@ impl Sequencer {
         let hosts = settings.configured.iter().map(|&id| (id, host())).collect();
         Sequencer {
             settings,
-            rng: Dice::new(seed),
+            rng: SeededRng::new(seed),
             hosts,
             processes: BTreeMap::new(),
             rings: BTreeMap::new(),

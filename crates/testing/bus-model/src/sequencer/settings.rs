@@ -114,11 +114,11 @@ impl Settings {
 
 /// The seeded random number generator.
 #[derive(Debug)]
-pub(crate) struct Dice(Pcg64Mcg);
+pub(crate) struct SeededRng(Pcg64Mcg);
 
-impl Dice {
-    pub(crate) fn new(seed: u64) -> Dice {
-        Dice(Pcg64Mcg::seed_from_u64(seed))
+impl SeededRng {
+    pub(crate) fn new(seed: u64) -> SeededRng {
+        SeededRng(Pcg64Mcg::seed_from_u64(seed))
     }
 
     pub(crate) fn span(&mut self, span: Span) -> u64 {

@@ -31,7 +31,7 @@ enum Task {
         /// How many hosts.
         hosts: usize,
         /// How many virtual machines.
-        machines: usize,
+        vms: usize,
         /// What the cluster is doing: stopped, running, failed, changed.
         #[arg(value_parser = state)]
         state: State,
@@ -67,14 +67,14 @@ fn state(word: &str) -> Result<State, String> {
 
 fn size(word: &str) -> Result<(usize, usize), String> {
     let parse = |text: &str| text.parse().map_err(|_| format!("`{text}` is no number"));
-    let (hosts, machines) = word.split_once('x').ok_or_else(|| "HOSTSxMACHINES is wanted".to_owned())?;
-    Ok((parse(hosts)?, parse(machines)?))
+    let (hosts, vms) = word.split_once('x').ok_or_else(|| "HOSTSxMACHINES is wanted".to_owned())?;
+    Ok((parse(hosts)?, parse(vms)?))
 }
 
 fn main() -> ExitCode {
     let done = match Arguments::parse().task {
-        Task::Cib { hosts, machines, state } => {
-            print!("{}", cib(hosts, machines, state));
+        Task::Cib { hosts, vms, state } => {
+            print!("{}", cib(hosts, vms, state));
             Ok(())
         }
         Task::Remote => State::ALL.into_iter().try_for_each(|state| {
@@ -174,11 +174,11 @@ impl Bench {
     }
 
     fn row(&self, size: (usize, usize), state: State) -> io::Result<Row> {
-        let (hosts, machines) = size;
-        let text = cib(hosts, machines, state);
+        let (hosts, vms) = size;
+        let text = cib(hosts, vms, state);
         let file = self.folder.join("cib.xml");
         fs::write(&file, &text)?;
-        let rounds = match machines {
+        let rounds = match vms {
             0..100 => 40,
             100..500 => 8,
             _ => 1,
@@ -202,12 +202,12 @@ impl Bench {
         Ok(row)
     }
 
-    fn theirs(&self, file: &Path, (_, machines): (usize, usize)) -> io::Result<Option<Cost>> {
+    fn theirs(&self, file: &Path, (_, vms): (usize, usize)) -> io::Result<Option<Cost>> {
         let Some(oracle) = &self.oracle else { return Ok(None) };
-        if machines > 1000 {
+        if vms > 1000 {
             return Ok(None);
         }
-        let rounds = if machines < 100 { 5 } else { 1 };
+        let rounds = if vms < 100 { 5 } else { 1 };
         oracle.cost(file, rounds).map(Some)
     }
 }
@@ -252,7 +252,7 @@ impl Row {
 
 /// Prints how much more CPU time 10,000 VMs take than 1,000.
 fn growth(rows: &[Row]) {
-    let of = |machines: usize| rows.iter().filter(move |row| row.size == (32, machines));
+    let of = |vms: usize| rows.iter().filter(move |row| row.size == (32, vms));
     for (small, large) in of(1000).zip(of(10_000)) {
         println!(
             "{}: ten times the machines take {:.1} times the whole and {:.1} times the plan",

@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
-use super::{Agent, Book, State, device, locks};
+use super::{Agent, CibBuilder, State, device, locks};
 
 /// Returns the CIB for the given numbers of hosts and remote nodes. Every service was probed on every node.
 #[must_use]
 pub fn remote_cib(hosts: usize, remotes: usize, state: State) -> String {
-    let mut book = Book::begin(hosts, state);
+    let mut book = CibBuilder::begin(hosts, state);
     book.primitive(&device("fence", 1), "");
     for number in 1..=remotes {
         book.primitive(&connection(&format!("remote{number}")), "");
@@ -22,7 +22,7 @@ pub fn remote_cib(hosts: usize, remotes: usize, state: State) -> String {
     }
     book.begin_status();
     // Writes the history of a host or, if `host` is `None`, of the remote node with the number `remote`.
-    let histories = |book: &mut Book, host: Option<usize>, remote: usize| {
+    let histories = |book: &mut CibBuilder, host: Option<usize>, remote: usize| {
         if let Some(host) = host.filter(|_| state != State::Stopped) {
             book.history(&device("fence", 1), host, host == 2);
         }

@@ -1,7 +1,7 @@
 //! Generates location, ordering, colocation and ticket constraints.
 
-use super::rules::Place;
-use super::{Top, World};
+use super::rules::RuleContext;
+use super::{TopResource, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
@@ -42,18 +42,18 @@ const SCORES: [&str; 16] = [
 impl World {
     pub(super) fn make_constraints(&mut self) -> Tree {
         let mut tree = Tree::new("constraints");
-        for _ in 0..self.dice.weighted(&[(0, 35), (1, 30), (2, 20), (3, 10), (4, 5)]) {
+        for _ in 0..self.rng.weighted(&[(0, 35), (1, 30), (2, 20), (3, 10), (4, 5)]) {
             let made = self.location();
             tree.children.push(made);
         }
-        if self.wished(Theme::Discovery)
-            || self.wished(Theme::RulesAttributes)
-            || self.wished(Theme::RulesDates)
+        if self.favours(Theme::Discovery)
+            || self.favours(Theme::RulesAttributes)
+            || self.favours(Theme::RulesDates)
         {
             let made = self.location();
             tree.children.push(made);
         }
-        let wishes = |world: &World, themes: &[Theme]| themes.iter().any(|theme| world.wished(*theme));
+        let favours_any = |world: &World, themes: &[Theme]| themes.iter().any(|theme| world.favours(*theme));
         let orders = [
             Theme::Ordering,
             Theme::OrderKinds,
@@ -64,8 +64,8 @@ impl World {
             Theme::CloneMin,
             Theme::CloneInterleave,
         ];
-        let mut count = self.dice.weighted(&[(0, 60), (1, 25), (2, 12), (3, 3)]);
-        count += usize::from(wishes(self, &orders));
+        let mut count = self.rng.weighted(&[(0, 60), (1, 25), (2, 12), (3, 3)]);
+        count += usize::from(favours_any(self, &orders));
         for _ in 0..count {
             tree.children.extend(self.order());
         }
@@ -76,13 +76,13 @@ impl World {
             Theme::ColocationAttribute,
             Theme::ColocationInfluence,
         ];
-        let mut count = self.dice.weighted(&[(0, 60), (1, 25), (2, 12), (3, 3)]);
-        count += usize::from(wishes(self, &colocations));
+        let mut count = self.rng.weighted(&[(0, 60), (1, 25), (2, 12), (3, 3)]);
+        count += usize::from(favours_any(self, &colocations));
         for _ in 0..count {
             tree.children.extend(self.colocation());
         }
         if self.on(Theme::Tickets, 10) {
-            for _ in 0..self.dice.within(1, 2) {
+            for _ in 0..self.rng.within(1, 2) {
                 let made = self.ticket();
                 tree.children.push(made);
             }
@@ -92,19 +92,19 @@ impl World {
 
     /// Picks an ID that a constraint can refer to: a resource, a tag or the template.
     fn anything(&mut self) -> String {
-        if self.wished(Theme::Tags) && !self.tags.is_empty() && self.dice.chance(400) {
-            return self.tags[self.dice.below(self.tags.len())].0.clone();
+        if self.favours(Theme::Tags) && !self.tags.is_empty() && self.rng.chance(400) {
+            return self.tags[self.rng.below(self.tags.len())].0.clone();
         }
-        if self.has_template && self.dice.chance(100) {
+        if self.has_template && self.rng.chance(100) {
             return "tmpl".into();
         }
-        let top = self.tops[self.dice.below(self.tops.len())].clone();
-        if top.device && self.dice.chance(700) {
+        let top = self.tops[self.rng.below(self.tops.len())].clone();
+        if top.device && self.rng.chance(700) {
             // Fence devices rarely have constraints, so draw again.
-            return self.tops[self.dice.below(self.tops.len())].id.clone();
+            return self.tops[self.rng.below(self.tops.len())].id.clone();
         }
-        if top.group.is_some() && !top.clone && self.dice.chance(150) {
-            let member = top.members[self.dice.below(top.members.len())];
+        if top.group.is_some() && !top.clone && self.rng.chance(150) {
+            let member = top.members[self.rng.below(top.members.len())];
             return self.primitives[member].id.clone();
         }
         top.id
@@ -116,7 +116,7 @@ impl World {
         let others: Vec<String> = (0..4).map(|_| self.anything()).collect();
         let then = others.into_iter().find(|then| self.apart(&first, then))?;
         let backwards = self.homes(&first).first() > self.homes(&then).first();
-        if backwards && !self.dice.chance(15) { Some((then, first)) } else { Some((first, then)) }
+        if backwards && !self.rng.chance(15) { Some((then, first)) } else { Some((first, then)) }
     }
 
     /// Returns the indexes of the top-level resources that an ID refers to. A template refers to none.
@@ -124,7 +124,7 @@ impl World {
         if let Some((_, members)) = self.tags.iter().find(|(tag, _)| tag == id) {
             return members.iter().flat_map(|member| self.homes(member)).collect();
         }
-        let is_home = |top: &Top| top.id == id || top.members.iter().any(|at| self.primitives[*at].id == id);
+        let is_home = |top: &TopResource| top.id == id || top.members.iter().any(|at| self.primitives[*at].id == id);
         self.tops.iter().position(is_home).into_iter().collect()
     }
 
@@ -144,7 +144,7 @@ impl World {
                 found.push(next);
             }
         }
-        if !self.dice.chance(20) {
+        if !self.rng.chance(20) {
             found.sort_by_key(|id| self.homes(id));
         }
         found
@@ -155,17 +155,17 @@ impl World {
     }
 
     fn score(&mut self) -> &'static str {
-        self.dice.pick(&SCORES)
+        self.rng.pick(&SCORES)
     }
 
     fn location(&mut self) -> Tree {
         let mut tree = Tree::new("rsc_location").with("id", self.id("loc"));
         let id = self.anything();
         let promotable = self.is_promotable(&id);
-        if self.dice.chance(60) {
-            let pattern = self.dice.pick(&PATTERNS);
+        if self.rng.chance(60) {
+            let pattern = self.rng.pick(&PATTERNS);
             tree = tree.with("rsc-pattern", pattern);
-        } else if self.dice.chance(60) {
+        } else if self.rng.chance(60) {
             let mut set = Tree::new("resource_set").with("id", self.id("rset"));
             for id in self.several(3) {
                 set.children.push(Tree::new("resource_ref").with("id", id));
@@ -176,42 +176,42 @@ impl World {
             tree.children.push(set);
         } else {
             tree = tree.with("rsc", id);
-            if promotable && self.dice.chance(200) {
-                tree = tree.with("role", self.dice.pick(&["Promoted", "Unpromoted", "Started"]));
+            if promotable && self.rng.chance(200) {
+                tree = tree.with("role", self.rng.pick(&["Promoted", "Unpromoted", "Started"]));
             }
         }
-        if self.on(Theme::RulesAttributes, 150) || (self.wished(Theme::RulesDates) && self.dice.chance(700)) {
-            let mut rule = self.rule(Place::Location);
-            if self.dice.chance(900) {
+        if self.on(Theme::RulesAttributes, 150) || (self.favours(Theme::RulesDates) && self.rng.chance(700)) {
+            let mut rule = self.rule(RuleContext::Location);
+            if self.rng.chance(900) {
                 rule = rule.with("score", self.score());
             } else {
-                rule = rule.with("score-attribute", self.dice.pick(&["pingd", "rack", "pingd%9", "%8rack"]));
+                rule = rule.with("score-attribute", self.rng.pick(&["pingd", "rack", "pingd%9", "%8rack"]));
             }
-            if promotable && self.dice.chance(300) {
-                rule = rule.with("role", self.dice.pick(&["Promoted", "Started"]));
+            if promotable && self.rng.chance(300) {
+                rule = rule.with("role", self.rng.pick(&["Promoted", "Started"]));
             }
             tree.children.push(rule);
         } else {
-            let node = self.nodes[self.dice.below(self.nodes.len())].name.clone();
+            let node = self.nodes[self.rng.below(self.nodes.len())].name.clone();
             tree = tree.with("node", node).with("score", self.score());
         }
         if self.on(Theme::Discovery, 20) {
-            tree = tree.with("resource-discovery", self.dice.pick(&["always", "never", "exclusive"]));
+            tree = tree.with("resource-discovery", self.rng.pick(&["always", "never", "exclusive"]));
         }
         tree
     }
 
     fn kind_of_order(&mut self, mut tree: Tree) -> Tree {
         if self.on(Theme::OrderKinds, 150) {
-            tree = tree.with("kind", self.dice.pick(&["Optional", "Serialize"]));
-        } else if self.dice.chance(300) {
+            tree = tree.with("kind", self.rng.pick(&["Optional", "Serialize"]));
+        } else if self.rng.chance(300) {
             tree = tree.with("kind", "Mandatory");
-        } else if self.dice.chance(60) {
-            tree = tree.with("score", self.dice.pick(&["0", "INFINITY", "100"]));
+        } else if self.rng.chance(60) {
+            tree = tree.with("score", self.rng.pick(&["0", "INFINITY", "100"]));
         }
-        if !tree.says("kind", "Serialize") && self.on(Theme::OrderAsymmetrical, 80) {
+        if !tree.has_value("kind", "Serialize") && self.on(Theme::OrderAsymmetrical, 80) {
             tree = tree.with("symmetrical", false);
-        } else if self.dice.chance(60) && !tree.says("kind", "Serialize") {
+        } else if self.rng.chance(60) && !tree.has_value("kind", "Serialize") {
             tree = tree.with("symmetrical", true);
         }
         tree
@@ -242,11 +242,11 @@ impl World {
                 } else {
                     &["start", "stop"]
                 };
-                tree = tree.with(end, self.dice.pick(actions));
+                tree = tree.with(end, self.rng.pick(actions));
             }
         }
         tree = tree.with("first", &first).with("then", &then);
-        if self.tops.iter().any(|top| top.clone && top.id == first) && self.dice.chance(80) {
+        if self.tops.iter().any(|top| top.clone && top.id == first) && self.rng.chance(80) {
             tree = tree.with("require-all", false);
         }
         Some(tree)
@@ -258,9 +258,9 @@ impl World {
         if several.len() < 2 {
             return None;
         }
-        let cut = if several.len() > 2 && self.dice.chance(700) {
-            1 + self.dice.below(several.len() - 1)
-        } else if self.dice.chance(300) {
+        let cut = if several.len() > 2 && self.rng.chance(700) {
+            1 + self.rng.below(several.len() - 1)
+        } else if self.rng.chance(300) {
             1
         } else {
             several.len()
@@ -271,22 +271,22 @@ impl World {
                 continue;
             }
             let mut set = Tree::new("resource_set").with("id", self.id("rset"));
-            if self.dice.chance(350) {
-                set = set.with("sequential", self.dice.chance(250));
+            if self.rng.chance(350) {
+                set = set.with("sequential", self.rng.chance(250));
             }
             let promotable = part.iter().all(|id| self.is_promotable(id));
-            if ordering && self.dice.chance(if promotable { 400 } else { 60 }) {
+            if ordering && self.rng.chance(if promotable { 400 } else { 60 }) {
                 let actions: &[&str] = if promotable { &["promote", "demote"] } else { &["start", "stop"] };
-                set = set.with("action", self.dice.pick(actions));
-            } else if !ordering && self.dice.chance(if promotable { 500 } else { 30 }) {
+                set = set.with("action", self.rng.pick(actions));
+            } else if !ordering && self.rng.chance(if promotable { 500 } else { 30 }) {
                 let roles: &[&str] = if promotable { &["Promoted", "Unpromoted"] } else { &["Started"] };
-                set = set.with("role", self.dice.pick(roles));
+                set = set.with("role", self.rng.pick(roles));
             }
-            if ordering && self.dice.chance(50) {
+            if ordering && self.rng.chance(50) {
                 set = set.with("require-all", false);
             }
-            if !ordering && self.dice.chance(60) {
-                set = set.with("ordering", self.dice.pick(&["group", "listed"]));
+            if !ordering && self.rng.chance(60) {
+                set = set.with("ordering", self.rng.pick(&["group", "listed"]));
             }
             for id in part {
                 set.children.push(Tree::new("resource_ref").with("id", id));
@@ -298,11 +298,11 @@ impl World {
 
     fn colocation(&mut self) -> Option<Tree> {
         let mut tree = Tree::new("rsc_colocation").with("id", self.id("col"));
-        if !self.dice.chance(50) {
+        if !self.rng.chance(50) {
             tree = tree.with("score", self.score());
         }
         if self.on(Theme::ColocationInfluence, 40) {
-            tree = tree.with("influence", self.dice.pick(&["true", "false", "false"]));
+            tree = tree.with("influence", self.rng.pick(&["true", "false", "false"]));
         }
         if self.on(Theme::ColocationSets, 80) {
             tree.children = self.sets(false)?;
@@ -311,40 +311,40 @@ impl World {
         let (primary, dependent) = self.pair()?;
         tree = tree.with("rsc", &dependent).with("with-rsc", &primary);
         if self.on(Theme::ColocationAttribute, 40) {
-            tree = tree.with("node-attribute", self.dice.pick(&["site", "rack"]));
+            tree = tree.with("node-attribute", self.rng.pick(&["site", "rack"]));
         }
         for (end, id) in [("rsc-role", &dependent), ("with-rsc-role", &primary)] {
             let chance = if self.is_promotable(id) { 450 } else { 10 };
-            if self.dice.chance(chance) {
+            if self.rng.chance(chance) {
                 let roles: &[&str] = if self.is_promotable(id) {
                     &["Promoted", "Promoted", "Started", "Unpromoted"]
                 } else {
                     &["Started"]
                 };
-                tree = tree.with(end, self.dice.pick(roles));
+                tree = tree.with(end, self.rng.pick(roles));
             }
         }
         Some(tree)
     }
 
     fn ticket(&mut self) -> Tree {
-        let ticket = self.dice.pick(&["ticketA", "ticketB"]);
+        let ticket = self.rng.pick(&["ticketA", "ticketB"]);
         self.tickets.push(ticket);
         let mut tree = Tree::new("rsc_ticket").with("id", self.id("tick"));
         let id = self.anything();
-        if self.dice.chance(150) {
+        if self.rng.chance(150) {
             let set = Tree::new("resource_set").with("id", self.id("rset"));
             tree.children.push(set.holding(Tree::new("resource_ref").with("id", id)));
         } else {
             let promotable = self.is_promotable(&id);
             tree = tree.with("rsc", id);
-            if promotable && self.dice.chance(600) {
-                tree = tree.with("rsc-role", self.dice.pick(&["Promoted", "Unpromoted", "Started"]));
+            if promotable && self.rng.chance(600) {
+                tree = tree.with("rsc-role", self.rng.pick(&["Promoted", "Unpromoted", "Started"]));
             }
         }
         tree = tree.with("ticket", ticket);
-        if self.dice.chance(700) {
-            tree = tree.with("loss-policy", self.dice.pick(&["stop", "demote", "fence", "freeze"]));
+        if self.rng.chance(700) {
+            tree = tree.with("loss-policy", self.rng.pick(&["stop", "demote", "fence", "freeze"]));
         }
         tree
     }

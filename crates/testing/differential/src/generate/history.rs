@@ -1,8 +1,8 @@
 //! Generates the status section: node states, operation history, transient attributes and tickets.
 
 use super::past::{Entry, State};
-use super::pen::{Pen, Result, Stale, UNKNOWN, one_off, write_with};
-use super::{Fate, NOW, Node, World};
+use super::history_writer::{HistoryWriter, Result, Stale, UNKNOWN, one_off, write_with};
+use super::{MembershipState, NOW, Node, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
@@ -11,7 +11,7 @@ impl World {
         let entries = self.make_past();
         let mut status = Tree::new("status");
         for host in 0..self.nodes.len() {
-            if self.nodes[host].fate == Fate::Unseen {
+            if self.nodes[host].fate == MembershipState::Unseen {
                 continue;
             }
             let state = self.node_state(host, &entries);
@@ -19,9 +19,9 @@ impl World {
         }
         let mut tickets = Tree::new("tickets");
         for ticket in ["ticketA", "ticketB"] {
-            if self.tickets.contains(&ticket) && self.dice.chance(700) {
-                let granted = self.dice.chance(650);
-                let standby = self.dice.chance(150);
+            if self.tickets.contains(&ticket) && self.rng.chance(700) {
+                let granted = self.rng.chance(650);
+                let standby = self.rng.chance(150);
                 let state = Tree::new("ticket_state").with("id", ticket).with("granted", granted);
                 let state = state.with("last-granted", NOW - 5000).with("standby", standby);
                 tickets.children.push(state);
@@ -35,25 +35,25 @@ impl World {
 
     /// Returns the `node_state` of a cluster node, without children.
     fn member_state(&mut self, known: &Node) -> Tree {
-        let stamps = self.dice.chance(if self.wished(Theme::PendingTimeout) { 700 } else { 200 });
-        let since = NOW - self.dice.pick(&[30, 300, 5000]);
+        let stamps = self.rng.chance(if self.favours(Theme::PendingTimeout) { 700 } else { 200 });
+        let since = NOW - self.rng.pick(&[30, 300, 5000]);
         let on = |word: &str| if stamps { since.to_string() } else { word.to_owned() };
         let off = |word: &str| if stamps { "0".to_owned() } else { word.to_owned() };
         let (member, daemon) = match known.fate {
-            Fate::Online => (on("true"), on("online")),
-            Fate::Off | Fate::Lost | Fate::Unseen => (off("false"), off("offline")),
-            Fate::Dead | Fate::Pending => (on("true"), off("offline")),
+            MembershipState::Online => (on("true"), on("online")),
+            MembershipState::Off | MembershipState::Lost | MembershipState::Unseen => (off("false"), off("offline")),
+            MembershipState::Dead | MembershipState::Pending => (on("true"), off("offline")),
         };
         let mut tree = Tree::new("node_state").with("id", &known.id).with("uname", &known.name);
         tree = tree.with("in_ccm", member).with("crmd", daemon);
         let (join, expected) = match known.fate {
-            Fate::Online if self.dice.chance(10) => {
-                (self.dice.pick(&["banned", "pending", "nack"]), "member")
+            MembershipState::Online if self.rng.chance(10) => {
+                (self.rng.pick(&["banned", "pending", "nack"]), "member")
             }
-            Fate::Online => ("member", "member"),
-            Fate::Lost | Fate::Dead => (self.dice.pick(&["down", "member"]), "member"),
-            Fate::Off | Fate::Unseen => ("down", "down"),
-            Fate::Pending => ("down", self.dice.pick(&["down", "member", "member"])),
+            MembershipState::Online => ("member", "member"),
+            MembershipState::Lost | MembershipState::Dead => (self.rng.pick(&["down", "member"]), "member"),
+            MembershipState::Off | MembershipState::Unseen => ("down", "down"),
+            MembershipState::Pending => ("down", self.rng.pick(&["down", "member", "member"])),
         };
         tree.with("join", join).with("expected", expected)
     }
@@ -76,7 +76,7 @@ impl World {
             }
             tree.children.push(Tree::new("transient_attributes").with("id", &known.id).holding(set));
         }
-        if !records.children.is_empty() || (known.fate == Fate::Online && self.dice.chance(500)) {
+        if !records.children.is_empty() || (known.fate == MembershipState::Online && self.rng.chance(500)) {
             tree.children.push(Tree::new("lrm").with("id", &known.id).holding(records));
         }
         tree
@@ -84,25 +84,25 @@ impl World {
 
     fn make_transient(&mut self, host: usize) {
         let mut pairs: Vec<(String, String)> = Vec::new();
-        let online = self.nodes[host].fate == Fate::Online;
-        if online && self.on(Theme::Shutdown, 12) && self.dice.chance(500) {
+        let online = self.nodes[host].fate == MembershipState::Online;
+        if online && self.on(Theme::Shutdown, 12) && self.rng.chance(500) {
             pairs.push(("shutdown".into(), (NOW - 60).to_string()));
             self.nodes[host].leaving = true;
         }
-        if self.wished(Theme::Health) && self.dice.chance(500) {
-            let value = self.dice.pick(&["red", "yellow", "green", "-20", "10"]);
-            pairs.push((self.dice.pick(&["#health-cpu", "#health-ipmi"]).into(), value.into()));
+        if self.favours(Theme::Health) && self.rng.chance(500) {
+            let value = self.rng.pick(&["red", "yellow", "green", "-20", "10"]);
+            pairs.push((self.rng.pick(&["#health-cpu", "#health-ipmi"]).into(), value.into()));
         }
-        if self.dice.chance(200) {
-            pairs.push(("pingd".into(), self.dice.pick(&["0", "100", "1000"]).into()));
+        if self.rng.chance(200) {
+            pairs.push(("pingd".into(), self.rng.pick(&["0", "100", "1000"]).into()));
         }
-        if self.dice.chance(6) {
+        if self.rng.chance(6) {
             pairs.push(("terminate".into(), "true".into()));
         }
-        if self.on(Theme::Standby, 5) && self.dice.chance(300) {
+        if self.on(Theme::Standby, 5) && self.rng.chance(300) {
             pairs.push(("standby".into(), "on".into()));
         }
-        if online && self.wished(Theme::Unfencing) && self.dice.chance(600) {
+        if online && self.favours(Theme::Unfencing) && self.rng.chance(600) {
             pairs.push(("#node-unfenced".into(), (NOW - 9000).to_string()));
         }
         self.nodes[host].transient.extend(pairs);
@@ -110,11 +110,11 @@ impl World {
 
     /// Adds the `fail-count` and `last-failure` attributes of a failure, except in a few random cases.
     fn count_failure(&mut self, entry: &Entry, task: &str, interval_ms: i64, time: i64) {
-        if self.dice.chance(60) {
+        if self.rng.chance(60) {
             return;
         }
-        let fatal = task == "start" && self.dice.chance(600);
-        let count = if fatal { "INFINITY" } else { self.dice.pick(&["1", "1", "1", "2", "3", "1000"]) };
+        let fatal = task == "start" && self.rng.chance(600);
+        let count = if fatal { "INFINITY" } else { self.rng.pick(&["1", "1", "1", "2", "3", "1000"]) };
         let key = format!("{}#{task}_{interval_ms}", entry.id);
         let transient = &mut self.nodes[entry.host].transient;
         transient.push((format!("fail-count-{key}"), count.into()));
@@ -123,23 +123,23 @@ impl World {
 
     fn record(&mut self, entry: &Entry) -> Tree {
         let primitive = self.primitives[entry.primitive].clone();
-        let changed = if self.wished(Theme::Digests) || self.wished(Theme::Reload) { 250 } else { 15 };
-        let stale = if self.dice.chance(changed) {
-            self.dice.pick(&[Stale::Parameter, Stale::Other, Stale::Timeout])
+        let changed = if self.favours(Theme::Digests) || self.favours(Theme::Reload) { 250 } else { 15 };
+        let stale = if self.rng.chance(changed) {
+            self.rng.pick(&[Stale::Parameter, Stale::Other, Stale::Timeout])
         } else {
             Stale::No
         };
-        let mut pen = Pen {
+        let mut writer = HistoryWriter {
             primitive: &primitive,
             id: entry.id.clone(),
             node: self.nodes[entry.host].name.clone(),
             stale,
-            call: self.dice.within(5, 60),
-            time: NOW - self.dice.pick(&[100, 900, 4000, 9000, 100_000]),
+            call: self.rng.within(5, 60),
+            time: NOW - self.rng.pick(&[100, 900, 4000, 9000, 100_000]),
             secure: primitive.parameters.iter().any(|(name, _)| name == "passwd"),
             made: Vec::new(),
         };
-        self.write_state(&mut pen, entry);
+        self.write_state(&mut writer, entry);
         if entry.promotable
             && matches!(entry.state, State::Active | State::Found | State::Promoted | State::Demoted)
         {
@@ -151,25 +151,25 @@ impl World {
         }
         tree = tree.with("type", primitive.agent);
         if entry.state == State::Stopped
-            && self.nodes[entry.host].fate == Fate::Off
+            && self.nodes[entry.host].fate == MembershipState::Off
             && !entry.device
             && self.on(Theme::ShutdownLocks, 50)
         {
-            tree = tree.with("shutdown-lock", NOW - self.dice.pick(&[60, 4000]));
+            tree = tree.with("shutdown-lock", NOW - self.rng.pick(&[60, 4000]));
         }
-        tree.children = pen.made;
-        if self.dice.chance(200) {
+        tree.children = writer.made;
+        if self.rng.chance(200) {
             tree.children.reverse();
         }
         tree
     }
 
     fn promotion_score(&mut self, entry: &Entry) {
-        if self.dice.chance(850) {
+        if self.rng.chance(850) {
             let score = if entry.state == State::Promoted {
-                self.dice.pick(&["10", "100", "10", "5"])
+                self.rng.pick(&["10", "100", "10", "5"])
             } else {
-                self.dice.pick(&["5", "5", "10", "-INFINITY", "1", "100"])
+                self.rng.pick(&["5", "5", "10", "-INFINITY", "1", "100"])
             };
             let name = format!("master-{}", entry.id);
             self.nodes[entry.host].transient.push((name, score.into()));
@@ -177,111 +177,111 @@ impl World {
     }
 
     /// Writes the history up to the point where the resource is active.
-    fn write_begin(&mut self, pen: &mut Pen<'_>, entry: &Entry) {
-        if self.dice.chance(900) {
-            pen.last("start", 0);
+    fn write_begin(&mut self, writer: &mut HistoryWriter<'_>, entry: &Entry) {
+        if self.rng.chance(900) {
+            writer.last("start", 0);
         } else {
-            pen.probe(0);
+            writer.probe(0);
         }
-        if self.dice.chance(40) && !entry.device {
+        if self.rng.chance(40) && !entry.device {
             // An earlier failure from which the resource has recovered.
-            pen.write("last_failure_0", &one_off("start", 1), &[]);
-            let time = pen.time;
+            writer.write("last_failure_0", &one_off("start", 1), &[]);
+            let time = writer.time;
             self.count_failure(entry, "start", 0, time);
-            pen.last("start", 0);
+            writer.last("start", 0);
         }
     }
 
-    fn write_state(&mut self, pen: &mut Pen<'_>, entry: &Entry) {
-        let failed_status = self.dice.weighted(&[(0, 70), (4, 15), (2, 15)]);
+    fn write_state(&mut self, writer: &mut HistoryWriter<'_>, entry: &Entry) {
+        let failed_status = self.rng.weighted(&[(0, 70), (4, 15), (2, 15)]);
         match entry.state {
             State::Absent => {}
             State::Probed(rc) => {
-                pen.probe(rc);
-                if rc == 0 && self.dice.chance(500) {
-                    pen.monitors(false);
+                writer.probe(rc);
+                if rc == 0 && self.rng.chance(500) {
+                    writer.monitors(false);
                 }
             }
             State::Stopped => {
-                if self.dice.chance(200) {
-                    pen.monitors(false);
+                if self.rng.chance(200) {
+                    writer.monitors(false);
                 }
-                pen.last("stop", 0);
+                writer.last("stop", 0);
             }
             State::Active => {
-                self.write_begin(pen, entry);
-                if !self.dice.chance(50) {
-                    pen.monitors(false);
+                self.write_begin(writer, entry);
+                if !self.rng.chance(50) {
+                    writer.monitors(false);
                 }
             }
             State::Found => {
-                pen.probe(0);
-                if self.dice.chance(700) {
-                    pen.monitors(false);
+                writer.probe(0);
+                if self.rng.chance(700) {
+                    writer.monitors(false);
                 }
             }
             State::Promoted => {
-                if self.dice.chance(900) {
-                    pen.last("promote", 0);
+                if self.rng.chance(900) {
+                    writer.last("promote", 0);
                 } else {
-                    pen.probe(8);
+                    writer.probe(8);
                 }
-                pen.monitors(true);
+                writer.monitors(true);
             }
             State::Demoted => {
-                pen.last(if entry.promotable { "demote" } else { "start" }, 0);
-                pen.monitors(false);
+                writer.last(if entry.promotable { "demote" } else { "start" }, 0);
+                writer.monitors(false);
             }
-            State::Busy(task) => self.write_busy(pen, entry, task),
-            _ => self.write_failed(pen, entry, failed_status),
+            State::Busy(task) => self.write_busy(writer, entry, task),
+            _ => self.write_failed(writer, entry, failed_status),
         }
     }
 
-    fn write_busy(&mut self, pen: &mut Pen<'_>, entry: &Entry, task: &str) {
+    fn write_busy(&mut self, writer: &mut HistoryWriter<'_>, entry: &Entry, task: &str) {
         match task {
             "probe" => {
                 let result = Result { expected: 7, status: -1, ..one_off("monitor", UNKNOWN) };
-                pen.write("last_0", &result, &[]);
+                writer.write("last_0", &result, &[]);
             }
             "monitor" => {
-                self.write_begin(pen, entry);
-                if let Some(recurring) = pen.primitive.recurring.first().cloned() {
+                self.write_begin(writer, entry);
+                if let Some(recurring) = writer.primitive.recurring.first().cloned() {
                     let interval_ms = recurring.interval_ms;
                     let result =
                         Result { task: "monitor", interval_ms, expected: 0, rc: UNKNOWN, status: -1 };
-                    pen.write(&format!("monitor_{interval_ms}"), &result, &[]);
+                    writer.write(&format!("monitor_{interval_ms}"), &result, &[]);
                 }
             }
-            "start" => pen.busy(task, &[]),
+            "start" => writer.busy(task, &[]),
             _ => {
-                pen.last("start", 0);
-                pen.monitors(task == "demote");
-                pen.busy(task, &[]);
+                writer.last("start", 0);
+                writer.monitors(task == "demote");
+                writer.busy(task, &[]);
             }
         }
     }
 
-    fn write_failed(&mut self, pen: &mut Pen<'_>, entry: &Entry, status: i32) {
+    fn write_failed(&mut self, writer: &mut HistoryWriter<'_>, entry: &Entry, status: i32) {
         let name = |host: usize| self.nodes[host].name.clone();
         let own = name(entry.host);
         let ends = |from: String, to: String| [("migrate_source", from), ("migrate_target", to)];
         let here = entry.host;
         match entry.state {
             State::FailedMonitor(rc) => {
-                pen.last("start", 0);
-                pen.fail_monitor(rc, if rc == 7 || rc > 8 { 0 } else { status });
-                let interval_ms = pen.primitive.recurring.first().map_or(0, |known| known.interval_ms);
-                self.count_failure(entry, "monitor", interval_ms, pen.time);
+                writer.last("start", 0);
+                writer.fail_monitor(rc, if rc == 7 || rc > 8 { 0 } else { status });
+                let interval_ms = writer.primitive.recurring.first().map_or(0, |known| known.interval_ms);
+                self.count_failure(entry, "monitor", interval_ms, writer.time);
             }
             State::FailedStart(rc) => {
-                pen.fail("start", rc, status, &[]);
-                self.count_failure(entry, "start", 0, pen.time);
+                writer.fail("start", rc, status, &[]);
+                self.count_failure(entry, "start", 0, writer.time);
             }
             State::GivenUp(rc) => {
                 let result = Result { status, ..one_off("start", rc) };
-                pen.write("last_failure_0", &result, &[]);
-                self.count_failure(entry, "start", 0, pen.time);
-                pen.last("stop", 0);
+                writer.write("last_failure_0", &result, &[]);
+                self.count_failure(entry, "start", 0, writer.time);
+                writer.last("stop", 0);
             }
             State::FailedStop | State::FailedPromote | State::FailedDemote => {
                 let task = match entry.state {
@@ -289,44 +289,44 @@ impl World {
                     State::FailedPromote => "promote",
                     _ => "demote",
                 };
-                pen.last("start", 0);
-                pen.monitors(false);
-                let rc = if task == "demote" { self.dice.pick(&[1, 1, 7]) } else { 1 };
-                pen.fail(task, rc, status, &[]);
-                self.count_failure(entry, task, 0, pen.time);
+                writer.last("start", 0);
+                writer.monitors(false);
+                let rc = if task == "demote" { self.rng.pick(&[1, 1, 7]) } else { 1 };
+                writer.fail(task, rc, status, &[]);
+                self.count_failure(entry, task, 0, writer.time);
             }
             State::Leaving(to) => {
-                pen.monitors(false);
-                write_with(pen, &ends(own, name(to)), |pen, extra| pen.busy("migrate_to", extra));
+                writer.monitors(false);
+                write_with(writer, &ends(own, name(to)), |writer, extra| writer.busy("migrate_to", extra));
             }
             State::Left(to) => {
-                pen.monitors(false);
-                write_with(pen, &ends(own, name(to)), |pen, extra| {
-                    pen.write("last_0", &one_off("migrate_to", 0), extra);
+                writer.monitors(false);
+                write_with(writer, &ends(own, name(to)), |writer, extra| {
+                    writer.write("last_0", &one_off("migrate_to", 0), extra);
                 });
             }
-            State::LeftAndStopped(_) => pen.last("stop", 0),
+            State::LeftAndStopped(_) => writer.last("stop", 0),
             State::FailedToLeave(to) => {
-                pen.monitors(false);
+                writer.monitors(false);
                 let ends = ends(own, name(to));
-                write_with(pen, &ends, |pen, extra| pen.fail("migrate_to", 1, status, extra));
-                self.count_failure(entry, "migrate_to", 0, pen.time);
+                write_with(writer, &ends, |writer, extra| writer.fail("migrate_to", 1, status, extra));
+                self.count_failure(entry, "migrate_to", 0, writer.time);
             }
             State::Arriving(from) => {
-                write_with(pen, &ends(name(from), own), |pen, extra| pen.busy("migrate_from", extra));
+                write_with(writer, &ends(name(from), own), |writer, extra| writer.busy("migrate_from", extra));
             }
             State::Arrived(from) => {
-                write_with(pen, &ends(name(from), own), |pen, extra| {
-                    pen.write("last_0", &one_off("migrate_from", 0), extra);
+                write_with(writer, &ends(name(from), own), |writer, extra| {
+                    writer.write("last_0", &one_off("migrate_from", 0), extra);
                 });
-                if self.dice.chance(500) {
-                    pen.monitors(false);
+                if self.rng.chance(500) {
+                    writer.monitors(false);
                 }
             }
             State::FailedToArrive(from) => {
                 let ends = ends(name(from), own);
-                write_with(pen, &ends, |pen, extra| pen.fail("migrate_from", 1, status, extra));
-                self.count_failure(entry, "migrate_from", 0, pen.time);
+                write_with(writer, &ends, |writer, extra| writer.fail("migrate_from", 1, status, extra));
+                self.count_failure(entry, "migrate_from", 0, writer.time);
             }
             _ => debug_assert!(here < self.nodes.len(), "written elsewhere"),
         }

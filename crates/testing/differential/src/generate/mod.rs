@@ -5,7 +5,7 @@ mod cluster;
 mod constraints;
 mod history;
 mod past;
-mod pen;
+mod history_writer;
 mod remote;
 mod resources;
 mod rules;
@@ -13,7 +13,7 @@ mod spelling;
 
 use std::collections::BTreeSet;
 
-use crate::dice::Dice;
+use crate::rng::Dice;
 use crate::themes::{THEMES, Theme};
 use crate::tree::Tree;
 
@@ -25,7 +25,7 @@ const REMOTE_PER_MILLE: usize = 65;
 
 /// The membership state of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum MembershipState {
     Online,
     /// Shut down cleanly.
     Off,
@@ -39,9 +39,9 @@ enum Fate {
     Unseen,
 }
 
-impl Fate {
+impl MembershipState {
     fn has_history(self) -> bool {
-        matches!(self, Fate::Online | Fate::Lost | Fate::Dead)
+        matches!(self, MembershipState::Online | MembershipState::Lost | MembershipState::Dead)
     }
 }
 
@@ -58,7 +58,7 @@ enum Link {
 struct Node {
     id: String,
     name: String,
-    fate: Fate,
+    fate: MembershipState,
     link: Option<Link>,
     /// Whether the node has the `shutdown` attribute.
     leaving: bool,
@@ -90,7 +90,7 @@ struct Primitive {
 
 /// A top-level resource.
 #[derive(Clone, Debug, Default)]
-struct Top {
+struct TopResource {
     id: String,
     group: Option<String>,
     members: Vec<usize>,
@@ -104,14 +104,14 @@ struct Top {
     has_stacks: bool,
 }
 
-/// The generator's state for one CIB. `wishes` are the themes that this CIB favours.
+/// The generator's state for one CIB. `favoured` are the themes that this CIB favours.
 struct World {
-    dice: Dice,
-    wishes: BTreeSet<Theme>,
+    rng: Dice,
+    favoured: BTreeSet<Theme>,
     next_id: usize,
     nodes: Vec<Node>,
     primitives: Vec<Primitive>,
-    tops: Vec<Top>,
+    tops: Vec<TopResource>,
     stacks: Vec<remote::Stack>,
     /// Each tag's ID and its members.
     tags: Vec<(String, Vec<String>)>,
@@ -124,15 +124,15 @@ struct World {
 /// Generates the CIB of a seed.
 #[must_use]
 pub fn generate(seed: u64) -> Tree {
-    let mut dice = Dice::new(seed);
+    let mut rng = Dice::new(seed);
     let (remote, plain): (Vec<Theme>, Vec<Theme>) = THEMES.iter().partition(|theme| theme.area() == "remote");
-    let mut wishes: BTreeSet<Theme> = (0..dice.within(2, 7)).map(|_| dice.pick(&plain)).collect();
+    let mut favoured: BTreeSet<Theme> = (0..rng.within(2, 7)).map(|_| rng.pick(&plain)).collect();
     // The remote themes occur only when they are selected, so they get their own share.
     let mut other = Dice::new(!seed);
-    wishes.extend(remote.into_iter().filter(|_| other.chance(REMOTE_PER_MILLE)));
+    favoured.extend(remote.into_iter().filter(|_| other.chance(REMOTE_PER_MILLE)));
     let mut world = World {
-        dice,
-        wishes,
+        rng,
+        favoured,
         next_id: 0,
         nodes: Vec::new(),
         primitives: Vec::new(),
@@ -151,12 +151,12 @@ pub fn generate(seed: u64) -> Tree {
 impl World {
     /// Decides whether to use a theme: 85% of the time if it is selected for this CIB, else with a chance of `per_mille`.
     fn on(&mut self, theme: Theme, per_mille: usize) -> bool {
-        let chance = if self.wishes.contains(&theme) { 850 } else { per_mille };
-        self.dice.chance(chance)
+        let chance = if self.favoured.contains(&theme) { 850 } else { per_mille };
+        self.rng.chance(chance)
     }
 
-    fn wished(&self, theme: Theme) -> bool {
-        self.wishes.contains(&theme)
+    fn favours(&self, theme: Theme) -> bool {
+        self.favoured.contains(&theme)
     }
 
     /// Returns a new unique ID.
@@ -192,8 +192,8 @@ impl World {
         configuration.children.extend(topology);
         configuration.children.extend(self.make_defaults());
         let status = self.make_status();
-        let schema = if self.dice.chance(100) { "pacemaker-3.10" } else { "pacemaker-4.0" };
-        let coordinator = self.nodes.iter().find(|node| node.fate == Fate::Online && node.link.is_none());
+        let schema = if self.rng.chance(100) { "pacemaker-3.10" } else { "pacemaker-4.0" };
+        let coordinator = self.nodes.iter().find(|node| node.fate == MembershipState::Online && node.link.is_none());
         let coordinator = coordinator.map_or_else(String::new, |node| node.id.clone());
         Tree::new("cib")
             .with("crm_feature_set", "3.20.0")

@@ -1,6 +1,6 @@
 //! Chooses the state of each resource on each host, from which the operation history is written.
 
-use super::{Fate, Link, Top, World};
+use super::{MembershipState, Link, TopResource, World};
 use crate::themes::Theme;
 
 /// The state of a resource on a host.
@@ -60,12 +60,12 @@ enum Phase {
 
 impl World {
     pub(super) fn make_past(&mut self) -> Vec<Entry> {
-        let phase = self.dice.weighted(&[(Phase::Settled, 60), (Phase::Mixed, 30), (Phase::Fresh, 10)]);
+        let phase = self.rng.weighted(&[(Phase::Settled, 60), (Phase::Mixed, 30), (Phase::Fresh, 10)]);
         let mut hosts: Vec<usize> =
             (0..self.nodes.len()).filter(|host| self.nodes[*host].fate.has_history()).collect();
         // A host that has just joined has no history.
-        let fresh = if self.wished(Theme::Probes) { 300 } else { 30 };
-        hosts.retain(|_| !self.dice.chance(fresh));
+        let fresh = if self.favours(Theme::Probes) { 300 } else { 30 };
+        hosts.retain(|_| !self.rng.chance(fresh));
         hosts.retain(|host| self.nodes[*host].link != Some(Link::Bundle));
         let members: Vec<usize> =
             hosts.iter().copied().filter(|host| self.nodes[*host].link.is_none()).collect();
@@ -73,8 +73,8 @@ impl World {
         self.place_stacks(&members, &mut entries);
         for top in self.tops.clone().into_iter().filter(|top| !top.has_stacks) {
             let hosts = if top.device { &members } else { &hosts };
-            let unknown = if self.wished(Theme::Probes) { 200 } else { 20 };
-            if hosts.is_empty() || self.dice.chance(unknown) {
+            let unknown = if self.favours(Theme::Probes) { 200 } else { 20 };
+            if hosts.is_empty() || self.rng.chance(unknown) {
                 continue;
             }
             self.place(&top, hosts, phase, &mut entries);
@@ -85,18 +85,18 @@ impl World {
         entries
     }
 
-    fn place(&mut self, top: &Top, hosts: &[usize], phase: Phase, entries: &mut Vec<Entry>) {
+    fn place(&mut self, top: &TopResource, hosts: &[usize], phase: Phase, entries: &mut Vec<Entry>) {
         let runs = match phase {
-            Phase::Settled => self.dice.chance(950),
-            Phase::Mixed => self.dice.chance(600),
+            Phase::Settled => self.rng.chance(950),
+            Phase::Mixed => self.rng.chance(600),
             Phase::Fresh => false,
         };
-        let home = self.dice.pick(hosts);
+        let home = self.rng.pick(hosts);
         let instances = if top.unique { top.max.unwrap_or(self.nodes.len()) } else { 1 };
-        let numbered = top.clone && !top.unique && self.dice.chance(120);
+        let numbered = top.clone && !top.unique && self.rng.chance(120);
         for instance in 0..instances {
-            let start = self.dice.below(hosts.len());
-            let twice = !top.clone && self.dice.chance(12);
+            let start = self.rng.below(hosts.len());
+            let twice = !top.clone && self.rng.chance(12);
             let mut running = 0;
             let mut promoted = 0;
             for (at, host) in hosts.iter().enumerate() {
@@ -104,18 +104,18 @@ impl World {
                     && if top.unique {
                         (instance + start) % hosts.len() == at
                     } else if top.clone {
-                        self.dice.chance(950) && running < top.max.unwrap_or(99)
+                        self.rng.chance(950) && running < top.max.unwrap_or(99)
                     } else {
                         *host == home
                     };
-                if phase == Phase::Mixed && self.dice.chance(100) && top.clone {
+                if phase == Phase::Mixed && self.rng.chance(100) && top.clone {
                     here = false;
                 }
-                here |= twice && self.dice.chance(500);
+                here |= twice && self.rng.chance(500);
                 running += usize::from(here);
-                let role = here && top.promotable && promoted < top.promoted_max && self.dice.chance(850);
+                let role = here && top.promotable && promoted < top.promoted_max && self.rng.chance(850);
                 promoted += usize::from(role);
-                let active = if phase == Phase::Mixed { self.dice.below(top.members.len() + 1) } else { 9 };
+                let active = if phase == Phase::Mixed { self.rng.below(top.members.len() + 1) } else { 9 };
                 for (position, member) in top.members.iter().enumerate() {
                     let state = self.state(here && position < active.max(1), role);
                     let base = self.primitives[*member].id.clone();
@@ -127,7 +127,7 @@ impl World {
                         base
                     };
                     let (promotable, device) = (top.promotable, top.device);
-                    if top.unique && state != State::Active && !here && self.dice.chance(500) {
+                    if top.unique && state != State::Active && !here && self.rng.chance(500) {
                         continue;
                     }
                     entries.push(Entry { host: *host, id, primitive: *member, state, promotable, device });
@@ -138,13 +138,13 @@ impl World {
 
     pub(super) fn state(&mut self, here: bool, promoted: bool) -> State {
         match (here, promoted) {
-            (false, _) if self.dice.chance(150) => State::Stopped,
-            (false, _) if self.dice.chance(10) => State::Absent,
-            (false, _) if self.dice.chance(8) => State::Probed(5),
+            (false, _) if self.rng.chance(150) => State::Stopped,
+            (false, _) if self.rng.chance(10) => State::Absent,
+            (false, _) if self.rng.chance(8) => State::Probed(5),
             (false, _) => State::Probed(7),
             (true, true) => State::Promoted,
-            (true, false) if self.dice.chance(60) => State::Found,
-            (true, false) if self.dice.chance(60) => State::Demoted,
+            (true, false) if self.rng.chance(60) => State::Found,
+            (true, false) if self.rng.chance(60) => State::Demoted,
             (true, false) => State::Active,
         }
     }
@@ -154,15 +154,15 @@ impl World {
         if hosts.is_empty() || self.primitives.is_empty() || !self.on(Theme::Orphans, 20) {
             return;
         }
-        let model = self.dice.below(self.primitives.len());
+        let model = self.rng.below(self.primitives.len());
         let mut gone = self.primitives[model].clone();
         gone.id = "gone1".into();
         let index = self.primitives.len();
         let device = gone.class == "stonith";
         self.primitives.push(gone);
-        let home = self.dice.pick(hosts);
+        let home = self.rng.pick(hosts);
         for host in hosts {
-            let state = if *host == home && self.dice.chance(700) { State::Active } else { State::Probed(7) };
+            let state = if *host == home && self.rng.chance(700) { State::Active } else { State::Probed(7) };
             let id = "gone1".to_owned();
             entries.push(Entry { host: *host, id, primitive: index, state, promotable: false, device });
         }
@@ -171,16 +171,16 @@ impl World {
     /// Adds history for some hosts that have shut down.
     fn off_hosts(&mut self, entries: &mut Vec<Entry>) {
         for host in 0..self.nodes.len() {
-            let keeps = if self.wished(Theme::ShutdownLocks) { 900 } else { 400 };
-            if self.nodes[host].fate != Fate::Off
+            let keeps = if self.favours(Theme::ShutdownLocks) { 900 } else { 400 };
+            if self.nodes[host].fate != MembershipState::Off
                 || self.nodes[host].link.is_some()
-                || !self.dice.chance(keeps)
+                || !self.rng.chance(keeps)
             {
                 continue;
             }
             for top in self.tops.clone().into_iter().filter(|top| !top.unique && !top.has_stacks) {
                 for member in &top.members {
-                    let state = if self.dice.chance(500) { State::Stopped } else { State::Probed(7) };
+                    let state = if self.rng.chance(500) { State::Stopped } else { State::Probed(7) };
                     entries.push(Entry {
                         host,
                         id: self.primitives[*member].id.clone(),
@@ -206,17 +206,17 @@ impl World {
             Theme::FailStandby,
             Theme::FailStop,
         ];
-        let mut count = self.dice.weighted(&[(0, 55), (1, 35), (2, 10)]);
-        let failing = fails.iter().any(|theme| self.wished(*theme));
+        let mut count = self.rng.weighted(&[(0, 55), (1, 35), (2, 10)]);
+        let failing = fails.iter().any(|theme| self.favours(*theme));
         count += usize::from(failing);
         for _ in 0..count {
             self.trouble(entries, failing, false);
         }
-        if self.wished(Theme::Pending) {
+        if self.favours(Theme::Pending) {
             self.trouble(entries, false, true);
         }
-        let moving = self.wished(Theme::Migration) || self.wished(Theme::MigrationFailed);
-        if moving || self.dice.chance(60) {
+        let moving = self.favours(Theme::Migration) || self.favours(Theme::MigrationFailed);
+        if moving || self.rng.chance(60) {
             self.migration(entries, hosts);
         }
     }
@@ -225,38 +225,38 @@ impl World {
         if entries.is_empty() {
             return;
         }
-        let at = self.dice.below(entries.len());
+        let at = self.rng.below(entries.len());
         let promotable = entries[at].promotable;
         let runs = matches!(entries[at].state, State::Active | State::Found | State::Demoted);
         let promoted = entries[at].state == State::Promoted;
         let rc =
-            self.dice.weighted(&[(1, 50), (7, 20), (5, 5), (6, 3), (2, 4), (3, 2), (4, 2), (9, 2), (190, 2)]);
-        let roll = if pending { 0 } else { self.dice.below(if failing { 1800 } else { 1000 }) };
+            self.rng.weighted(&[(1, 50), (7, 20), (5, 5), (6, 3), (2, 4), (3, 2), (4, 2), (9, 2), (190, 2)]);
+        let roll = if pending { 0 } else { self.rng.below(if failing { 1800 } else { 1000 }) };
         let busy = roll < 300;
         let state = match (runs || promoted, busy) {
-            (true, true) if promotable => self.dice.pick(&[
+            (true, true) if promotable => self.rng.pick(&[
                 State::Busy("promote"),
                 State::Busy("demote"),
                 State::Busy("stop"),
                 State::Busy("monitor"),
             ]),
             (true, true) => {
-                self.dice.pick(&[State::Busy("stop"), State::Busy("monitor"), State::Busy("start")])
+                self.rng.pick(&[State::Busy("stop"), State::Busy("monitor"), State::Busy("start")])
             }
-            (false, true) => self.dice.pick(&[State::Busy("probe"), State::Busy("start")]),
-            (true, false) if promotable => self.dice.pick(&[
+            (false, true) => self.rng.pick(&[State::Busy("probe"), State::Busy("start")]),
+            (true, false) if promotable => self.rng.pick(&[
                 State::FailedMonitor(rc),
                 State::FailedMonitor(if promoted { 9 } else { 8 }),
                 State::FailedPromote,
                 State::FailedDemote,
                 State::FailedStop,
             ]),
-            (true, false) => self.dice.weighted(&[
+            (true, false) => self.rng.weighted(&[
                 (State::FailedMonitor(rc), 60),
                 (State::FailedStop, 25),
                 (State::FailedStart(rc), 15),
             ]),
-            (false, false) => self.dice.weighted(&[
+            (false, false) => self.rng.weighted(&[
                 (State::FailedStart(if rc == 190 { 1 } else { rc }), 40),
                 (State::GivenUp(1), 45),
                 (State::Probed(5), 5),
@@ -273,9 +273,9 @@ impl World {
         if movable.is_empty() || hosts.len() < 2 {
             return;
         }
-        let primitive = self.dice.pick(&movable);
-        let from = self.dice.pick(hosts);
-        let Some(to) = (0..8).map(|_| self.dice.pick(hosts)).find(|host| *host != from) else { return };
+        let primitive = self.rng.pick(&movable);
+        let from = self.rng.pick(hosts);
+        let Some(to) = (0..8).map(|_| self.rng.pick(hosts)).find(|host| *host != from) else { return };
         let ends = [
             (State::Leaving(to), State::Probed(7), 20),
             (State::Left(to), State::Probed(7), 15),
@@ -291,7 +291,7 @@ impl World {
             (State::Left(to), State::Stopped, 6),
             (State::Stopped, State::FailedToArrive(from), 3),
         ];
-        let failed = self.wished(Theme::MigrationFailed);
+        let failed = self.favours(Theme::MigrationFailed);
         let weights: Vec<(usize, usize)> = ends
             .iter()
             .enumerate()
@@ -301,7 +301,7 @@ impl World {
                 (at, if bad && failed { weight * 5 } else { *weight })
             })
             .collect();
-        let (left, arrived, _) = ends[self.dice.weighted(&weights)];
+        let (left, arrived, _) = ends[self.rng.weighted(&weights)];
         entries.retain(|entry| entry.primitive != primitive || (entry.host != from && entry.host != to));
         for entry in entries.iter_mut().filter(|entry| entry.primitive == primitive) {
             entry.state = State::Probed(7);

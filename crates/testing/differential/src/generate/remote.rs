@@ -1,11 +1,11 @@
 //! Generates remote nodes, guest nodes and bundles, with the history of their connections and containers.
 
 use super::past::{Entry, State};
-use super::{Fate, Link, NOW, Node, Primitive, Recurring, Top, World};
+use super::{MembershipState, Link, NOW, Node, Primitive, Recurring, TopResource, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
-const FATES: [(Fate, usize); 4] = [(Fate::Online, 70), (Fate::Lost, 12), (Fate::Off, 10), (Fate::Unseen, 8)];
+const FATES: [(MembershipState, usize); 4] = [(MembershipState::Online, 70), (MembershipState::Lost, 12), (MembershipState::Off, 10), (MembershipState::Unseen, 8)];
 const CONTROL_PORT: &str = "3121";
 
 /// Primitives that run together on a cluster node, and the node that the last of them connects to.
@@ -29,12 +29,12 @@ impl World {
         for (theme, link, prefix) in
             [(Theme::RemoteNodes, Link::Remote, "remote"), (Theme::GuestNodes, Link::Guest, "guest")]
         {
-            if !self.wished(theme) {
+            if !self.favours(theme) {
                 continue;
             }
-            for number in 1..=self.dice.weighted(&[(1, 70), (2, 30)]) {
+            for number in 1..=self.rng.weighted(&[(1, 70), (2, 30)]) {
                 let name = format!("{prefix}{number}");
-                if self.dice.chance(400) {
+                if self.rng.chance(400) {
                     let tree =
                         Tree::new("node").with("id", &name).with("uname", &name).with("type", "remote");
                     list.children.push(self.node_details(tree, capacity));
@@ -45,7 +45,7 @@ impl World {
     }
 
     fn add_linked_node(&mut self, name: String, link: Link) -> usize {
-        let fate = self.dice.weighted(&FATES);
+        let fate = self.rng.weighted(&FATES);
         self.nodes.push(Node {
             id: name.clone(),
             name,
@@ -67,31 +67,31 @@ impl World {
                 _ => {}
             }
         }
-        if self.wished(Theme::Bundles) {
-            for _ in 0..self.dice.weighted(&[(1, 70), (2, 30)]) {
+        if self.favours(Theme::Bundles) {
+            for _ in 0..self.rng.weighted(&[(1, 70), (2, 30)]) {
                 made.push(self.bundle());
             }
         }
         made
     }
 
-    fn add_stack(&mut self, mut top: Top, tree: &Tree, primitives: Vec<usize>, node: usize) {
+    fn add_stack(&mut self, mut top: TopResource, tree: &Tree, primitives: Vec<usize>, node: usize) {
         tree.attribute("id").unwrap_or_default().clone_into(&mut top.id);
         top.has_stacks = true;
         self.tops.push(top);
-        let place = self.dice.below(5);
+        let place = self.rng.below(5);
         self.stacks.push(Stack { primitives, node: Some(node), inside: None, place });
     }
 
     fn connection(&mut self, node: usize) -> Tree {
-        let (mut top, name) = (Top::default(), self.nodes[node].name.clone());
+        let (mut top, name) = (TopResource::default(), self.nodes[node].name.clone());
         let mut tree = self.primitive(&mut top, Some(("ocf", Some("pacemaker"), "remote")));
         tree.attributes[0].1.clone_from(&name);
         let connection = top.members[0];
         self.primitives[connection].id = name;
         self.primitives[connection].migratable = true;
-        if self.dice.chance(300) {
-            let pair = ("reconnect_interval", self.dice.pick(&["60s", "1h"]));
+        if self.rng.chance(300) {
+            let pair = ("reconnect_interval", self.rng.pick(&["60s", "1h"]));
             tree.children.push(self.nvset("instance_attributes", &[(pair.0, pair.1.to_owned())]));
             self.primitives[connection].parameters.extend(owned(&[pair]));
         }
@@ -100,7 +100,7 @@ impl World {
     }
 
     fn machine(&mut self, node: usize) -> Tree {
-        let (mut top, name) = (Top::default(), self.nodes[node].name.clone());
+        let (mut top, name) = (TopResource::default(), self.nodes[node].name.clone());
         let mut tree = self.primitive(&mut top, Some(("ocf", Some("heartbeat"), "VirtualDomain")));
         tree.children.push(self.nvset("meta_attributes", &[("remote-node", name.clone())]));
         let primitives = vec![top.members[0], self.implied(name, "remote", Vec::new())];
@@ -128,10 +128,10 @@ impl World {
     fn bundle(&mut self) -> Tree {
         let id = format!("bundle{}", self.tops.len() + 1);
         let (replicas, has_addresses) =
-            (self.dice.weighted(&[(1, 30), (2, 45), (3, 25)]), self.dice.chance(400));
-        let has_primitive = self.dice.chance(750);
-        let promotable = has_primitive && self.dice.chance(400);
-        let mut top = Top { id: id.clone(), promotable, has_stacks: true, ..Top::default() };
+            (self.rng.weighted(&[(1, 30), (2, 45), (3, 25)]), self.rng.chance(400));
+        let has_primitive = self.rng.chance(750);
+        let promotable = has_primitive && self.rng.chance(400);
+        let mut top = TopResource { id: id.clone(), promotable, has_stacks: true, ..TopResource::default() };
         let mut container =
             Tree::new("podman").with("image", "web").with("replicas", replicas).with("network", "host");
         if promotable {
@@ -148,7 +148,7 @@ impl World {
             ("notify", "true", 100),
             ("container-attribute-target", "host", 200),
         ] {
-            if self.dice.chance(chance) {
+            if self.rng.chance(chance) {
                 pairs.push((name, value.to_owned()));
             }
         }
@@ -161,7 +161,7 @@ impl World {
         }
         let addresses: Vec<String> =
             (1..=replicas).filter(|_| has_addresses).map(|host| format!("{net}.{host}")).collect();
-        let first = self.dice.below(5);
+        let first = self.rng.below(5);
         for number in 0..replicas {
             let inside = top.members.first().map(|inside| (*inside, promotable, promotable && number == 0));
             let mut stack = Stack { primitives: Vec::new(), node: None, inside, place: first + number };
@@ -192,12 +192,12 @@ impl World {
     /// Adds the history of the connections and of the resources behind them, consistent with the state of their nodes.
     pub(super) fn place_stacks(&mut self, members: &[usize], entries: &mut Vec<Entry>) {
         for stack in self.stacks.clone() {
-            let fate = stack.node.map_or(Fate::Online, |node| self.nodes[node].fate);
-            if members.is_empty() || fate == Fate::Unseen {
+            let fate = stack.node.map_or(MembershipState::Online, |node| self.nodes[node].fate);
+            if members.is_empty() || fate == MembershipState::Unseen {
                 continue;
             }
             let home = members[stack.place % members.len()];
-            let broken = (fate == Fate::Lost).then(|| self.dice.pick(&stack.primitives));
+            let broken = (fate == MembershipState::Lost).then(|| self.rng.pick(&stack.primitives));
             for &primitive in &stack.primitives {
                 let id = self.primitives[primitive].id.clone();
                 for (_, value) in &mut self.primitives[primitive].parameters {
@@ -206,8 +206,8 @@ impl World {
                 for &host in members {
                     let state = match fate {
                         _ if host != home => self.state(false, false),
-                        Fate::Off => State::Stopped,
-                        _ if broken == Some(primitive) => State::FailedMonitor(self.dice.pick(&[1, 7])),
+                        MembershipState::Off => State::Stopped,
+                        _ if broken == Some(primitive) => State::FailedMonitor(self.rng.pick(&[1, 7])),
                         _ => State::Active,
                     };
                     entries.push(Entry {
@@ -223,7 +223,7 @@ impl World {
             if let (Some(host), Some((primitive, promotable, promoted)), true) =
                 (stack.node, stack.inside, fate.has_history())
             {
-                let (id, runs) = (self.primitives[primitive].id.clone(), self.dice.chance(900));
+                let (id, runs) = (self.primitives[primitive].id.clone(), self.rng.chance(900));
                 let state = self.state(runs, promoted);
                 entries.push(Entry { host, id, primitive, state, promotable, device: false });
             }
@@ -234,8 +234,8 @@ impl World {
     pub(super) fn linked_state(&mut self, node: &Node) -> Tree {
         let tree =
             Tree::new("node_state").with("id", &node.id).with("uname", &node.name).with("remote_node", true);
-        let fenced = node.fate != Fate::Online && self.dice.chance(300);
-        tree.with("in_ccm", node.fate == Fate::Online).with("node_fenced", if fenced { NOW - 50 } else { 0 })
+        let fenced = node.fate != MembershipState::Online && self.rng.chance(300);
+        tree.with("in_ccm", node.fate == MembershipState::Online).with("node_fenced", if fenced { NOW - 50 } else { 0 })
     }
 }
 

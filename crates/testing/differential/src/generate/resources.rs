@@ -1,7 +1,7 @@
 //! Generates primitives, groups, clones, templates and tags.
 
-use super::rules::Place;
-use super::{Primitive, Recurring, Top, World};
+use super::rules::RuleContext;
+use super::{Primitive, Recurring, TopResource, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
@@ -32,16 +32,16 @@ const DEVICE: Agent = ("stonith", None, "fence_xvm");
 impl World {
     pub(super) fn make_resources(&mut self) -> Tree {
         let mut kinds = Vec::new();
-        if self.fencing && !self.dice.chance(60) {
+        if self.fencing && !self.rng.chance(60) {
             kinds.push(Kind::Device);
             if self.on(Theme::Topology, 60) {
                 kinds.push(Kind::Device);
             }
         }
         self.wished_kinds(&mut kinds);
-        let more = self.dice.weighted(&[(0, 10), (1, 25), (2, 25), (3, 18), (4, 10), (5, 5)]);
+        let more = self.rng.weighted(&[(0, 10), (1, 25), (2, 25), (3, 18), (4, 10), (5, 5)]);
         for _ in 0..more {
-            kinds.push(self.dice.weighted(&[
+            kinds.push(self.rng.weighted(&[
                 (Kind::Primitive, 60),
                 (Kind::Group, 14),
                 (Kind::Clone, 12),
@@ -52,8 +52,8 @@ impl World {
         if kinds.iter().all(|kind| *kind == Kind::Device) {
             kinds.push(Kind::Primitive);
         }
-        if self.dice.chance(400) {
-            self.dice.shuffle(&mut kinds);
+        if self.rng.chance(400) {
+            self.rng.shuffle(&mut kinds);
         }
         let mut resources = Tree::new("resources");
         let template = self.on(Theme::Templates, 15).then(|| self.template());
@@ -63,11 +63,11 @@ impl World {
             made.push(self.resource(kind));
         }
         for tree in self.make_remote_resources() {
-            made.insert(self.dice.below(made.len() + 1), tree);
+            made.insert(self.rng.below(made.len() + 1), tree);
         }
         if let Some(template) = template {
             for primitive in made.iter_mut().flat_map(|tree| primitives_of(tree)) {
-                if primitive.says("type", "Dummy") && self.dice.chance(700) {
+                if primitive.has_value("type", "Dummy") && self.rng.chance(700) {
                     primitive
                         .attributes
                         .retain(|(name, _)| !matches!(name.as_str(), "class" | "provider" | "type"));
@@ -81,7 +81,7 @@ impl World {
     }
 
     fn wished_kinds(&mut self, kinds: &mut Vec<Kind>) {
-        let wishes: [(Theme, Kind); 16] = [
+        let themed_kinds: [(Theme, Kind); 16] = [
             (Theme::Groups, Kind::Group),
             (Theme::Clones, Kind::Clone),
             (Theme::CloneUnique, Kind::Clone),
@@ -99,8 +99,8 @@ impl World {
             (Theme::ColocationSets, Kind::Primitive),
             (Theme::Migration, Kind::Primitive),
         ];
-        for (theme, kind) in wishes {
-            if self.wished(theme) && self.dice.chance(900) && kinds.len() < 6 {
+        for (theme, kind) in themed_kinds {
+            if self.favours(theme) && self.rng.chance(900) && kinds.len() < 6 {
                 kinds.push(kind);
             }
         }
@@ -109,11 +109,11 @@ impl World {
     fn template(&mut self) -> Tree {
         let mut tree = Tree::new("template").with("id", "tmpl");
         tree = tree.with("class", "ocf").with("provider", "pacemaker").with("type", "Dummy");
-        if self.dice.chance(500) {
-            let value = self.dice.pick(&["1", "200", "INFINITY"]);
+        if self.rng.chance(500) {
+            let value = self.rng.pick(&["1", "200", "INFINITY"]);
             tree.children.push(self.nvset("meta_attributes", &[("resource-stickiness", value.into())]));
         }
-        if self.dice.chance(300) {
+        if self.rng.chance(300) {
             let op = Tree::new("op").with("id", self.id("op")).with("name", "start").with("interval", "0");
             tree.children.push(Tree::new("operations").holding(op.with("timeout", "40s")));
         }
@@ -122,7 +122,7 @@ impl World {
 
     fn resource(&mut self, kind: Kind) -> Tree {
         let number = self.tops.len() + 1;
-        let mut top = Top { promoted_max: 1, ..Top::default() };
+        let mut top = TopResource { promoted_max: 1, ..TopResource::default() };
         let tree = match kind {
             Kind::Primitive => self.primitive(&mut top, None),
             Kind::Device => {
@@ -133,7 +133,7 @@ impl World {
             Kind::Clone | Kind::CloneOfGroup | Kind::Promotable => {
                 top.clone = true;
                 top.promotable = kind == Kind::Promotable;
-                let grouped = kind == Kind::CloneOfGroup || (top.promotable && self.dice.chance(150));
+                let grouped = kind == Kind::CloneOfGroup || (top.promotable && self.rng.chance(150));
                 let agent = top.promotable.then_some(STATEFUL);
                 let inner =
                     if grouped { self.group(&mut top, number) } else { self.primitive(&mut top, agent) };
@@ -147,12 +147,12 @@ impl World {
         tree
     }
 
-    fn group(&mut self, top: &mut Top, number: usize) -> Tree {
+    fn group(&mut self, top: &mut TopResource, number: usize) -> Tree {
         let id = format!("grp{number}");
         top.group = Some(id.clone());
         let mut tree = Tree::new("group").with("id", id);
         let agent = top.promotable.then_some(STATEFUL);
-        for _ in 0..self.dice.weighted(&[(1, 12), (2, 55), (3, 33)]) {
+        for _ in 0..self.rng.weighted(&[(1, 12), (2, 55), (3, 33)]) {
             let member = self.primitive(top, agent);
             tree.children.push(member);
         }
@@ -163,29 +163,29 @@ impl World {
         tree
     }
 
-    fn clone_of(&mut self, top: &mut Top, number: usize, inner: Tree) -> Tree {
+    fn clone_of(&mut self, top: &mut TopResource, number: usize, inner: Tree) -> Tree {
         let mut pairs = self.common_meta(top.promotable);
         let count = self.nodes.len();
-        if self.dice.chance(250) {
-            let max = self.dice.pick(&[1, 2, 3, 4]);
+        if self.rng.chance(250) {
+            let max = self.rng.pick(&[1, 2, 3, 4]);
             top.max = Some(max);
             pairs.push(("clone-max", max.to_string()));
         }
         if self.on(Theme::CloneUnique, 60) {
             top.unique = true;
             pairs.push(("globally-unique", "true".into()));
-            if self.dice.chance(400) {
-                pairs.push(("clone-node-max", self.dice.pick(&["1", "2", "3"]).to_owned()));
+            if self.rng.chance(400) {
+                pairs.push(("clone-node-max", self.rng.pick(&["1", "2", "3"]).to_owned()));
             }
         }
         if top.promotable {
             pairs.push(("promotable", "true".into()));
-            if self.dice.chance(200) {
-                top.promoted_max = self.dice.pick(&[1, 2, 3]).min(count.max(1));
+            if self.rng.chance(200) {
+                top.promoted_max = self.rng.pick(&[1, 2, 3]).min(count.max(1));
                 pairs.push(("promoted-max", top.promoted_max.to_string()));
             }
-            if self.dice.chance(60) {
-                pairs.push(("promoted-node-max", self.dice.pick(&["1", "2"]).to_owned()));
+            if self.rng.chance(60) {
+                pairs.push(("promoted-node-max", self.rng.pick(&["1", "2"]).to_owned()));
             }
         }
         let switches = [
@@ -199,7 +199,7 @@ impl World {
             }
         }
         if self.on(Theme::CloneMin, 20) {
-            pairs.push(("clone-min", self.dice.pick(&["1", "2", "3"]).to_owned()));
+            pairs.push(("clone-min", self.rng.pick(&["1", "2", "3"]).to_owned()));
         }
         let meta = self.nvset("meta_attributes", &pairs);
         Tree::new("clone").with("id", format!("clone{number}")).holding(inner).holding(meta)
@@ -229,25 +229,25 @@ impl World {
         ];
         for (name, values, chance) in rare {
             let chance = match name {
-                "is-managed" if self.wished(Theme::Unmanaged) => 400,
-                "maintenance" if self.wished(Theme::MaintenanceResource) => 400,
-                "allow-unhealthy-nodes" if self.wished(Theme::Health) => 200,
-                "migration-threshold" | "failure-timeout" if self.wished(Theme::Failures) => 300,
+                "is-managed" if self.favours(Theme::Unmanaged) => 400,
+                "maintenance" if self.favours(Theme::MaintenanceResource) => 400,
+                "allow-unhealthy-nodes" if self.favours(Theme::Health) => 200,
+                "migration-threshold" | "failure-timeout" if self.favours(Theme::Failures) => 300,
                 _ => chance,
             };
-            if self.dice.chance(chance) {
-                pairs.push((name, self.dice.pick(values).to_owned()));
+            if self.rng.chance(chance) {
+                pairs.push((name, self.rng.pick(values).to_owned()));
             }
         }
-        if self.on(Theme::Unfencing, 5) && self.dice.chance(500) {
+        if self.on(Theme::Unfencing, 5) && self.rng.chance(500) {
             pairs.retain(|(name, _)| *name != "requires");
             pairs.push(("requires", "unfencing".into()));
         }
         pairs
     }
 
-    pub(super) fn primitive(&mut self, top: &mut Top, agent: Option<Agent>) -> Tree {
-        let (class, provider, kind) = agent.unwrap_or_else(|| self.dice.weighted(&AGENTS));
+    pub(super) fn primitive(&mut self, top: &mut TopResource, agent: Option<Agent>) -> Tree {
+        let (class, provider, kind) = agent.unwrap_or_else(|| self.rng.weighted(&AGENTS));
         let number = self.primitives.len() + 1;
         let id = if top.device { format!("fence{number}") } else { format!("rsc{number}") };
         let mut made = Primitive {
@@ -268,7 +268,7 @@ impl World {
         self.parameters(&mut made, &mut tree, top.device);
         self.primitive_meta(&mut made, &mut tree, top);
         if self.on(Theme::Utilization, 10) || self.on(Theme::Placement, 10) {
-            let pairs = [("cpu", self.dice.pick(&["1", "2", "3"]).to_owned())];
+            let pairs = [("cpu", self.rng.pick(&["1", "2", "3"]).to_owned())];
             tree.children.push(self.nvset("utilization", &pairs));
         }
         let operations = self.operations(&mut made, top);
@@ -282,18 +282,18 @@ impl World {
 
     fn parameters(&mut self, made: &mut Primitive, tree: &mut Tree, device: bool) {
         let mut pairs: Vec<(&'static str, String)> = Vec::new();
-        if device && self.dice.chance(500) {
-            let count = if self.dice.chance(700) { self.nodes.len() } else { 1 };
+        if device && self.rng.chance(500) {
+            let count = if self.rng.chance(700) { self.nodes.len() } else { 1 };
             let hosts: Vec<String> = self.nodes.iter().take(count).map(|node| node.name.clone()).collect();
             pairs.push(("pcmk_host_list", hosts.join(" ")));
         }
-        let wanted = if made.reloadable || self.wished(Theme::Digests) { 900 } else { 350 };
-        if !device && self.dice.chance(wanted) {
-            pairs.push(("fake", self.dice.pick(&["one", "two"]).to_owned()));
-            if self.dice.chance(400) {
+        let wanted = if made.reloadable || self.favours(Theme::Digests) { 900 } else { 350 };
+        if !device && self.rng.chance(wanted) {
+            pairs.push(("fake", self.rng.pick(&["one", "two"]).to_owned()));
+            if self.rng.chance(400) {
                 pairs.push(("delay", "3".into()));
             }
-            if self.dice.chance(80) {
+            if self.rng.chance(80) {
                 pairs.push(("passwd", "secret".into()));
             }
         }
@@ -301,15 +301,15 @@ impl World {
         if !pairs.is_empty() {
             tree.children.push(self.nvset("instance_attributes", &pairs));
         }
-        if !device && self.on(Theme::RulesAttributes, 10) && self.dice.chance(300) {
+        if !device && self.on(Theme::RulesAttributes, 10) && self.rng.chance(300) {
             let mut set = self.nvset("instance_attributes", &[("fake", "by-rule".into())]);
-            let rule = self.rule(Place::Parameters);
+            let rule = self.rule(RuleContext::Parameters);
             set.children.insert(0, rule);
             tree.children.push(set.with("score", "100"));
         }
     }
 
-    fn primitive_meta(&mut self, made: &mut Primitive, tree: &mut Tree, top: &Top) {
+    fn primitive_meta(&mut self, made: &mut Primitive, tree: &mut Tree, top: &TopResource) {
         let mut pairs = self.common_meta(top.promotable);
         if top.device {
             pairs.retain(|(name, _)| *name != "requires");
@@ -317,12 +317,12 @@ impl World {
                 pairs.push(("provides", "unfencing".into()));
             }
         }
-        let migrating = [Theme::Migration, Theme::MigrationFailed].iter().any(|theme| self.wished(*theme));
+        let migrating = [Theme::Migration, Theme::MigrationFailed].iter().any(|theme| self.favours(*theme));
         let chance = if migrating { 850 } else { 100 };
-        if !top.clone && top.group.is_none() && !top.device && self.dice.chance(chance) {
+        if !top.clone && top.group.is_none() && !top.device && self.rng.chance(chance) {
             made.migratable = true;
             pairs.push(("allow-migrate", "true".into()));
-        } else if top.clone && self.dice.chance(15) {
+        } else if top.clone && self.rng.chance(15) {
             pairs.push(("allow-migrate", "true".into()));
         }
         if !pairs.is_empty() {
@@ -335,14 +335,14 @@ impl World {
             return None;
         }
         let mut tags = Tree::new("tags");
-        for number in 1..=self.dice.within(1, 2) {
+        for number in 1..=self.rng.within(1, 2) {
             let id = format!("tag{number}");
             let mut tag = Tree::new("tag").with("id", &id);
-            let count = self.dice.within(1, 3);
+            let count = self.rng.within(1, 3);
             for _ in 0..count {
-                let top = self.dice.below(self.tops.len());
+                let top = self.rng.below(self.tops.len());
                 let known = self.tops[top].id.clone();
-                if !tag.children.iter().any(|child| child.says("id", &known)) {
+                if !tag.children.iter().any(|child| child.has_value("id", &known)) {
                     tag.children.push(Tree::new("obj_ref").with("id", known));
                 }
             }
@@ -354,20 +354,20 @@ impl World {
         Some(tags)
     }
 
-    fn operations(&mut self, made: &mut Primitive, top: &Top) -> Tree {
+    fn operations(&mut self, made: &mut Primitive, top: &TopResource) -> Tree {
         let mut tree = Tree::new("operations");
-        if self.dice.chance(650) {
-            let interval = self.dice.pick(&[10_000, 10_000, 20_000, 60_000]);
+        if self.rng.chance(650) {
+            let interval = self.rng.pick(&[10_000, 10_000, 20_000, 60_000]);
             let op = self.recurring(made, interval, None);
             tree.children.push(op);
-            if top.promotable && self.dice.chance(700) {
+            if top.promotable && self.rng.chance(700) {
                 let op = self.recurring(made, interval + 1000, Some("Promoted"));
                 tree.children.push(op);
             }
-            if self.dice.chance(80) {
+            if self.rng.chance(80) {
                 let op = self.recurring(made, 120_000, Some("Stopped"));
                 tree.children.push(op);
-            } else if self.dice.chance(40) {
+            } else if self.rng.chance(40) {
                 let op = self.recurring(made, 130_000, None);
                 tree.children.push(op);
             }
@@ -379,18 +379,18 @@ impl World {
                 "migrate_to" | "migrate_from" => made.migratable,
                 _ => true,
             };
-            if known && self.dice.chance(220) {
+            if known && self.rng.chance(220) {
                 let mut op =
                     Tree::new("op").with("id", self.id("op")).with("name", task).with("interval", "0");
-                if self.dice.chance(600) {
+                if self.rng.chance(600) {
                     op = op.with(
                         "timeout",
-                        self.dice.pick(&[
+                        self.rng.pick(&[
                             "30s", "60s", "120", "2.5m", "1.9", "45 s", "+50", "1MIN", "90000ms", "PT1M30S",
                         ]),
                     );
                 }
-                if self.dice.chance(20) {
+                if self.rng.chance(20) {
                     op = op.with("record-pending", false);
                 }
                 tree.children.push(op);
@@ -413,17 +413,17 @@ impl World {
             (Theme::FailBan, "ban"),
             (Theme::FailDemote, "demote"),
         ];
-        let wished: Vec<&str> =
-            values.iter().filter(|(theme, _)| self.wished(*theme)).map(|(_, value)| *value).collect();
+        let favours: Vec<&str> =
+            values.iter().filter(|(theme, _)| self.favours(*theme)).map(|(_, value)| *value).collect();
         let name = op.attribute("name").unwrap_or("").to_owned();
-        let promoted = op.says("role", "Promoted");
+        let promoted = op.has_value("role", "Promoted");
         let may_demote = promotable && (name == "promote" || (name == "monitor" && promoted));
-        let value = if may_demote && self.wished(Theme::FailDemote) && self.dice.chance(700) {
+        let value = if may_demote && self.favours(Theme::FailDemote) && self.rng.chance(700) {
             "demote"
-        } else if !wished.is_empty() && self.dice.chance(500) {
-            self.dice.pick(&wished)
-        } else if self.dice.chance(100) {
-            self.dice.pick(&values).1
+        } else if !favours.is_empty() && self.rng.chance(500) {
+            self.rng.pick(&favours)
+        } else if self.rng.chance(100) {
+            self.rng.pick(&values).1
         } else {
             return;
         };
@@ -432,8 +432,8 @@ impl World {
         }
         if value == "ban" {
             // The schema allows these values only as meta-attributes, and the scheduler recognises only the first.
-            let said = self.dice.weighted(&[("migrate", 9), ("ban", 1)]);
-            let set = self.nvset("meta_attributes", &[("on-fail", said.into())]);
+            let on_fail = self.rng.weighted(&[("migrate", 9), ("ban", 1)]);
+            let set = self.nvset("meta_attributes", &[("on-fail", on_fail.into())]);
             op.children.push(set);
         } else {
             op.attributes.push(("on-fail".into(), value.into()));
@@ -444,23 +444,23 @@ impl World {
         let mut op = Tree::new("op").with("id", self.id("op")).with("name", "monitor");
         op = op.with("interval", format!("{}s", interval_ms / 1000));
         let mut timeout_ms = 20_000;
-        if self.dice.chance(500) {
-            timeout_ms = self.dice.pick(&[20_000, 30_000, 60_000]);
+        if self.rng.chance(500) {
+            timeout_ms = self.rng.pick(&[20_000, 30_000, 60_000]);
             op = op.with("timeout", format!("{}s", timeout_ms / 1000));
         }
         if let Some(role) = role {
             op = op.with("role", role);
         }
-        if self.dice.chance(20) {
+        if self.rng.chance(20) {
             op = op.with("enabled", false);
         }
-        if self.dice.chance(15) {
+        if self.rng.chance(15) {
             op = op.with("start-delay", "5s");
-        } else if self.dice.chance(15) {
+        } else if self.rng.chance(15) {
             op = op.with("interval-origin", "2023-11-14 00:00:00");
         }
         let mut parameters = Vec::new();
-        if self.dice.chance(40) {
+        if self.rng.chance(40) {
             op.children.push(self.nvset("instance_attributes", &[("OCF_CHECK_LEVEL", "10".into())]));
             parameters.push(("OCF_CHECK_LEVEL".to_owned(), "10".to_owned()));
         }

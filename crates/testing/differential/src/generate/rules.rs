@@ -43,7 +43,7 @@ const LATER: &[&str] = &[
 
 /// The context of a rule, which decides the expressions that it may contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum RuleContext {
     /// In a location constraint.
     Location,
     /// A context that allows only date expressions.
@@ -57,24 +57,24 @@ pub(super) enum Place {
 }
 
 impl World {
-    pub(super) fn rule(&mut self, place: Place) -> Tree {
+    pub(super) fn rule(&mut self, context: RuleContext) -> Tree {
         let mut rule = Tree::new("rule").with("id", self.id("rule"));
-        let count = self.dice.weighted(&[(1, 65), (2, 28), (3, 7)]);
-        if count > 1 || self.dice.chance(150) {
-            rule = rule.with("boolean-op", self.dice.pick(&["and", "or"]));
+        let count = self.rng.weighted(&[(1, 65), (2, 28), (3, 7)]);
+        if count > 1 || self.rng.chance(150) {
+            rule = rule.with("boolean-op", self.rng.pick(&["and", "or"]));
         }
         for _ in 0..count {
-            let nested = self.dice.chance(60);
-            let part = if nested { self.nested(place) } else { self.expression(place) };
+            let nested = self.rng.chance(60);
+            let part = if nested { self.nested(context) } else { self.expression(context) };
             rule.children.push(part);
         }
         rule
     }
 
-    fn nested(&mut self, place: Place) -> Tree {
-        let first = self.expression(place);
-        let second = self.expression(place);
-        let operator = self.dice.pick(&["and", "or"]);
+    fn nested(&mut self, context: RuleContext) -> Tree {
+        let first = self.expression(context);
+        let second = self.expression(context);
+        let operator = self.rng.pick(&["and", "or"]);
         Tree::new("rule")
             .with("id", self.id("rule"))
             .with("boolean-op", operator)
@@ -82,15 +82,15 @@ impl World {
             .holding(second)
     }
 
-    fn expression(&mut self, place: Place) -> Tree {
-        let dates = if self.wished(Theme::RulesDates) { 600 } else { 120 };
-        match place {
-            Place::Dates => self.date(),
-            _ if self.dice.chance(dates) => self.date(),
-            Place::Location | Place::Parameters => self.attribute_expression(),
-            Place::Resources => self.resource_expression(),
-            Place::Operations => {
-                if self.dice.chance(700) {
+    fn expression(&mut self, context: RuleContext) -> Tree {
+        let dates = if self.favours(Theme::RulesDates) { 600 } else { 120 };
+        match context {
+            RuleContext::Dates => self.date(),
+            _ if self.rng.chance(dates) => self.date(),
+            RuleContext::Location | RuleContext::Parameters => self.attribute_expression(),
+            RuleContext::Resources => self.resource_expression(),
+            RuleContext::Operations => {
+                if self.rng.chance(700) {
                     self.operation_expression()
                 } else {
                     self.resource_expression()
@@ -100,7 +100,7 @@ impl World {
     }
 
     fn attribute_expression(&mut self) -> Tree {
-        let (attribute, values): (&str, &[&str]) = self.dice.pick(&[
+        let (attribute, values): (&str, &[&str]) = self.rng.pick(&[
             ("site", &["a", "b", "c"][..]),
             ("rack", &["1", "2", "10"][..]),
             ("#uname", &["node1", "node2", "node3"][..]),
@@ -110,17 +110,17 @@ impl World {
             ("#is_dc", &["true", "false"][..]),
         ]);
         let tree = Tree::new("expression").with("id", self.id("expr")).with("attribute", attribute);
-        if self.dice.chance(200) {
-            return tree.with("operation", self.dice.pick(&["defined", "not_defined"]));
+        if self.rng.chance(200) {
+            return tree.with("operation", self.rng.pick(&["defined", "not_defined"]));
         }
-        let operator = self.dice.pick(&["eq", "ne", "lt", "gt", "lte", "gte"]);
-        let tree = tree.with("operation", operator).with("value", self.dice.pick(values));
-        if self.dice.chance(300) {
+        let operator = self.rng.pick(&["eq", "ne", "lt", "gt", "lte", "gte"]);
+        let tree = tree.with("operation", operator).with("value", self.rng.pick(values));
+        if self.rng.chance(300) {
             // Versions with letters in them make crm_simulate run for ever.
             let numbers = matches!(attribute, "rack" | "pingd");
             let types: &[&str] =
                 if numbers { &["string", "number", "integer", "version"] } else { &["string"] };
-            return tree.with("type", self.dice.pick(types));
+            return tree.with("type", self.rng.pick(types));
         }
         tree
     }
@@ -128,17 +128,17 @@ impl World {
     /// The time of all CIBs is 2023-11-14 22:13:20 UTC, a Tuesday in week 46.
     fn date(&mut self) -> Tree {
         let tree = Tree::new("date_expression").with("id", self.id("date"));
-        let (early, late) = (self.dice.pick(EARLIER), self.dice.pick(LATER));
-        match self.dice.below(7) {
-            0 => tree.with("operation", "lt").with("end", self.dice.pick(&[early, late])),
-            1 => tree.with("operation", "gt").with("start", self.dice.pick(&[early, late])),
+        let (early, late) = (self.rng.pick(EARLIER), self.rng.pick(LATER));
+        match self.rng.below(7) {
+            0 => tree.with("operation", "lt").with("end", self.rng.pick(&[early, late])),
+            1 => tree.with("operation", "gt").with("start", self.rng.pick(&[early, late])),
             2 => tree.with("operation", "in_range").with("start", early).with("end", late),
             3 => {
-                let bound = if self.dice.chance(500) { ("start", late) } else { ("end", early) };
+                let bound = if self.rng.chance(500) { ("start", late) } else { ("end", early) };
                 tree.with("operation", "in_range").with(bound.0, bound.1)
             }
             4 => {
-                let (unit, value) = self.dice.pick(&[
+                let (unit, value) = self.rng.pick(&[
                     ("hours", "2"),
                     ("minutes", "90"),
                     ("days", "1"),
@@ -171,10 +171,10 @@ impl World {
                     ("weekyears", &["2023", "2024", "-2023"]),
                 ];
                 let mut spec = Tree::new("date_spec").with("id", self.id("spec"));
-                for _ in 0..self.dice.weighted(&[(1, 6), (2, 4)]) {
-                    let (unit, values) = self.dice.pick(&units);
+                for _ in 0..self.rng.weighted(&[(1, 6), (2, 4)]) {
+                    let (unit, values) = self.rng.pick(&units);
                     if spec.attribute(unit).is_none() {
-                        spec = spec.with(unit, self.dice.pick(values));
+                        spec = spec.with(unit, self.rng.pick(values));
                     }
                 }
                 tree.with("operation", "date_spec").holding(spec)
@@ -184,17 +184,17 @@ impl World {
 
     fn resource_expression(&mut self) -> Tree {
         let tree = Tree::new("rsc_expression").with("id", self.id("rexpr"));
-        match self.dice.below(4) {
-            0 => tree.with("class", self.dice.pick(&["ocf", "systemd", "stonith"])),
-            1 => tree.with("class", "ocf").with("provider", self.dice.pick(&["pacemaker", "heartbeat"])),
-            2 => tree.with("type", self.dice.pick(&["Dummy", "Stateful", "IPaddr2"])),
+        match self.rng.below(4) {
+            0 => tree.with("class", self.rng.pick(&["ocf", "systemd", "stonith"])),
+            1 => tree.with("class", "ocf").with("provider", self.rng.pick(&["pacemaker", "heartbeat"])),
+            2 => tree.with("type", self.rng.pick(&["Dummy", "Stateful", "IPaddr2"])),
             _ => tree.with("class", "ocf").with("provider", "pacemaker").with("type", "Dummy"),
         }
     }
 
     fn operation_expression(&mut self) -> Tree {
-        let name = self.dice.pick(&["monitor", "start", "stop", "promote", "migrate_to"]);
+        let name = self.rng.pick(&["monitor", "start", "stop", "promote", "migrate_to"]);
         let tree = Tree::new("op_expression").with("id", self.id("oexpr")).with("name", name);
-        if self.dice.chance(250) { tree.with("interval", self.dice.pick(&["10s", "20s", "0"])) } else { tree }
+        if self.rng.chance(250) { tree.with("interval", self.rng.pick(&["10s", "20s", "0"])) } else { tree }
     }
 }

@@ -2,14 +2,14 @@
 
 use hafen_cib::values::{Score, parse_duration_ms};
 
-use crate::dice::Dice;
+use crate::rng::Dice;
 use crate::tree::Tree;
 
 /// How many of 1,000 values are rewritten.
 const REWRITTEN_PER_MILLE: usize = 300;
 
 /// Rewrites some of the values in a tree.
-pub(super) fn vary(tree: &mut Tree, dice: &mut Dice) {
+pub(super) fn vary(tree: &mut Tree, rng: &mut Dice) {
     // The history has intervals in milliseconds.
     if tree.name == "lrm" {
         return;
@@ -26,14 +26,14 @@ pub(super) fn vary(tree: &mut Tree, dice: &mut Dice) {
             "timeout" => durations(value, false),
             _ => continue,
         };
-        if !spellings.is_empty() && dice.chance(REWRITTEN_PER_MILLE) {
-            value.clone_from(&spellings[dice.below(spellings.len())]);
+        if !spellings.is_empty() && rng.chance(REWRITTEN_PER_MILLE) {
+            value.clone_from(&spellings[rng.below(spellings.len())]);
         }
     }
     let is_node = matches!(tree.name.as_str(), "node" | "transient_attributes");
     // Parameters go into digests as text.
     for child in tree.children.iter_mut().filter(|child| is_node || child.name != "instance_attributes") {
-        vary(child, dice);
+        vary(child, rng);
     }
 }
 

@@ -42,7 +42,7 @@ fn ids_are_unique() {
         let mut open = vec![&configuration];
         while let Some(tree) = open.pop() {
             // A remote node has the id of its connection.
-            let is_remote_node = tree.name == "node" && tree.says("type", "remote");
+            let is_remote_node = tree.name == "node" && tree.has_value("type", "remote");
             let refers = is_remote_node || matches!(tree.name.as_str(), "resource_ref" | "obj_ref");
             if let Some(id) = tree.attribute("id").filter(|_| !refers) {
                 assert!(seen.insert(id), "seed {seed}: {id} occurs twice");

@@ -36,12 +36,12 @@ fn compiler() -> String {
 }
 
 /// Returns the cost of reading a CIB file, planning and writing the graph, in millions of instructions.
-fn count(hosts: usize, machines: usize, state: State) -> f64 {
-    let name = format!("hafen-instructions-{}-{machines}-{}", std::process::id(), state.name());
+fn count(hosts: usize, vms: usize, state: State) -> f64 {
+    let name = format!("hafen-instructions-{}-{vms}-{}", std::process::id(), state.name());
     let folder = Folder(std::env::temp_dir().join(name));
     fs::create_dir_all(&folder.0).expect("a folder");
     let path = |name: &str| folder.0.join(name).to_string_lossy().into_owned();
-    fs::write(path("cib.xml"), cib(hosts, machines, state)).expect("a file");
+    fs::write(path("cib.xml"), cib(hosts, vms, state)).expect("a file");
     let out = format!("--cachegrind-out-file={}", path("counts"));
     let output = Command::new("valgrind")
         .args(["--tool=cachegrind", "--cache-sim=no", &out])
@@ -49,10 +49,10 @@ fn count(hosts: usize, machines: usize, state: State) -> f64 {
         .args(["-Q", "-G", &path("graph.xml")])
         .output()
         .expect("valgrind runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
-    assert!(fs::metadata(path("graph.xml")).is_ok_and(|graph| graph.len() > 0), "{said}");
-    let line = said.lines().find(|line| line.contains("I   refs:")).unwrap_or_else(|| panic!("{said}"));
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+    assert!(fs::metadata(path("graph.xml")).is_ok_and(|graph| graph.len() > 0), "{stderr}");
+    let line = stderr.lines().find(|line| line.contains("I   refs:")).unwrap_or_else(|| panic!("{stderr}"));
     let digits: String = line.rsplit(':').next().unwrap_or("").chars().filter(char::is_ascii_digit).collect();
     digits.parse::<f64>().expect("a number") / 1e6
 }
@@ -113,13 +113,13 @@ fn planning_takes_no_more_instructions_than_it_did() {
 }
 
 #[test]
-fn planning_does_not_grow_with_the_square_of_the_machines() {
+fn planning_does_not_grow_with_the_square_of_the_vms() {
     if !hafen_test_support::require_program("valgrind") {
         return;
     }
     // These two states cause the most work. The others use the same code paths.
     for state in [State::Stopped, State::Changed] {
-        let [once, twice] = [100, 200].map(|machines| count(16, machines, state));
+        let [once, twice] = [100, 200].map(|vms| count(16, vms, state));
         let times = twice / once;
         println!("{}: twice the machines take {times:.2} times the instructions", state.name());
         assert!(times < TWICE, "{}: twice the machines take {times:.2} times the instructions", state.name());

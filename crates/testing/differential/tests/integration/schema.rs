@@ -47,7 +47,7 @@ const NAMES: [&str; 16] = [
 const VALUES: [&str; 10] = ["", "0", "-1", "INFINITY", "true", "Master", "Promoted", "stop", "a b", "ocf"];
 
 /// Path from the root to an element, as child indices.
-type Place = Vec<usize>;
+type ElementPath = Vec<usize>;
 
 struct Mutator {
     source: Pcg64Mcg,
@@ -113,7 +113,7 @@ impl Mutator {
         &mut self,
         cib: &mut Tree,
         place: &[usize],
-        places: &[Place],
+        places: &[ElementPath],
         kind: usize,
     ) -> Option<String> {
         let element = at(cib, place);
@@ -154,7 +154,7 @@ fn at<'t>(tree: &'t mut Tree, place: &[usize]) -> &'t mut Tree {
     place.iter().fold(tree, |tree, position| &mut tree.children[*position])
 }
 
-fn inside(tree: &Tree, way: &mut Place, places: &mut Vec<Place>) {
+fn inside(tree: &Tree, way: &mut ElementPath, places: &mut Vec<ElementPath>) {
     for (position, child) in tree.children.iter().enumerate() {
         way.push(position);
         places.push(way.clone());

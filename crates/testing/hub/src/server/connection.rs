@@ -96,13 +96,13 @@ async fn serve(id: ConnectionId, stream: UnixStream, events: mpsc::Sender<Event>
         let reason = read_all(id, member, &mut reader, &events).await;
         let _ = events.send(Event::Closed { id, reason }).await;
     };
-    let patience = async {
+    let deadline = async {
         let _ = ended.await;
         tokio::time::sleep(LAST_FRAME_TIMEOUT).await;
     };
     tokio::select! {
         ((), ()) = async { tokio::join!(reading, writing) } => {}
-        () = patience => {}
+        () = deadline => {}
     }
 }
 

@@ -14,7 +14,7 @@ use hafen_hub::wire::{FRAME_BYTES_MAXIMUM, FromHub, ToHub};
 use hafen_protocol::{Delivery, HostId, MemberId, Transmission, View};
 
 /// Timeout of every wait. Only a hang reaches it.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 async fn until<T>(bus: &mut Bus, mut wanted: impl FnMut(Delivery) -> Option<T>) -> T {
     let found = async {
@@ -25,7 +25,7 @@ async fn until<T>(bus: &mut Bus, mut wanted: impl FnMut(Delivery) -> Option<T>) 
             }
         }
     };
-    tokio::time::timeout(PATIENCE, found).await.expect("it comes")
+    tokio::time::timeout(TIMEOUT, found).await.expect("it comes")
 }
 
 async fn view_of(bus: &mut Bus, members: usize) -> View {
@@ -48,7 +48,7 @@ fn status(control: &Path) -> HubStatus {
 }
 
 #[test]
-fn the_death_of_the_hub_is_told_once_and_a_new_hub_is_found() {
+fn the_death_of_the_hub_is_reported_once_and_a_new_hub_is_found() {
     let directory = tempfile::tempdir().unwrap();
     let settings = settings(directory.path());
     let hub = HubThread::start(settings.clone());
@@ -68,12 +68,12 @@ fn the_death_of_the_hub_is_told_once_and_a_new_hub_is_found() {
         assert!(reason.contains("hub"), "{reason}");
         bus.sender.send(Transmission::Multicast(b"to nobody".to_vec())).await.unwrap();
         tokio::time::sleep(Duration::from_millis(1500)).await;
-        let mut told = 0;
+        let mut reports = 0;
         while let Some(delivery) = bus.receiver.try_receive() {
             assert!(matches!(delivery, Delivery::Lost { .. }), "{delivery:?}");
-            told += 1;
+            reports += 1;
         }
-        assert!(told <= 2, "each kind of loss is told once, not {told} times");
+        assert!(reports <= 2, "each kind of loss is told once, not {reports} times");
         let _hub = tokio::task::spawn_blocking(move || HubThread::start(settings)).await.unwrap();
         let after = view_of(&mut bus, 1).await;
         assert!(after.ring.sequence > before.ring.sequence, "{before:?} {after:?}");
@@ -101,15 +101,15 @@ fn garbage_ends_its_own_connection_only() {
     ];
     for bytes in garbage {
         let mut stream = UnixStream::connect(&settings.socket).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(&bytes).unwrap();
-        let mut said = Vec::new();
-        let ended = stream.read_to_end(&mut said);
+        let mut received = Vec::new();
+        let ended = stream.read_to_end(&mut received);
         assert!(ended.is_ok() || ended.is_err_and(|e| e.kind() == std::io::ErrorKind::ConnectionReset));
     }
     for line in ["\n", "{}\n", "[[[[\n", "{\"command\":\"cut\"}\n", "{\"command\":\"cut\",\"host\":99}\n"] {
         let mut stream = UnixStream::connect(&settings.control).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(line.as_bytes()).unwrap();
         stream.shutdown(std::net::Shutdown::Write).unwrap();
         let mut answer = String::new();
@@ -184,7 +184,7 @@ fn a_host_that_is_cut_from_power_is_lost_at_once_and_not_its_daemon_first() {
 }
 
 #[test]
-fn who_has_left_gets_nothing_more_and_a_full_queue_says_so() {
+fn a_member_that_left_gets_nothing_more_and_a_full_queue_is_reported() {
     let directory = tempfile::tempdir().unwrap();
     let settings = settings(directory.path());
     let _hub = HubThread::start(settings.clone());
@@ -194,7 +194,7 @@ fn who_has_left_gets_nothing_more_and_a_full_queue_says_so() {
         view_of(&mut bus, 1).await;
         bus.sender.send(Transmission::Leave).await.unwrap();
         let end = async { while bus.receiver.receive().await.is_some() {} };
-        tokio::time::timeout(PATIENCE, end).await.expect("it ends");
+        tokio::time::timeout(TIMEOUT, end).await.expect("it ends");
         assert_eq!(bus.sender.try_send(Transmission::Leave), Err(BusError::Ended));
         // Nothing else runs in this thread between these, so nothing is taken from the queue.
         let bus = open(&settings.socket, member(1, 2));

@@ -22,7 +22,7 @@ use crate::scenario::{Scenario, play};
 use crate::{Lab, Layout};
 
 /// Interval between refreshes of the status.
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of recent events shown below the status.
 const EVENTS_SHOWN: usize = 10;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -114,13 +114,13 @@ fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
     let hints = console.to_owned() + &hints(lab.layout());
     let mut last = String::new();
     loop {
-        let shown = picture(lab) + "\n" + &hints;
+        let shown = status_screen(lab) + "\n" + &hints;
         if shown != last && !INTERRUPTED.load(Ordering::Relaxed) {
             // Lock stdout only while writing: the thread that ends the lab prints a message too.
             hafen_commands::show(&mut std::io::stdout().lock(), &shown, true)?;
             last = shown;
         }
-        std::thread::sleep(LOOK_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -171,16 +171,16 @@ pub(super) fn end_on_signal(layout: Layout, unattended: bool) -> anyhow::Result<
     Ok(())
 }
 
-fn picture(lab: &Lab) -> String {
+fn status_screen(lab: &Lab) -> String {
     let (host, client) = match lab.any_client(ANSWER_TIMEOUT) {
         Ok(answer) => answer,
         Err(error) => return format!("no host answers yet: {error}\n"),
     };
-    let picture = match Cluster::of_daemon(client).snapshot() {
-        Ok((picture, _)) => picture,
+    let snapshot = match Cluster::of_daemon(client).snapshot() {
+        Ok((snapshot, _)) => snapshot,
         Err(error) => return format!("no host answers yet: {error}\n"),
     };
-    let mut text = hafen_commands::status_text(&picture) + "\nRecent events\n";
+    let mut text = hafen_commands::status_text(&snapshot) + "\nRecent events\n";
     let recent = lab.client(&host, ANSWER_TIMEOUT).and_then(|client| Ok(client.events(None, false)?));
     let recent: Vec<Event> = recent.map(|stream| stream.map_while(Result::ok).collect()).unwrap_or_default();
     for event in recent.iter().skip(recent.len().saturating_sub(EVENTS_SHOWN)) {

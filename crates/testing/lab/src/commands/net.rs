@@ -77,10 +77,10 @@ fn scenario(layout: &Layout, name: Option<&str>, guest: Option<&PathBuf>) -> any
     if let Ok(lab) = Lab::open(layout) {
         return demo::play_and_report(&lab, &scenario);
     }
-    let Some(stand) = &scenario.stand else {
+    let Some(fixture) = &scenario.fixture else {
         anyhow::bail!("{name} is played in a lab with a hub: `hafen lab demo --scenario {name}`");
     };
-    let spec = stand.spec(lab::guest_folder(guest, stand.vms))?;
+    let spec = fixture.spec(lab::guest_folder(guest, fixture.vms))?;
     demo::end_on_signal(layout.clone(), true)?;
     let (lab, _lease) = crate::up_leased(layout, spec, &super::product()?)?;
     demo::play_and_report(&lab, &scenario)

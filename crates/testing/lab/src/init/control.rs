@@ -67,7 +67,7 @@ pub(super) type Order = (ServiceRequest, SyncSender<ServiceAnswer>);
 
 /// The queue of incoming service requests.
 pub(super) struct Requests {
-    orders: Receiver<Order>,
+    orders: Receiver<PendingRequest>,
     wake: Arc<OwnedFd>,
 }
 
@@ -101,13 +101,13 @@ impl Requests {
     }
 
     /// Returns the next queued request, without blocking.
-    pub(super) fn next(&self) -> Option<Order> {
+    pub(super) fn next(&self) -> Option<PendingRequest> {
         let _ = rustix::io::read(&*self.wake, &mut [0; 8]);
         self.orders.try_recv().ok()
     }
 }
 
-fn converse(stream: &UnixStream, orders: &SyncSender<Order>, wake: &OwnedFd) -> io::Result<()> {
+fn converse(stream: &UnixStream, orders: &SyncSender<PendingRequest>, wake: &OwnedFd) -> io::Result<()> {
     let mut line = Vec::new();
     BufReader::new(stream.take(LINE_BYTES_LIMIT)).read_until(b'\n', &mut line)?;
     let answer = match serde_json::from_slice(&line) {

@@ -68,7 +68,7 @@ pub(super) fn advance(services: &mut [Supervised]) {
     let mut ready = Vec::new();
     for one in services {
         one.follow_dependency(one.service.after.is_none_or(|name| ready.contains(&name)), Instant::now());
-        one.look(Instant::now());
+        one.poll(Instant::now());
         if matches!(one.state, State::Running { .. }) {
             ready.push(one.service.name);
         }
@@ -112,19 +112,19 @@ impl Supervised {
     }
 
     /// Starts the service if that is due, and handles readiness and timeouts.
-    fn look(&mut self, now: Instant) {
+    fn poll(&mut self, now: Instant) {
         match &mut self.state {
             State::Waiting { due } if now >= *due => self.start(now),
             State::Starting { ready, .. } if ready.is_ready() => self.is_ready(now),
             State::Starting { handle, until, .. } if now >= *until => {
-                self.tell(&format!("is not ready after {} s: it is ended", CHANGE_TIMEOUT.as_secs()));
+                self.log(&format!("is not ready after {} s: it is ended", CHANGE_TIMEOUT.as_secs()));
                 let _ = self.signal(Signal::KILL);
                 if let State::Starting { until, .. } = &mut self.state {
                     *until = now + CHANGE_TIMEOUT;
                 }
             }
             State::Stopping { until, .. } if now >= *until => {
-                self.tell("does not end: it is killed");
+                self.log("does not end: it is killed");
                 let _ = self.signal(Signal::KILL);
                 if let State::Stopping { until, .. } = &mut self.state {
                     *until = now + CHANGE_TIMEOUT;
@@ -158,7 +158,7 @@ impl Supervised {
         match started {
             Ok((pid, handle, ready)) => {
                 self.state = State::Starting { pid, handle, until: now + CHANGE_TIMEOUT, ready };
-                self.look(now);
+                self.poll(now);
             }
             Err(error) => self.failed(now, &format!("cannot be started: {error}")),
         }
@@ -176,7 +176,7 @@ impl Supervised {
             return;
         }
         if let Some(again) = again {
-            self.tell("was stopped");
+            self.log("was stopped");
             if again {
                 self.start(now);
             } else {
@@ -194,7 +194,7 @@ impl Supervised {
             self.pause = PAUSE_MINIMUM;
         }
         if status.exit_status() == Some(0) && matches!(self.state, State::Running { .. }) {
-            self.tell("has ended in good order");
+            self.log("has ended in good order");
             self.state = State::Stopped { why: Some("it has ended in good order".to_owned()) };
             return;
         }
@@ -205,11 +205,11 @@ impl Supervised {
         let error = ServiceAnswer::error(format!("{} {how}", self.service.name));
         self.answer(&error);
         if self.service.restart {
-            self.tell(&format!("{how}; it starts again in {} ms", self.pause.as_millis()));
+            self.log(&format!("{how}; it starts again in {} ms", self.pause.as_millis()));
             self.state = State::Waiting { due: now + self.pause };
             self.pause = (self.pause * 2).min(PAUSE_MAXIMUM);
         } else {
-            self.tell(how);
+            self.log(how);
             self.state = State::Stopped { why: Some(how.to_owned()) };
         }
     }
@@ -284,7 +284,7 @@ impl Supervised {
         }
     }
 
-    fn tell(&self, what: &str) {
+    fn log(&self, what: &str) {
         eprintln!("{}: {} {what}", self.host, self.service.name);
     }
 }

@@ -8,7 +8,7 @@ use rand::{RngExt, SeedableRng};
 use rand_pcg::Pcg64Mcg;
 
 use super::Link;
-use super::frame::{self, HEADER_BYTES, Hardware};
+use super::frame::{self, HEADER_BYTES, MacAddress};
 use super::shape::{Direction, GATEWAY, Shapes};
 
 /// Limit of frames in flight. Further ones are dropped.
@@ -34,11 +34,11 @@ pub(super) struct Counts {
 pub(super) struct Fabric {
     pub(super) shapes: Shapes,
     seed: u64,
-    hosts: BTreeMap<Place, Counts>,
-    learned: BTreeMap<(Link, Hardware), String>,
+    hosts: BTreeMap<PortId, Counts>,
+    learned: BTreeMap<(Link, MacAddress), String>,
     dice: BTreeMap<Direction, Pcg64Mcg>,
     /// Frames in flight, keyed by arrival time and sequence number.
-    travelling: BTreeMap<(u64, u64), (Place, Vec<u8>)>,
+    travelling: BTreeMap<(u64, u64), (PortId, Vec<u8>)>,
     number: u64,
 }
 
@@ -58,16 +58,16 @@ impl Fabric {
     }
 
     /// Returns the counters of each port.
-    pub(super) fn counts(&self) -> impl Iterator<Item = (&Place, &Counts)> {
+    pub(super) fn counts(&self) -> impl Iterator<Item = (&PortId, &Counts)> {
         self.hosts.iter()
     }
 
     /// Accepts a frame from a host, and schedules its delivery.
-    pub(super) fn take(&mut self, now_us: u64, place: &Place, content: &[u8]) {
+    pub(super) fn take(&mut self, now_us: u64, port_id: &PortId, content: &[u8]) {
         let Some((to, from)) = frame::ends(content) else { return };
-        let Some(counts) = self.hosts.get_mut(place) else { return };
+        let Some(counts) = self.hosts.get_mut(port_id) else { return };
         counts.sent += 1;
-        let (host, link) = place;
+        let (host, link) = port_id;
         if !frame::is_group(from)
             && (self.learned.len() < LEARNED_MAXIMUM || self.learned.contains_key(&(*link, from)))
         {
@@ -78,11 +78,11 @@ impl Fabric {
             && let Some(there_us) = self.arrival(now_us, host, GATEWAY, *link, content.len())
             && let Some(back_us) = self.arrival(there_us, GATEWAY, host, *link, answer.len())
         {
-            self.send(back_us, place.clone(), answer);
+            self.send(back_us, port_id.clone(), answer);
         }
         let known = if frame::is_group(to) { None } else { self.learned.get(&(*link, to)).cloned() };
         let others = self.hosts.keys().filter(|(other, on)| on == link && other != host);
-        let receivers: Vec<Place> =
+        let receivers: Vec<PortId> =
             others.filter(|(other, _)| known.as_ref().is_none_or(|known| known == other)).cloned().collect();
         for receiver in receivers {
             match self.arrival(now_us, host, &receiver.0, *link, content.len()) {
@@ -94,24 +94,24 @@ impl Fabric {
 
     /// Drops the frames in flight to a host whose interfaces are gone.
     pub(super) fn unplug(&mut self, host: &str) {
-        self.travelling.retain(|_, (place, _)| place.0 != host);
+        self.travelling.retain(|_, (port_id, _)| port_id.0 != host);
     }
 
     /// Removes and returns the next frame that is due, with its destination.
-    pub(super) fn arrived(&mut self, now_us: u64) -> Option<(Place, Vec<u8>)> {
+    pub(super) fn arrived(&mut self, now_us: u64) -> Option<(PortId, Vec<u8>)> {
         let first = self.travelling.first_entry().filter(|entry| entry.key().0 <= now_us)?;
-        let (place, content) = first.remove();
-        if let Some(counts) = self.hosts.get_mut(&place) {
+        let (port_id, content) = first.remove();
+        if let Some(counts) = self.hosts.get_mut(&port_id) {
             counts.received += 1;
         }
-        Some((place, content))
+        Some((port_id, content))
     }
 
     pub(super) fn next_arrival_us(&self) -> Option<u64> {
         self.travelling.keys().next().map(|(at_us, _)| *at_us)
     }
 
-    fn send(&mut self, at_us: u64, to: Place, content: Vec<u8>) {
+    fn send(&mut self, at_us: u64, to: PortId, content: Vec<u8>) {
         if self.travelling.len() >= FRAMES_MAXIMUM {
             self.lost(&to);
             return;
@@ -120,8 +120,8 @@ impl Fabric {
         self.travelling.insert((at_us, self.number), (to, content));
     }
 
-    fn lost(&mut self, place: &Place) {
-        if let Some(counts) = self.hosts.get_mut(place) {
+    fn lost(&mut self, port_id: &PortId) {
+        if let Some(counts) = self.hosts.get_mut(port_id) {
             counts.lost += 1;
         }
     }
@@ -160,21 +160,21 @@ mod tests {
     use super::*;
     use crate::net::address::{GATEWAY_ADDRESS, GATEWAY_HARDWARE};
 
-    const GROUP: Hardware = [0xff; 6];
+    const GROUP: MacAddress = [0xff; 6];
 
     fn fabric() -> Fabric {
         Fabric::new(&["host1", "host2", "host3"].map(str::to_owned), 7)
     }
 
-    fn place(host: &str) -> Place {
+    fn port_id(host: &str) -> PortId {
         (host.to_owned(), Link::Eth0)
     }
 
-    fn of(id: u32) -> Hardware {
+    fn of(id: u32) -> MacAddress {
         Link::Eth0.hardware_address(id)
     }
 
-    fn frame(to: Hardware, from: Hardware) -> Vec<u8> {
+    fn frame(to: MacAddress, from: MacAddress) -> Vec<u8> {
         [&to[..], &from, &[0x88, 0xb5], &[0; 46]].concat()
     }
 
@@ -185,13 +185,13 @@ mod tests {
     #[test]
     fn an_unknown_receiver_is_looked_for_everywhere_and_a_known_one_is_not() {
         let mut fabric = fabric();
-        fabric.take(0, &place("host1"), &frame(of(2), of(1)));
+        fabric.take(0, &port_id("host1"), &frame(of(2), of(1)));
         assert_eq!(receivers(&mut fabric, 0), ["host2", "host3"]);
-        fabric.take(0, &place("host2"), &frame(of(1), of(2)));
+        fabric.take(0, &port_id("host2"), &frame(of(1), of(2)));
         assert_eq!(receivers(&mut fabric, 0), ["host1"]);
-        fabric.take(0, &place("host1"), &frame(of(2), of(1)));
+        fabric.take(0, &port_id("host1"), &frame(of(2), of(1)));
         assert_eq!(receivers(&mut fabric, 0), ["host2"]);
-        fabric.take(0, &place("host2"), &frame(GROUP, of(2)));
+        fabric.take(0, &port_id("host2"), &frame(GROUP, of(2)));
         assert_eq!(receivers(&mut fabric, 0), ["host1", "host3"]);
     }
 
@@ -200,11 +200,11 @@ mod tests {
         let mut fabric = fabric();
         let wanted = [Some("host1"), Some("host2")];
         fabric.shapes.change(wanted, None, false, |shape| shape.cut = true).expect("known");
-        fabric.take(0, &place("host1"), &frame(GROUP, of(1)));
+        fabric.take(0, &port_id("host1"), &frame(GROUP, of(1)));
         assert_eq!(receivers(&mut fabric, 0), ["host3"]);
-        fabric.take(0, &place("host2"), &frame(of(1), of(2)));
+        fabric.take(0, &port_id("host2"), &frame(of(1), of(2)));
         assert_eq!(receivers(&mut fabric, 0), ["host1"]);
-        let lost = fabric.counts().find(|(place, _)| place.0 == "host2").map(|(_, counts)| counts.lost);
+        let lost = fabric.counts().find(|(port_id, _)| port_id.0 == "host2").map(|(_, counts)| counts.lost);
         assert_eq!(lost, Some(1));
     }
 
@@ -214,7 +214,7 @@ mod tests {
         let change = |shape: &mut crate::net::Shape| (shape.delay_ms, shape.jitter_ms) = (20, 50);
         fabric.shapes.change([None, Some("host2")], None, false, change).expect("known");
         for _ in 0..200 {
-            fabric.take(0, &place("host1"), &frame(of(2), of(1)));
+            fabric.take(0, &port_id("host1"), &frame(of(2), of(1)));
             fabric.unplug("host3");
         }
         assert_eq!(receivers(&mut fabric, 19_999), Vec::<String>::new());
@@ -228,7 +228,7 @@ mod tests {
             let mut fabric = Fabric::new(&["host1", "host2"].map(str::to_owned), seed);
             fabric.shapes.change([None, None], None, false, |shape| shape.loss_percent = 10.0).expect("all");
             let arrives = (0..1_000).map(|_| {
-                fabric.take(0, &place("host1"), &frame(of(2), of(1)));
+                fabric.take(0, &port_id("host1"), &frame(of(2), of(1)));
                 receivers(&mut fabric, 0).len() == 1
             });
             arrives.collect::<Vec<bool>>()
@@ -244,9 +244,9 @@ mod tests {
     fn frames_beyond_the_mtu_are_lost() {
         let mut fabric = fabric();
         fabric.shapes.change([None, None], None, false, |shape| shape.mtu = 46).expect("all");
-        fabric.take(0, &place("host1"), &frame(GROUP, of(1)));
+        fabric.take(0, &port_id("host1"), &frame(GROUP, of(1)));
         assert_eq!(receivers(&mut fabric, 0).len(), 2);
-        fabric.take(0, &place("host1"), &[frame(GROUP, of(1)), vec![0]].concat());
+        fabric.take(0, &port_id("host1"), &[frame(GROUP, of(1)), vec![0]].concat());
         assert_eq!(receivers(&mut fabric, 0).len(), 0);
     }
 
@@ -261,7 +261,7 @@ mod tests {
         };
         fabric.take(0, &lan, &request);
         assert!(answered(&mut fabric));
-        fabric.take(0, &place("host1"), &request);
+        fabric.take(0, &port_id("host1"), &request);
         assert!(!answered(&mut fabric));
         fabric
             .shapes

@@ -19,7 +19,7 @@ const TIME_TO_LIVE: u8 = 64;
 pub(super) type Hardware = [u8; 6];
 
 /// Returns the destination and the source, or `None` if the frame is shorter than a header.
-pub(super) fn ends(frame: &[u8]) -> Option<(Hardware, Hardware)> {
+pub(super) fn ends(frame: &[u8]) -> Option<(MacAddress, MacAddress)> {
     if frame.len() < HEADER_BYTES {
         return None;
     }
@@ -27,7 +27,7 @@ pub(super) fn ends(frame: &[u8]) -> Option<(Hardware, Hardware)> {
 }
 
 /// Whether an address is a multicast or broadcast address.
-pub(super) fn is_group(address: Hardware) -> bool {
+pub(super) fn is_group(address: MacAddress) -> bool {
     address[0] & 1 == 1
 }
 
@@ -103,7 +103,7 @@ fn checksum(bytes: &[u8]) -> [u8; 2] {
 
 /// Builds an ARP request for the address `wanted`.
 #[cfg(test)]
-pub(super) fn arp_request(from: Hardware, own: std::net::Ipv4Addr, wanted: std::net::Ipv4Addr) -> Vec<u8> {
+pub(super) fn arp_request(from: MacAddress, own: std::net::Ipv4Addr, wanted: std::net::Ipv4Addr) -> Vec<u8> {
     let head = [&[0xff; 6][..], &from, &TYPE_ARP, &[0, 1, 8, 0, 6, 4, 0, ARP_REQUEST], &from].concat();
     [&head[..], &own.octets(), &[0; 6], &wanted.octets()].concat()
 }
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
     use std::net::Ipv4Addr;
 
-    const HOST: Hardware = [2, 0x77, 0, 2, 0, 1];
+    const HOST: MacAddress = [2, 0x77, 0, 2, 0, 1];
     const OWN: Ipv4Addr = Ipv4Addr::new(10, 77, 9, 101);
 
     fn echo_request(to: Ipv4Addr) -> Vec<u8> {
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gateway_says_who_it_is() {
+    fn the_gateway_answers_arp() {
         let answer = gateway_answer(&arp_request(HOST, OWN, GATEWAY_ADDRESS)).expect("an answer");
         assert_eq!(ends(&answer), Some((HOST, GATEWAY_HARDWARE)));
         assert_eq!(answer[20..22], [0, ARP_REPLY]);

@@ -12,7 +12,7 @@ use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec};
 use rustix::io::Errno;
 
 use super::Link;
-use super::fabric::{Fabric, Place};
+use super::fabric::{Fabric, PortId};
 use super::pass::Inbox;
 use super::shape::Shape;
 use super::wire::{PortStatus, SwitchAnswer, SwitchRequest};
@@ -32,9 +32,9 @@ struct Port {
     device: Arc<OwnedFd>,
 }
 
-struct Stand {
+struct SwitchState {
     fabric: Mutex<Fabric>,
-    ports: Mutex<BTreeMap<Place, Port>>,
+    ports: Mutex<BTreeMap<PortId, Port>>,
     /// An eventfd that makes the forwarding thread reload the ports.
     wake: OwnedFd,
     attachments: AtomicU64,
@@ -51,7 +51,7 @@ pub fn run(layout: &Layout) -> Result<(), LabError> {
     let _ = std::fs::remove_file(&path);
     let listener = UnixListener::bind(&path).map_err(LabError::system("listen at", &path))?;
     let wake = rustix::event::eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC);
-    let stand = Arc::new(Stand {
+    let switch_state = Arc::new(SwitchState {
         fabric: Mutex::new(Fabric::new(&hosts, spec.seed)),
         ports: Mutex::default(),
         wake: wake.map_err(LabError::errno("make", "an event"))?,
@@ -59,28 +59,28 @@ pub fn run(layout: &Layout) -> Result<(), LabError> {
         connections: AtomicUsize::new(0),
         began: Instant::now(),
     });
-    let accepting = Arc::clone(&stand);
+    let accepting = Arc::clone(&switch_state);
     std::thread::spawn(move || accept(&listener, &accepting));
-    stand.move_frames().map_err(LabError::errno("wait for frames at", &path))
+    switch_state.move_frames().map_err(LabError::errno("wait for frames at", &path))
 }
 
-fn accept(listener: &UnixListener, stand: &Arc<Stand>) {
+fn accept(listener: &UnixListener, switch_state: &Arc<SwitchState>) {
     for stream in listener.incoming() {
         let Ok(stream) = stream else { continue };
-        if stand.connections.fetch_add(1, Ordering::SeqCst) >= CONNECTIONS_MAXIMUM {
-            stand.connections.fetch_sub(1, Ordering::SeqCst);
+        if switch_state.connections.fetch_add(1, Ordering::SeqCst) >= CONNECTIONS_MAXIMUM {
+            switch_state.connections.fetch_sub(1, Ordering::SeqCst);
             continue;
         }
-        let stand = Arc::clone(stand);
+        let switch_state = Arc::clone(switch_state);
         std::thread::spawn(move || {
             let mut attached = None;
-            if let Err(error) = stand.converse(&stream, &mut attached) {
+            if let Err(error) = switch_state.converse(&stream, &mut attached) {
                 eprintln!("a connection ended: {error}");
             }
             if let Some((host, attachment)) = attached {
-                stand.unplug(&host, attachment);
+                switch_state.unplug(&host, attachment);
             }
-            stand.connections.fetch_sub(1, Ordering::SeqCst);
+            switch_state.connections.fetch_sub(1, Ordering::SeqCst);
         });
     }
 }
@@ -89,12 +89,12 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Stand {
+impl SwitchState {
     fn now_us(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn look_anew(&self) {
+    fn wake_up(&self) {
         // The write fails if the counter is full, but that wakes the thread too.
         let _ = rustix::io::write(&self.wake, &1u64.to_ne_bytes());
     }
@@ -103,8 +103,8 @@ impl Stand {
     fn move_frames(&self) -> Result<(), Errno> {
         let mut buffer = vec![0; FRAME_BYTES];
         loop {
-            let ports: Vec<(Place, Port)> =
-                locked(&self.ports).iter().map(|(place, port)| (place.clone(), port.clone())).collect();
+            let ports: Vec<(PortId, Port)> =
+                locked(&self.ports).iter().map(|(port_id, port)| (port_id.clone(), port.clone())).collect();
             loop {
                 self.deliver();
                 let mut events = vec![PollFd::new(&self.wake, PollFlags::IN)];
@@ -116,8 +116,8 @@ impl Stand {
                     Err(error) => return Err(error),
                 }
                 let ready: Vec<bool> = events.iter().map(|event| !event.revents().is_empty()).collect();
-                for ((place, port), _) in ports.iter().zip(&ready[1..]).filter(|(_, ready)| **ready) {
-                    self.read_frames(place, port, &mut buffer);
+                for ((port_id, port), _) in ports.iter().zip(&ready[1..]).filter(|(_, ready)| **ready) {
+                    self.read_frames(port_id, port, &mut buffer);
                 }
                 if ready[0] {
                     let _ = rustix::io::read(&self.wake, &mut buffer[..8]);
@@ -127,14 +127,14 @@ impl Stand {
         }
     }
 
-    fn read_frames(&self, place: &Place, port: &Port, buffer: &mut [u8]) {
+    fn read_frames(&self, port_id: &PortId, port: &Port, buffer: &mut [u8]) {
         for _ in 0..FRAMES_A_TURN {
             match rustix::io::read(&*port.device, &mut *buffer) {
-                Ok(length) => locked(&self.fabric).take(self.now_us(), place, &buffer[..length]),
+                Ok(length) => locked(&self.fabric).take(self.now_us(), port_id, &buffer[..length]),
                 Err(Errno::AGAIN | Errno::INTR) => return,
                 // The device is gone.
                 Err(_) => {
-                    self.unplug(&place.0, port.attachment);
+                    self.unplug(&port_id.0, port.attachment);
                     return;
                 }
             }
@@ -144,8 +144,8 @@ impl Stand {
     /// Writes the due frames to their devices. A frame that the device rejects is lost, as with a full receive queue.
     fn deliver(&self) {
         loop {
-            let Some((place, content)) = locked(&self.fabric).arrived(self.now_us()) else { return };
-            let port = locked(&self.ports).get(&place).cloned();
+            let Some((port_id, content)) = locked(&self.fabric).arrived(self.now_us()) else { return };
+            let port = locked(&self.ports).get(&port_id).cloned();
             if let Some(port) = port {
                 let _ = rustix::io::write(&*port.device, &content);
             }
@@ -161,7 +161,7 @@ impl Stand {
         if was_last {
             locked(&self.fabric).unplug(host);
         }
-        self.look_anew();
+        self.wake_up();
     }
 
     fn converse(&self, stream: &UnixStream, attached: &mut Option<(String, u64)>) -> std::io::Result<()> {
@@ -204,7 +204,7 @@ impl Stand {
         }
         drop(ports);
         *attached = Some((host, attachment));
-        self.look_anew();
+        self.wake_up();
         Ok(SwitchAnswer::default())
     }
 
@@ -225,10 +225,10 @@ impl Stand {
             }
             SwitchRequest::Status => {
                 let ports = locked(&self.ports);
-                let status = fabric.counts().map(|(place, counts)| PortStatus {
-                    host: place.0.clone(),
-                    link: place.1,
-                    attached: ports.contains_key(place),
+                let status = fabric.counts().map(|(port_id, counts)| PortStatus {
+                    host: port_id.0.clone(),
+                    link: port_id.1,
+                    attached: ports.contains_key(port_id),
                     sent: counts.sent,
                     received: counts.received,
                     lost: counts.lost,

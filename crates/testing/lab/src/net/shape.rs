@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_place_is_refused_by_name() {
+    fn an_unknown_port_is_refused_by_name() {
         let error = shapes().change([Some("host9"), None], None, true, |_| ()).expect_err("unknown");
         assert!(error.contains("host9") && error.contains("host3"), "{error}");
         assert!(Shape { loss_percent: 101.0, ..Shape::default() }.check().is_err());

@@ -5,11 +5,11 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::wire::{Answer, HostPower, LINE_BYTES_LIMIT, Request};
+use super::wire::{PowerReply, HostPower, LINE_BYTES_LIMIT, Request};
 use crate::LabError;
 
 /// Timeout for `status`, `list` and `set`.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(20);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A client of the power switch.
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ impl PowerSwitch {
     }
 
     /// Sends a request and waits for the reply. An `error` reply becomes an `Err`.
-    pub fn ask(&self, request: &Request, timeout: Duration) -> Result<Answer, LabError> {
+    pub fn ask(&self, request: &Request, timeout: Duration) -> Result<PowerReply, LabError> {
         let wrong = |detail: String| LabError::Switch { path: self.path.clone(), detail };
         let answer = self.exchange(request, timeout);
         let answer = answer.map_err(|error| wrong(format!("{} failed: {error}", request.request)))?;
@@ -39,7 +39,7 @@ impl PowerSwitch {
     }
 
     /// Sends a request and returns the reply as it is. Fails with `TimedOut` if none comes, and with `InvalidData` if it is malformed.
-    pub(crate) fn exchange(&self, request: &Request, timeout: Duration) -> io::Result<Answer> {
+    pub(crate) fn exchange(&self, request: &Request, timeout: Duration) -> io::Result<PowerReply> {
         let mut stream = UnixStream::connect(&self.path)?;
         stream.set_read_timeout(Some(timeout))?;
         stream.set_write_timeout(Some(timeout))?;
@@ -71,13 +71,13 @@ impl PowerSwitch {
 
     /// Whether a host is on.
     pub fn is_on(&self, host: &str) -> Result<bool, LabError> {
-        Ok(self.ask(&Request::about("status", host), LOOK_TIMEOUT)?.result == "on")
+        Ok(self.ask(&Request::about("status", host), STATUS_TIMEOUT)?.result == "on")
     }
 
     /// Returns the power state of all hosts.
     pub fn list(&self) -> Result<Vec<HostPower>, LabError> {
         let request = Request::new("list");
-        Ok(self.ask(&request, LOOK_TIMEOUT)?.power)
+        Ok(self.ask(&request, STATUS_TIMEOUT)?.power)
     }
 
     /// Returns the PID of a host's init. Fails if the host is off.
@@ -95,6 +95,6 @@ impl PowerSwitch {
         let delay_ms = Some(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
         let request =
             Request { host: host.map(str::to_owned), delay_ms, fail: Some(fail), ..Request::new("set") };
-        self.ask(&request, LOOK_TIMEOUT).map(drop)
+        self.ask(&request, STATUS_TIMEOUT).map(drop)
     }
 }

@@ -35,7 +35,7 @@ impl Journal {
         Ok(Self { file: Mutex::new(file.map_err(LabError::system("open", &path))?), path })
     }
 
-    pub(super) fn tell(&self, host: &str, what: &str) {
+    pub(super) fn record(&self, host: &str, what: &str) {
         let mut file = locked(&self.file);
         // Read the time under the lock, so that the lines are in chronological order.
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

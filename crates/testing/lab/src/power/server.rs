@@ -18,13 +18,13 @@ use hafen_sys::{CommandHooks, Signal};
 use super::host::RunningHost;
 use super::journal::Journal;
 use super::watchdog::Watchdogs;
-use super::wire::{Answer, HostPower, LINE_BYTES_LIMIT, Request};
+use super::wire::{PowerReply, HostPower, LINE_BYTES_LIMIT, Request};
 use crate::{LabError, LabSpec, Layout};
 
 /// Limit of concurrent connections. Further ones are refused.
 const CONNECTIONS_MAXIMUM: usize = 64;
 /// Interval of the check that the hub or frame switch still runs.
-const NETWORK_LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const NETWORK_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Limit of the artificial delay of a request.
 const DELAY_MAXIMUM: Duration = Duration::from_secs(600);
 
@@ -36,14 +36,14 @@ struct Socket {
 
 /// The injected faults for a host's power changes.
 #[derive(Clone, Copy)]
-struct Manner {
+struct PowerFaults {
     delay: Duration,
     fail: bool,
 }
 
 struct Switch {
     sockets: BTreeMap<String, Mutex<Socket>>,
-    manners: Mutex<BTreeMap<String, Manner>>,
+    manners: Mutex<BTreeMap<String, PowerFaults>>,
     boots: SyncSender<Boot>,
     connections: AtomicUsize,
     watchdogs: Watchdogs,
@@ -97,7 +97,7 @@ fn network_process(spec: &LabSpec) -> &'static str {
 fn serve_boots(layout: &Layout, network: &str, orders: &Receiver<Boot>) -> Result<(), LabError> {
     let mut running = start_network(layout, network)?;
     loop {
-        let order = match orders.recv_timeout(NETWORK_LOOK_INTERVAL) {
+        let order = match orders.recv_timeout(NETWORK_POLL_INTERVAL) {
             Ok(order) => order,
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
             Err(RecvTimeoutError::Timeout) => {
@@ -165,7 +165,7 @@ fn converse(switch: &Switch, stream: UnixStream) -> std::io::Result<()> {
         }
         let answer = match serde_json::from_slice(&line) {
             Ok(request) => switch.answer(&request),
-            Err(error) => Answer::error(format!("this is no request: {error}")),
+            Err(error) => PowerReply::error(format!("this is no request: {error}")),
         };
         let mut line = serde_json::to_vec(&answer)?;
         line.push(b'\n');
@@ -177,7 +177,7 @@ fn converse(switch: &Switch, stream: UnixStream) -> std::io::Result<()> {
 fn bite(switch: &Arc<Switch>) {
     loop {
         let name = switch.watchdogs.next_expired();
-        switch.journal.tell(&name, "watchdog-expired");
+        switch.journal.record(&name, "watchdog-expired");
         let switch = Arc::clone(switch);
         std::thread::spawn(move || {
             let Some(socket) = switch.sockets.get(&name) else { return };
@@ -196,7 +196,7 @@ pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Switch {
     fn new(spec: &LabSpec, boots: SyncSender<Boot>, journal: Journal) -> Self {
-        let manner = Manner { delay: Duration::from_millis(spec.power_delay_ms), fail: false };
+        let manner = PowerFaults { delay: Duration::from_millis(spec.power_delay_ms), fail: false };
         let names = || spec.all_hosts().map(|host| host.name.clone());
         Self {
             sockets: names().map(|name| (name, Mutex::new(Socket { host: None, boots: 0 }))).collect(),
@@ -208,23 +208,23 @@ impl Switch {
         }
     }
 
-    fn answer(&self, request: &Request) -> Answer {
+    fn answer(&self, request: &Request) -> PowerReply {
         match request.request.as_str() {
             "list" => self.list(),
             "set" => self.set(request),
             "status" | "on" | "off" | "reboot" | "watchdog-arm" | "watchdog-feed" | "watchdog-disarm" => {
                 let name = request.host.as_deref().unwrap_or_default();
                 let Some(socket) = self.sockets.get(name) else {
-                    return Answer::error(format!("nothing is plugged in as '{name}'"));
+                    return PowerReply::error(format!("nothing is plugged in as '{name}'"));
                 };
                 match request.request.as_str() {
-                    "status" => Answer::result(if locked(socket).is_on() { "on" } else { "off" }),
+                    "status" => PowerReply::result(if locked(socket).is_on() { "on" } else { "off" }),
                     "on" | "off" | "reboot" => self.change(request, name, socket),
-                    _ => Answer::of(self.watchdog(request, name, socket)),
+                    _ => PowerReply::of(self.watchdog(request, name, socket)),
                 }
             }
             other => {
-                Answer::error(format!("'{other}' is none of status, on, off, reboot, list, set, watchdog-*"))
+                PowerReply::error(format!("'{other}' is none of status, on, off, reboot, list, set, watchdog-*"))
             }
         }
     }
@@ -239,19 +239,19 @@ impl Switch {
                     return Err(format!("{name} is off"));
                 }
                 self.watchdogs.arm(name, request.timeout_ms.unwrap_or_default())?;
-                self.journal.tell(name, "watchdog-armed");
+                self.journal.record(name, "watchdog-armed");
                 Ok(())
             }
             _ => {
                 if self.watchdogs.disarm(name) {
-                    self.journal.tell(name, "watchdog-disarmed");
+                    self.journal.record(name, "watchdog-disarmed");
                 }
                 Ok(())
             }
         }
     }
 
-    fn list(&self) -> Answer {
+    fn list(&self) -> PowerReply {
         let power = self.sockets.iter().map(|(name, socket)| {
             let mut socket = locked(socket);
             let init = socket.host.as_ref().filter(|host| host.is_running()).map(RunningHost::init);
@@ -264,15 +264,15 @@ impl Switch {
             }
         });
         let power = power.collect();
-        Answer { hosts: self.sockets.keys().cloned().collect(), power, ..Answer::result("ok") }
+        PowerReply { hosts: self.sockets.keys().cloned().collect(), power, ..PowerReply::result("ok") }
     }
 
-    fn set(&self, request: &Request) -> Answer {
+    fn set(&self, request: &Request) -> PowerReply {
         let mut manners = locked(&self.manners);
         if let Some(name) = &request.host
             && !manners.contains_key(name)
         {
-            return Answer::error(format!("nothing is plugged in as '{name}'"));
+            return PowerReply::error(format!("nothing is plugged in as '{name}'"));
         }
         for (name, manner) in manners.iter_mut() {
             if request.host.as_ref().is_none_or(|wanted| wanted == name) {
@@ -281,17 +281,17 @@ impl Switch {
                 manner.fail = request.fail.unwrap_or(manner.fail);
             }
         }
-        Answer::result("ok")
+        PowerReply::result("ok")
     }
 
-    fn change(&self, request: &Request, name: &str, socket: &Mutex<Socket>) -> Answer {
+    fn change(&self, request: &Request, name: &str, socket: &Mutex<Socket>) -> PowerReply {
         let manner = locked(&self.manners).get(name).copied();
-        let manner = manner.unwrap_or(Manner { delay: Duration::ZERO, fail: false });
-        self.journal.tell(name, &format!("{}-asked", request.request));
+        let manner = manner.unwrap_or(PowerFaults { delay: Duration::ZERO, fail: false });
+        self.journal.record(name, &format!("{}-asked", request.request));
         std::thread::sleep(request.delay_ms.map_or(manner.delay, Duration::from_millis).min(DELAY_MAXIMUM));
         if manner.fail {
-            self.journal.tell(name, "failed");
-            return Answer::error(format!("the socket of {name} does not react"));
+            self.journal.record(name, "failed");
+            return PowerReply::error(format!("the socket of {name} does not react"));
         }
         let mut socket = locked(socket);
         let mut outcome = Ok(());
@@ -301,7 +301,7 @@ impl Switch {
         if request.request != "off" && outcome.is_ok() {
             outcome = self.on(name, &mut socket);
         }
-        Answer::of(outcome)
+        PowerReply::of(outcome)
     }
 
     fn off(&self, name: &str, socket: &mut Socket) -> Result<(), String> {
@@ -309,7 +309,7 @@ impl Switch {
         self.watchdogs.disarm(name);
         socket.off()?;
         if was_there {
-            self.journal.tell(name, "off");
+            self.journal.record(name, "off");
         }
         Ok(())
     }
@@ -325,7 +325,7 @@ impl Switch {
         let host = answers.recv().map_err(|_| "the switch ends".to_owned())?;
         socket.host = Some(host.map_err(|error| error.to_string())?);
         socket.boots += 1;
-        self.journal.tell(name, "on");
+        self.journal.record(name, "on");
         Ok(())
     }
 }

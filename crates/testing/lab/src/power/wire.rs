@@ -50,7 +50,7 @@ impl Request {
 
 /// A reply of the power switch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
+pub struct PowerReply {
     /// `on`, `off`, `ok` or `error`.
     pub result: String,
     /// The error message.
@@ -64,7 +64,7 @@ pub struct Answer {
     pub power: Vec<HostPower>,
 }
 
-impl Answer {
+impl PowerReply {
     /// Creates a reply of `on`, `off` or `ok`.
     pub(super) fn result(word: &str) -> Self {
         Self { result: word.to_owned(), ..Self::default() }

@@ -45,7 +45,7 @@
 //! both-off ONE OTHER                of two that shoot each other both go off
 //! pause SECONDS                     time passes (only where something must not happen)
 //! ```
-//! A file `stand` says what such a scenario is played on, an option a line: `hosts N`, `vms N`, `recorders N`, `qnetd`,
+//! A file `fixture` says what such a scenario is played on, an option a line: `hosts N`, `vms N`, `recorders N`, `qnetd`,
 //! `fence-delay SECONDS`, `power-delay MS`, `property NAME=VALUE`, `needs-lan` (all runs only where the gateway answers a ping),
 //! `detection MS`, `seed N`.
 //!
@@ -53,7 +53,7 @@
 
 mod net;
 mod play;
-mod stand;
+mod fixture;
 mod story;
 pub(crate) mod world;
 
@@ -64,7 +64,7 @@ use std::path::{Path, PathBuf};
 use crate::LabError;
 
 pub use play::{Report, play};
-pub use stand::Stand;
+pub use fixture::Fixture;
 
 /// An embedded scenario directory: its name, and the name and content of each file.
 type BuiltIn = (&'static str, &'static [(&'static str, &'static str)]);
@@ -126,7 +126,7 @@ pub struct Scenario {
     /// The expected events from `events`: kind and subject (`*` matches any).
     pub story: Vec<(String, String)>,
     /// The fixture that the scenario needs. With `None` it runs on a hub lab that the caller sets up.
-    pub stand: Option<Stand>,
+    pub fixture: Option<Fixture>,
     /// The directory's other files, by name.
     pub files: BTreeMap<String, String>,
 }
@@ -175,14 +175,14 @@ impl Scenario {
                 }
             }
         }
-        let stand = files.remove("stand");
-        let stand = stand.map(|text| Stand::parse(&words(&text))).transpose();
-        let stand = stand.map_err(|what| LabError::State(format!("{name}/stand, {what}")))?;
+        let fixture = files.remove("stand");
+        let fixture = fixture.map(|text| Fixture::parse(&words(&text))).transpose();
+        let fixture = fixture.map_err(|what| LabError::State(format!("{name}/stand, {what}")))?;
         Ok(Self {
             name: name.to_owned(),
             commands: words(&commands.unwrap_or_default()),
             story,
-            stand,
+            fixture,
             files,
         })
     }

@@ -14,7 +14,7 @@ use crate::{LabError, guests};
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// Time without a heartbeat after which a recorder counts as stopped. Recorders write one every 0.2 s.
 const SILENCE: Duration = Duration::from_secs(2);
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// In a fence race, the time to wait for the second host to go off after the first.
 const DUEL_TIME: Duration = Duration::from_secs(4);
 /// Limit of `pause` in seconds.
@@ -130,7 +130,7 @@ impl Player<'_> {
         Ok((output.status.success(), said.join("\n").trim().to_owned()))
     }
 
-    fn wait(&self, else_say: &str, holds: impl Fn(&Self) -> Result<bool, String>) -> Result<(), String> {
+    fn wait(&self, failure_message: &str, holds: impl Fn(&Self) -> Result<bool, String>) -> Result<(), String> {
         let deadline = Instant::now() + WAIT_LIMIT;
         loop {
             let answer = holds(self);
@@ -139,9 +139,9 @@ impl Player<'_> {
             }
             if Instant::now() > deadline {
                 let why = answer.err().map(|error| format!(": {error}")).unwrap_or_default();
-                return Err(format!("{else_say}, within {} s{why}", WAIT_LIMIT.as_secs()));
+                return Err(format!("{failure_message}, within {} s{why}", WAIT_LIMIT.as_secs()));
             }
-            std::thread::sleep(LOOK_INTERVAL);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -190,7 +190,7 @@ impl Player<'_> {
         self.wait("neither went off", |player| Ok(!off(player)?.is_empty()))?;
         let deadline = Instant::now() + DUEL_TIME;
         while Instant::now() < deadline && off(self)?.len() < wanted {
-            std::thread::sleep(LOOK_INTERVAL);
+            std::thread::sleep(POLL_INTERVAL);
         }
         off(self)
     }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use hafen_api::EventKind;
 
-use super::world::{self, Machines};
+use super::world::{self, VmStates};
 use super::{Scenario, story};
 use crate::layout::FOLDER_VARIABLE;
 use crate::oracle::{self, Verdict};
@@ -46,27 +46,27 @@ pub struct Report {
     pub took: Duration,
 }
 
-/// Runs a scenario. Calls `tell` with each command before running it.
-pub fn play(lab: &Lab, scenario: &Scenario, tell: &mut dyn FnMut(&str)) -> Report {
+/// Runs a scenario. Calls `progress` with each command before running it.
+pub fn play(lab: &Lab, scenario: &Scenario, progress: &mut dyn FnMut(&str)) -> Report {
     let began = Instant::now();
     let rounds = std::env::var(ROUNDS_VARIABLE).unwrap_or_else(|_| ROUNDS_DEFAULT.to_owned());
     let player = Player {
         lab,
         variables: BTreeMap::from([("rounds".to_owned(), rounds)]),
-        noted: Machines::default(),
+        noted: VmStates::default(),
         noted_ms: 0,
         members: None,
         findings: Vec::new(),
         skipped: Vec::new(),
         files: scenario.files.clone(),
     };
-    player.play(scenario, tell, began)
+    player.play(scenario, progress, began)
 }
 
 pub(super) struct Player<'a> {
     pub(super) lab: &'a Lab,
     variables: BTreeMap<String, String>,
-    noted: Machines,
+    noted: VmStates,
     pub(super) noted_ms: u64,
     /// The expected members. `None` means the hosts that are on and not cut off.
     pub(super) members: Option<Vec<String>>,
@@ -76,7 +76,7 @@ pub(super) struct Player<'a> {
 }
 
 impl Player<'_> {
-    fn play(mut self, scenario: &Scenario, tell: &mut dyn FnMut(&str), began: Instant) -> Report {
+    fn play(mut self, scenario: &Scenario, progress: &mut dyn FnMut(&str), began: Instant) -> Report {
         let mut failure = None;
         let commands = self.repeated(&scenario.commands).unwrap_or_else(|what| {
             failure = Some(format!("{}/commands: {what}", scenario.name));
@@ -84,7 +84,7 @@ impl Player<'_> {
         });
         for (number, words) in commands {
             let words: Vec<String> = words.iter().map(|word| self.resolved(word)).collect();
-            tell(&words.join(" "));
+            progress(&words.join(" "));
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             if let Err(what) = self.step(&words) {
                 failure = Some(format!(
@@ -218,7 +218,7 @@ impl Player<'_> {
     }
 
     fn note(&mut self) -> Result<(), String> {
-        self.noted = world::machines(self.lab)?;
+        self.noted = world::vm_states(self.lab)?;
         self.noted_ms = world::wall_ms();
         Ok(())
     }
@@ -228,17 +228,17 @@ impl Player<'_> {
             return self.survivor([one, other]);
         }
         let status = world::quorate_status(self.lab).map_err(|error| error.to_string())?;
-        let machines = world::machines(self.lab)?;
+        let vm_states = world::vm_states(self.lab)?;
         let hosts = self.lab.spec().hosts.iter().map(|host| host.name.clone());
-        let on = |host: &str| machines.0.values().filter(|(place, _)| place == host).count();
+        let on = |host: &str| vm_states.0.values().filter(|(place, _)| place == host).count();
         let found = match words {
             ["busiest"] => hosts.max_by_key(|host| on(host)),
             ["coordinator"] => status.coordinator,
             ["other", excluded] => hosts.into_iter().find(|host| host != excluded),
             ["vm-on", host] => {
-                machines.0.iter().find(|(_, (place, _))| place == host).map(|(vm, _)| vm.clone())
+                vm_states.0.iter().find(|(_, (place, _))| place == host).map(|(vm, _)| vm.clone())
             }
-            ["host-of", vm] => machines.0.get(*vm).map(|(place, _)| place.clone()),
+            ["host-of", vm] => vm_states.0.get(*vm).map(|(place, _)| place.clone()),
             _ => return Err("nothing is chosen this way".to_owned()),
         };
         found.ok_or_else(|| "there is none".to_owned())
@@ -279,13 +279,13 @@ impl Player<'_> {
     /// Runs `hafen` and checks that it refuses the command with a message and an exit status from `sysexits.h`.
     fn refused(&mut self, arguments: &[&str]) -> Result<(), String> {
         let output = self.run_hafen(arguments)?;
-        let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         match output.status.code() {
-            Some(64..=78) if !said.is_empty() && !said.contains("panicked") => {
-                self.found(format!("refused: {}", said.lines().next().unwrap_or_default()));
+            Some(64..=78) if !stderr.is_empty() && !stderr.contains("panicked") => {
+                self.found(format!("refused: {}", stderr.lines().next().unwrap_or_default()));
                 Ok(())
             }
-            _ => Err(format!("not refused as it should be: {}: {said}", output.status)),
+            _ => Err(format!("not refused as it should be: {}: {stderr}", output.status)),
         }
     }
 
@@ -327,7 +327,7 @@ impl Player<'_> {
     }
 
     fn boots(&mut self, which: &str, same: bool) -> Result<(), String> {
-        let now = world::machines(self.lab)?;
+        let now = world::vm_states(self.lab)?;
         let noted = self.noted.0.iter().filter(|(vm, _)| which == "all" || *vm == which);
         let mut findings = Vec::new();
         for (vm, (_, before)) in noted {
@@ -346,7 +346,7 @@ impl Player<'_> {
     }
 
     fn runs_on(&mut self, vm: &str, host: &str) -> Result<(), String> {
-        match world::machines(self.lab)?.0.get(vm) {
+        match world::vm_states(self.lab)?.0.get(vm) {
             Some((place, _)) if place == host => {
                 self.found(format!("{vm} runs on {host}"));
                 Ok(())
@@ -358,7 +358,7 @@ impl Player<'_> {
     /// Checks that the VMs that ran on `host` at the `note` command were restarted on other hosts, and that all others kept their
     /// host and boot ID.
     fn leaves(&mut self, host: &str) -> Result<(), String> {
-        let now = world::machines(self.lab)?;
+        let now = world::vm_states(self.lab)?;
         let noted = self.noted.0.clone();
         for (vm, (before, boot)) in noted {
             let (place, present) = now.0.get(&vm).cloned().unwrap_or_default();

@@ -4,14 +4,14 @@ use hafen_api::Event;
 
 /// Returns the index of the first expected event that is missing.
 pub(super) fn missing(story: &[(String, String)], events: &[Event]) -> Option<usize> {
-    let mut told = 0;
+    let mut matched = 0;
     for event in events {
-        let Some((kind, subject)) = story.get(told) else { break };
+        let Some((kind, subject)) = story.get(matched) else { break };
         if event.kind.as_str() == kind && (subject == "*" || event.subject == *subject) {
-            told += 1;
+            matched += 1;
         }
     }
-    (told < story.len()).then_some(told)
+    (matched < story.len()).then_some(matched)
 }
 
 #[cfg(test)]
@@ -28,7 +28,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_matters_and_others_may_stand_between() {
+    fn the_order_matters_and_other_events_may_come_between() {
         let events =
             [event("view", ""), event("plan", ""), event("fence-start", "host2"), event("settled", "")];
         assert_eq!(

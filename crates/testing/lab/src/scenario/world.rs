@@ -11,16 +11,16 @@ use crate::{Lab, LabError, guests};
 /// Timeout for a daemon's reply.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Polling interval.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for which the state must stay unchanged to count as settled.
 const CALM: Duration = Duration::from_millis(500);
 
 /// The hosts of each resource.
-type Places = Vec<(String, Vec<String>)>;
+type Placements = Vec<(String, Vec<String>)>;
 
 /// The host and the last reported boot ID of each VM.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Machines(pub(crate) BTreeMap<String, (String, String)>);
+pub(crate) struct VmStates(pub(crate) BTreeMap<String, (String, String)>);
 
 /// Milliseconds since the Unix epoch.
 pub(crate) fn wall_ms() -> u64 {
@@ -58,7 +58,7 @@ pub(crate) fn events_since(lab: &Lab, wall_ms: u64) -> Vec<Event> {
 }
 
 /// Waits until the cluster has settled and every guest sends heartbeats. On timeout, the error names the unmet condition.
-pub(crate) fn settle(lab: &Lab, limit: Duration) -> Result<Machines, String> {
+pub(crate) fn settle(lab: &Lab, limit: Duration) -> Result<VmStates, String> {
     settle_among(lab, None, limit)
 }
 
@@ -67,9 +67,9 @@ pub(crate) fn settle_among(
     lab: &Lab,
     members: Option<&[String]>,
     limit: Duration,
-) -> Result<Machines, String> {
+) -> Result<VmStates, String> {
     let deadline = Instant::now() + limit;
-    let mut calm_since: Option<(Instant, Places)> = None;
+    let mut calm_since: Option<(Instant, Placements)> = None;
     let mut missing;
     loop {
         match unsettled(lab, members) {
@@ -93,15 +93,15 @@ pub(crate) fn settle_among(
         if Instant::now() > deadline {
             return Err(missing);
         }
-        std::thread::sleep(LOOK_INTERVAL);
+        std::thread::sleep(POLL_INTERVAL);
     }
     heard(lab, deadline)?;
-    machines(lab)
+    vm_states(lab)
 }
 
 /// Returns the hosts of each resource if all members agree that the cluster has settled. Otherwise the error names the unmet
 /// condition.
-fn unsettled(lab: &Lab, members: Option<&[String]>) -> Result<Places, String> {
+fn unsettled(lab: &Lab, members: Option<&[String]>) -> Result<Placements, String> {
     let expected = match members {
         Some(members) => members.to_vec(),
         None => expected_hosts(lab).map_err(|error| error.to_string())?,
@@ -162,23 +162,23 @@ fn heard(lab: &Lab, deadline: Instant) -> Result<(), String> {
             if Instant::now() > deadline {
                 return Err(format!("{vm} says nothing"));
             }
-            std::thread::sleep(LOOK_INTERVAL);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
     Ok(())
 }
 
 /// Returns the host and the boot ID of each VM.
-pub(crate) fn machines(lab: &Lab) -> Result<Machines, String> {
+pub(crate) fn vm_states(lab: &Lab) -> Result<VmStates, String> {
     let report = quorate_status(lab).map_err(|error| error.to_string())?;
-    let mut machines = Machines::default();
+    let mut vm_states = VmStates::default();
     for vm in guests::names(lab.spec()) {
         let resource = report.resources.iter().find(|one| one.id == vm);
         let host = resource.and_then(|one| one.hosts.first()).cloned().unwrap_or_default();
         let history = History::read(lab.layout(), &vm).map_err(|error| error.to_string())?;
-        machines.0.insert(vm, (host, history.boot().unwrap_or_default().to_owned()));
+        vm_states.0.insert(vm, (host, history.boot().unwrap_or_default().to_owned()));
     }
-    Ok(machines)
+    Ok(vm_states)
 }
 
 /// Returns the evidence that any VM ran twice at once.

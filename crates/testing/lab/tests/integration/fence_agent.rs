@@ -7,7 +7,7 @@ use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use hafen_lab::power::{Answer, Request};
+use hafen_lab::power::{PowerReply, Request};
 
 /// Environment variable that makes the test binary run as the agent. Its value is the action, or `-` to read that from standard
 /// input.
@@ -23,7 +23,7 @@ fn agent_process() {
 
 /// The behaviour of a mock power switch.
 #[derive(Clone, Copy, PartialEq)]
-enum Manner {
+enum Behaviour {
     Works,
     /// Acknowledges every command and does nothing.
     Lies,
@@ -42,7 +42,7 @@ struct Switch {
 
 impl Switch {
     /// A switch with one host, `host2`, which is on.
-    fn start(manner: Manner) -> Self {
+    fn start(manner: Behaviour) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let listener = UnixListener::bind(folder.path().join("power.sock")).expect("a socket");
         let is_on = Arc::new(Mutex::new(true));
@@ -52,7 +52,7 @@ impl Switch {
             let mut hung = Vec::new();
             for stream in listener.incoming().flatten() {
                 match manner {
-                    Manner::Hangs => hung.push(stream),
+                    Behaviour::Hangs => hung.push(stream),
                     _ => serve(stream, manner, &is_on, &requests),
                 }
             }
@@ -73,7 +73,7 @@ impl Switch {
     }
 }
 
-fn serve(stream: UnixStream, manner: Manner, is_on: &Mutex<bool>, requests: &Mutex<Vec<String>>) {
+fn serve(stream: UnixStream, manner: Behaviour, is_on: &Mutex<bool>, requests: &Mutex<Vec<String>>) {
     let mut lines = BufReader::new(stream);
     let mut line = String::new();
     while lines.read_line(&mut line).is_ok_and(|length| length > 0) {
@@ -81,17 +81,17 @@ fn serve(stream: UnixStream, manner: Manner, is_on: &Mutex<bool>, requests: &Mut
         line.clear();
         requests.lock().expect("no panic").push(request.request.clone());
         let mut state = is_on.lock().expect("no panic");
-        let answer = |result: &str| Answer { result: result.into(), ..Answer::default() };
+        let answer = |result: &str| PowerReply { result: result.into(), ..PowerReply::default() };
         let answer = match (manner, request.request.as_str()) {
-            (Manner::Babbles, _) => answer("perhaps"),
-            (Manner::Refuses, _) => Answer { detail: Some("the fuse has blown".into()), ..answer("error") },
-            (_, "list") => Answer { hosts: vec!["host1".into(), "host2".into()], ..answer("ok") },
+            (Behaviour::Babbles, _) => answer("perhaps"),
+            (Behaviour::Refuses, _) => PowerReply { detail: Some("the fuse has blown".into()), ..answer("error") },
+            (_, "list") => PowerReply { hosts: vec!["host1".into(), "host2".into()], ..answer("ok") },
             _ if request.host.as_deref() != Some("host2") => {
-                Answer { detail: Some("no such host".into()), ..answer("error") }
+                PowerReply { detail: Some("no such host".into()), ..answer("error") }
             }
             (_, "status") => answer(if *state { "on" } else { "off" }),
-            (Manner::Lies, _) => answer("ok"),
-            (Manner::StaysOff, "on") => answer("ok"),
+            (Behaviour::Lies, _) => answer("ok"),
+            (Behaviour::StaysOff, "on") => answer("ok"),
             (_, word) => {
                 *state = word == "on";
                 answer("ok")
@@ -125,7 +125,7 @@ fn ask(switch: &Switch, action: &str, more: &str) -> (i32, String, String) {
 
 #[test]
 fn a_switch_that_works_is_read_back() {
-    let switch = Switch::start(Manner::Works);
+    let switch = Switch::start(Behaviour::Works);
     let (status, output, _) = ask(&switch, "status", "");
     assert_eq!((status, output.contains("Status: ON")), (0, true));
     assert_eq!(ask(&switch, "off", "").0, 0);
@@ -142,7 +142,7 @@ fn a_switch_that_works_is_read_back() {
 
 #[test]
 fn a_reboot_is_off_read_back_and_on() {
-    let switch = Switch::start(Manner::Works);
+    let switch = Switch::start(Behaviour::Works);
     assert_eq!(ask(&switch, "reboot", "").0, 0);
     assert_eq!(switch.requests(), ["off", "status", "on", "status"]);
     assert!(switch.is_on());
@@ -150,45 +150,45 @@ fn a_reboot_is_off_read_back_and_on() {
 
 #[test]
 fn a_host_that_stays_off_has_been_fenced() {
-    let switch = Switch::start(Manner::StaysOff);
-    let (status, _, said) = ask(&switch, "reboot", "power_timeout=300ms\n");
-    assert_eq!(status, 0, "{said}");
-    assert!(said.contains("does not come on again"), "{said}");
+    let switch = Switch::start(Behaviour::StaysOff);
+    let (status, _, stderr) = ask(&switch, "reboot", "power_timeout=300ms\n");
+    assert_eq!(status, 0, "{stderr}");
+    assert!(stderr.contains("does not come on again"), "{stderr}");
     assert_eq!(ask(&switch, "on", "power_timeout=300ms\n").0, 1);
 }
 
 #[test]
 fn what_the_switch_only_claims_is_a_failure() {
-    for manner in [Manner::Lies, Manner::Refuses, Manner::Hangs, Manner::Babbles] {
+    for manner in [Behaviour::Lies, Behaviour::Refuses, Behaviour::Hangs, Behaviour::Babbles] {
         let switch = Switch::start(manner);
         for action in ["off", "reboot"] {
-            let (status, _, said) = ask(&switch, action, "power_timeout=300ms\n");
-            assert_eq!(status, 1, "{said}");
-            assert!(said.contains("host2"), "{said}");
+            let (status, _, stderr) = ask(&switch, action, "power_timeout=300ms\n");
+            assert_eq!(status, 1, "{stderr}");
+            assert!(stderr.contains("host2"), "{stderr}");
             assert!(switch.is_on());
         }
     }
-    let switch = Switch::start(Manner::Hangs);
+    let switch = Switch::start(Behaviour::Hangs);
     for action in ["status", "monitor", "list"] {
         assert_eq!(ask(&switch, action, "power_timeout=300ms\n").0, 1, "{action}");
     }
 }
 
 #[test]
-fn what_is_wrong_is_said() {
-    let switch = Switch::start(Manner::Refuses);
-    let (_, _, said) = ask(&switch, "off", "");
-    assert!(said.contains("the fuse has blown"), "{said}");
-    let (status, _, said) = fence("action=off\nplug=host2\nswitch=/nonexistent/power.sock\n");
+fn errors_are_reported_with_their_cause() {
+    let switch = Switch::start(Behaviour::Refuses);
+    let (_, _, stderr) = ask(&switch, "off", "");
+    assert!(stderr.contains("the fuse has blown"), "{stderr}");
+    let (status, _, stderr) = fence("action=off\nplug=host2\nswitch=/nonexistent/power.sock\n");
     assert_eq!(status, 1);
-    assert!(said.contains("/nonexistent/power.sock"), "{said}");
-    let (status, _, said) = fence("action=off\n");
+    assert!(stderr.contains("/nonexistent/power.sock"), "{stderr}");
+    let (status, _, stderr) = fence("action=off\n");
     assert_eq!(status, 1);
-    assert!(said.contains("plug=HOST"), "{said}");
-    let switch = Switch::start(Manner::Works);
+    assert!(stderr.contains("plug=HOST"), "{stderr}");
+    let switch = Switch::start(Behaviour::Works);
     let socket = switch.socket();
-    let (status, _, said) = fence(&format!("action=off\nport=host9\nswitch={}\n", socket.display()));
-    assert_eq!((status, said.contains("no such host")), (1, true), "{said}");
+    let (status, _, stderr) = fence(&format!("action=off\nport=host9\nswitch={}\n", socket.display()));
+    assert_eq!((status, stderr.contains("no such host")), (1, true), "{stderr}");
     assert_eq!(ask(&switch, "explode", "").0, 1);
 }
 

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use clap::Parser;
 use hafen_simulation::cut::Cut;
-use hafen_simulation::double_shoot::{self, Duel};
+use hafen_simulation::double_shoot::{self, FenceRaceOutcome};
 use hafen_simulation::failed_before::failed_before;
 use hafen_simulation::mutant::{MUTANTS, Mutant};
 use hafen_simulation::options::Options;
@@ -111,7 +111,7 @@ fn main() -> ExitCode {
     for report in &summary.failures {
         print!("{}", runner::describe(report, arguments.mutant, tail));
         if !arguments.no_shrink && report.cut.is_empty() {
-            tell_shrunk(report.seed, arguments.mutant);
+            print_shrunk(report.seed, arguments.mutant);
         }
     }
     print_summary(&summary, began);
@@ -124,7 +124,7 @@ fn main() -> ExitCode {
     if summary.failures.is_empty() && seldom.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn tell_shrunk(seed: Seed, mutant: Option<Mutant>) {
+fn print_shrunk(seed: Seed, mutant: Option<Mutant>) {
     eprintln!("looking for a smaller run that fails as seed {seed} does");
     let Some(shrunk) = shrink(seed, mutant) else { return };
     println!("the smallest of {} runs that fail in the same way:", shrunk.runs);
@@ -133,7 +133,7 @@ fn tell_shrunk(seed: Seed, mutant: Option<Mutant>) {
 
 fn play_duels(arguments: &Arguments) -> ExitCode {
     let delay_ms = (!arguments.no_delay).then_some(double_shoot::DELAY_MS);
-    let tell = |report: &runner::Report, lines| {
+    let print_report = |report: &runner::Report, lines| {
         print!("{}", runner::describe(report, None, lines));
         println!("that is: {}", double_shoot::replay_command(report.seed.number, delay_ms));
     };
@@ -141,7 +141,7 @@ fn play_duels(arguments: &Arguments) -> ExitCode {
         let mut good = true;
         for seed in arguments.first.range(arguments.seeds) {
             let (duel, report) = double_shoot::play(seed.number, delay_ms, true);
-            tell(&report, usize::MAX);
+            print_report(&report, usize::MAX);
             println!("{duel:?}");
             good &= report.violation.is_none();
         }
@@ -153,7 +153,7 @@ fn play_duels(arguments: &Arguments) -> ExitCode {
     let (outcomes, failures) =
         runner::run_duels(arguments.first.number, arguments.seeds, threads, delay_ms, arguments.failures);
     for report in &failures {
-        tell(report, arguments.tail.unwrap_or(TAIL_LINES));
+        print_report(report, arguments.tail.unwrap_or(TAIL_LINES));
     }
     let count = |duel| outcomes.get(&duel).copied().unwrap_or(0);
     println!(
@@ -161,10 +161,10 @@ fn play_duels(arguments: &Arguments) -> ExitCode {
         arguments.seeds,
         if delay_ms.is_some() { "with the delay" } else { "without a delay" },
         began.elapsed().as_secs_f64(),
-        count(Duel::One),
-        count(Duel::Both),
-        count(Duel::Again),
-        count(Duel::Nobody)
+        count(FenceRaceOutcome::One),
+        count(FenceRaceOutcome::Both),
+        count(FenceRaceOutcome::Again),
+        count(FenceRaceOutcome::Nobody)
     );
     if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

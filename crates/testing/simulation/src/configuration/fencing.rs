@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::uname;
 use crate::device::{BOARD, OUTLET, SWITCH};
-use crate::dice::Dice;
+use crate::rng::SeededRng;
 
 /// `stonith-watchdog-timeout` for watchdog fencing. It exceeds `daemon-restart-timeout` plus the watchdog's own timeout.
 pub const WATCHDOG_FENCES_AFTER_S: u64 = 30;
@@ -39,7 +39,7 @@ pub struct Parts {
 
 impl Fencing {
     /// Draws a fencing method, or returns `Fencing::None` unless `enabled`.
-    pub fn draw(enabled: bool, dice: &mut Dice) -> Fencing {
+    pub fn draw(enabled: bool, rng: &mut SeededRng) -> Fencing {
         let kinds = [
             (Fencing::Switch, 50),
             (Fencing::Outlets, 12),
@@ -47,17 +47,17 @@ impl Fencing {
             (Fencing::Boards, 8),
             (Fencing::Watchdogs, 14),
         ];
-        if enabled { dice.pick_weighted(&kinds).unwrap_or(Fencing::Switch) } else { Fencing::None }
+        if enabled { rng.pick_weighted(&kinds).unwrap_or(Fencing::Switch) } else { Fencing::None }
     }
 
     /// Returns the CIB fragments that this method needs for hosts 1 to `hosts`.
-    pub fn parts(self, hosts: u32, dice: &mut Dice) -> Parts {
+    pub fn parts(self, hosts: u32, rng: &mut SeededRng) -> Parts {
         let mut parts = Parts::default();
         match self {
             Fencing::None | Fencing::Watchdogs => {}
             Fencing::Switch => {
                 parts.device("power", SWITCH, &[]);
-                if dice.chance(300) {
+                if rng.chance(300) {
                     // Without this constraint the device has no preferred host, but its stickiness still keeps it on one.
                     parts.constraints.push_str(
                         r#"<rsc_location id="power-not-1" rsc="power" node="host1" score="-100"/>"#,

@@ -2,7 +2,7 @@
 
 use super::{Configuration, primitive, uname};
 use crate::agents::promoted;
-use crate::dice::Dice;
+use crate::rng::SeededRng;
 
 /// The clone's primitive.
 const CLONED: &str = "disk";
@@ -11,13 +11,13 @@ const FOLLOWER: &str = "target";
 
 impl Configuration {
     /// Adds the clone and its follower, and draws any `no-quorum-policy`.
-    pub fn use_promotable_clone(&mut self, hosts: u32, dice: &mut Dice) {
+    pub fn use_promotable_clone(&mut self, hosts: u32, rng: &mut SeededRng) {
         let expires = [("failure-timeout", "60s".to_owned())];
         let monitor = format!(
             r#"<op id="{CLONED}-promoted" name="monitor" interval="4s" timeout="10s" role="Promoted"/></operations>"#
         );
-        let cloned = primitive(CLONED, &expires, dice).replace("</operations>", &monitor);
-        let (notify, follower) = (dice.chance(300), primitive(FOLLOWER, &expires, dice));
+        let cloned = primitive(CLONED, &expires, rng).replace("</operations>", &monitor);
+        let (notify, follower) = (rng.chance(300), primitive(FOLLOWER, &expires, rng));
         let resources = format!(
             r#"<clone id="disks"><meta_attributes id="disks-meta"><nvpair id="disks-promotable" name="promotable" value="true"/>
             <nvpair id="disks-notify" name="notify" value="{notify}"/></meta_attributes>{cloned}</clone>{follower}"#
@@ -37,7 +37,7 @@ impl Configuration {
         }
         self.exclusive.extend([promoted(CLONED), FOLLOWER.to_owned()]);
         self.movable.push(FOLLOWER.to_owned());
-        let policy = dice.pick(&["stop", "freeze", "ignore", "demote", "suicide"]).copied().unwrap_or("stop");
+        let policy = rng.pick(&["stop", "freeze", "ignore", "demote", "suicide"]).copied().unwrap_or("stop");
 
         let property = |value| format!(r#"name="no-quorum-policy" value="{value}""#);
         self.xml = self.xml.replace(&property(self.policy), &property(policy));
@@ -45,9 +45,9 @@ impl Configuration {
     }
 
     /// Draws a resource for the administrator to clean up. Half of the time it is the clone.
-    pub fn cleaned_up(&self, dice: &mut Dice) -> String {
+    pub fn cleaned_up(&self, rng: &mut SeededRng) -> String {
         let names: Vec<&String> = self.exclusive.iter().filter(|name| **name != promoted(CLONED)).collect();
-        let other = dice.pick(&names).copied().filter(|_| dice.chance(500));
+        let other = rng.pick(&names).copied().filter(|_| rng.chance(500));
         other.map_or(CLONED, String::as_str).to_owned()
     }
 }

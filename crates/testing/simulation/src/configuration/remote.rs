@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::{Configuration, primitive};
 use crate::agents::promoted;
-use crate::dice::Dice;
+use crate::rng::SeededRng;
 use crate::seed::Kind;
 
 /// A node's name and, for a guest node, the id of its VM or container.
@@ -36,7 +36,7 @@ pub fn is_bundled((name, machine): Node) -> bool {
 
 impl Configuration {
     /// Adds the nodes as already joined, each with a resource that prefers it. All other resources may run there too.
-    pub fn use_remote_nodes(&mut self, all: &[Node], dice: &mut Dice) {
+    pub fn use_remote_nodes(&mut self, all: &[Node], rng: &mut SeededRng) {
         let (mut nodes, mut resources, mut constraints) = (String::new(), String::new(), String::new());
         for (name, machine) in all.iter().copied().filter(|node| !is_bundled(*node)) {
             let _ = write!(
@@ -44,23 +44,23 @@ impl Configuration {
                 r#"<node id="{name}" uname="{name}" type="remote"><instance_attributes id="nodes-{name}">
                 <nvpair id="nodes-{name}-joined" name="hafen-remote" value="00"/></instance_attributes></node>"#
             );
-            let migrates = ("allow-migrate", dice.chance(600).to_string());
+            let migrates = ("allow-migrate", rng.chance(600).to_string());
             match machine {
                 Some(machine) => {
                     let meta =
                         [migrates, ("remote-node", name.to_owned()), ("failure-timeout", "60s".to_owned())];
-                    resources.push_str(&primitive(machine, &meta, dice));
+                    resources.push_str(&primitive(machine, &meta, rng));
                     self.exclusive.insert(machine.to_owned());
                 }
                 None => {
-                    let simulated = primitive(name, &[migrates], dice);
+                    let simulated = primitive(name, &[migrates], rng);
                     resources.push_str(
                         &simulated.replace(r#""hafen" type="simulated""#, r#""pacemaker" type="remote""#),
                     );
                 }
             }
             let service = format!("on-{name}");
-            resources.push_str(&primitive(&service, &[("failure-timeout", "60s".to_owned())], dice));
+            resources.push_str(&primitive(&service, &[("failure-timeout", "60s".to_owned())], rng));
             let _ = write!(
                 constraints,
                 r#"<rsc_location id="{service}-there" rsc="{service}" node="{name}" score="500"/>"#
@@ -72,13 +72,13 @@ impl Configuration {
     }
 
     /// Adds the bundle `pair`, where one of two replicas is promoted, and `solo`, whose one replica has no address.
-    pub fn use_bundles(&mut self, dice: &mut Dice) {
+    pub fn use_bundles(&mut self, rng: &mut SeededRng) {
         let expires = || ("failure-timeout", "60s".to_owned());
         let watched = r#"<op id="db-promoted" name="monitor" interval="4s" timeout="10s" role="Promoted"/></operations>"#;
-        let db = primitive("db", &[expires()], dice).replace("</operations>", watched);
+        let db = primitive("db", &[expires()], rng).replace("</operations>", watched);
         let bundles = [
             ("pair", r#"replicas="2" promoted-max="1""#, r#"ip-range-start="10.0.0.1""#, db),
-            ("solo", "", r#"control-port="3122""#, primitive("in-solo", &[expires()], dice)),
+            ("solo", "", r#"control-port="3122""#, primitive("in-solo", &[expires()], rng)),
         ];
         let (mut nodes, mut resources, mut constraints) = (String::new(), String::new(), String::new());
         for (id, counts, network, primitive) in bundles {
@@ -87,7 +87,7 @@ impl Configuration {
                 r#"<bundle id="{id}"><meta_attributes id="{id}-meta"><nvpair id="{id}-expires" name="failure-timeout" value="60s"/>
                 </meta_attributes><podman image="image" {counts}/><network {network}/>{primitive}</bundle>"#
             );
-            let score = if dice.chance(500) { "500" } else { "-INFINITY" };
+            let score = if rng.chance(500) { "500" } else { "-INFINITY" };
             let _ = write!(
                 constraints,
                 r#"<rsc_location id="{id}-far" rsc="{id}" node="far1" score="{score}"/>"#

@@ -23,7 +23,7 @@ use hafen_protocol::HostId;
 
 /// A fencing request, with the facts at the time it was made.
 #[derive(Debug, Clone)]
-pub struct Asked {
+pub struct FenceRequestRecord {
     pub id: String,
     /// Time of the request, in simulated microseconds.
     pub us: u64,
@@ -47,7 +47,7 @@ pub struct Asked {
 #[derive(Debug, Default)]
 pub struct Causes {
     last: BTreeMap<HostId, (u64, String)>,
-    successes: BTreeMap<HostId, Vec<Asked>>,
+    successes: BTreeMap<HostId, Vec<FenceRequestRecord>>,
     /// End time of each successful fencing, by its id, in simulated microseconds.
     ended: BTreeMap<String, u64>,
 }
@@ -74,18 +74,18 @@ impl Causes {
     }
 
     /// Records a successful fencing.
-    pub fn succeeded(&mut self, host: HostId, asked: Asked, now_us: u64) {
+    pub fn succeeded(&mut self, host: HostId, asked: FenceRequestRecord, now_us: u64) {
         self.ended.insert(asked.id.clone(), now_us);
         self.successes.entry(host).or_default().push(asked);
     }
 }
 
 /// Checks a successful fencing. Returns a description if it had no cause of its own.
-pub fn no_fencing_storm(causes: &Causes, host: HostId, asked: &Asked) -> Option<String> {
-    let covers = |before: &Asked| !asked.unseen && (before.names_a_run || !asked.names_a_run);
-    let known = |before: &&Asked| covers(before) && before.us <= asked.us && asked.known.contains(&before.id);
+pub fn no_fencing_storm(causes: &Causes, host: HostId, asked: &FenceRequestRecord) -> Option<String> {
+    let covers = |before: &FenceRequestRecord| !asked.unseen && (before.names_a_run || !asked.names_a_run);
+    let known = |before: &&FenceRequestRecord| covers(before) && before.us <= asked.us && asked.known.contains(&before.id);
     let before = causes.successes.get(&host).and_then(|all| all.iter().rev().find(known));
-    let is_over = |before: &Asked| causes.ended_us(&before.id).is_some_and(|us| us < asked.us);
+    let is_over = |before: &FenceRequestRecord| causes.ended_us(&before.id).is_some_and(|us| us < asked.us);
     let earlier = || causes.successes.get(&host).into_iter().flatten().filter(known);
     let is_second = |key: &String| earlier().filter(|before| before.migrations.contains(key)).count() < 2;
     match (before, &asked.cause) {

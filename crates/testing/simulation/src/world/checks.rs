@@ -13,7 +13,7 @@ use crate::invariants::same_order_same_state::same_order_same_state;
 use crate::invariants::settles::{as_reported, settles};
 
 /// Time after which a client that still has no reply in a fault-free cluster counts as stuck, in microseconds.
-const PATIENCE_US: u64 = 300_000_000;
+const REPLY_TIMEOUT_US: u64 = 300_000_000;
 
 impl World {
     /// Checks `same_order_same_state` after a member has delivered a message.
@@ -90,7 +90,7 @@ impl World {
         self.note(None, "must be settled by now");
         self.still_settled();
         let waiting = self.clients.pending().find(|(member, pending)| {
-            self.still_runs(*member) && pending.asked_us + PATIENCE_US < self.now_us
+            self.still_runs(*member) && pending.asked_us + REPLY_TIMEOUT_US < self.now_us
         });
         if let Some((member, pending)) = waiting {
             let text = format!("a client at host{} still waits for a change of {}", member.host, pending.key);

@@ -3,9 +3,9 @@
 use hafen_node::Input;
 use hafen_protocol::MemberId;
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::clients::describe_value;
-use crate::dice::bounds;
+use crate::rng::bounds;
 
 /// Interval at which clients end remaining standbys once all faults have ended.
 const LEFTOVERS_EVERY_MS: u64 = 10_000;
@@ -14,10 +14,10 @@ impl World {
     /// Sends a client's change to a random daemon.
     pub(super) fn client_acts(&mut self) {
         let ms =
-            if self.quiet { LEFTOVERS_EVERY_MS } else { self.dice.within(self.options.client_every_ms()) };
-        self.after_ms(ms, Happening::Client);
+            if self.quiet { LEFTOVERS_EVERY_MS } else { self.rng.within(self.options.client_every_ms()) };
+        self.after_ms(ms, ScheduledEvent::Client);
         let daemons: Vec<MemberId> = self.hosts.values().filter_map(|host| host.member()).collect();
-        let Some(&to) = self.dice.pick(&daemons) else { return };
+        let Some(&to) = self.rng.pick(&daemons) else { return };
         let now_us = self.now_us;
         let movable = &self.options.configuration.movable;
         let drawn = if self.quiet {
@@ -28,10 +28,10 @@ impl World {
         let Some((request, body)) = drawn else { return };
         self.note(Some(to.host), format_args!("client {request} asks: {body:?}"));
         self.feed(to, Input::Client { request, body });
-        if self.dice.chance(30) {
+        if self.rng.chance(30) {
             // The client disconnects early. Its change may still be applied.
-            let ms = self.dice.within(bounds(0, 2_000));
-            self.after_ms(ms, Happening::ClientGone(to, request));
+            let ms = self.rng.within(bounds(0, 2_000));
+            self.after_ms(ms, ScheduledEvent::ClientGone(to, request));
         }
     }
 
@@ -65,7 +65,7 @@ impl World {
         if let Some(pending) = self.clients.answered(from, request, outcome, now_us) {
             let (key, value) = (&pending.key, describe_value(&pending.value));
             let at = from.host;
-            self.tell_about(key, format_args!("host{at} answers who wanted {key} to be {value}: {word}"));
+            self.narrate_about(key, format_args!("host{at} answers who wanted {key} to be {value}: {word}"));
             let waited_ms = (now_us - pending.asked_us) / 1_000;
             self.note(
                 Some(from.host),

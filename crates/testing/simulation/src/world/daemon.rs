@@ -8,8 +8,8 @@ use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
 use hafen_protocol::{HostId, Incarnation, Machine, MemberId, Transmission};
 
-use super::{Happening, World};
-use crate::dice::bounds;
+use super::{ScheduledEvent, World};
+use crate::rng::bounds;
 use crate::host::Daemon;
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
@@ -57,13 +57,13 @@ impl World {
         if busy {
             self.reach(Situation::DaemonBackBeforeOperationEnded);
         }
-        let connect_ms = self.dice.within(bounds(1, 60));
-        let attach_ms = self.dice.within(bounds(1, 200));
-        self.after_ms(connect_ms, Happening::Connect(id, incarnation));
-        self.after_ms(attach_ms, Happening::Attach(id, incarnation));
+        let connect_ms = self.rng.within(bounds(1, 60));
+        let attach_ms = self.rng.within(bounds(1, 200));
+        self.after_ms(connect_ms, ScheduledEvent::Connect(id, incarnation));
+        self.after_ms(attach_ms, ScheduledEvent::Attach(id, incarnation));
         if self.quiet {
             // Maintenance mode may still be set on this host's disk alone.
-            self.after_ms(0, Happening::MaintenanceEnds);
+            self.after_ms(0, ScheduledEvent::MaintenanceEnds);
         }
         if matches!(self.options.seed.kind, Kind::Migration | Kind::Promotable) {
             self.copy_check_ends(MemberId { host: id, incarnation }, CopyResult::Ready);
@@ -184,8 +184,8 @@ impl World {
                 results.as_mut_slice()
             }
             Input::OperationEnded(result) => {
-                if self.mutant == Some(Mutant::ResultOvertakes) && self.dice.chance(HELD_BACK) {
-                    return self.after_ms(HELD_BACK_MS, Happening::ResultArrives(to, result.clone()));
+                if self.mutant == Some(Mutant::ResultOvertakes) && self.rng.chance(HELD_BACK) {
+                    return self.after_ms(HELD_BACK_MS, ScheduledEvent::ResultArrives(to, result.clone()));
                 }
                 std::slice::from_mut(&mut **result)
             }
@@ -245,7 +245,7 @@ impl World {
         let at_us = now_us + due_ms.saturating_sub(now_ms) * 1_000;
         if daemon.wake_us.is_none_or(|wake_us| at_us < wake_us) {
             daemon.wake_us = Some(at_us);
-            self.after_us(at_us - now_us, Happening::Wake(of.host, of.incarnation));
+            self.after_us(at_us - now_us, ScheduledEvent::Wake(of.host, of.incarnation));
         }
     }
 
@@ -317,17 +317,17 @@ impl World {
         let Some(host) = self.hosts.get_mut(&member.host) else { return };
         let boot = host.boot;
         if host.leaves_for_good {
-            return self.after_ms(1_000, Happening::HostGone(member.host));
+            return self.after_ms(1_000, ScheduledEvent::HostGone(member.host));
         }
         let after_ms = host.returns_after_ms.take();
         self.daemon_dies(member.host);
-        let ms = after_ms.unwrap_or_else(|| self.dice.within(bounds(500, 20_000)));
-        self.after_ms(ms, Happening::DaemonStarts(member.host, boot));
+        let ms = after_ms.unwrap_or_else(|| self.rng.within(bounds(500, 20_000)));
+        self.after_ms(ms, ScheduledEvent::DaemonStarts(member.host, boot));
     }
 
     fn replied(&mut self, from: MemberId, request: u64, reply: Reply) {
         match reply {
-            Reply::Status(report) if request == super::requests::LOOK => {
+            Reply::Status(report) if request == super::requests::OPERATOR_STATUS => {
                 self.check_alarms(&report);
                 self.operator_reads(from, &report.advice);
             }

@@ -5,9 +5,9 @@ use hafen_executor_core::wire::{End, FenceOperation};
 use hafen_executor_core::{OcfExitCode, OpStatus};
 use hafen_protocol::HostId;
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::configuration::uname;
-use crate::device::Reach;
+use crate::device::PowerScope;
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
 use crate::options::OPERATOR_MS;
@@ -30,7 +30,7 @@ enum Action {
 pub(crate) struct Request {
     /// The host that runs the agent, its boot number, and the executor's run number.
     run: (HostId, u64, u64),
-    reach: Reach,
+    reach: PowerScope,
     target: HostId,
     action: Action,
     /// The op-status if the agent fails. `None` if it succeeds.
@@ -53,7 +53,7 @@ impl World {
             "monitor" => Action::Monitor,
             other => return self.violate(Invariant::Sound, format!("a fence agent is asked to {other}")),
         };
-        let Some(reach) = Reach::of(&operation.agent, &operation.parameters) else {
+        let Some(reach) = PowerScope::of(&operation.agent, &operation.parameters) else {
             return self
                 .violate(Invariant::Sound, format!("{} is no device of this world", operation.device));
         };
@@ -62,8 +62,8 @@ impl World {
             named.and_then(|name| self.outlets().find(|one| uname(one.0) == *name)).unwrap_or(HostId(0));
         let target = if self.mutant == Some(Mutant::WrongOutlet) { self.beside(target) } else { target };
         let switches = matches!(action, Action::Off | Action::On);
-        let mut course = self.devices.draw(reach, switches, operation.timeout_ms, &mut self.device_dice);
-        if reach == Reach::Board && !self.hosts.get(&target).is_some_and(|host| host.supplied()) {
+        let mut course = self.devices.draw(reach, switches, operation.timeout_ms, &mut self.device_rng);
+        if reach == PowerScope::Board && !self.hosts.get(&target).is_some_and(|host| host.supplied()) {
             // A BMC has no power when its host has none.
             (course.holds_after_ms, course.done) = (None, false);
             self.reach(Situation::BoardWithoutPower);
@@ -73,20 +73,20 @@ impl World {
         let boot = self.hosts.get(&id).map_or(0, |host| host.boot);
         let request = Request { run: (id, boot, run), reach, target, action, failure };
         if let Some(ms) = course.holds_after_ms.filter(|_| switches) {
-            self.after_ms(ms, Happening::DeviceHolds(request.clone()));
+            self.after_ms(ms, ScheduledEvent::DeviceHolds(request.clone()));
         }
-        self.after_ms(course.answer_after_ms, Happening::DeviceAnswers(request));
+        self.after_ms(course.answer_after_ms, ScheduledEvent::DeviceAnswers(request));
     }
 
     /// Returns the power state that a device reads for a host or remote node. `None` if the device cannot read it.
-    pub(super) fn has_power(&self, reach: Reach, target: HostId) -> Option<bool> {
+    pub(super) fn has_power(&self, reach: PowerScope, target: HostId) -> Option<bool> {
         let Some(host) = self.hosts.get(&target) else {
             return Some(self.remotes.get(&target).is_some_and(super::remote::Remote::has_power));
         };
         match reach {
-            Reach::Supplies => Some(host.supplied()),
-            Reach::Supply(supply) => Some(!host.cut && !host.supplies_off.contains(&supply)),
-            Reach::Board => host.supplied().then_some(host.powered),
+            PowerScope::Supplies => Some(host.supplied()),
+            PowerScope::Supply(supply) => Some(!host.cut && !host.supplies_off.contains(&supply)),
+            PowerScope::Board => host.supplied().then_some(host.powered),
         }
     }
 
@@ -125,19 +125,19 @@ impl World {
             return self.switch_remote(request.target, on);
         };
         match (request.reach, on) {
-            (Reach::Supplies, false) => host.supplies_off = host.supplies.clone(),
-            (Reach::Supplies, true) => host.supplies_off.clear(),
-            (Reach::Supply(supply), false) => {
+            (PowerScope::Supplies, false) => host.supplies_off = host.supplies.clone(),
+            (PowerScope::Supplies, true) => host.supplies_off.clear(),
+            (PowerScope::Supply(supply), false) => {
                 host.supplies_off.insert(supply);
             }
-            (Reach::Supply(supply), true) => {
+            (PowerScope::Supply(supply), true) => {
                 host.supplies_off.remove(&supply);
             }
-            (Reach::Board, false) => {
+            (PowerScope::Board, false) => {
                 self.fenced_off(request.target);
                 return;
             }
-            (Reach::Board, true) => {}
+            (PowerScope::Board, true) => {}
         }
         if on {
             self.power_on(request.target);
@@ -150,8 +150,8 @@ impl World {
         if self.power_off(target, "fenced") {
             self.shot.push((target, self.now_ms()));
             // An operator eventually powers the host on again, even if the fencer never does.
-            let ms = self.dice.within(OPERATOR_MS) + 60_000;
-            self.after_ms(ms, Happening::PowerOn(target));
+            let ms = self.rng.within(OPERATOR_MS) + 60_000;
+            self.after_ms(ms, ScheduledEvent::PowerOn(target));
         }
     }
 }

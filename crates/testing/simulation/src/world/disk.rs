@@ -4,7 +4,7 @@ use hafen_node::Input;
 use hafen_node::api::{StorageEffect, StorageError};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::host::DiskCondition;
 use crate::mutant::Mutant;
 use crate::options::{DISK_US, SLOW_DISK_US};
@@ -28,8 +28,8 @@ impl World {
 
     fn effect_takes_its_time(&mut self, id: HostId, incarnation: Incarnation) {
         let slow = self.hosts.get(&id).is_some_and(|host| host.condition == DiskCondition::Slow);
-        let us = self.disk_dice.within(if slow { SLOW_DISK_US } else { DISK_US });
-        self.after_us(us, Happening::EffectEnds(id, incarnation));
+        let us = self.disk_rng.within(if slow { SLOW_DISK_US } else { DISK_US });
+        self.after_us(us, ScheduledEvent::EffectEnds(id, incarnation));
     }
 
     /// Completes or fails the first effect in a daemon's queue. A failure cancels the rest of the queue.
@@ -42,7 +42,7 @@ impl World {
         let Some((token, effect)) = daemon.effects.pop_front() else { return };
         let writes = matches!(effect, StorageEffect::Write { .. } | StorageEffect::Append { .. });
         let syncs = matches!(effect, StorageEffect::Sync { .. } | StorageEffect::SyncDirectory);
-        let dice = &mut self.disk_dice;
+        let rng = &mut self.disk_rng;
         let result = match host.condition {
             DiskCondition::Full if writes => Err(StorageError::Full),
             DiskCondition::Failing => Err(StorageError::Failed("input/output error".to_owned())),
@@ -50,7 +50,7 @@ impl World {
             _ => host.disk.apply(&effect),
         };
         if result.is_err() {
-            host.disk.apply_partly(&effect, &mut || dice.number());
+            host.disk.apply_partly(&effect, &mut || rng.number());
         }
         let failed = result.is_err();
         let cancelled: Vec<u64> =
@@ -70,7 +70,7 @@ impl World {
 
     /// Drops the queue of a daemon that dies. The effect in progress may still be applied.
     pub(super) fn disk_interrupted(&mut self, id: HostId) {
-        let done = self.disk_dice.chance(500);
+        let done = self.disk_rng.chance(500);
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let healthy = matches!(host.condition, DiskCondition::Healthy | DiskCondition::Slow);
         let Some(daemon) = host.daemon.as_mut() else { return };
@@ -86,10 +86,10 @@ impl World {
 
     /// Simulates a power loss on a host's disk, which may lose or tear unsynced writes.
     pub(super) fn disk_loses_power(&mut self, id: HostId) {
-        let dice = &mut self.disk_dice;
+        let rng = &mut self.disk_rng;
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let before = host.disk.files();
-        host.disk.crash(&mut || dice.number());
+        host.disk.crash(&mut || rng.number());
         if host.disk.files() != before {
             self.reach(Situation::TornFilesOnRecovery);
         }

@@ -7,7 +7,7 @@ use hafen_executor_core::state::{Record, RunOfAgent};
 use hafen_executor_core::wire::{Event, Request};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::device;
 use crate::host::Host;
 
@@ -115,7 +115,7 @@ impl World {
         let (after_us, boot) = (due_ms.saturating_sub(now.monotonic_ms).saturating_mul(1_000), *boot);
         if executor.wake_us.is_none_or(|wake_us| self.now_us + after_us < wake_us) {
             executor.wake_us = Some(self.now_us + after_us);
-            self.after_us(after_us, Happening::ExecutorWakes(id, boot));
+            self.after_us(after_us, ScheduledEvent::ExecutorWakes(id, boot));
         }
     }
 
@@ -132,7 +132,7 @@ impl World {
             (MemberId { host: id, incarnation: daemon.incarnation }, daemon.inbox.is_empty());
         daemon.inbox.push_back(event);
         if was_empty {
-            self.after_us(0, Happening::LinkEvents(member));
+            self.after_us(0, ScheduledEvent::LinkEvents(member));
         }
     }
 
@@ -148,7 +148,7 @@ impl World {
         self.executor_runs(id);
         self.disturbed(id);
         if let Some(run) = run {
-            self.after_ms(5, Happening::Connect(id, run));
+            self.after_ms(5, ScheduledEvent::Connect(id, run));
         }
     }
 
@@ -162,6 +162,6 @@ impl World {
         }
         self.note(Some(id), "executor is gone");
         self.disturbed(id);
-        self.after_ms(back_after_ms, Happening::ExecutorStarts(id, boot));
+        self.after_ms(back_after_ms, ScheduledEvent::ExecutorStarts(id, boot));
     }
 }

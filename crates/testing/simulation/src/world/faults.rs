@@ -7,11 +7,11 @@ use hafen_bus_model::sequencer::{Input as NetworkInput, PerMille, Span};
 use hafen_node::Input;
 use hafen_protocol::{HostId, MemberId};
 
-use super::{Happening, World, requests};
-use crate::agents::Conduct;
-use crate::device::DeviceConduct;
-use crate::dice::{Dice, bounds};
-use crate::fault::{AIM_PATIENCE_MS, Aim, Fault, FaultKind};
+use super::{ScheduledEvent, World, requests};
+use crate::agents::AgentFaultRates;
+use crate::device::DeviceFaultRates;
+use crate::rng::{SeededRng, bounds};
+use crate::fault::{TRIGGER_TIMEOUT_MS, FaultTrigger, Fault, FaultKind};
 use crate::host::DiskCondition;
 use crate::situations::Situation;
 use crate::story;
@@ -23,32 +23,32 @@ impl World {
     /// Injects a fault at once, or arms it until a host matches its aim.
     pub(super) fn fault_armed(&mut self, index: usize) {
         let fault = self.fault(index);
-        if matches!(fault.aim, Aim::Anyone | Aim::Coordinator) {
+        if matches!(fault.trigger, FaultTrigger::Anyone | FaultTrigger::Coordinator) {
             return self.strike(index);
         }
         self.armed.insert(index);
-        self.after_ms(AIM_PATIENCE_MS, Happening::PatienceEnds(index));
+        self.after_ms(TRIGGER_TIMEOUT_MS, ScheduledEvent::TriggerTimeout(index));
     }
 
     /// Injects the first armed fault whose aim a host matches.
     pub(super) fn strike_armed(&mut self) {
-        let found = self.armed.iter().copied().find(|&index| self.is_anyone(self.fault(index).aim));
+        let found = self.armed.iter().copied().find(|&index| self.is_anyone(self.fault(index).trigger));
         if let Some(index) = found {
             self.armed.remove(&index);
             self.strike(index);
         }
     }
 
-    pub(super) fn patience_ends(&mut self, index: usize) {
+    pub(super) fn on_trigger_timeout(&mut self, index: usize) {
         if self.armed.remove(&index) {
             self.strike(index);
         }
     }
 
-    fn victim(&self, fault: &Fault, dice: &mut Dice) -> Option<HostId> {
-        let aimed = self.targets(fault.aim);
-        let anyone = if aimed.is_empty() { self.targets(Aim::Anyone) } else { aimed };
-        dice.pick(&anyone).copied()
+    fn victim(&self, fault: &Fault, rng: &mut SeededRng) -> Option<HostId> {
+        let aimed = self.targets(fault.trigger);
+        let anyone = if aimed.is_empty() { self.targets(FaultTrigger::Anyone) } else { aimed };
+        rng.pick(&anyone).copied()
     }
 
     fn strike(&mut self, index: usize) {
@@ -56,15 +56,15 @@ impl World {
             return;
         }
         let fault = self.fault(index);
-        let mut dice = Dice::new(fault.roll, "fault");
-        let Some(victim) = self.victim(&fault, &mut dice) else {
+        let mut rng = SeededRng::new(fault.roll, "fault");
+        let Some(victim) = self.victim(&fault, &mut rng) else {
             // No host has power. Retry until one has.
-            return self.after_ms(NOBODY_MS, Happening::FaultArmed(index));
+            return self.after_ms(NOBODY_MS, ScheduledEvent::FaultArmed(index));
         };
         self.struck += 1;
         self.note(Some(victim), format_args!("FAULT {index}: {fault}"));
         if let Some(text) = story::fault(&fault, victim) {
-            self.tell(text);
+            self.narrate(text);
         }
         let boot = self.hosts.get(&victim).map_or(0, |host| host.boot);
         match fault.kind {
@@ -73,30 +73,30 @@ impl World {
             }
             FaultKind::ExecutorKilled => self.executor_dies(victim, fault.lasts_ms),
             FaultKind::DaemonAndExecutorKilled => {
-                let busy = self.targets(Aim::BusyHost).contains(&victim);
+                let busy = self.targets(FaultTrigger::BusyHost).contains(&victim);
                 self.kill_daemon(victim, boot, fault.lasts_ms);
-                self.executor_dies(victim, dice.within(bounds(50, fault.lasts_ms.max(50))));
+                self.executor_dies(victim, rng.within(bounds(50, fault.lasts_ms.max(50))));
                 if busy {
                     self.reach(Situation::ExecutorKilledToo);
                 }
             }
             FaultKind::DaemonLeaves => self.leave(victim, fault.lasts_ms),
-            FaultKind::Maintenance => self.begin_maintenance(victim, &mut dice),
+            FaultKind::Maintenance => self.begin_maintenance(victim, &mut rng),
             FaultKind::PowerCut => {
                 self.cut_power(victim, "power cut");
-                self.after_ms(fault.lasts_ms, Happening::PowerOn(victim));
+                self.after_ms(fault.lasts_ms, ScheduledEvent::PowerOn(victim));
             }
-            FaultKind::PowerCutOfAll => self.cut_all(&fault, &mut dice),
-            FaultKind::OneAlone => self.leave_one_alone(&fault, victim, &mut dice),
-            FaultKind::OneDead => self.leave_one_dead(victim, &mut dice),
-            FaultKind::Partition | FaultKind::Isolation => self.part(&fault, victim, &mut dice),
-            FaultKind::Mute | FaultKind::Deaf => self.hear_one_way(index, victim),
+            FaultKind::PowerCutOfAll => self.cut_all(&fault, &mut rng),
+            FaultKind::OneAlone => self.leave_one_alone(&fault, victim, &mut rng),
+            FaultKind::OneDead => self.leave_one_dead(victim, &mut rng),
+            FaultKind::Partition | FaultKind::Isolation => self.part(&fault, victim, &mut rng),
+            FaultKind::Mute | FaultKind::Deaf => self.make_link_one_way(index, victim),
             FaultKind::CorosyncKilled => self.kill_corosync(victim, boot, fault.lasts_ms),
             FaultKind::DaemonHangs => self.hang_daemon(victim, Some(fault.lasts_ms)),
             FaultKind::DaemonHangsForGood => self.hang_daemon(victim, None),
             FaultKind::HostJoins => self.host_joins(),
             FaultKind::HostRemoved => self.host_is_removed(victim),
-            FaultKind::DeviceServerLost => self.lose_device_server(victim, &mut dice),
+            FaultKind::DeviceServerLost => self.lose_device_server(victim, &mut rng),
             FaultKind::BusLost => {
                 let member = self.hosts.get(&victim).and_then(|host| host.member());
                 if let Some(member) = member {
@@ -104,20 +104,20 @@ impl World {
                     self.lose_bus(member, "the connection broke");
                 }
             }
-            FaultKind::Refresh => self.refresh(victim, &mut dice),
-            FaultKind::ClockStep => self.step_clock(victim, &mut dice),
-            FaultKind::ResourceDies => self.kill_resource(victim, &mut dice),
-            _ => self.worsen(&fault, victim, &mut dice),
+            FaultKind::Refresh => self.refresh(victim, &mut rng),
+            FaultKind::ClockStep => self.step_clock(victim, &mut rng),
+            FaultKind::ResourceDies => self.kill_resource(victim, &mut rng),
+            _ => self.worsen(&fault, victim, &mut rng),
         }
         self.active.insert(index, Some(victim));
-        self.after_ms(fault.lasts_ms, Happening::FaultEnds(index));
+        self.after_ms(fault.lasts_ms, ScheduledEvent::FaultEnds(index));
     }
 
     fn kill_daemon(&mut self, victim: HostId, boot: u64, back_after_ms: u64) {
         if self.daemon_dies(victim) {
             // Record the cause even if the daemon was alone: other hosts may later find its host in their ring.
             self.causes.record(victim, self.now_us, "its daemon was killed");
-            self.after_ms(back_after_ms, Happening::DaemonStarts(victim, boot));
+            self.after_ms(back_after_ms, ScheduledEvent::DaemonStarts(victim, boot));
         }
     }
 
@@ -129,10 +129,10 @@ impl World {
         }
     }
 
-    fn cut_all(&mut self, fault: &Fault, dice: &mut Dice) {
+    fn cut_all(&mut self, fault: &Fault, rng: &mut SeededRng) {
         for id in self.all_lose_power() {
-            let ms = fault.lasts_ms + dice.within(bounds(0, 20_000));
-            self.after_ms(ms, Happening::PowerOn(id));
+            let ms = fault.lasts_ms + rng.within(bounds(0, 20_000));
+            self.after_ms(ms, ScheduledEvent::PowerOn(id));
         }
     }
 
@@ -146,20 +146,20 @@ impl World {
     }
 
     /// Cuts the power of all hosts, and restores the victim's long before the others'.
-    fn leave_one_alone(&mut self, fault: &Fault, victim: HostId, dice: &mut Dice) {
+    fn leave_one_alone(&mut self, fault: &Fault, victim: HostId, rng: &mut SeededRng) {
         for id in self.all_lose_power() {
             let late_ms = if id == victim { 0 } else { fault.lasts_ms };
-            let ms = late_ms + dice.within(bounds(2_000, 10_000));
-            self.after_ms(ms, Happening::PowerOn(id));
+            let ms = late_ms + rng.within(bounds(2_000, 10_000));
+            self.after_ms(ms, ScheduledEvent::PowerOn(id));
         }
         self.reach(Situation::OneAlone);
     }
 
     /// Cuts the power of all hosts, and restores it for all but the victim, which needs a repair.
-    fn leave_one_dead(&mut self, victim: HostId, dice: &mut Dice) {
+    fn leave_one_dead(&mut self, victim: HostId, rng: &mut SeededRng) {
         for id in self.all_lose_power() {
-            let ms = dice.within(bounds(2_000, 30_000));
-            self.after_ms(ms, Happening::PowerOn(id));
+            let ms = rng.within(bounds(2_000, 30_000));
+            self.after_ms(ms, ScheduledEvent::PowerOn(id));
         }
         if let Some(host) = self.hosts.get_mut(&victim) {
             host.repairable = false;
@@ -172,10 +172,10 @@ impl World {
         if let Some(host) = self.hosts.get_mut(&id) {
             host.repairable = true;
         }
-        self.after_ms(1_000, Happening::PowerOn(id));
+        self.after_ms(1_000, ScheduledEvent::PowerOn(id));
     }
 
-    fn part(&mut self, fault: &Fault, victim: HostId, dice: &mut Dice) {
+    fn part(&mut self, fault: &Fault, victim: HostId, rng: &mut SeededRng) {
         if self.clients.pending().next().is_some() {
             self.reach(Situation::PartitionWithChangeInFlight);
         }
@@ -186,35 +186,35 @@ impl World {
             return self.network(NetworkInput::Isolate(victim));
         }
         let mut ids: Vec<HostId> = self.hosts.keys().copied().collect();
-        dice.shuffle(&mut ids);
-        let parts = if ids.len() > 2 && dice.chance(250) { 3 } else { 2 };
+        rng.shuffle(&mut ids);
+        let parts = if ids.len() > 2 && rng.chance(250) { 3 } else { 2 };
         let mut sides: Vec<BTreeSet<HostId>> = vec![BTreeSet::new(); parts];
         for (index, id) in ids.into_iter().enumerate() {
-            let any = dice.within(bounds(0, parts as u64 - 1));
+            let any = rng.within(bounds(0, parts as u64 - 1));
             let side = if index < parts { index } else { usize::try_from(any).unwrap_or(0) };
             sides[side].insert(id);
         }
         self.note(None, format_args!("partition {sides:?}"));
         let parts: Vec<String> = sides.iter().map(|side| story::names(side.iter().copied())).collect();
-        self.tell(format_args!("the network splits: {}", parts.join(" | ")));
+        self.narrate(format_args!("the network splits: {}", parts.join(" | ")));
         self.network(NetworkInput::Partition(sides));
     }
 
-    fn kill_resource(&mut self, victim: HostId, dice: &mut Dice) {
+    fn kill_resource(&mut self, victim: HostId, rng: &mut SeededRng) {
         let running: Vec<String> = self.agents.active_on(victim).map(|(name, _)| name.to_owned()).collect();
-        if let Some(resource) = dice.pick(&running)
+        if let Some(resource) = rng.pick(&running)
             && self.agents.die(victim, resource)
         {
             self.note(Some(victim), format_args!("{resource} dies"));
-            self.tell_about(resource, format_args!("{resource} dies on host{victim}"));
+            self.narrate_about(resource, format_args!("{resource} dies on host{victim}"));
         }
     }
 
     /// Injects a fault that degrades the network, a disk, agents or fence devices for a time.
-    fn worsen(&mut self, fault: &Fault, victim: HostId, dice: &mut Dice) {
-        let often = dice.within(bounds(150, 700));
-        if self.devices.conduct == DeviceConduct::default() {
-            self.devices.conduct.boards_only = dice.chance(500);
+    fn worsen(&mut self, fault: &Fault, victim: HostId, rng: &mut SeededRng) {
+        let often = rng.within(bounds(150, 700));
+        if self.devices.fault_rates == DeviceFaultRates::default() {
+            self.devices.fault_rates.boards_only = rng.chance(500);
         }
         match fault.kind {
             FaultKind::SlowNetwork => {
@@ -226,30 +226,30 @@ impl World {
             FaultKind::SlowDisk => self.set_disk(victim, DiskCondition::Slow),
             FaultKind::FailingDisk => self.set_disk(victim, DiskCondition::Failing),
             FaultKind::FullDisk => self.set_disk(victim, DiskCondition::Full),
-            FaultKind::FailingAgents => self.set_conduct(victim, dice, |conduct, dice| {
-                conduct.start_fails = dice.within(bounds(0, often));
-                conduct.stop_fails = dice.within(bounds(0, often));
-                conduct.monitor_fails = dice.within(bounds(0, often));
-                conduct.migrate_fails = often;
+            FaultKind::FailingAgents => self.set_conduct(victim, rng, |fault_rates, rng| {
+                fault_rates.start_fails = rng.within(bounds(0, often));
+                fault_rates.stop_fails = rng.within(bounds(0, often));
+                fault_rates.monitor_fails = rng.within(bounds(0, often));
+                fault_rates.migrate_fails = often;
             }),
-            FaultKind::HangingAgents => self.set_conduct(victim, dice, |conduct, dice| {
-                conduct.start_hangs = dice.within(bounds(0, often));
-                conduct.stop_hangs = dice.within(bounds(0, often));
-                conduct.monitor_hangs = dice.within(bounds(0, often));
-                conduct.migrate_hangs = often;
+            FaultKind::HangingAgents => self.set_conduct(victim, rng, |fault_rates, rng| {
+                fault_rates.start_hangs = rng.within(bounds(0, often));
+                fault_rates.stop_hangs = rng.within(bounds(0, often));
+                fault_rates.monitor_hangs = rng.within(bounds(0, often));
+                fault_rates.migrate_hangs = often;
             }),
-            FaultKind::LyingAgents => self.set_conduct(victim, dice, |conduct, dice| {
-                conduct.start_lies = dice.within(bounds(0, often));
-                conduct.stop_lies = dice.within(bounds(0, often));
-                conduct.monitor_lies = dice.within(bounds(0, often));
+            FaultKind::LyingAgents => self.set_conduct(victim, rng, |fault_rates, rng| {
+                fault_rates.start_lies = rng.within(bounds(0, often));
+                fault_rates.stop_lies = rng.within(bounds(0, often));
+                fault_rates.monitor_lies = rng.within(bounds(0, often));
             }),
-            FaultKind::FailingProbes => self.set_conduct(victim, dice, |conduct, dice| {
-                conduct.probe_fails = dice.within(bounds(often, 1_000));
-                conduct.role_change_fails = dice.within(bounds(0, often));
+            FaultKind::FailingProbes => self.set_conduct(victim, rng, |fault_rates, rng| {
+                fault_rates.probe_fails = rng.within(bounds(often, 1_000));
+                fault_rates.role_change_fails = rng.within(bounds(0, often));
             }),
-            FaultKind::FailingDevice => self.devices.conduct.fails = often,
-            FaultKind::HangingDevice => self.devices.conduct.hangs = often,
-            FaultKind::LateDevice => self.devices.conduct.answers_late = often,
+            FaultKind::FailingDevice => self.devices.fault_rates.fails = often,
+            FaultKind::HangingDevice => self.devices.fault_rates.hangs = often,
+            FaultKind::LateDevice => self.devices.fault_rates.answers_late = often,
             _ => {}
         }
     }
@@ -263,12 +263,12 @@ impl World {
     }
 
     /// Sets the fault rates of the agents on the victim or, half of the time, on all hosts.
-    fn set_conduct(&mut self, victim: HostId, dice: &mut Dice, change: impl FnOnce(&mut Conduct, &mut Dice)) {
-        let all = dice.chance(500);
-        let mut conduct = Conduct::default();
-        change(&mut conduct, dice);
+    fn set_conduct(&mut self, victim: HostId, rng: &mut SeededRng, change: impl FnOnce(&mut AgentFaultRates, &mut SeededRng)) {
+        let all = rng.chance(500);
+        let mut fault_rates = AgentFaultRates::default();
+        change(&mut fault_rates, rng);
         for host in self.hosts.values_mut().filter(|host| all || host.id == victim) {
-            host.conduct = conduct;
+            host.fault_rates = fault_rates;
             host.disturbed_us = self.now_us;
         }
     }
@@ -288,11 +288,11 @@ impl World {
                     )
                 };
                 if !goes_on(&links) {
-                    self.tell("the network is whole again");
+                    self.narrate("the network is whole again");
                     self.network(NetworkInput::HealAll);
                 }
             }
-            FaultKind::SlowNetwork => self.mend_network(),
+            FaultKind::SlowNetwork => self.repair_network(),
             FaultKind::Maintenance => self.end_maintenance(),
             FaultKind::DeviceServerLost => self.find_device_server(),
             FaultKind::OneDead => self.repair(victim),
@@ -305,20 +305,20 @@ impl World {
             | FaultKind::FailingProbes => {
                 for host in self.hosts.values_mut() {
                     host.disturbed_us = self.now_us;
-                    host.conduct = Conduct::default();
+                    host.fault_rates = AgentFaultRates::default();
                 }
             }
             FaultKind::FailingDevice | FaultKind::HangingDevice | FaultKind::LateDevice => {
-                self.devices.conduct = DeviceConduct::default();
+                self.devices.fault_rates = DeviceFaultRates::default();
             }
             _ => return,
         }
         self.note(Some(victim), format_args!("fault {index} ends: {kind:?}"));
     }
 
-    fn mend_network(&mut self) {
-        let mended = super::network::settings(&self.options);
-        *self.sequencer.settings_mut() = mended;
+    fn repair_network(&mut self) {
+        let repaired = super::network::settings(&self.options);
+        *self.sequencer.settings_mut() = repaired;
     }
 
     /// Ends all faults for the rest of the run, and restarts everything that is down.
@@ -327,9 +327,9 @@ impl World {
         self.armed.clear();
         self.active.clear();
         self.note(None, "QUIET: no faults from now on");
-        self.tell("all faults end; whatever has no power or daemon gets it back");
-        self.devices.conduct = DeviceConduct::default();
-        self.mend_network();
+        self.narrate("all faults end; whatever has no power or daemon gets it back");
+        self.devices.fault_rates = DeviceFaultRates::default();
+        self.repair_network();
         self.network(NetworkInput::HealAll);
         self.find_device_server();
         self.end_maintenance();
@@ -337,14 +337,14 @@ impl World {
         for id in ids {
             let Some(host) = self.hosts.get_mut(&id) else { continue };
             host.repairable = true;
-            host.conduct = Conduct::default();
+            host.fault_rates = AgentFaultRates::default();
             host.condition = DiskCondition::Healthy;
             let (boot, booted) = (host.boot, host.booted);
-            self.after_ms(1_000, Happening::PowerOn(id));
+            self.after_ms(1_000, ScheduledEvent::PowerOn(id));
             if booted {
-                self.after_ms(1_000, Happening::CorosyncStarts(id, boot));
-                self.after_ms(1_000, Happening::ExecutorStarts(id, boot));
-                self.after_ms(2_000, Happening::DaemonStarts(id, boot));
+                self.after_ms(1_000, ScheduledEvent::CorosyncStarts(id, boot));
+                self.after_ms(1_000, ScheduledEvent::ExecutorStarts(id, boot));
+                self.after_ms(2_000, ScheduledEvent::DaemonStarts(id, boot));
             }
         }
     }
@@ -356,7 +356,7 @@ impl World {
         let coordinates = host.node().is_some_and(|node| node.is_coordinator());
         let fencing = self.fencings_in_flight().next().is_some();
         let fences = self.fencings_in_flight().any(|request| request.by == member);
-        let unheard = !host.executor.engine.state().unacknowledged.is_empty();
+        let has_unacknowledged = !host.executor.engine.state().unacknowledged.is_empty();
         let powered = host.powered;
         if coordinates && fencing {
             self.reach(Situation::CoordinatorLostWithFencingInFlight);
@@ -367,8 +367,8 @@ impl World {
         if powered && self.migrates(id) {
             self.reach(Situation::DaemonKilledInMidMigration);
         }
-        if unheard {
-            self.reach(Situation::DaemonKilledWithUnheardResults);
+        if has_unacknowledged {
+            self.reach(Situation::DaemonKilledWithUnacknowledgedResults);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::configuration::fencing::Fencing;
 use crate::configuration::uname;
 use crate::host::{Daemon, Host};
 use crate::invariants::Invariant;
-use crate::invariants::no_fencing_storm::{Asked, no_fencing_storm};
+use crate::invariants::no_fencing_storm::{FenceRequestRecord, no_fencing_storm};
 use crate::mutant::Mutant;
 use crate::situations::Situation;
 
@@ -27,7 +27,7 @@ pub(super) struct InFlight {
     start: FenceStart,
     pub(super) by: MemberId,
     /// The facts at the time of the order.
-    pub(super) asked: Asked,
+    pub(super) asked: FenceRequestRecord,
     /// The target's boot number at that time, if it had power.
     boot: Option<u64>,
 }
@@ -52,7 +52,7 @@ impl World {
             start.target_uname, start.id, start.delay_ms, start.cause
         );
         self.note(Some(from.host), text);
-        self.tell(format_args!("{} fences {}: {}", uname(from.host.0), start.target_uname, start.cause));
+        self.narrate(format_args!("{} fences {}: {}", uname(from.host.0), start.target_uname, start.cause));
         if self.mutant == Some(Mutant::SkipTheProof) {
             let (id, outcome, wall_ms) = (start.id, Ok(ProofLevel::OffVerified), start.wall_ms);
             let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
@@ -117,7 +117,7 @@ impl World {
         let text =
             format!("{} is told: {} of {} {outcome}", uname(by.host.0), start.action, start.target_uname);
         self.note(None, &text);
-        self.tell(text);
+        self.narrate(text);
         if result.tried.iter().any(|one| one.level > 1) {
             self.reach(Situation::FencedByLaterLevel);
         }
@@ -136,7 +136,7 @@ impl World {
         }
         let boot = self.hosts.get(&target).filter(|host| host.powered).map(|host| host.boot);
         if boot.is_some() && boot == fencer.boot {
-            self.check_said_off(&fencer);
+            self.check_reported_off(&fencer);
         }
         if self.still_counts(&fencer) && !self.remotes.contains_key(&target) {
             if let Some(text) = no_fencing_storm(&self.causes, target, &fencer.asked) {
@@ -160,7 +160,7 @@ impl World {
 
     /// Collects the facts about a fencing request, including the earlier fencings of the same host that the requester's view
     /// knows of.
-    fn asked_now(&self, from: MemberId, start: &FenceStart) -> Asked {
+    fn asked_now(&self, from: MemberId, start: &FenceStart) -> FenceRequestRecord {
         let asking = self.hosts.get(&from.host).and_then(|host| host.daemon.as_ref());
         let view = asking.and_then(|daemon| daemon.view.clone());
         // A member that the others have dropped as hung has not shared what it knows.
@@ -202,7 +202,7 @@ impl World {
         let is_present = view.as_ref().is_some_and(|view| view.members.contains_key(&start.target));
         let target = asking.and_then(|daemon| daemon.node.replica().hosts.get(&start.target));
         let arriving = target.into_iter().flat_map(|record| record.status.arriving.values());
-        Asked {
+        FenceRequestRecord {
             id: start.id.clone(),
             us: self.now_us,
             known: known.collect(),
@@ -225,7 +225,7 @@ impl World {
 
     /// Reports a violation for a host that counts as fenced, but has had power throughout. With watchdog fencing, a host is
     /// exempt if it runs nothing or has returned: its watchdog does not fire then, and after a return the result is not used.
-    fn check_said_off(&mut self, fencer: &InFlight) {
+    fn check_reported_off(&mut self, fencer: &InFlight) {
         let (target, by) = (fencer.start.target, fencer.by);
         let mut running: Vec<String> = Vec::new();
         if self.options.configuration.how == Fencing::Watchdogs {

@@ -6,9 +6,9 @@ use hafen_node::api::{CopyCommand, CopyResult};
 use hafen_protocol::MemberId;
 use hafen_vm_config::{DomainListing, VmCopy};
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::agents::{RC_NOT_RUNNING, RC_OK, RC_PROMOTED, promoted};
-use crate::dice::{Bounds, bounds};
+use crate::rng::{Bounds, bounds};
 use crate::fault::FaultKind;
 use crate::invariants::Invariant;
 
@@ -17,8 +17,8 @@ const CHECK_MS: Bounds = bounds(1, 1_500);
 
 impl World {
     pub(super) fn copy_check_begins(&mut self, from: MemberId, command: CopyCommand) {
-        let ms = self.agent_dice.within(CHECK_MS);
-        self.after_ms(ms, Happening::CopyCheckReads(from, command));
+        let ms = self.agent_rng.within(CHECK_MS);
+        self.after_ms(ms, ScheduledEvent::CopyCheckReads(from, command));
     }
 
     /// Executes a check against what really runs.
@@ -47,8 +47,8 @@ impl World {
             }
             CopyCommand::CancelProbe => return,
         };
-        let ms = self.agent_dice.within(CHECK_MS);
-        self.after_ms(ms, Happening::CopyCheckEnds(from, result));
+        let ms = self.agent_rng.within(CHECK_MS);
+        self.after_ms(ms, ScheduledEvent::CopyCheckEnds(from, result));
     }
 
     pub(super) fn copy_check_ends(&mut self, to: MemberId, result: CopyResult) {

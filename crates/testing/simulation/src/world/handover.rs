@@ -10,9 +10,9 @@ use hafen_protocol::handover::{self, Found, Step};
 use hafen_protocol::message::Execute;
 use hafen_operation_name::OperationName;
 
-use super::{Happening, World};
-use crate::agents::{Agents, Answer, Conduct, Course, RC_ERROR, RC_OK, STATUS_DONE, migration_target};
-use crate::dice::{Bounds, bounds};
+use super::{ScheduledEvent, World};
+use crate::agents::{Agents, ResultKind, AgentFaultRates, OperationCourse, RC_ERROR, RC_OK, STATUS_DONE, migration_target};
+use crate::rng::{Bounds, bounds};
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
 
@@ -25,7 +25,7 @@ const JOB_MS: Bounds = bounds(0, 30_000);
 
 /// The remains of a VM on a host where it is not running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Remains {
+enum LeftoverCopy {
     /// The source's copy, paused.
     Outgoing,
     /// The target's copy, complete and paused.
@@ -45,21 +45,21 @@ enum Job {
 
 /// The ways in which a migration can break after it has begun.
 #[derive(Clone, Copy)]
-enum Break {
+enum MigrationFault {
     AgentDiesEarly,
     AgentDiesLate,
     TargetHangs,
     SourceDaemonDies,
 }
 
-type Place = (HostId, String);
+type CopyKey = (HostId, String);
 
 /// The paused copies, log entries and jobs that migrations have left behind.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     /// The flag is set if the VM has run since, which makes the copy outdated.
-    remains: BTreeMap<Place, (Remains, bool)>,
-    jobs: BTreeMap<Place, (u64, Job)>,
+    remains: BTreeMap<CopyKey, (LeftoverCopy, bool)>,
+    jobs: BTreeMap<CopyKey, (u64, Job)>,
     jobs_begun: u64,
 }
 
@@ -69,28 +69,28 @@ impl Copies {
         self.jobs.retain(|(on, _), _| *on != host);
     }
 
-    fn at(&self, place: &Place) -> Option<Remains> {
+    fn at(&self, place: &CopyKey) -> Option<LeftoverCopy> {
         self.remains.get(place).map(|(remains, _)| *remains)
     }
 
     /// Describes a copy that is still paused, if there is one.
     pub(super) fn paused(&self) -> Option<String> {
         let ((host, resource), _) =
-            self.remains.iter().find(|(_, (remains, _))| *remains != Remains::Left)?;
+            self.remains.iter().find(|(_, (remains, _))| *remains != LeftoverCopy::Left)?;
         Some(format!("a copy of {resource} is still paused on host{host}"))
     }
 }
 
 /// Whether an order is for a libvirt VM.
-pub(super) fn is_for_guest(order: &Execute) -> bool {
+pub(super) fn is_for_vm(order: &Execute) -> bool {
     handover::is_kept_by(order.provider.as_deref(), &order.agent)
 }
 
 impl World {
     /// Draws the course of an operation on a VM.
-    pub(super) fn guest_course(&mut self, order: &Execute, conduct: Conduct) -> Course {
-        let honest = Conduct { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..conduct };
-        let course = Agents::begin(order, &honest, &mut self.agent_dice);
+    pub(super) fn vm_course(&mut self, order: &Execute, fault_rates: AgentFaultRates) -> OperationCourse {
+        let honest = AgentFaultRates { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..fault_rates };
+        let course = Agents::begin(order, &honest, &mut self.agent_rng);
         let is_step = Step::of(&order.task).is_some();
         let chance = if order.task == OperationName::MigrateTo {
             BREAKS
@@ -99,21 +99,21 @@ impl World {
         } else {
             0
         };
-        if self.now_ms() >= self.options.faults_until_ms || !self.agent_dice.chance(chance) {
+        if self.now_ms() >= self.options.faults_until_ms || !self.agent_rng.chance(chance) {
             return course;
         }
-        let holds_after_ms = course.holds_after_ms.filter(|_| self.agent_dice.chance(700));
-        Course { holds_after_ms, answer: Answer::Error, ..course }
+        let holds_after_ms = course.holds_after_ms.filter(|_| self.agent_rng.chance(700));
+        OperationCourse { holds_after_ms, answer: ResultKind::Error, ..course }
     }
 
     /// Applies the effect of an operation on a VM.
-    pub(super) fn guest_holds(&mut self, order: &Execute, answer: Answer) {
+    pub(super) fn vm_holds(&mut self, order: &Execute, answer: ResultKind) {
         let here = (order.host, order.resource.clone());
         let step = Step::of(&order.task);
         if step.is_some_and(|step| !step.is_on_target())
             && let Some((_, Job::GivesUp)) = self.copies.jobs.remove(&here)
         {
-            self.run_guest(&here);
+            self.run_vm(&here);
         }
         match (&order.task, step, self.copies.at(&here)) {
             (OperationName::Start | OperationName::Stop, ..) => {
@@ -121,73 +121,73 @@ impl World {
                 self.copies.remains.remove(&here);
                 self.agents.die(order.host, &order.resource);
                 if order.task == OperationName::Start {
-                    self.run_guest(&here);
+                    self.run_vm(&here);
                 }
             }
             (OperationName::MigrateTo, ..) => {
-                self.guest_leaves(here, migration_target(order).unwrap_or_default(), answer)
+                self.vm_leaves(here, migration_target(order).unwrap_or_default(), answer)
             }
-            (OperationName::MigrateFrom, _, Some(Remains::Arrived)) => {
+            (OperationName::MigrateFrom, _, Some(LeftoverCopy::Arrived)) => {
                 let is_source =
-                    |place: &&Place| place.1 == here.1 && self.copies.at(place) == Some(Remains::Outgoing);
+                    |place: &&CopyKey| place.1 == here.1 && self.copies.at(place) == Some(LeftoverCopy::Outgoing);
                 if let Some((source, resource)) = self.copies.remains.keys().find(is_source).cloned() {
                     self.endangered(format!(
                         "{resource} is resumed before its copy on host{source} is destroyed"
                     ));
                 }
-                self.run_guest(&here);
+                self.run_vm(&here);
             }
-            (_, Some(Step::Resume), Some(Remains::Outgoing)) => self.run_guest(&here),
-            (_, Some(Step::Release), Some(Remains::Outgoing)) => self.guest_has_left(here),
-            (_, Some(Step::Discard), Some(Remains::Arrived)) => drop(self.copies.remains.remove(&here)),
+            (_, Some(Step::Resume), Some(LeftoverCopy::Outgoing)) => self.run_vm(&here),
+            (_, Some(Step::Release), Some(LeftoverCopy::Outgoing)) => self.vm_has_left(here),
+            (_, Some(Step::Discard), Some(LeftoverCopy::Arrived)) => drop(self.copies.remains.remove(&here)),
             _ => {}
         }
     }
 
-    fn guest_leaves(&mut self, here: Place, target: &str, answer: Answer) {
-        let ways = [Break::AgentDiesLate, Break::AgentDiesEarly, Break::TargetHangs, Break::SourceDaemonDies];
-        let way = if answer == Answer::Truth { None } else { self.agent_dice.pick(&ways).copied() };
+    fn vm_leaves(&mut self, here: CopyKey, target: &str, answer: ResultKind) {
+        let ways = [MigrationFault::AgentDiesLate, MigrationFault::AgentDiesEarly, MigrationFault::TargetHangs, MigrationFault::SourceDaemonDies];
+        let way = if answer == ResultKind::Truth { None } else { self.agent_rng.pick(&ways).copied() };
         let job = match way {
-            Some(Break::AgentDiesEarly) => Job::Transfers(target.to_owned()),
+            Some(MigrationFault::AgentDiesEarly) => Job::Transfers(target.to_owned()),
             _ if !self.hand_over(&here, target) => return,
-            Some(Break::TargetHangs) => Job::GivesUp,
-            Some(Break::SourceDaemonDies) => return,
-            _ => return self.guest_has_left(here),
+            Some(MigrationFault::TargetHangs) => Job::GivesUp,
+            Some(MigrationFault::SourceDaemonDies) => return,
+            _ => return self.vm_has_left(here),
         };
         self.copies.jobs_begun += 1;
-        let (serial, ms) = (self.copies.jobs_begun, self.agent_dice.within(JOB_MS));
-        self.after_ms(ms, Happening::JobEnds(here.0, here.1.clone(), serial));
+        let (serial, ms) = (self.copies.jobs_begun, self.agent_rng.within(JOB_MS));
+        self.after_ms(ms, ScheduledEvent::JobEnds(here.0, here.1.clone(), serial));
         self.copies.jobs.insert(here, (serial, job));
     }
 
     /// Pauses the VM on the source and completes its copy on the target. Returns false if the transfer is not possible.
-    fn hand_over(&mut self, here: &Place, target: &str) -> bool {
+    fn hand_over(&mut self, here: &CopyKey, target: &str) -> bool {
         let Some(&target) = self.reachable(here.0).get(target) else { return false };
         let there = (target, here.1.clone());
-        let is_free = matches!(self.copies.at(&there), None | Some(Remains::Left))
+        let is_free = matches!(self.copies.at(&there), None | Some(LeftoverCopy::Left))
             && !self.agents.is_active(target, &here.1);
         if !is_free || !self.agents.die(here.0, &here.1) {
             return false;
         }
         self.note(Some(here.0), format_args!("{} is paused here and on host{target}", here.1));
-        self.copies.remains.insert(here.clone(), (Remains::Outgoing, false));
-        self.copies.remains.insert(there.clone(), (Remains::Arrived, false));
+        self.copies.remains.insert(here.clone(), (LeftoverCopy::Outgoing, false));
+        self.copies.remains.insert(there.clone(), (LeftoverCopy::Arrived, false));
         if self.mutant == Some(Mutant::ResumeOnArrival) {
-            self.run_guest(&there);
+            self.run_vm(&there);
         }
         true
     }
 
-    fn guest_has_left(&mut self, here: Place) {
-        self.copies.remains.insert(here, (Remains::Left, false));
+    fn vm_has_left(&mut self, here: CopyKey) {
+        self.copies.remains.insert(here, (LeftoverCopy::Left, false));
     }
 
     /// Boots or resumes the VM. All other copies of its memory become outdated, because they do not match its disk any more.
-    fn run_guest(&mut self, here: &Place) {
+    fn run_vm(&mut self, here: &CopyKey) {
         let (host, resource) = here;
         self.agents.run(*host, resource, self.now_ms());
         self.check_active(resource);
-        if let Some((Remains::Outgoing | Remains::Arrived, true)) = self.copies.remains.remove(here) {
+        if let Some((LeftoverCopy::Outgoing | LeftoverCopy::Arrived, true)) = self.copies.remains.remove(here) {
             self.endangered(format!("{resource} is resumed on host{host} from an outdated copy"));
         }
         for (_, (_, is_outdated)) in
@@ -209,21 +209,21 @@ impl World {
             return;
         }
         match self.copies.jobs.remove(&here) {
-            Some((_, Job::GivesUp)) => self.run_guest(&here),
-            Some((_, Job::Transfers(target))) if self.hand_over(&here, &target) => self.guest_has_left(here),
+            Some((_, Job::GivesUp)) => self.run_vm(&here),
+            Some((_, Job::Transfers(target))) if self.hand_over(&here, &target) => self.vm_has_left(here),
             _ => {}
         }
     }
 
     /// Ends an operation on a VM, and returns its exit code and op-status.
-    pub(super) fn guest_answers(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
+    pub(super) fn vm_answers(&mut self, order: &Execute, course: &OperationCourse) -> (i32, i32) {
         let remains = self.copies.at(&(order.host, order.resource.clone()));
         let rc = match (&order.task, remains) {
-            _ if course.answer != Answer::Truth => return self.agents.end(order, course),
-            (OperationName::MigrateTo, Some(Remains::Left)) | (OperationName::Monitor, Some(Remains::Outgoing)) => RC_OK,
-            (OperationName::MigrateTo, _) | (OperationName::Monitor, Some(Remains::Arrived)) => RC_ERROR,
+            _ if course.answer != ResultKind::Truth => return self.agents.end(order, course),
+            (OperationName::MigrateTo, Some(LeftoverCopy::Left)) | (OperationName::Monitor, Some(LeftoverCopy::Outgoing)) => RC_OK,
+            (OperationName::MigrateTo, _) | (OperationName::Monitor, Some(LeftoverCopy::Arrived)) => RC_ERROR,
             (task, _) if Step::of(task).is_none() => return self.agents.end(order, course),
-            (_, Some(Remains::Left)) => Found::Left as i32,
+            (_, Some(LeftoverCopy::Left)) => Found::Left as i32,
             (_, Some(_)) => Found::Held as i32,
             _ if self.agents.is_active(order.host, &order.resource) => Found::Running as i32,
             _ => Found::Absent as i32,

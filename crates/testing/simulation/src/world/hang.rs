@@ -5,7 +5,7 @@ use hafen_node::api::Input;
 use hafen_node::testing::Mistake;
 use hafen_protocol::{Delivery, HostId, Incarnation, MemberId};
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::mutant::Mutant;
 use crate::situations::Situation;
 
@@ -27,9 +27,9 @@ impl World {
         let now_us = self.now_us;
         self.causes.record(id, now_us, "its daemon hung");
         if let Some(ms) = for_ms {
-            self.after_ms(ms, Happening::DaemonGoesOn(id, incarnation));
+            self.after_ms(ms, ScheduledEvent::DaemonGoesOn(id, incarnation));
         }
-        self.after_ms(HANGS_MAXIMUM_MS, Happening::HungDaemonEnds(id, incarnation));
+        self.after_ms(HANGS_MAXIMUM_MS, ScheduledEvent::HungDaemonEnds(id, incarnation));
     }
 
     /// Lets the executor kill a hung daemon, which its supervisor then restarts.
@@ -41,11 +41,11 @@ impl World {
         }
         // Under this mutant the daemon is not killed, or the endless wait that the mutant causes would end after a minute.
         if !sees_it || self.mutant == Some(Mutant::Node(Mistake::WaitForTheHanging)) {
-            return self.after_ms(HANGS_MAXIMUM_MS, Happening::HungDaemonEnds(id, incarnation));
+            return self.after_ms(HANGS_MAXIMUM_MS, ScheduledEvent::HungDaemonEnds(id, incarnation));
         }
-        self.tell(format_args!("the executor of host{id} ends the daemon, which hangs"));
+        self.narrate(format_args!("the executor of host{id} ends the daemon, which hangs"));
         self.daemon_dies(id);
-        self.after_ms(RESTARTS_MS, Happening::DaemonStarts(id, boot));
+        self.after_ms(RESTARTS_MS, ScheduledEvent::DaemonStarts(id, boot));
     }
 
     /// Lets a hung daemon continue.

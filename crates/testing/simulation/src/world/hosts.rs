@@ -6,10 +6,10 @@ use hafen_api::Request;
 use hafen_node::Input;
 use hafen_protocol::{Delivery, HostId, MemberId};
 
-use super::{Happening, World, requests};
+use super::{ScheduledEvent, World, requests};
 use crate::configuration::fencing::Fencing;
 use crate::configuration::uname;
-use crate::dice::{Bounds, bounds};
+use crate::rng::{Bounds, bounds};
 use crate::host::Host;
 use crate::situations::Situation;
 
@@ -37,13 +37,13 @@ impl World {
         }
         self.joined += 1;
         let id = HostId(next);
-        let ahead_ms = self.dice.within(bounds(0, 1_500));
+        let ahead_ms = self.rng.within(bounds(0, 1_500));
         self.hosts.insert(id, Host::new(id, uname(next), ahead_ms));
         self.note(Some(id), "is to join");
-        self.tell(format_args!("host{id} is to join the cluster"));
+        self.narrate(format_args!("host{id} is to join the cluster"));
         self.reach(Situation::HostJoined);
         self.lists_change();
-        self.after_ms(500, Happening::PowerOn(id));
+        self.after_ms(500, ScheduledEvent::PowerOn(id));
     }
 
     /// Whether `hafen leave` refuses on a host, because the hosts that remain in its ring would not be a majority.
@@ -67,9 +67,9 @@ impl World {
         let Some(member) = host.member() else { return };
         host.leaves_for_good = true;
         self.note(Some(victim), "is to leave for good");
-        self.tell(format_args!("host{victim} is to leave the cluster for good"));
+        self.narrate(format_args!("host{victim} is to leave the cluster for good"));
         self.feed(member, Input::Client { request: requests::LEAVE_FOR_GOOD, body: Request::Shutdown });
-        self.after_ms(LEAVES_WITHIN_MS, Happening::RemovalEnds(victim));
+        self.after_ms(LEAVES_WITHIN_MS, ScheduledEvent::RemovalEnds(victim));
     }
 
     /// Cancels the removal of a host that has not left in time.
@@ -94,8 +94,8 @@ impl World {
         let running: Vec<HostId> =
             self.hosts.values().filter(|host| host.corosync).map(|host| host.id).collect();
         for id in running {
-            let ms = self.dice.within(RELOAD_MS);
-            self.after_ms(ms, Happening::ListReloads(id));
+            let ms = self.rng.within(RELOAD_MS);
+            self.after_ms(ms, ScheduledEvent::ListReloads(id));
         }
     }
 
@@ -110,7 +110,7 @@ impl World {
         let attached = |daemon: &&crate::host::Daemon| daemon.attached;
         let daemon = self.hosts.get(&id).and_then(|host| host.daemon.as_ref()).filter(attached);
         if let Some(incarnation) = daemon.map(|daemon| daemon.incarnation) {
-            self.tell_hosts(MemberId { host: id, incarnation });
+            self.send_node_list(MemberId { host: id, incarnation });
         }
     }
 
@@ -121,16 +121,16 @@ impl World {
         if old == nodes {
             return;
         }
-        if old.is_empty() || !self.dice.chance(OLD_LIST) {
+        if old.is_empty() || !self.rng.chance(OLD_LIST) {
             return self.quorum.reload(id, &nodes);
         }
         self.reach(Situation::OldNodeList);
-        let ms = self.dice.within(OLD_LIST_MS);
-        self.after_ms(ms, Happening::ListReloads(id));
+        let ms = self.rng.within(OLD_LIST_MS);
+        self.after_ms(ms, ScheduledEvent::ListReloads(id));
     }
 
     /// Sends a daemon the node list of its host.
-    pub(super) fn tell_hosts(&mut self, to: MemberId) {
+    pub(super) fn send_node_list(&mut self, to: MemberId) {
         let nodes = self.quorum.nodes(to.host);
         let hosts: BTreeMap<HostId, String> = nodes.into_iter().map(|id| (id, uname(id.0))).collect();
         self.feed(to, Input::Bus(Delivery::Hosts(hosts)));

@@ -3,8 +3,8 @@
 use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_protocol::HostId;
 
-use super::{Happening, World};
-use crate::dice::{Bounds, Dice, bounds};
+use super::{ScheduledEvent, World};
+use crate::rng::{Bounds, SeededRng, bounds};
 use crate::fault::FaultKind;
 use crate::situations::Situation;
 
@@ -13,13 +13,13 @@ const REFORM_MS: Bounds = bounds(800, 6_000);
 
 impl World {
     /// Makes a host's link one-way. The host is isolated, and the ring on the receiving side keeps re-forming.
-    pub(super) fn hear_one_way(&mut self, index: usize, victim: HostId) {
+    pub(super) fn make_link_one_way(&mut self, index: usize, victim: HostId) {
         for daemon in self.hosts.values_mut().filter_map(|host| host.daemon.as_mut()) {
             daemon.parted();
         }
         self.network(NetworkInput::Isolate(victim));
-        let ms = self.dice.within(REFORM_MS);
-        self.after_ms(ms, Happening::RingReforms(index));
+        let ms = self.rng.within(REFORM_MS);
+        self.after_ms(ms, ScheduledEvent::RingReforms(index));
     }
 
     /// Re-forms that ring, and repeats this while the fault lasts.
@@ -31,8 +31,8 @@ impl World {
             self.reach(Situation::RingReformed);
             self.network(NetworkInput::Reform(host));
         }
-        let ms = self.dice.within(REFORM_MS);
-        self.after_ms(ms, Happening::RingReforms(index));
+        let ms = self.rng.within(REFORM_MS);
+        self.after_ms(ms, ScheduledEvent::RingReforms(index));
     }
 
     /// Starts a host's Corosync, unless it is running.
@@ -66,7 +66,7 @@ impl World {
         }
         self.note(Some(id), "corosync is gone");
         self.corosync_ends(id);
-        self.after_ms(back_after_ms, Happening::CorosyncStarts(id, boot));
+        self.after_ms(back_after_ms, ScheduledEvent::CorosyncStarts(id, boot));
         let attached = |daemon: &&crate::host::Daemon| daemon.attached;
         let daemon = self.hosts.get(&id).and_then(|host| host.daemon.as_ref()).filter(attached);
         if daemon.is_some()
@@ -78,8 +78,8 @@ impl World {
     }
 
     /// Makes the server of the quorum device unreachable, for one host or for all.
-    pub(super) fn lose_device_server(&mut self, victim: HostId, dice: &mut Dice) {
-        let all = dice.chance(500);
+    pub(super) fn lose_device_server(&mut self, victim: HostId, rng: &mut SeededRng) {
+        let all = rng.chance(500);
         let ids: Vec<HostId> = self.hosts.keys().copied().filter(|&id| all || id == victim).collect();
         for id in ids {
             self.quorum.set_reaches_device(id, false);

@@ -5,9 +5,9 @@ use hafen_api::{Edit, FailuresOf, Request};
 use hafen_node::Input;
 use hafen_protocol::{HostId, MemberId};
 
-use super::{Happening, World, requests};
+use super::{ScheduledEvent, World, requests};
 use crate::configuration::uname;
-use crate::dice::{Dice, bounds};
+use crate::rng::{SeededRng, bounds};
 use crate::fault::FaultKind;
 use crate::host::Host;
 
@@ -19,20 +19,20 @@ const MODE: &str = "maintenance-mode";
 
 impl World {
     /// Refreshes or cleans up a few resources on one host or on all, or refreshes all resources of one host.
-    pub(super) fn refresh(&mut self, victim: HostId, dice: &mut Dice) {
+    pub(super) fn refresh(&mut self, victim: HostId, rng: &mut SeededRng) {
         let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };
         let record = self.hosts.get(&victim).and_then(|host| host.node()?.replica().hosts.get(&victim));
-        let cleanups: Vec<_> = match record.filter(|_| dice.chance(300)) {
+        let cleanups: Vec<_> = match record.filter(|_| rng.chance(300)) {
             Some(record) => {
                 record.status.resources.keys().map(|id| (id.clone(), Some(uname(victim.0)), None)).collect()
             }
-            None => (0..dice.within(bounds(1, 3)))
+            None => (0..rng.within(bounds(1, 3)))
                 .map(|_| {
-                    let resource = self.options.configuration.cleaned_up(dice);
+                    let resource = self.options.configuration.cleaned_up(rng);
                     (
                         resource,
-                        dice.chance(500).then(|| uname(victim.0)),
-                        dice.chance(250).then_some(FailuresOf::All),
+                        rng.chance(500).then(|| uname(victim.0)),
+                        rng.chance(250).then_some(FailuresOf::All),
                     )
                 })
                 .collect(),
@@ -40,7 +40,7 @@ impl World {
         for (resource, host, failures) in cleanups {
             let text = format!("{resource} is cleaned up on {}", host.as_deref().unwrap_or("all hosts"));
             self.note(Some(victim), &text);
-            self.tell_about(&resource, text);
+            self.narrate_about(&resource, text);
             let request = requests::CLEANUPS + self.agenda_counter;
             self.agenda_counter += 1;
             self.feed(member, Input::Client { request, body: Request::Cleanup { resource, host, failures } });
@@ -48,22 +48,22 @@ impl World {
     }
 
     /// Sets a host's wall clock to a random offset from the true time.
-    pub(super) fn step_clock(&mut self, victim: HostId, dice: &mut Dice) {
+    pub(super) fn step_clock(&mut self, victim: HostId, rng: &mut SeededRng) {
         let Some(host) = self.hosts.get_mut(&victim) else { return };
-        host.ahead_ms = dice.within(bounds(0, 2 * CLOCK_STEP_MS)).cast_signed() - CLOCK_STEP_MS.cast_signed();
+        host.ahead_ms = rng.within(bounds(0, 2 * CLOCK_STEP_MS)).cast_signed() - CLOCK_STEP_MS.cast_signed();
         let text =
             format!("the clock of host{victim} is set to {:+} s from the true time", host.ahead_ms / 1_000);
         self.note(Some(victim), &text);
-        self.tell(text);
+        self.narrate(text);
     }
 
     /// Enables maintenance mode, and stops a host a little later. Its daemon may return before or after the mode ends.
-    pub(super) fn begin_maintenance(&mut self, victim: HostId, dice: &mut Dice) {
+    pub(super) fn begin_maintenance(&mut self, victim: HostId, rng: &mut SeededRng) {
         let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };
         self.ask_for_mode(member, Some("true"));
-        let back_after_ms = dice.within(bounds(2_000, 300_000));
-        let stops_in_ms = dice.within(bounds(1_000, 10_000));
-        self.after_ms(stops_in_ms, Happening::StoppedInMaintenance(victim, back_after_ms));
+        let back_after_ms = rng.within(bounds(2_000, 300_000));
+        let stops_in_ms = rng.within(bounds(1_000, 10_000));
+        self.after_ms(stops_in_ms, ScheduledEvent::StoppedInMaintenance(victim, back_after_ms));
     }
 
     /// Disables maintenance mode, and retries until it is off. Hung daemons are restarted, as the status advises: no host is
@@ -81,12 +81,12 @@ impl World {
         let hang = self.hosts.values().filter(|host| host.hangs()).map(|host| (host.id, host.boot));
         for (id, boot) in hang.collect::<Vec<_>>() {
             self.daemon_dies(id);
-            self.after_ms(1_000, Happening::DaemonStarts(id, boot));
+            self.after_ms(1_000, ScheduledEvent::DaemonStarts(id, boot));
         }
         if let Some(member) = self.hosts.values().filter(is_on).filter_map(Host::member).next_back() {
             self.ask_for_mode(member, None);
         }
-        self.after_ms(ASK_EVERY_MS, Happening::MaintenanceEnds);
+        self.after_ms(ASK_EVERY_MS, ScheduledEvent::MaintenanceEnds);
     }
 
     /// Whether maintenance mode is set in a node's configuration.

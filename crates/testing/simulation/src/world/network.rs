@@ -9,9 +9,9 @@ use hafen_node::Input;
 use hafen_node::membership::Phase;
 use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, View};
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::configuration::uname;
-use crate::dice::{Bounds, bounds};
+use crate::rng::{Bounds, bounds};
 use crate::invariants::same_order_same_state::Delivered;
 use crate::mutant::Mutant;
 use crate::options::Options;
@@ -62,7 +62,7 @@ impl World {
         let at_us = (due_ms * 1_000).max(self.now_us);
         if self.network_due_us.is_none_or(|due_us| at_us < due_us) {
             self.network_due_us = Some(at_us);
-            self.after_us(at_us - self.now_us, Happening::Network);
+            self.after_us(at_us - self.now_us, ScheduledEvent::Network);
         }
     }
 
@@ -84,7 +84,7 @@ impl World {
     fn network_output(&mut self, output: NetworkOutput) {
         match output {
             NetworkOutput::Deliver { to, delivery: Delivery::Quorum { ring, .. } } => {
-                self.hear_of_quorum(to, ring)
+                self.notify_quorum(to, ring)
             }
             NetworkOutput::Deliver { to, delivery } => self.deliver(to, delivery),
             NetworkOutput::Left(member) => {
@@ -110,8 +110,8 @@ impl World {
             self.count_interruption(member.host, &view);
         }
         self.feed(member, Input::Bus(Delivery::Lost { reason: reason.to_owned() }));
-        let ms = self.dice.within(REATTACH_MS);
-        self.after_ms(ms, Happening::Attach(member.host, member.incarnation));
+        let ms = self.rng.within(REATTACH_MS);
+        self.after_ms(ms, ScheduledEvent::Attach(member.host, member.incarnation));
     }
 
     /// Lets a daemon join the process group, or retries later if Corosync is down.
@@ -124,10 +124,10 @@ impl World {
             return;
         }
         if !corosync {
-            return self.after_ms(ATTACH_AGAIN_MS, Happening::Attach(host, incarnation));
+            return self.after_ms(ATTACH_AGAIN_MS, ScheduledEvent::Attach(host, incarnation));
         }
         daemon.attached = true;
-        self.tell_hosts(MemberId { host, incarnation });
+        self.send_node_list(MemberId { host, incarnation });
         self.network(NetworkInput::ProcessJoin(MemberId { host, incarnation }));
     }
 
@@ -178,7 +178,7 @@ impl World {
     /// Implements the `ApplyOutOfOrder` mutant: host 1 sometimes gets a message only after the next one. Returns whether this one
     /// was held back.
     fn hold_back(&mut self, to: MemberId, delivery: &Delivery) -> bool {
-        if to.host != HostId(1) || !matches!(delivery, Delivery::Message { .. }) || !self.dice.chance(20) {
+        if to.host != HostId(1) || !matches!(delivery, Delivery::Message { .. }) || !self.rng.chance(20) {
             return false;
         }
         let host = self.hosts.get_mut(&to.host);

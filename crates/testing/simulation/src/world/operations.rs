@@ -10,11 +10,11 @@ use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_operation_name::OperationName;
 
-use super::handover::is_for_guest;
+use super::handover::is_for_vm;
 use super::remote::called;
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::agents::{Agents, migration_target};
-use crate::executor::Flight;
+use crate::executor::RunningOperation;
 use crate::host::Host;
 use crate::invariants::at_most_one_active::at_most_one_active;
 use crate::story;
@@ -27,10 +27,10 @@ impl World {
     /// Begins a run of a resource agent for an executor.
     pub(super) fn operation_begins(&mut self, id: HostId, run: u64, order: Arc<Execute>) {
         let (now_ms, began_seconds) = (self.now_ms(), self.now_of(id).epoch_seconds());
-        let Some(conduct) = self.hosts.get(&id).map(|host| host.conduct) else { return };
-        let course = match is_for_guest(&order) {
-            true => self.guest_course(&order, conduct),
-            false => Agents::begin(&order, &conduct, &mut self.agent_dice),
+        let Some(fault_rates) = self.hosts.get(&id).map(|host| host.fault_rates) else { return };
+        let course = match is_for_vm(&order) {
+            true => self.vm_course(&order, fault_rates),
+            false => Agents::begin(&order, &fault_rates, &mut self.agent_rng),
         };
         let course = called(&order).map_or(course, |node| self.call_course(node, &order, course));
         let course = self.slow_down(&order, course);
@@ -42,11 +42,11 @@ impl World {
             let text = format!("runs {}{} {}", order.operation_key, place_of(&order), order.transition_key);
             self.trace.note(now_ms, &host.uname, text);
         }
-        host.executor.flights.insert(run, Flight { order, began_seconds, course });
+        host.executor.flights.insert(run, RunningOperation { order, began_seconds, course });
         if let Some(ms) = holds_after_ms {
-            self.after_ms(ms, Happening::OperationHolds(id, boot, run));
+            self.after_ms(ms, ScheduledEvent::OperationHolds(id, boot, run));
         }
-        self.after_ms(course.ends_after_ms, Happening::OperationEnds(id, boot, run));
+        self.after_ms(course.ends_after_ms, ScheduledEvent::OperationEnds(id, boot, run));
     }
 
     /// Ends an agent's run. If the executor is down, the result is lost, and the next executor finds the operation in the
@@ -59,7 +59,7 @@ impl World {
         };
         let (rc, op_status) = match called(&flight.order) {
             Some(node) => self.call_answers(node, &flight.order, &flight.course),
-            None if is_for_guest(&flight.order) => self.guest_answers(&flight.order, &flight.course),
+            None if is_for_vm(&flight.order) => self.vm_answers(&flight.order, &flight.course),
             None => self.agents.end(&flight.order, &flight.course),
         };
         let rc = OcfExitCode(rc.try_into().expect("an exit status"));
@@ -79,13 +79,13 @@ impl World {
         let (order, answer) = (Arc::clone(&flight.order), flight.course.answer);
         match called(&order) {
             Some(node) => self.call_holds(node, &order),
-            None if is_for_guest(&order) => self.guest_holds(&order, answer),
+            None if is_for_vm(&order) => self.vm_holds(&order, answer),
             None => self.agents.hold(&order, self.now_ms(), &self.reachable(id)),
         }
-        if self.story.is_told() && order.interval_ms == 0 {
+        if self.story.is_recorded() && order.interval_ms == 0 {
             let hosts = story::names(self.agents.active(&order.resource));
             let now = if hosts.is_empty() { "runs nowhere".to_owned() } else { format!("runs on {hosts}") };
-            self.tell_about(&order.resource, format_args!("{} {now}", order.resource));
+            self.narrate_about(&order.resource, format_args!("{} {now}", order.resource));
         }
         self.check_active(&order.resource);
         self.check_active(&crate::agents::promoted(&order.resource));
@@ -125,7 +125,7 @@ impl World {
         self.note(Some(id), text);
         if order.task != OperationName::Monitor && (result.rc, result.op_status) != (0, 0) {
             let text = format!("the {} of {} on host{id} fails", order.task, order.resource);
-            self.tell_about(&order.resource, text);
+            self.narrate_about(&order.resource, text);
         }
         self.count_failed_stop(id, result);
         self.count_late_arrival(result);

@@ -11,10 +11,10 @@ use hafen_api::{Advice, FenceCheck, Request, StatusReport};
 use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_protocol::{HostId, MemberId, Transmission};
 
-use super::{Happening, World, requests};
+use super::{ScheduledEvent, World, requests};
 use crate::configuration::uname;
-use crate::device::Reach;
-use crate::dice::{Bounds, bounds};
+use crate::device::PowerScope;
+use crate::rng::{Bounds, bounds};
 use crate::fault::FaultKind;
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
@@ -23,7 +23,7 @@ use crate::situations::Situation;
 use hafen_node::Input;
 
 /// Interval at which the operator requests a status.
-const LOOKS_MS: Bounds = bounds(40_000, 90_000);
+const STATUS_INTERVAL_MS: Bounds = bounds(40_000, 90_000);
 /// Interval at which the operator reads a node's advice directly.
 const HURRIES_MS: Bounds = bounds(1_000, 20_000);
 /// Interval between wrong confirmations.
@@ -33,7 +33,7 @@ const BY_HAND_MS: u64 = 3_000;
 /// Duration of the queries to the fence devices before a confirmation counts.
 const ASKED_MS: Bounds = bounds(200, 4_000);
 /// Time after a confirmation within which a double run of a resource that it released is attributed to it, in microseconds.
-const WORD_US: u64 = 300_000_000;
+const CONFIRMATION_US: u64 = 300_000_000;
 
 fn host_of(name: &str) -> Option<HostId> {
     name.strip_prefix("host")?.parse().ok().map(HostId)
@@ -41,22 +41,22 @@ fn host_of(name: &str) -> Option<HostId> {
 
 impl World {
     /// Requests the status of a random host for the operator.
-    pub(super) fn operator_looks(&mut self) {
-        let ms = self.dice.within(LOOKS_MS);
-        self.after_ms(ms, Happening::OperatorLooks);
+    pub(super) fn operator_checks_status(&mut self) {
+        let ms = self.rng.within(STATUS_INTERVAL_MS);
+        self.after_ms(ms, ScheduledEvent::OperatorChecksStatus);
         let daemons: Vec<MemberId> = self.hosts.values().filter_map(|host| host.member()).collect();
-        let Some(&to) = self.dice.pick(&daemons) else { return };
-        self.feed(to, Input::Client { request: requests::LOOK, body: Request::Status });
+        let Some(&to) = self.rng.pick(&daemons) else { return };
+        self.feed(to, Input::Client { request: requests::OPERATOR_STATUS, body: Request::Status });
     }
 
     /// Reads a random node's advice, often enough that advice is also followed at the worst moment. This sends no request, so it
     /// does not affect the node.
     pub(super) fn operator_hurries(&mut self) {
-        let ms = self.operator_dice.within(HURRIES_MS);
-        self.after_ms(ms, Happening::OperatorHurries);
-        self.mend_kept_off();
+        let ms = self.operator_rng.within(HURRIES_MS);
+        self.after_ms(ms, ScheduledEvent::OperatorHurries);
+        self.repair_kept_off();
         let daemons: Vec<MemberId> = self.hosts.values().filter_map(|host| host.member()).collect();
-        let Some(&at) = self.operator_dice.pick(&daemons) else { return };
+        let Some(&at) = self.operator_rng.pick(&daemons) else { return };
         let daemon = self.hosts.get(&at.host).and_then(|host| host.daemon.as_ref());
         if let Some(advice) = daemon.filter(|daemon| !daemon.hangs).map(|daemon| daemon.node.advice()) {
             self.operator_reads(at, &advice);
@@ -74,7 +74,7 @@ impl World {
             if matches!(advice, Advice::ProceedWithout { .. }) {
                 self.keep_off(host);
             }
-            self.say_word(at, host, advice.clone());
+            self.submit_confirmation(at, host, advice.clone());
         }
     }
 
@@ -83,68 +83,68 @@ impl World {
         let Some(id) = host_of(name) else { return };
         if self.power_off(id, "restarted by hand") {
             self.reach(Situation::RestartedByHand);
-            self.after_ms(BY_HAND_MS, Happening::PowerOn(id));
+            self.after_ms(BY_HAND_MS, ScheduledEvent::PowerOn(id));
         }
     }
 
     /// Lets the second operator wrongly confirm that a running host is off.
     pub(super) fn operator_errs(&mut self) {
-        let ms = self.operator_dice.within(ERRS_MS);
-        self.after_ms(ms, Happening::OperatorErrs);
+        let ms = self.operator_rng.within(ERRS_MS);
+        self.after_ms(ms, ScheduledEvent::OperatorErrs);
         let running: Vec<HostId> =
             self.hosts.values().filter(|host| host.powered).map(|host| host.id).collect();
-        let Some(&host) = self.operator_dice.pick(&running) else { return };
+        let Some(&host) = self.operator_rng.pick(&running) else { return };
         let others = self.hosts.values().filter(|other| other.id != host);
         let daemons: Vec<MemberId> = others.filter_map(|host| host.member()).collect();
-        let Some(&at) = self.operator_dice.pick(&daemons) else { return };
+        let Some(&at) = self.operator_rng.pick(&daemons) else { return };
         let name = uname(host.0);
-        let proceeds = self.operator_dice.chance(500);
-        let word =
+        let proceeds = self.operator_rng.chance(500);
+        let advice =
             if proceeds { Advice::ProceedWithout { host: name } } else { Advice::ConfirmOff { host: name } };
         let believed = self.mutant == Some(Mutant::BelieveHumans);
         let checks = self.read_power(at, host);
         let all_answer = !checks.is_empty() && checks.iter().all(|check| check.succeeded);
         if believed || FenceCheck::contradicting(&uname(host.0), &checks).is_some() || all_answer {
-            self.weigh(at, host, word, &checks);
+            self.verify_with_devices(at, host, advice, &checks);
         }
     }
 
     /// Submits a confirmation that a host is off. It is refused if a fence device reports that the host has power.
-    fn say_word(&mut self, at: MemberId, host: HostId, word: Advice) {
+    fn submit_confirmation(&mut self, at: MemberId, host: HostId, advice: Advice) {
         let checks = self.read_power(at, host);
-        self.weigh(at, host, word, &checks);
+        self.verify_with_devices(at, host, advice, &checks);
     }
 
-    fn weigh(&mut self, at: MemberId, host: HostId, word: Advice, checks: &[FenceCheck]) {
+    fn verify_with_devices(&mut self, at: MemberId, host: HostId, advice: Advice, checks: &[FenceCheck]) {
         let name = uname(host.0);
         if FenceCheck::contradicting(&name, checks).is_some() && self.mutant != Some(Mutant::BelieveHumans) {
             self.note(Some(at.host), format_args!("the word that {name} is off is refused"));
             return self.reach(Situation::WordRefused);
         }
-        let ms = self.operator_dice.within(ASKED_MS);
-        self.after_ms(ms, Happening::WordCounts(at, word));
+        let ms = self.operator_rng.within(ASKED_MS);
+        self.after_ms(ms, ScheduledEvent::ConfirmationAccepted(at, advice));
     }
 
     /// Passes a confirmation to the node, after no fence device has contradicted it.
-    pub(super) fn word_counts(&mut self, at: MemberId, word: &Advice) {
-        let Some(name) = word.needs_off().filter(|_| self.still_runs(at)) else { return };
+    pub(super) fn accept_confirmation(&mut self, at: MemberId, advice: &Advice) {
+        let Some(name) = advice.needs_off().filter(|_| self.still_runs(at)) else { return };
         let (host, origin) = (name.to_owned(), "operator".to_owned());
-        let (text, body) = match word {
+        let (text, body) = match advice {
             Advice::ProceedWithout { .. } => ("proceeds without", Request::ProceedWithout { host, origin }),
             _ => ("confirms the end of", Request::ConfirmOff { host, origin }),
         };
         self.note(Some(at.host), format_args!("an operator {text} {name}"));
-        self.tell(format_args!("an operator at host{} {text} {name}", at.host));
+        self.narrate(format_args!("an operator at host{} {text} {name}", at.host));
         self.reach(Situation::OperatorProceeds);
         // A host that has power after all keeps running, unaware of the confirmation.
         let divides =
-            |left: &HostId| matches!(word, Advice::ProceedWithout { .. }) || !self.is_without_power(*left);
+            |left: &HostId| matches!(advice, Advice::ProceedWithout { .. }) || !self.is_without_power(*left);
         if let Some(left) = host_of(name).filter(divides) {
             self.divided.insert((at.host, left));
         }
         self.note_set_free(at, name);
-        self.human_word_given(at.host);
-        self.feed(at, Input::Client { request: requests::WORD, body });
+        self.on_manual_confirmation(at.host);
+        self.feed(at, Input::Client { request: requests::OPERATOR_CONFIRMATION, body });
     }
 
     /// Records the resources that a confirmation may let start elsewhere, as the receiving node knows them.
@@ -160,7 +160,7 @@ impl World {
     /// Returns the invariant that a double run of this resource violates.
     pub(super) fn blame(&self, resource: &str) -> Invariant {
         match self.set_free.get(resource) {
-            Some(&us) if us + WORD_US > self.now_us => Invariant::AdviceIsSafe,
+            Some(&us) if us + CONFIRMATION_US > self.now_us => Invariant::AdviceIsSafe,
             _ if self.agents.active(resource).iter().any(|node| self.remotes.contains_key(node)) => {
                 Invariant::RemoteRunsOnce
             }
@@ -183,7 +183,7 @@ impl World {
     }
 
     /// Repairs the hosts that were kept off, unless the network is partitioned.
-    fn mend_kept_off(&mut self) {
+    fn repair_kept_off(&mut self) {
         let parts = |index: &usize| {
             let kind = self.fault(*index).kind;
             matches!(kind, FaultKind::Partition | FaultKind::Isolation | FaultKind::Mute | FaultKind::Deaf)
@@ -204,10 +204,10 @@ impl World {
             if !check.allowed || !check.targets.iter().any(|(target, _)| *target == name) {
                 continue;
             }
-            let conduct = self.devices.conduct;
-            let reach = Reach::of(&check.device.agent, &check.device.parameters);
-            let behaves = conduct.boards_only && reach != Some(Reach::Board);
-            let silent = !behaves && self.operator_dice.chance((conduct.fails + conduct.hangs).min(999));
+            let fault_rates = self.devices.fault_rates;
+            let reach = PowerScope::of(&check.device.agent, &check.device.parameters);
+            let behaves = fault_rates.boards_only && reach != Some(PowerScope::Board);
+            let silent = !behaves && self.operator_rng.chance((fault_rates.fails + fault_rates.hangs).min(999));
             let power = reach.filter(|_| !silent).and_then(|reach| self.has_power(reach, id));
             checks.push(FenceCheck {
                 device: check.device.id,
@@ -232,7 +232,7 @@ impl World {
 
     /// Applies an operator's confirmation to the checks: the hosts in this partition may fence, and changes acknowledged earlier
     /// may be lost.
-    fn human_word_given(&mut self, at: HostId) {
+    fn on_manual_confirmation(&mut self, at: HostId) {
         self.clients.promises_end();
         let ring = self.quorum.ring(at);
         let ids: Vec<HostId> = self

@@ -2,7 +2,7 @@
 
 use hafen_protocol::HostId;
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::executor::Executor;
 use crate::host::Host;
 use crate::options::BOOT_MS;
@@ -37,8 +37,8 @@ impl World {
         host.powered_us = now_us;
         let boot = host.boot;
         self.note(Some(id), format_args!("has power, boot {boot}"));
-        let ms = self.dice.within(BOOT_MS);
-        self.after_ms(ms, Happening::Booted(id, boot));
+        let ms = self.rng.within(BOOT_MS);
+        self.after_ms(ms, ScheduledEvent::Booted(id, boot));
     }
 
     /// Completes a host's boot: starts its executor and Corosync, and then its daemon.
@@ -49,10 +49,10 @@ impl World {
         host.booted = true;
         host.executor.alive = true;
         self.note(Some(id), "has booted");
-        self.tell(format_args!("host{id} has booted"));
+        self.narrate(format_args!("host{id} has booted"));
         self.list_at_boot(id);
         self.corosync_starts(id, boot);
-        self.after_ms(100, Happening::DaemonStarts(id, boot));
+        self.after_ms(100, ScheduledEvent::DaemonStarts(id, boot));
     }
 
     /// Powers a host off at once. Returns whether it was on.
@@ -62,7 +62,7 @@ impl World {
         }
         let now_us = self.now_us;
         self.note(Some(id), format_args!("loses its power: {why}"));
-        self.tell(format_args!("host{id} loses its power: {why}"));
+        self.narrate(format_args!("host{id} loses its power: {why}"));
         if self.migrates(id) {
             self.reach(Situation::PowerLostInMidMigration);
         }

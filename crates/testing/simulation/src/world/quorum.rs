@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use hafen_protocol::view::RingId;
 use hafen_protocol::{Delivery, HostId, MemberId};
 
-use super::{Happening, World};
+use super::{ScheduledEvent, World};
 use crate::configuration::fencing::Fencing;
-use crate::dice::{Bounds, bounds};
+use crate::rng::{Bounds, bounds};
 use crate::invariants::Invariant;
 use crate::invariants::stops_in_time::{RESET_MARGIN_MS, STOPS_WITHIN_MS, stops_in_time};
 use crate::situations::Situation;
@@ -31,7 +31,7 @@ impl World {
         self.quorum.ring_formed(ring, hosts);
         // The network notifies the hosts in the new ring. Notify the others here.
         let changes = self.quorum.changes();
-        self.tell_changes(changes.into_iter().filter(|(host, ..)| !hosts.contains(host)));
+        self.notify_changes(changes.into_iter().filter(|(host, ..)| !hosts.contains(host)));
         let names: Vec<String> = hosts.iter().map(|host| host.0.to_string()).collect();
         let quorate: Vec<String> = hosts
             .iter()
@@ -48,7 +48,7 @@ impl World {
             format_args!("ring {}.{} of {}, {text}", ring.sequence, ring.representative, names.join(" ")),
         );
         let seen = if hosts.len() > 1 { "see each other" } else { "sees no other host" };
-        self.tell(format_args!("{} {seen}: {text}", story::names(hosts.iter().copied())));
+        self.narrate(format_args!("{} {seen}: {text}", story::names(hosts.iter().copied())));
         self.count_quorum();
         self.quorum_moves();
     }
@@ -123,7 +123,7 @@ impl World {
             STOPS_WITHIN_MS
         };
         for (id, boot) in lost {
-            self.after_ms(within_ms, Happening::MustHaveStopped(id, boot, now_us));
+            self.after_ms(within_ms, ScheduledEvent::MustHaveStopped(id, boot, now_us));
         }
     }
 
@@ -138,7 +138,7 @@ impl World {
         // A host that was stopped in maintenance mode arms its watchdog again when it returns.
         let armed_due_us = host.armed_us + STOPS_WITHIN_MS * 1_000;
         if watched && armed_due_us > self.now_us {
-            return self.after_us(armed_due_us - self.now_us, Happening::MustHaveStopped(id, boot, lost_us));
+            return self.after_us(armed_due_us - self.now_us, ScheduledEvent::MustHaveStopped(id, boot, lost_us));
         }
         if !watched {
             if matches!(configuration.policy, "freeze" | "ignore")
@@ -148,7 +148,7 @@ impl World {
                 return;
             }
             // A host that was kept from stopping gets the full time again.
-            let disturbed = host.conduct != crate::agents::Conduct::default()
+            let disturbed = host.fault_rates != crate::agents::AgentFaultRates::default()
                 || host.daemon.as_ref().is_none_or(|daemon| daemon.hangs)
                 || !host.executor.alive
                 // Nothing is stopped in maintenance mode.
@@ -161,7 +161,7 @@ impl World {
             let since_us = if disturbed { self.now_us } else { host.disturbed_us };
             let due_us = since_us + STOPS_WITHIN_MS * 1_000;
             if due_us > self.now_us {
-                let again = Happening::MustHaveStopped(id, boot, lost_us);
+                let again = ScheduledEvent::MustHaveStopped(id, boot, lost_us);
                 return self.after_us(due_us - self.now_us, again);
             }
         }
@@ -186,23 +186,23 @@ impl World {
     pub(super) fn quorum_moves(&mut self) {
         self.watch_quorum();
         let changes = self.quorum.changes();
-        self.tell_changes(changes);
+        self.notify_changes(changes);
         if self.quorum.is_undecided() {
             self.decision += 1;
-            let ms = self.dice.within(DECISION_MS);
-            self.after_ms(ms, Happening::DeviceDecides(self.decision));
+            let ms = self.rng.within(DECISION_MS);
+            self.after_ms(ms, ScheduledEvent::DeviceDecides(self.decision));
         }
     }
 
-    fn tell_changes(&mut self, changes: impl IntoIterator<Item = (HostId, RingId, bool)>) {
+    fn notify_changes(&mut self, changes: impl IntoIterator<Item = (HostId, RingId, bool)>) {
         for (host, ring, quorate) in changes {
             self.note(
                 Some(host),
                 format_args!("quorum of ring {}.{}: {quorate}", ring.sequence, ring.representative),
             );
             if let Some(member) = self.hosts.get(&host).and_then(|host| host.member()) {
-                let ms = self.dice.within(CHANGE_MS);
-                self.after_ms(ms, Happening::QuorumTold(member, ring));
+                let ms = self.rng.within(CHANGE_MS);
+                self.after_ms(ms, ScheduledEvent::QuorumNotification(member, ring));
             }
         }
     }
@@ -218,18 +218,18 @@ impl World {
     }
 
     /// Notifies a daemon of a new ring's quorum state. Sometimes it first reports a quorate ring as not quorate.
-    pub(super) fn hear_of_quorum(&mut self, to: MemberId, ring: RingId) {
+    pub(super) fn notify_quorum(&mut self, to: MemberId, ring: RingId) {
         let quorate = self.quorum_of(to, ring);
-        if quorate && self.dice.chance(FLAP) {
+        if quorate && self.rng.chance(FLAP) {
             self.deliver(to, Delivery::Quorum { ring, quorate: false });
-            let ms = self.dice.within(FLAP_MS);
-            return self.after_ms(ms, Happening::QuorumTold(to, ring));
+            let ms = self.rng.within(FLAP_MS);
+            return self.after_ms(ms, ScheduledEvent::QuorumNotification(to, ring));
         }
         self.deliver(to, Delivery::Quorum { ring, quorate });
     }
 
     /// Notifies a daemon of the true quorum state.
-    pub(super) fn quorum_told(&mut self, to: MemberId, ring: RingId) {
+    pub(super) fn deliver_quorum(&mut self, to: MemberId, ring: RingId) {
         let quorate = self.quorum_of(to, ring);
         self.deliver(to, Delivery::Quorum { ring, quorate });
     }

@@ -7,9 +7,9 @@ use hafen_protocol::{HostId, MemberId, ViewId};
 use hafen_scheduler::ActionKind;
 use hafen_operation_name::OperationName;
 
-use super::{Happening, World};
-use crate::agents::{Answer, Course};
-use crate::dice::{Bounds, bounds};
+use super::{ScheduledEvent, World};
+use crate::agents::{ResultKind, OperationCourse};
+use crate::rng::{Bounds, bounds};
 use crate::invariants::Invariant;
 use crate::seed::Kind;
 
@@ -47,17 +47,17 @@ fn planned_starts(node: &Node, now: u64) -> Vec<String> {
 
 impl World {
     /// Makes some stops and migrations slow.
-    pub(super) fn slow_down(&mut self, order: &Execute, course: Course) -> Course {
+    pub(super) fn slow_down(&mut self, order: &Execute, course: OperationCourse) -> OperationCourse {
         let may_be_slow = self.options.seed.kind == Kind::Slow
             && !self.quiet
-            && course.answer == Answer::Truth
+            && course.answer == ResultKind::Truth
             && matches!(order.task, OperationName::Stop | OperationName::MigrateTo)
             && order.timeout_ms > 200_000;
-        if !may_be_slow || !self.agent_dice.chance(SLOW_CHANCE) {
+        if !may_be_slow || !self.agent_rng.chance(SLOW_CHANCE) {
             return course;
         }
-        let ends_after_ms = self.agent_dice.within(SLOW_MS);
-        Course { holds_after_ms: Some(ends_after_ms - 10), ends_after_ms, ..course }
+        let ends_after_ms = self.agent_rng.within(SLOW_MS);
+        OperationCourse { holds_after_ms: Some(ends_after_ms - 10), ends_after_ms, ..course }
     }
 
     /// Records the resources of a host that loses power as needing recovery.
@@ -88,7 +88,7 @@ impl World {
             // late.
             let starts = planned_starts(node, self.now_of(member.host).epoch_seconds());
             self.to_recover.retain(|name, _| starts.contains(name) && !busy.contains(&outermost(name)));
-            self.after_ms(RECOVERS_WITHIN_MS, Happening::MustRecover(member, view, host));
+            self.after_ms(RECOVERS_WITHIN_MS, ScheduledEvent::MustRecover(member, view, host));
         }
     }
 
@@ -112,7 +112,7 @@ impl World {
             .and_then(|host| host.daemon.as_ref())
             .is_some_and(|daemon| daemon.undelivered > 0)
         {
-            return self.after_ms(STALL_POLL_MS, Happening::MustRecover(member, view, lost));
+            return self.after_ms(STALL_POLL_MS, ScheduledEvent::MustRecover(member, view, lost));
         }
         let starts = planned_starts(node, self.now_of(member.host).epoch_seconds());
         let is_busy =

@@ -8,11 +8,11 @@ use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
 use hafen_operation_name::OperationName;
 
-use super::{Happening, World};
-use crate::agents::{Answer, Course, RC_ERROR, RC_NOT_RUNNING, RC_OK, STATUS_DONE};
+use super::{ScheduledEvent, World};
+use crate::agents::{ResultKind, OperationCourse, RC_ERROR, RC_NOT_RUNNING, RC_OK, STATUS_DONE};
 use crate::configuration::remote::{BUNDLED, is_bundled, nodes_of};
 use crate::configuration::uname;
-use crate::dice::{Bounds, bounds};
+use crate::rng::{Bounds, bounds};
 use crate::options::{BOOT_MS, OPERATOR_MS};
 use crate::seed::Kind;
 
@@ -90,18 +90,18 @@ impl World {
     }
 
     /// Returns the course of a call, which is retried until the node replies or the timeout expires.
-    pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: Course) -> Course {
+    pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: OperationCourse) -> OperationCourse {
         let limit_ms =
             order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
         let is_local = order.session().is_none() || order.remote_node.is_none() && order.task == OperationName::MigrateTo;
         let waits_ms =
             self.reached_from_ms(node, order.host).map_or(limit_ms, |ms| ms.saturating_sub(self.now_ms()));
         let waits_ms = if is_local { 0 } else { waits_ms.min(limit_ms) };
-        let call_ms = self.remote_dice.within(CALL_MS);
-        let own = Course { holds_after_ms: Some(call_ms), ends_after_ms: call_ms + 1, answer: Answer::Truth };
+        let call_ms = self.remote_rng.within(CALL_MS);
+        let own = OperationCourse { holds_after_ms: Some(call_ms), ends_after_ms: call_ms + 1, answer: ResultKind::Truth };
         let course = if order.remote_node.is_some() { course } else { own };
         let holds_after_ms = course.holds_after_ms.map(|ms| ms + waits_ms);
-        Course { holds_after_ms, ends_after_ms: course.ends_after_ms + waits_ms, ..course }
+        OperationCourse { holds_after_ms, ends_after_ms: course.ends_after_ms + waits_ms, ..course }
     }
 
     /// Applies the effect of a call on its node.
@@ -118,7 +118,7 @@ impl World {
     }
 
     /// Ends a call, and returns its exit code and op-status.
-    pub(super) fn call_answers(&mut self, node: HostId, order: &Execute, course: &Course) -> (i32, i32) {
+    pub(super) fn call_answers(&mut self, node: HostId, order: &Execute, course: &OperationCourse) -> (i32, i32) {
         let obeys = self.obeys(node, order);
         let rc = match &order.task {
             _ if order.remote_node.is_some() && obeys => {
@@ -142,20 +142,20 @@ impl World {
         else {
             return;
         };
-        let boot_ms = self.remote_dice.within(if remote.machine.is_some() { GUEST_BOOT_MS } else { BOOT_MS });
+        let boot_ms = self.remote_rng.within(if remote.machine.is_some() { GUEST_BOOT_MS } else { BOOT_MS });
         (remote.listens_from_ms, remote.session) = (on.then_some(self.now_us / 1_000 + boot_ms), None);
         if !on && remote.machine.is_none() {
-            let ms = self.remote_dice.within(OPERATOR_MS);
-            self.after_ms(ms, Happening::RemoteOn(node));
+            let ms = self.remote_rng.within(OPERATOR_MS);
+            self.after_ms(ms, ScheduledEvent::RemoteOn(node));
         }
         self.agents.power_lost(node);
         let text = if on { "has power" } else { "loses its power" };
         self.note(Some(node), text);
-        self.tell(format_args!("{} {text}", uname(node.0)));
+        self.narrate(format_args!("{} {text}", uname(node.0)));
     }
 
     /// Keeps each guest node powered exactly while its VM or container runs.
-    pub(super) fn follow_machines(&mut self) {
+    pub(super) fn follow_vms(&mut self) {
         let guests = self.remotes.iter().filter_map(|(&node, remote)| Some((node, remote.machine?)));
         for (node, machine) in guests.collect::<Vec<_>>() {
             self.switch_remote(node, !self.agents.openly_active(machine).is_empty());
@@ -167,26 +167,26 @@ impl World {
         if self.quiet {
             return;
         }
-        let ms = self.remote_dice.within(FAULT_EVERY_MS);
-        self.after_ms(ms, Happening::RemoteFault);
+        let ms = self.remote_rng.within(FAULT_EVERY_MS);
+        self.after_ms(ms, ScheduledEvent::RemoteFault);
         let (nodes, hosts): (Vec<HostId>, Vec<HostId>) =
             (self.remotes.keys().copied().collect(), self.hosts.keys().copied().collect());
-        let (Some(&node), Some(&host)) = (self.remote_dice.pick(&nodes), self.remote_dice.pick(&hosts))
+        let (Some(&node), Some(&host)) = (self.remote_rng.pick(&nodes), self.remote_rng.pick(&hosts))
         else {
             return;
         };
-        let lasts_ms = self.remote_dice.within(FAULT_MS);
+        let lasts_ms = self.remote_rng.within(FAULT_MS);
         let Some(remote) = self.remotes.get_mut(&node) else { return };
-        if remote.machine.is_none() && self.remote_dice.chance(350) {
-            self.after_ms(lasts_ms, Happening::RemoteOn(node));
+        if remote.machine.is_none() && self.remote_rng.chance(350) {
+            self.after_ms(lasts_ms, ScheduledEvent::RemoteOn(node));
             return self.switch_remote(node, false);
         }
-        let cut = if self.remote_dice.chance(500) { vec![host] } else { hosts };
+        let cut = if self.remote_rng.chance(500) { vec![host] } else { hosts };
         remote.cut_until_ms.extend(cut.iter().map(|&host| (host, self.now_us / 1_000 + lasts_ms)));
         let text =
             format!("{} is cut off from {} for {lasts_ms} ms", uname(node.0), crate::story::names(cut));
         self.note(None, &text);
-        self.tell(text);
+        self.narrate(text);
     }
 
     /// Describes a remote node that is not online in a settled cluster, although its connection is not configured as stopped.

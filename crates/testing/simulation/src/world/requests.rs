@@ -5,9 +5,9 @@ pub(super) const LEAVE: u64 = u64::MAX - 1;
 /// Status request, to compare the report with what really runs.
 pub(super) const STATUS: u64 = u64::MAX - 2;
 /// Status request by the operator.
-pub(super) const LOOK: u64 = u64::MAX - 3;
+pub(super) const OPERATOR_STATUS: u64 = u64::MAX - 3;
 /// An operator's confirmation that a host is off. The reply is ignored.
-pub(super) const WORD: u64 = u64::MAX - 4;
+pub(super) const OPERATOR_CONFIRMATION: u64 = u64::MAX - 4;
 /// Request to leave the cluster permanently. The reply is ignored.
 pub(super) const LEAVE_FOR_GOOD: u64 = u64::MAX - 5;
 /// Request to enable or disable maintenance mode. The reply is ignored.

@@ -4,8 +4,8 @@ use hafen_executor_core::engine::Input;
 use hafen_executor_core::watchdog::{Done, Order};
 use hafen_protocol::HostId;
 
-use super::{Happening, World};
-use crate::dice::{Bounds, bounds};
+use super::{ScheduledEvent, World};
+use crate::rng::{Bounds, bounds};
 use crate::mutant::Mutant;
 use crate::situations::Situation;
 
@@ -20,7 +20,7 @@ impl World {
         let (feeding, boot, was_armed) = (&mut host.executor.feeding, host.boot, host.reset_at_us.is_some());
         while let Some(order) = feeding.next(now.monotonic_ms) {
             let done = match order {
-                Order::Arm(wish) => Done::Armed(Some(wish.timeout_ms)),
+                Order::Arm(spec) => Done::Armed(Some(spec.timeout_ms)),
                 Order::Feed => Done::Fed,
                 Order::Disarm => Done::Stopped,
             };
@@ -36,7 +36,7 @@ impl World {
         }
         if let Some(at_us) = host.reset_at_us.filter(|_| !was_armed) {
             host.armed_us = now_us;
-            self.after_us(at_us - now_us, Happening::WatchdogExpires(id, boot));
+            self.after_us(at_us - now_us, ScheduledEvent::WatchdogExpires(id, boot));
         }
     }
 
@@ -48,11 +48,11 @@ impl World {
             return;
         };
         if at_us > self.now_us {
-            return self.after_us(at_us - self.now_us, Happening::WatchdogExpires(id, boot));
+            return self.after_us(at_us - self.now_us, ScheduledEvent::WatchdogExpires(id, boot));
         }
         self.reach(Situation::WatchdogReset);
         self.power_off(id, "its watchdog resets it");
-        let ms = self.dice.within(RESET_MS);
-        self.after_ms(ms, Happening::ComesBack(id));
+        let ms = self.rng.within(RESET_MS);
+        self.after_ms(ms, ScheduledEvent::ComesBack(id));
     }
 }

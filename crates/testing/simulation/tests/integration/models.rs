@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
-use hafen_simulation::agents::{Agents, Answer, Conduct, Course};
-use hafen_simulation::dice::{Dice, bounds};
+use hafen_simulation::agents::{Agents, ResultKind, AgentFaultRates, OperationCourse};
+use hafen_simulation::rng::{SeededRng, bounds};
 use hafen_simulation::invariants::at_most_one_active::at_most_one_active;
-use hafen_simulation::invariants::no_fencing_storm::{Asked, Causes, no_fencing_storm};
+use hafen_simulation::invariants::no_fencing_storm::{FenceRequestRecord, Causes, no_fencing_storm};
 
 fn order(host: u32, task: &str, interval_ms: u64, key: &str) -> Execute {
     Execute {
@@ -28,7 +28,7 @@ fn order(host: u32, task: &str, interval_ms: u64, key: &str) -> Execute {
     }
 }
 
-const HONEST: Course = Course { holds_after_ms: Some(1), ends_after_ms: 2, answer: Answer::Truth };
+const HONEST: OperationCourse = OperationCourse { holds_after_ms: Some(1), ends_after_ms: 2, answer: ResultKind::Truth };
 
 #[test]
 fn a_migration_moves_what_runs_and_nothing_where_the_target_is_out_of_reach() {
@@ -46,7 +46,7 @@ fn only_what_no_agent_denied_counts_as_active_twice() {
     let exclusive = BTreeSet::from(["vm1".to_owned()]);
     let mut agents = Agents::default();
     agents.hold(&order(1, "start", 0, "a"), 1, &BTreeMap::new());
-    let lie = Course { holds_after_ms: None, ends_after_ms: 1, answer: Answer::Good };
+    let lie = OperationCourse { holds_after_ms: None, ends_after_ms: 1, answer: ResultKind::Good };
     assert_eq!(agents.end(&order(1, "stop", 0, "b"), &lie), (0, 0));
     agents.hold(&order(2, "start", 0, "c"), 2, &BTreeMap::new());
     assert_eq!(at_most_one_active(&agents, &exclusive, "vm1"), None, "the first one is hidden by the lie");
@@ -56,18 +56,18 @@ fn only_what_no_agent_denied_counts_as_active_twice() {
 }
 
 #[test]
-fn honest_agents_say_what_is() {
-    let mut dice = Dice::new(1, "test");
-    let course = Agents::begin(&order(1, "start", 0, "a"), &Conduct::default(), &mut dice);
-    assert_eq!(course.answer, Answer::Truth);
-    let hanging = Conduct { start_hangs: 1_000, ..Conduct::default() };
-    let course = Agents::begin(&order(1, "start", 0, "a"), &hanging, &mut dice);
-    assert_eq!((course.answer, course.ends_after_ms), (Answer::Timeout, 20_000));
+fn honest_agents_report_the_true_state() {
+    let mut rng = SeededRng::new(1, "test");
+    let course = Agents::begin(&order(1, "start", 0, "a"), &AgentFaultRates::default(), &mut rng);
+    assert_eq!(course.answer, ResultKind::Truth);
+    let hanging = AgentFaultRates { start_hangs: 1_000, ..AgentFaultRates::default() };
+    let course = Agents::begin(&order(1, "start", 0, "a"), &hanging, &mut rng);
+    assert_eq!((course.answer, course.ends_after_ms), (ResultKind::Timeout, 20_000));
 }
 
-fn asked(id: &str, us: u64, known: &[&str], cause: Option<u64>, present: bool) -> Asked {
+fn asked(id: &str, us: u64, known: &[&str], cause: Option<u64>, present: bool) -> FenceRequestRecord {
     let known = known.iter().map(|id| (*id).to_owned()).collect();
-    Asked {
+    FenceRequestRecord {
         id: id.into(),
         us,
         known,
@@ -94,9 +94,9 @@ fn one_cause_allows_one_fencing() {
         None,
         "a new cause"
     );
-    let unseen = Asked { unseen: true, ..asked("b", 20, &["a", "b"], Some(5), false) };
+    let unseen = FenceRequestRecord { unseen: true, ..asked("b", 20, &["a", "b"], Some(5), false) };
     assert_eq!(no_fencing_storm(&causes, host, &unseen), None, "who asks has only just come");
-    let merged = Asked { names_a_run: true, ..asked("b", 20, &["a", "b"], Some(5), false) };
+    let merged = FenceRequestRecord { names_a_run: true, ..asked("b", 20, &["a", "b"], Some(5), false) };
     assert_eq!(no_fencing_storm(&causes, host, &merged), None, "the first one covers no run");
     let unasked = asked("c", 30, &[], None, true);
     assert!(no_fencing_storm(&Causes::default(), host, &unasked).is_some(), "a member, and no cause at all");
@@ -106,7 +106,7 @@ fn one_cause_allows_one_fencing() {
 fn one_migration_allows_one_more_fencing_of_its_target() {
     let host = HostId(2);
     let mut causes = Causes::default();
-    let of_target = |id, us, present| Asked {
+    let of_target = |id, us, present| FenceRequestRecord {
         migrations: ["1:1".to_owned()].into(),
         ..asked(id, us, &["a", "b", "c"], Some(5), present)
     };
@@ -123,7 +123,7 @@ fn a_host_that_runs_resources_again_and_is_out_of_sight_may_be_fenced_again() {
     let mut causes = Causes::default();
     causes.succeeded(host, asked("a", 10, &["a"], Some(5), false), 15);
     let is_storm = |us, present| {
-        let again = Asked { is_active: true, ..asked("b", us, &["a", "b"], Some(5), present) };
+        let again = FenceRequestRecord { is_active: true, ..asked("b", us, &["a", "b"], Some(5), present) };
         no_fencing_storm(&causes, host, &again).is_some()
     };
     assert!(!is_storm(20, false));
@@ -132,10 +132,10 @@ fn a_host_that_runs_resources_again_and_is_out_of_sight_may_be_fenced_again() {
 }
 
 #[test]
-fn dice_stay_within_bounds() {
-    let mut dice = Dice::new(7, "bounds");
-    let drawn: BTreeSet<u64> = (0..500).map(|_| dice.within(bounds(3, 6))).collect();
+fn random_numbers_stay_within_bounds() {
+    let mut rng = SeededRng::new(7, "bounds");
+    let drawn: BTreeSet<u64> = (0..500).map(|_| rng.within(bounds(3, 6))).collect();
     assert_eq!(drawn, BTreeSet::from([3, 4, 5, 6]));
-    assert_eq!(dice.pick_weighted(&[("never", 0), ("always", 1)]), Some("always"));
-    assert_eq!(dice.pick::<u8>(&[]), None);
+    assert_eq!(rng.pick_weighted(&[("never", 0), ("always", 1)]), Some("always"));
+    assert_eq!(rng.pick::<u8>(&[]), None);
 }

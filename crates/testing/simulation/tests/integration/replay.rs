@@ -45,7 +45,7 @@ fn a_storm_is_as_many_faults_of_a_few_kinds_within_minutes() {
 }
 
 #[test]
-fn a_failed_seed_says_how_to_play_it_again() {
+fn a_failed_seed_prints_how_to_replay_it() {
     assert_eq!(replay_command(42.into(), None), "./dev simulate --seeds 1 --first 42");
     let mut report = run_seed(2, None, false);
     report.tail.truncate(10);

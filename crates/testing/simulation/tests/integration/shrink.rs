@@ -38,11 +38,11 @@ fn shrinks(mutant: Mutant, invariant: Invariant) {
 }
 
 #[test]
-fn a_host_that_was_not_off_is_told_in_a_few_sentences() {
+fn a_host_that_was_not_off_is_described_in_a_few_sentences() {
     shrinks(Mutant::WrongOutlet, Invariant::OffIsOff);
 }
 
 #[test]
-fn a_cluster_that_does_not_settle_is_told_in_a_few_sentences() {
+fn a_cluster_that_does_not_settle_is_described_in_a_few_sentences() {
     shrinks(Mutant::SpellParametersOtherwise, Invariant::Settles);
 }

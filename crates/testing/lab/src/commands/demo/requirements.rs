@@ -17,7 +17,7 @@ const SOURCES: [(&str, &str); 2] = [
 
 /// Programs with their Debian packages.
 const FOR_HOSTS: [(&str, &str); 2] = [("ip", "iproute2"), ("mount", "mount")];
-const FOR_MACHINES: [(&str, &str); 1] = [("qemu-system-x86_64", "qemu-system-x86")];
+const FOR_VMS: [(&str, &str); 1] = [("qemu-system-x86_64", "qemu-system-x86")];
 const FOR_BUILD: [(&str, &str); 4] =
     [("busybox", "busybox-static"), ("cpio", "cpio"), ("gzip", "gzip"), ("xz", "xz-utils")];
 
@@ -35,7 +35,7 @@ fn is_dynamic(program: &Path) -> bool {
 }
 
 /// Checks the prerequisites. The error lists all that are missing.
-pub(super) fn check(has_machines: bool, builds_guest: bool) -> Result<(), LabError> {
+pub(super) fn check(has_vms: bool, builds_guest: bool) -> Result<(), LabError> {
     let (mut missing, mut packages) = (Vec::new(), Vec::new());
     if !rustix::process::geteuid().is_root() {
         missing.push("root privileges, for namespaces and mounts: run it with sudo".to_owned());
@@ -43,7 +43,7 @@ pub(super) fn check(has_machines: bool, builds_guest: bool) -> Result<(), LabErr
     if builds_guest && (std::env::consts::ARCH != "x86_64" || find("apt-get").is_none()) {
         missing.push("Debian on amd64, for the guest's kernel: elsewhere, use --guest or --vms 0".to_owned());
     }
-    let needed = FOR_HOSTS.iter().chain(FOR_MACHINES.iter().filter(|_| has_machines));
+    let needed = FOR_HOSTS.iter().chain(FOR_VMS.iter().filter(|_| has_vms));
     for &(program, package) in needed.chain(FOR_BUILD.iter().filter(|_| builds_guest)) {
         let detail = match find(program) {
             None => "",

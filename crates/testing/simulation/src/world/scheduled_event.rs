@@ -10,7 +10,7 @@ use super::devices;
 
 /// A scheduled event. One that belongs to a daemon's incarnation or a host's boot names it, and is ignored once that has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Happening {
+pub(crate) enum ScheduledEvent {
     /// The network has a delivery or timeout due.
     Network,
     /// A daemon's timeout is due.
@@ -60,7 +60,7 @@ pub(crate) enum Happening {
     /// A fault is armed.
     FaultArmed(usize),
     /// An aimed fault has found no matching host in time, and strikes any host.
-    PatienceEnds(usize),
+    TriggerTimeout(usize),
     /// A fault ends.
     FaultEnds(usize),
     /// A host is stopped in maintenance mode. Its daemon restarts after the given number of milliseconds.
@@ -78,7 +78,7 @@ pub(crate) enum Happening {
     /// All faults end.
     Quiet,
     /// A daemon is notified of a ring's quorum state.
-    QuorumTold(MemberId, RingId),
+    QuorumNotification(MemberId, RingId),
     /// The server of the quorum device decides, unless a later change has superseded this decision.
     DeviceDecides(u64),
     /// A ring re-forms, repeatedly while the given fault lasts.
@@ -86,13 +86,13 @@ pub(crate) enum Happening {
     /// A host's Corosync starts again.
     CorosyncStarts(HostId, u64),
     /// The operator requests a host's status.
-    OperatorLooks,
+    OperatorChecksStatus,
     /// The operator reads a host's advice directly, at short intervals.
     OperatorHurries,
     /// A second operator wrongly confirms that a running host is off.
     OperatorErrs,
     /// An operator's confirmation reaches the node, after no fence device has contradicted it.
-    WordCounts(MemberId, Advice),
+    ConfirmationAccepted(MemberId, Advice),
     /// A host loads the current node list.
     ListReloads(HostId),
     /// The time for a host to leave the cluster permanently is up.

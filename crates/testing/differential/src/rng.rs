@@ -5,13 +5,13 @@ use rand_pcg::Pcg64Mcg;
 
 /// A seeded random number generator.
 #[derive(Debug, Clone)]
-pub(crate) struct Dice {
+pub(crate) struct SeededRng {
     source: Pcg64Mcg,
 }
 
-impl Dice {
-    pub(crate) fn new(seed: u64) -> Dice {
-        Dice { source: Pcg64Mcg::seed_from_u64(seed) }
+impl SeededRng {
+    pub(crate) fn new(seed: u64) -> SeededRng {
+        SeededRng { source: Pcg64Mcg::seed_from_u64(seed) }
     }
 
     /// Returns a number in `0..end`, or 0 if that range is empty.

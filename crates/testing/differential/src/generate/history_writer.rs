@@ -22,7 +22,7 @@ pub(super) enum Stale {
 }
 
 /// Builds the `lrm_rsc_op` entries of one resource on one host.
-pub(super) struct Pen<'a> {
+pub(super) struct HistoryWriter<'a> {
     pub(super) primitive: &'a Primitive,
     pub(super) id: String,
     pub(super) node: String,
@@ -46,7 +46,7 @@ pub(super) fn one_off(task: &str, rc: i32) -> Result<'_> {
     Result { task, interval_ms: 0, expected: 0, rc, status: 0 }
 }
 
-impl Pen<'_> {
+impl HistoryWriter<'_> {
     pub(super) fn digest(&self, recurring: Option<&Recurring>) -> Vec<(&'static str, String)> {
         let mut all: std::collections::BTreeMap<String, String> =
             self.primitive.parameters.iter().cloned().collect();
@@ -179,10 +179,10 @@ impl Pen<'_> {
 }
 
 pub(super) fn write_with(
-    pen: &mut Pen<'_>,
+    writer: &mut HistoryWriter<'_>,
     ends: &[(&str, String)],
-    write: impl FnOnce(&mut Pen<'_>, &[(&str, &str)]),
+    write: impl FnOnce(&mut HistoryWriter<'_>, &[(&str, &str)]),
 ) {
     let extra: Vec<(&str, &str)> = ends.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    write(pen, &extra);
+    write(writer, &extra);
 }

@@ -6,7 +6,7 @@ use rand_pcg::Pcg64Mcg;
 
 /// One stream of random numbers.
 #[derive(Debug, Clone)]
-pub struct Dice {
+pub struct SeededRng {
     source: Pcg64Mcg,
 }
 
@@ -22,13 +22,13 @@ pub const fn bounds(low: u64, high: u64) -> Bounds {
     Bounds { low, high }
 }
 
-impl Dice {
+impl SeededRng {
     /// Creates the named stream of a seed.
-    pub fn new(seed: u64, stream: &str) -> Dice {
+    pub fn new(seed: u64, stream: &str) -> SeededRng {
         let mut hash = crate::trace::Hash::new();
         hash.add(&seed.to_be_bytes());
         hash.add(stream.as_bytes());
-        Dice { source: Pcg64Mcg::seed_from_u64(hash.value()) }
+        SeededRng { source: Pcg64Mcg::seed_from_u64(hash.value()) }
     }
 
     pub fn number(&mut self) -> u64 {

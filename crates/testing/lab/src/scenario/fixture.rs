@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use crate::{LabError, LabSpec, NetSpec};
 
-/// A scenario's fixture, parsed from its file `stand`.
+/// A scenario's fixture, parsed from its file `fixture`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Stand {
+pub struct Fixture {
     pub hosts: u32,
     pub vms: u32,
     /// Seed of the network's random decisions.
@@ -17,15 +17,15 @@ pub struct Stand {
     pub net: NetSpec,
 }
 
-impl Stand {
+impl Fixture {
     /// Parses numbered lines that are split into words. An error names the line.
     pub(super) fn parse(lines: &[(usize, Vec<String>)]) -> Result<Self, String> {
-        let mut stand = Self { hosts: 3, seed: 1, ..Self::default() };
+        let mut fixture = Self { hosts: 3, seed: 1, ..Self::default() };
         for (number, words) in lines {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            stand.take(&words).map_err(|what| format!("line {number} (`{}`): {what}", words.join(" ")))?;
+            fixture.take(&words).map_err(|what| format!("line {number} (`{}`): {what}", words.join(" ")))?;
         }
-        Ok(stand)
+        Ok(fixture)
     }
 
     fn take(&mut self, words: &[&str]) -> Result<(), String> {
@@ -65,16 +65,16 @@ impl Stand {
 mod tests {
     use super::*;
 
-    fn parse(text: &str) -> Result<Stand, String> {
+    fn parse(text: &str) -> Result<Fixture, String> {
         let lines = text.lines().enumerate();
         let words = |line: &str| line.split_whitespace().map(str::to_owned).collect();
-        Stand::parse(&lines.map(|(index, line)| (index + 1, words(line))).collect::<Vec<_>>())
+        Fixture::parse(&lines.map(|(index, line)| (index + 1, words(line))).collect::<Vec<_>>())
     }
 
     #[test]
-    fn a_stand_is_read() {
-        let stand = parse("hosts 2\nqnetd\nproperty stonith-action=off\nfence-delay 5").expect("a stand");
-        let spec = stand.spec(None).expect("a spec");
+    fn a_fixture_is_parsed() {
+        let fixture = parse("hosts 2\nqnetd\nproperty stonith-action=off\nfence-delay 5").expect("a stand");
+        let spec = fixture.spec(None).expect("a spec");
         assert_eq!(spec.all_hosts().count(), 3);
         assert_eq!(spec.net.map(|net| net.fence_delay_seconds), Some(5));
     }
