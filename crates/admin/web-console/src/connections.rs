@@ -130,8 +130,8 @@ async fn connected(
     match acceptor {
         None => speak(stream, address, connection, router).await,
         Some(acceptor) => {
-            let greeted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
-            if let Ok(Ok(stream)) = greeted {
+            let handshake = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
+            if let Ok(Ok(stream)) = handshake {
                 speak(stream, address, connection, router).await;
             }
         }

@@ -43,7 +43,7 @@ open_enum! {
         Forgotten = "forgotten",
         /// A message was dropped.
         Garbage = "garbage",
-        GreetingTimeout = "greeting-timeout",
+        HelloTimeout = "greeting-timeout",
         HostBack = "host-back",
         HostLost = "host-lost",
         Hosts = "hosts",

@@ -81,7 +81,7 @@ impl Dispatcher {
             self.agents.asked.insert(request_id, name);
         }
         self.agents.waiting.push_back(result);
-        self.tell_results();
+        self.report_results();
     }
 
     /// Handles a metadata reply. Returns false if the request was not made here.
@@ -91,11 +91,11 @@ impl Dispatcher {
         metadata: &Result<String, String>,
     ) -> bool {
         let is_ours = self.agents.answered(request_id, metadata);
-        self.tell_results();
+        self.report_results();
         is_ours
     }
 
-    fn tell_results(&mut self) {
+    fn report_results(&mut self) {
         while let Some(result) = self.agents.next() {
             self.feed(Input::OperationEnded(Box::new(result)));
         }
@@ -172,8 +172,8 @@ mod tests {
         assert!(agents.next().is_none(), "the node would take the first one for an old one");
         assert!(!agents.answered(2, &Err(String::new())));
         assert!(agents.answered(1, &Err("it is gone".to_owned())));
-        let told: Vec<u64> = std::iter::from_fn(|| agents.next()).map(|result| result.sequence).collect();
-        assert_eq!(told, [1, 2]);
+        let reported: Vec<u64> = std::iter::from_fn(|| agents.next()).map(|result| result.sequence).collect();
+        assert_eq!(reported, [1, 2]);
     }
 
     #[test]

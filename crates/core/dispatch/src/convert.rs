@@ -28,8 +28,8 @@ pub(crate) fn calls_a_node(order: &Execute) -> bool {
 
 /// Returns the `op-status` of an operation. For a remote node, a status that the call reports takes precedence.
 fn op_status(order: &Execute, end: &wire::End) -> i32 {
-    let told = end.stdout.trim().strip_prefix(STATUS_LINE).and_then(|status| status.parse().ok());
-    told.filter(|_| order.remote_node.is_some()).unwrap_or(end.op_status.code().into())
+    let reported_status = end.stdout.trim().strip_prefix(STATUS_LINE).and_then(|status| status.parse().ok());
+    reported_status.filter(|_| order.remote_node.is_some()).unwrap_or(end.op_status.code().into())
 }
 
 /// Converts an order into the executor's operation. The order is embedded in it, and comes back with the result. An invalid agent
@@ -161,15 +161,15 @@ mod tests {
 
     #[test]
     fn what_is_ordered_on_another_node_never_runs_on_the_host() {
-        let order = |place: &str| -> Execute {
+        let order = |remote_field: &str| -> Execute {
             serde_json::from_str(&format!(
-                r#"{{"host":1,{place}"resource":"vm1","class":"ocf","provider":"hafen","type":"qemu","task":"start","interval_ms":0,
+                r#"{{"host":1,{remote_field}"resource":"vm1","class":"ocf","provider":"hafen","type":"qemu","task":"start","interval_ms":0,
                 "timeout_ms":1,"operation_key":"vm1_start_0","transition_key":"1:1:0:uuid","parameters":{{}},"meta":{{}},
                 "ordered_at":0}}"#
             ))
             .expect("an order")
         };
-        let agent = |place| to_operation(&order(place)).expect("an operation").agent.kind;
+        let agent = |remote_field| to_operation(&order(remote_field)).expect("an operation").agent.kind;
         assert_eq!(agent(""), "qemu");
         assert_eq!(agent(r#""place":"remote1","#), REMOTE_CALL);
 

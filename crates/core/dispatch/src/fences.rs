@@ -10,12 +10,12 @@ use hafen_node::{Input, Node};
 use hafen_protocol::message::FenceStart;
 
 use crate::fencing::agent::Kind;
-use crate::fencing::drill::{Drills, Todo, failures};
+use crate::fencing::drill::{Drills, DeviceAction, failures};
 use crate::fencing::{Fencing, Next};
 use crate::{Dispatcher, Output};
 
 /// Minimum time between two checks of the devices, in case the configuration keeps changing.
-const LOOK_INTERVAL_MS: u64 = 2_000;
+const CHECK_INTERVAL_MS: u64 = 2_000;
 /// While no device would fence a host, the devices are queried again after this time. One may have refused it by mistake.
 const QUERY_AGAIN_MS: u64 = 30_000;
 /// The pause before retrying a periodic drill that could not begin.
@@ -32,7 +32,7 @@ pub(super) struct Fences {
     configuration: Option<Vec<String>>,
     /// The time of that query.
     queried_ms: u64,
-    look_not_before_ms: u64,
+    check_not_before_ms: u64,
     drill_due_ms: Option<u64>,
 }
 
@@ -47,10 +47,10 @@ impl Fences {
 
 impl Dispatcher {
     pub(super) fn fences_due_ms(&self, node: &Node) -> Option<u64> {
-        self.fences.fencings.iter().filter_map(Fencing::deadline_ms).chain(self.look_due_ms(node)).min()
+        self.fences.fencings.iter().filter_map(Fencing::deadline_ms).chain(self.check_due_ms(node)).min()
     }
 
-    fn look_due_ms(&self, node: &Node) -> Option<u64> {
+    fn check_due_ms(&self, node: &Node) -> Option<u64> {
         self.connection?;
         let due_ms = if self.fences.drills.is_of_other(node.replica().version()) {
             0
@@ -58,7 +58,7 @@ impl Dispatcher {
             let again_ms = node.lacks_fence_device().then_some(self.fences.queried_ms + QUERY_AGAIN_MS);
             again_ms.into_iter().chain(self.fences.drill_due_ms).min()?
         };
-        Some(due_ms.max(self.fences.look_not_before_ms))
+        Some(due_ms.max(self.fences.check_not_before_ms))
     }
 
     pub(super) fn fence(&mut self, start: FenceStart) {
@@ -85,9 +85,9 @@ impl Dispatcher {
             };
             self.fencing_goes_on(fencing, next);
         }
-        if self.look_due_ms(node).is_some_and(|due_ms| due_ms <= now.monotonic_ms) {
-            self.fences.look_not_before_ms = now.monotonic_ms + LOOK_INTERVAL_MS;
-            self.look_at_devices(node);
+        if self.check_due_ms(node).is_some_and(|due_ms| due_ms <= now.monotonic_ms) {
+            self.fences.check_not_before_ms = now.monotonic_ms + CHECK_INTERVAL_MS;
+            self.check_devices(node);
         }
     }
 
@@ -95,7 +95,7 @@ impl Dispatcher {
         self.send(wire::Request::Acknowledge { sequence: result.sequence });
         let step = &result.operation.id;
         if let Some(todo) = self.fences.drills.step_ended(step, &result.end) {
-            return self.devices_told(todo);
+            return self.apply_device_actions(todo);
         }
         let is_it = |fencing: &Fencing| fencing.operation_id() == *step;
         if let Some(index) = self.fences.fencings.iter().position(is_it) {
@@ -109,7 +109,7 @@ impl Dispatcher {
     /// Handles a step that the executor has refused.
     pub(super) fn fence_step_refused(&mut self, id: &str, reason: &str) {
         if let Some(todo) = self.fences.drills.step_lost(id, reason) {
-            return self.devices_told(todo);
+            return self.apply_device_actions(todo);
         }
         if let Some(index) = self.fences.fencings.iter().position(|fencing| fencing.operation_id() == id) {
             let mut fencing = self.fences.fencings.swap_remove(index);
@@ -132,14 +132,14 @@ impl Dispatcher {
         self.fences.described.clear();
         self.fences.configuration = None;
         let todo = self.fences.drills.lost(reason);
-        self.devices_told(todo);
+        self.apply_device_actions(todo);
     }
 
     fn fencing_goes_on(&mut self, mut fencing: Fencing, next: Next) {
         let (result, operation) = match next {
             Next::Run(operation) => (None, Some(operation)),
-            Next::Tell(result) => (Some(result), None),
-            Next::TellAndRun(result, operation) => (Some(result), Some(operation)),
+            Next::Report(result) => (Some(result), None),
+            Next::ReportAndRun(result, operation) => (Some(result), Some(operation)),
             Next::Wait(_) => return self.fences.fencings.push(fencing),
             Next::Finished(note) => {
                 if let Some(text) = note {
@@ -201,7 +201,7 @@ impl Dispatcher {
     }
 
     /// Queries the devices if their configuration has changed or a host lacks one, and starts the periodic drill when it is due.
-    fn look_at_devices(&mut self, node: &Node) {
+    fn check_devices(&mut self, node: &Node) {
         let (version, now_ms) = (node.replica().version(), self.now.monotonic_ms);
         let is_due = node.lacks_fence_device() && now_ms >= self.fences.queried_ms + QUERY_AGAIN_MS;
         if is_due || self.fences.drills.is_of_other(version) {
@@ -211,7 +211,7 @@ impl Dispatcher {
             } else {
                 (self.fences.configuration, self.fences.queried_ms) = (configuration, now_ms);
                 let todo = self.fences.drills.configured(version, node.fence_checks(), &self.host);
-                self.devices_told(todo);
+                self.apply_device_actions(todo);
             }
         }
         let interval_ms = node.replica().cib().property_duration_ms("fencing-check-interval");
@@ -222,7 +222,7 @@ impl Dispatcher {
             let began = self.fences.drills.drill(None, node.fence_checks(), &self.host, None);
             let pause_ms = if began.is_ok() { interval_ms } else { DRILL_RETRY_MS };
             self.fences.drill_due_ms = Some(now_ms.saturating_add(pause_ms));
-            self.devices_told(began.unwrap_or_default());
+            self.apply_device_actions(began.unwrap_or_default());
         }
     }
 
@@ -230,7 +230,7 @@ impl Dispatcher {
     /// progress.
     pub fn drill(&mut self, node: &Node, request: u64, host: Option<&str>) -> Result<(), String> {
         let todo = self.fences.drills.drill(Some(request), node.fence_checks(), &self.host, host)?;
-        self.devices_told(todo);
+        self.apply_device_actions(todo);
         Ok(())
     }
 
@@ -252,18 +252,18 @@ impl Dispatcher {
         if let Some(facts) = self.fences.drills.facts().get(&agent) {
             self.fences.fencings.iter_mut().for_each(|fencing| fencing.learn(&agent, facts));
         }
-        self.devices_told(todo);
+        self.apply_device_actions(todo);
     }
 
-    fn devices_told(&mut self, todo: Vec<Todo>) {
+    fn apply_device_actions(&mut self, todo: Vec<DeviceAction>) {
         for next in todo {
             match next {
-                Todo::Run(operation) => self.send(wire::Request::Fence(*operation)),
-                Todo::Describe(kind) => self.describe(&kind),
-                Todo::Learned { device, knowledge } => {
+                DeviceAction::Run(operation) => self.send(wire::Request::Fence(*operation)),
+                DeviceAction::Describe(kind) => self.describe(&kind),
+                DeviceAction::Learned { device, knowledge } => {
                     self.feed(Input::FenceDeviceLearned { device, knowledge });
                 }
-                Todo::Drilled { request, checks } => self.drilled(request, checks),
+                DeviceAction::Drilled { request, checks } => self.drilled(request, checks),
             }
         }
     }

@@ -8,7 +8,7 @@
 pub(crate) mod agent;
 mod answer;
 pub(crate) mod drill;
-pub(crate) mod look;
+pub(crate) mod device_check;
 mod operation;
 #[cfg(test)]
 mod tests;
@@ -22,7 +22,7 @@ use hafen_protocol::Now;
 use hafen_protocol::message::{FenceDevice, FenceReason, FenceResult, FenceStart, RING_RETURNS_MS};
 
 use agent::{AgentFacts, Kind};
-use answer::{answer, beginning, said};
+use answer::{answer, beginning, failure_text};
 
 /// The exit status of a fence agent's `status` for a host that is off.
 const STATUS_OFF: u8 = 2;
@@ -34,7 +34,7 @@ const OUTAGE_MS: u64 = 3_000;
 const TRIES_MAXIMUM: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Step {
+enum FencingStage {
     /// A status request before the delay. The delay decides a race between two hosts only if it begins when the device is
     /// reachable.
     Reach,
@@ -47,7 +47,7 @@ enum Step {
     On,
 }
 
-impl Step {
+impl FencingStage {
     fn action(self) -> &'static str {
         match self {
             Self::Wait => "wait",
@@ -73,12 +73,12 @@ pub(crate) struct Fencing {
     /// The current level, from 0.
     level: usize,
     device: usize,
-    step: Step,
+    step: FencingStage,
     /// The number of attempts of the current step.
     tries: u32,
     proof: ProofLevel,
     /// Whether the proof was reported to the node. The remaining steps switch the host on again.
-    told: bool,
+    is_reported: bool,
     failures: Vec<String>,
     tried: Vec<FenceTry>,
     /// The step that waits until the device is no longer busy.
@@ -94,9 +94,9 @@ pub(crate) enum Next {
     /// Wait until this time on the monotonic clock, in milliseconds, then call `time_passed`.
     Wait(u64),
     /// Report the result to the node. The fencing is finished.
-    Tell(FenceResult),
+    Report(FenceResult),
     /// Report the result to the node, and run this agent to switch the host on again.
-    TellAndRun(FenceResult, FenceOperation),
+    ReportAndRun(FenceResult, FenceOperation),
     /// The fencing is finished. The text, if any, is for the event log.
     Finished(Option<String>),
 }
@@ -115,10 +115,10 @@ impl Fencing {
             reached_after_ms: 0,
             level: 0,
             device: 0,
-            step: Step::Wait,
+            step: FencingStage::Wait,
             tries: 0,
             proof: ProofLevel::OffVerified,
-            told: false,
+            is_reported: false,
             failures: Vec::new(),
             tried: Vec::new(),
             held: None,
@@ -138,11 +138,11 @@ impl Fencing {
     fn reach_device(&mut self, now: Now) -> Option<FenceOperation> {
         let device = self.device().filter(|device| Kind::of(device) == Kind::FenceAgents)?;
         self.agents.get(&device.agent).filter(|facts| facts.has("status"))?;
-        self.step = Step::Reach;
+        self.step = FencingStage::Reach;
         let operation = self
             .operation(now)
             .map(|one| FenceOperation { timeout_ms: (one.timeout_ms / 3 * 2).max(1), ..one });
-        self.step = if operation.is_some() { Step::Reach } else { Step::Wait };
+        self.step = if operation.is_some() { FencingStage::Reach } else { FencingStage::Wait };
         operation
     }
 
@@ -152,7 +152,7 @@ impl Fencing {
 
     /// Returns the order, as long as no device has received a command to switch.
     pub(crate) fn not_begun(&self) -> Option<&FenceStart> {
-        (self.step == Step::Wait && self.tries == 0 && self.tried.is_empty()).then_some(&self.start)
+        (self.step == FencingStage::Wait && self.tries == 0 && self.tried.is_empty()).then_some(&self.start)
     }
 
     /// The target's name.
@@ -173,7 +173,7 @@ impl Fencing {
 
     /// When the wait ends, on the monotonic clock in milliseconds.
     pub(crate) fn deadline_ms(&self) -> Option<u64> {
-        (self.step == Step::Wait).then_some(self.wait_until_ms)
+        (self.step == FencingStage::Wait).then_some(self.wait_until_ms)
     }
 
     /// Holds back a step, because its device is busy.
@@ -208,7 +208,7 @@ impl Fencing {
 
     /// Handles the result of the current step.
     pub(crate) fn step_ended(&mut self, result: &AgentResult, now: Now) -> Next {
-        if self.step == Step::Reach {
+        if self.step == FencingStage::Reach {
             // Ignore the result: a device whose status cannot be read may still switch.
             self.reached_after_ms = now.monotonic_ms.saturating_sub(self.began_ms);
             if self.start.reason == Some(FenceReason::Split) && self.reached_after_ms > OUTAGE_MS {
@@ -220,58 +220,58 @@ impl Fencing {
         let end = &result.end;
         let rc = (end.op_status == OpStatus::Done).then_some(end.rc.0);
         let succeeded = match self.step {
-            Step::Status => rc == Some(STATUS_OFF),
+            FencingStage::Status => rc == Some(STATUS_OFF),
             _ => rc == Some(0),
         };
-        if !self.told {
+        if !self.is_reported {
             self.record(&result.operation.action, succeeded, answer(end, self.step), now);
         }
         match (self.step, rc) {
-            (Step::Off, Some(0)) => self.off_done(now),
-            (Step::Reboot, Some(0)) => self.device_succeeded(ProofLevel::AgentReported, now),
-            (Step::Status, Some(STATUS_OFF)) => self.device_succeeded(ProofLevel::OffVerified, now),
-            (Step::Status, Some(STATUS_ON)) => {
+            (FencingStage::Off, Some(0)) => self.off_done(now),
+            (FencingStage::Reboot, Some(0)) => self.device_succeeded(ProofLevel::AgentReported, now),
+            (FencingStage::Status, Some(STATUS_OFF)) => self.device_succeeded(ProofLevel::OffVerified, now),
+            (FencingStage::Status, Some(STATUS_ON)) => {
                 self.next_level("it is still on after it was switched off", now)
             }
             // The status cannot be read, so the success of `off` is the only proof.
-            (Step::Status, _) => self.device_succeeded(ProofLevel::AgentReported, now),
-            (Step::On, Some(0)) => self.device_succeeded(ProofLevel::AgentReported, now),
+            (FencingStage::Status, _) => self.device_succeeded(ProofLevel::AgentReported, now),
+            (FencingStage::On, Some(0)) => self.device_succeeded(ProofLevel::AgentReported, now),
             _ => self.failed(end, now),
         }
     }
 
     /// Handles a step that the executor refused, or the loss of the executor.
     pub(crate) fn step_lost(&mut self, reason: &str, now: Now) -> Next {
-        if self.told {
+        if self.is_reported {
             return Next::Finished(Some(format!("{}: {reason}", self.start.target_uname)));
         }
-        if let Some(device) = self.device().filter(|_| self.step != Step::Wait) {
+        if let Some(device) = self.device().filter(|_| self.step != FencingStage::Wait) {
             let id = device.id.clone();
             self.failures.push(format!("{id}: {reason}"));
             self.record(self.step.action(), false, reason.to_owned(), now);
         } else {
             self.failures.push(reason.to_owned());
         }
-        Next::Tell(self.result(Err(self.failures.join("; ")), now))
+        Next::Report(self.result(Err(self.failures.join("; ")), now))
     }
 
     fn failed(&mut self, end: &End, now: Now) -> Next {
-        let said = said(end);
+        let failure_text = failure_text(end);
         if self.may_try_again(end, now) {
             self.tries += 1;
             return self.run(now);
         }
-        match self.told {
-            false => self.next_level(&said, now),
-            true => self.on_failed(&said, now),
+        match self.is_reported {
+            false => self.next_level(&failure_text, now),
+            true => self.on_failed(&failure_text, now),
         }
     }
 
     /// Whether to retry a failed step. That needs an attempt and time left, and an error that is not permanent.
     fn may_try_again(&self, end: &End, now: Now) -> bool {
         let Some(device) = self.device() else { return false };
-        let word = self.word();
-        let tries = device.actions.get(word).map_or(1, |action| action.retries);
+        let action_name = self.action_name();
+        let tries = device.actions.get(action_name).map_or(1, |action| action.retries);
         let lasts = matches!(end.op_status, OpStatus::NotInstalled | OpStatus::Invalid | OpStatus::Timeout)
             || end.rc == hafen_executor_core::OcfExitCode::NOT_CONFIGURED;
         self.tries < tries && !lasts && self.left_ms(now) > 0
@@ -295,14 +295,14 @@ impl Fencing {
         if Kind::of(device) == Kind::Watchdog {
             let own_ms = device.actions.get("off").and_then(|action| action.timeout_ms);
             self.wait_until_ms = now.monotonic_ms.saturating_add(own_ms.unwrap_or(self.start.timeout_ms));
-            self.step = Step::Wait;
+            self.step = FencingStage::Wait;
             self.tries = 1;
             self.device_began_ms = now.monotonic_ms;
             return Next::Wait(self.wait_until_ms);
         }
         self.tries = 0;
         if now.monotonic_ms < not_before_ms {
-            self.step = Step::Wait;
+            self.step = FencingStage::Wait;
             self.wait_until_ms = not_before_ms;
             return Next::Wait(not_before_ms);
         }
@@ -313,21 +313,21 @@ impl Fencing {
         self.run(now)
     }
 
-    fn first_step(&self) -> Step {
-        let Some(device) = self.device() else { return Step::Off };
-        if self.told || self.start.action == "on" {
-            return Step::On;
+    fn first_step(&self) -> FencingStage {
+        let Some(device) = self.device() else { return FencingStage::Off };
+        if self.is_reported || self.start.action == "on" {
+            return FencingStage::On;
         }
         if self.start.action != "reboot" || self.is_shared_level() {
-            return Step::Off;
+            return FencingStage::Off;
         }
         let command = device.actions.get("reboot").map_or("reboot", |action| action.name.as_str());
         let facts = self.agents.get(&device.agent);
         let knows_off = facts.is_none_or(|facts| facts.has("off"));
         match Kind::of(device) {
-            Kind::FenceAgents if command == "off" => Step::Off,
-            Kind::FenceAgents if command == "reboot" && knows_off => Step::Off,
-            _ => Step::Reboot,
+            Kind::FenceAgents if command == "off" => FencingStage::Off,
+            Kind::FenceAgents if command == "reboot" && knows_off => FencingStage::Off,
+            _ => FencingStage::Reboot,
         }
     }
 
@@ -342,7 +342,7 @@ impl Fencing {
         let command = device.actions.get("reboot").map_or("reboot", |action| action.name.as_str());
         match Kind::of(device) {
             Kind::FenceAgents => {
-                let has_all = |facts: &AgentFacts| ["off", "on", "reboot"].iter().all(|word| facts.has(word));
+                let has_all = |facts: &AgentFacts| ["off", "on", "reboot"].iter().all(|action_name| facts.has(action_name));
                 command == "reboot" && facts.is_some_and(has_all)
             }
             // Alone in a level, these devices do the whole reboot in one command.
@@ -352,13 +352,13 @@ impl Fencing {
     }
 
     fn off_done(&mut self, now: Now) -> Next {
-        debug_assert!(!self.told, "after the result, devices are only switched on");
+        debug_assert!(!self.is_reported, "after the result, devices are only switched on");
         let Some(device) = self.device() else { return self.all_failed(now) };
         let reads_back = self.agents.get(&device.agent).is_none_or(|facts| facts.has("status"));
         if Kind::of(device) != Kind::FenceAgents || !reads_back {
             return self.device_succeeded(ProofLevel::AgentReported, now);
         }
-        self.step = Step::Status;
+        self.step = FencingStage::Status;
         self.tries = 1;
         match self.operation(now) {
             Some(operation) => Next::Run(operation),
@@ -371,7 +371,7 @@ impl Fencing {
         let ceiling = self.device().map_or(ProofLevel::None, agent::proof_maximum);
         self.proof = self.proof.min(proof).min(ceiling);
         self.device += 1;
-        match self.told {
+        match self.is_reported {
             true => self.switch_on(now),
             false => self.begin_device(now),
         }
@@ -379,17 +379,17 @@ impl Fencing {
 
     /// All devices of a level succeeded.
     fn level_done(&mut self, now: Now) -> Next {
-        debug_assert!(!self.told, "a fencing has one result");
+        debug_assert!(!self.is_reported, "a fencing has one result");
         self.device = self.start.levels.get(self.level).map_or(0, |level| level.len() - 1);
         let result = self.result(Ok(self.proof), now);
         if self.start.action != "reboot" {
-            return Next::Tell(result);
+            return Next::Report(result);
         }
-        self.told = true;
+        self.is_reported = true;
         self.device = 0;
         match self.switch_on(now) {
-            Next::Run(operation) => Next::TellAndRun(result, operation),
-            _ => Next::Tell(result),
+            Next::Run(operation) => Next::ReportAndRun(result, operation),
+            _ => Next::Report(result),
         }
     }
 
@@ -397,7 +397,7 @@ impl Fencing {
     fn switch_on(&mut self, now: Now) -> Next {
         while let Some(device) = self.device() {
             if self.is_switched_on(device) {
-                self.step = Step::On;
+                self.step = FencingStage::On;
                 self.tries = 1;
                 self.device_began_ms = now.monotonic_ms;
                 if let Some(operation) = self.operation(now) {
@@ -409,9 +409,9 @@ impl Fencing {
         Next::Finished(None)
     }
 
-    fn on_failed(&mut self, said: &str, now: Now) -> Next {
+    fn on_failed(&mut self, failure_text: &str, now: Now) -> Next {
         let id = self.device().map(|device| device.id.clone()).unwrap_or_default();
-        let text = format!("{id} did not switch {} on again ({said})", self.start.target_uname);
+        let text = format!("{id} did not switch {} on again ({failure_text})", self.start.target_uname);
         self.device += 1;
         match self.switch_on(now) {
             Next::Run(operation) => Next::Run(operation),
@@ -433,7 +433,7 @@ impl Fencing {
             false => self.failures.join("; "),
             true => format!("no device is configured for {}", self.start.target_uname),
         };
-        Next::Tell(self.result(Err(why), now))
+        Next::Report(self.result(Err(why), now))
     }
 
     fn run(&mut self, now: Now) -> Next {

@@ -10,8 +10,8 @@ use hafen_operation_name::OperationName;
 
 use crate::{OcfExitCode, OpStatus};
 
-use crate::state::{AnyResult, JournalState, Record, RunOfAgent};
-use crate::watchdog::Refusal;
+use crate::state::{AnyResult, JournalState, Record, AgentRun};
+use crate::watchdog::StartRefusal;
 use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, Request};
 
 /// Limit of results that the daemon has not acknowledged. At the limit, new operations and fencings are refused.
@@ -43,11 +43,11 @@ pub enum Input {
     /// The result of [`Output::RecordAcceptance`] for this call id.
     Recorded(u64, Result<(), String>),
     /// The agent of the run with this number has been started.
-    Started(u64, RunOfAgent),
+    Started(u64, AgentRun),
     /// The run with this number has ended.
     Ended(u64, End),
     /// The reason why nothing may start on this host, or `None` if starts are allowed.
-    StartsRefused(Option<Refusal>),
+    StartsRefused(Option<StartRefusal>),
     /// The deadline from [`Engine::poll_timeout`] has passed.
     Timeout,
 }
@@ -115,7 +115,7 @@ pub struct Engine {
     repeated_probes: BTreeMap<u64, (Operation, End)>,
     concurrent_runs_limit: usize,
     shutting_down: bool,
-    start_refusal: Option<Refusal>,
+    start_refusal: Option<StartRefusal>,
     outputs: VecDeque<Output>,
 }
 
@@ -150,7 +150,7 @@ impl Engine {
 
     fn close_interrupted_runs(&mut self, now: Now) -> Vec<OperationKey> {
         let mut interrupted = Vec::new();
-        for (run, RunOfAgent { call_id, .. }) in std::mem::take(&mut self.state.runs) {
+        for (run, AgentRun { call_id, .. }) in std::mem::take(&mut self.state.runs) {
             let reason = "the executor was lost while this ran; its processes were ended".to_owned();
             let end = End::bare(OcfExitCode::ERROR, OpStatus::Error, Some(reason), now);
             if let Some(operation) = self.state.operations.get(&call_id).cloned() {
@@ -199,7 +199,7 @@ impl Engine {
             Input::Request(request) => self.request(now, request),
             Input::Recorded(call_id, written) => self.recorded(now, call_id, written),
             Input::Started(run, agent) => {
-                let RunOfAgent { call_id, pid, start_time_ticks } = agent;
+                let AgentRun { call_id, pid, start_time_ticks } = agent;
                 // The agent's process has written the record itself.
                 self.state.apply(&Record::Started { run, call_id, pid, start_time_ticks });
             }

@@ -173,8 +173,8 @@ const USAGE_HINT: &str = "Please use '-h' for usage";
 /// marks none.
 #[must_use]
 pub fn last_line(stderr: &str) -> Option<String> {
-    let says = |line: &&str| !line.ends_with(USAGE_HINT);
-    stderr.lines().map(str::trim).rev().filter(says).find_map(|line| {
+    let is_relevant = |line: &&str| !line.ends_with(USAGE_HINT);
+    stderr.lines().map(str::trim).rev().filter(is_relevant).find_map(|line| {
         let logged = line
             .split_once(" ERROR: ")
             .filter(|(time, _)| time.starts_with(|char: char| char.is_ascii_digit()));

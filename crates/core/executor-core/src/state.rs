@@ -81,7 +81,7 @@ pub const JOURNAL_FORMAT: u32 = 1;
 
 /// A run of an agent that has not ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RunOfAgent {
+pub struct AgentRun {
     pub call_id: u64,
     /// The agent's process and process group.
     pub pid: u32,
@@ -115,7 +115,7 @@ pub struct JournalState {
     /// Fencings to be run or running, by call id.
     pub fencings: BTreeMap<u64, FenceOperation>,
     /// Runs in progress, by number.
-    pub runs: BTreeMap<u64, RunOfAgent>,
+    pub runs: BTreeMap<u64, AgentRun>,
     pub history: BTreeMap<OperationKey, History>,
     /// Results that the daemon has not acknowledged, by sequence number.
     pub unacknowledged: BTreeMap<u64, AnyResult>,
@@ -156,7 +156,7 @@ impl JournalState {
             Record::Started { run, call_id, pid, start_time_ticks } => {
                 self.next_run = self.next_run.max(run.saturating_add(1));
                 let (call_id, pid, start_time_ticks) = (*call_id, *pid, *start_time_ticks);
-                self.runs.insert(*run, RunOfAgent { call_id, pid, start_time_ticks });
+                self.runs.insert(*run, AgentRun { call_id, pid, start_time_ticks });
             }
             Record::Ended { run } => drop(self.runs.remove(run)),
             Record::Result { run, result } => {
@@ -242,7 +242,7 @@ impl JournalState {
             its.filter(|(key, _)| key.interval_ms == 0).filter_map(|(_, history)| history.last.as_ref());
         let latest = once
             .clone()
-            .filter(|result| result.tells_what_is_active())
+            .filter(|result| result.shows_what_is_active())
             .max_by_key(|result| result.call_id)?;
         let supersedes = |later: &AgentResult| {
             later.call_id > latest.call_id
@@ -272,7 +272,7 @@ impl JournalState {
             operation: operation.clone(),
         };
         records.extend(self.fencings.iter().map(accepted));
-        records.extend(self.runs.iter().map(|(run, RunOfAgent { call_id, pid, start_time_ticks })| {
+        records.extend(self.runs.iter().map(|(run, AgentRun { call_id, pid, start_time_ticks })| {
             Record::Started { run: *run, call_id: *call_id, pid: *pid, start_time_ticks: *start_time_ticks }
         }));
         let mut results: BTreeMap<u64, &AgentResult> = BTreeMap::new();
@@ -302,13 +302,13 @@ impl JournalState {
 
 impl AgentResult {
     /// Whether this result shows that the resource is either active with this operation's parameters, or stopped by it.
-    fn tells_what_is_active(&self) -> bool {
+    fn shows_what_is_active(&self) -> bool {
         let task = &self.operation.task;
-        let tells = matches!(
+        let is_conclusive = matches!(
             task,
             OperationName::Start | OperationName::Stop | OperationName::MigrateFrom | OperationName::Reload | OperationName::ReloadAgent | OperationName::Monitor
         );
-        tells && self.end.finds_running()
+        is_conclusive && self.end.finds_running()
     }
 
     /// Whether the operation failed. Success is the exit code that its transition key expects, or without one any code that means

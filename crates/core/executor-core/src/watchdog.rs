@@ -8,7 +8,7 @@ mod plan;
 
 use serde::{Deserialize, Serialize};
 
-pub use plan::{Done, Order, Plan, Refusal};
+pub use plan::{WatchdogOutcome, WatchdogCommand, WatchdogPlan, StartRefusal};
 
 /// The timeout for a watchdog that no host relies on any more and that cannot be stopped. It is long, to leave time for the next
 /// executor to start or for the host to shut down.
@@ -16,14 +16,14 @@ pub const IDLE_TIMEOUT_MS: u64 = 60_000;
 
 /// The requested timeout of a watchdog: the time from the last feed to the host's reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wish {
+pub struct TimeoutSpec {
     /// The preferred timeout. 0 means that no watchdog is wanted.
     pub timeout_ms: u64,
     /// The longest acceptable timeout. After that, the other hosts assume that this one was reset.
     pub limit_ms: u64,
 }
 
-impl Wish {
+impl TimeoutSpec {
     /// No host relies on the watchdog.
     pub const NONE: Self = Self { timeout_ms: 0, limit_ms: u64::MAX };
     /// The timeout for a watchdog that keeps running although no host relies on it.
@@ -32,21 +32,21 @@ impl Wish {
 
 /// A watchdog's plan, and the daemon's permission to feed it.
 #[derive(Debug)]
-pub struct Feeding {
-    pub plan: Plan,
+pub struct WatchdogFeeder {
+    pub plan: WatchdogPlan,
     /// The time until which the daemon's last report allows feeding.
     pub allowed_until_ms: Option<u64>,
     daemon_restart_timeout_ms: u64,
 }
 
-impl Feeding {
-    /// `left` is [`Plan::to_remember`] of the previous executor in this boot, and `allowed_until_ms` is its permission.
+impl WatchdogFeeder {
+    /// `left` is [`WatchdogPlan::to_remember`] of the previous executor in this boot, and `allowed_until_ms` is its permission.
     pub fn new(
         daemon_restart_timeout_ms: u64,
-        left: Option<(Wish, bool)>,
+        left: Option<(TimeoutSpec, bool)>,
         allowed_until_ms: Option<u64>,
     ) -> Self {
-        let plan = left.map_or_else(Plan::default, |(wish, idle)| Plan::left_running(wish, idle));
+        let plan = left.map_or_else(WatchdogPlan::default, |(spec, idle)| WatchdogPlan::left_running(spec, idle));
         Self { plan, allowed_until_ms, daemon_restart_timeout_ms }
     }
 
@@ -55,18 +55,18 @@ impl Feeding {
         self.allowed_until_ms = allow.then(|| now_ms.saturating_add(self.daemon_restart_timeout_ms));
         match timeout_ms {
             None => {}
-            Some(0) => self.plan.want(Wish::NONE),
-            Some(timeout_ms) => self.plan.want(Wish { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) }),
+            Some(0) => self.plan.want(TimeoutSpec::NONE),
+            Some(timeout_ms) => self.plan.want(TimeoutSpec { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) }),
         }
     }
 
     /// The next order for the device.
-    pub fn next(&mut self, now_ms: u64) -> Option<Order> {
+    pub fn next(&mut self, now_ms: u64) -> Option<WatchdogCommand> {
         self.plan.next(now_ms, self.allowed_until_ms.is_some_and(|until_ms| now_ms <= until_ms))
     }
 
     /// The reason why nothing may start on this host, if any.
-    pub fn refusal(&self) -> Option<Refusal> {
+    pub fn refusal(&self) -> Option<StartRefusal> {
         self.plan.refusal(self.daemon_restart_timeout_ms)
     }
 }

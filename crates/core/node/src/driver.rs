@@ -23,9 +23,9 @@ use hafen_operation_name::OperationName;
 pub use command::Command;
 pub(crate) use command::{probe_of, probe_order};
 use limits::Load;
-pub use limits::{Loads, Others};
+pub use limits::{Loads, EarlierOperations};
 pub use pacing::Pacing;
-pub use waiting::{Waiting, WaitingFor};
+pub use waiting::{WaitingAction, WaitingFor};
 
 /// Limit of concurrent operations on a host that has not reported its CPU count.
 pub const OPERATIONS_PER_HOST_MAXIMUM: usize = 16;
@@ -63,7 +63,7 @@ pub enum Outcome {
 
 /// The result of matching a completion against the plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Matched {
+pub enum CompletionMatch {
     /// No action in flight has that transition key.
     Unknown,
     /// The action ended as planned.
@@ -74,7 +74,7 @@ pub enum Matched {
 
 /// The state of an action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Step {
+enum ActionState {
     Waiting { inputs_left: usize },
     Ready,
     InFlight { key: String, since: Now, deadline: Option<u64> },
@@ -102,7 +102,7 @@ pub struct Summary {
 pub struct Driver {
     plan: Plan,
     settings: DriverSettings,
-    steps: BTreeMap<u32, Step>,
+    steps: BTreeMap<u32, ActionState>,
     /// For each action, the actions that have it as an input.
     dependents: BTreeMap<u32, Vec<u32>>,
     ready: ready::Ready,
@@ -111,7 +111,7 @@ pub struct Driver {
     /// The number of operations in flight on each host.
     load: BTreeMap<HostId, Load>,
     /// The operations of earlier plans.
-    others: Others,
+    others: EarlierOperations,
     /// The number of migrations in flight to each host, by its name.
     arrivals: BTreeMap<String, usize>,
     /// The load that each host has reported.
@@ -138,7 +138,7 @@ impl Driver {
             ready: ready::Ready::default(),
             keys: BTreeMap::new(),
             load: BTreeMap::new(),
-            others: Others::default(),
+            others: EarlierOperations::default(),
             arrivals: BTreeMap::new(),
             loads: Loads::new(),
             aborted: None,
@@ -148,9 +148,9 @@ impl Driver {
             let inputs: BTreeSet<u32> = action.inputs.iter().copied().collect();
             let step = if inputs.is_empty() {
                 driver.ready.add(action);
-                Step::Ready
+                ActionState::Ready
             } else {
-                Step::Waiting { inputs_left: inputs.len() }
+                ActionState::Waiting { inputs_left: inputs.len() }
             };
             driver.steps.insert(action.id, step);
             for input in inputs {
@@ -168,7 +168,7 @@ impl Driver {
     }
 
     /// Sets the operations of earlier plans. The limits hold for all plans together.
-    pub fn set_others(&mut self, others: Others) {
+    pub fn set_others(&mut self, others: EarlierOperations) {
         self.others = others;
     }
 
@@ -180,7 +180,7 @@ impl Driver {
         for key in others.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             if let Some(id) = self.keys.remove(&key) {
                 self.count(id, |load| load.saturating_sub(1));
-                self.steps.insert(id, Step::Done);
+                self.steps.insert(id, ActionState::Done);
             }
         }
     }
@@ -199,7 +199,7 @@ impl Driver {
     pub fn has_open(&self, wanted: &OperationName, of: &str) -> bool {
         self.plan.actions.iter().any(|action| {
             matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == wanted && resource.id == of)
-                && !matches!(self.steps.get(&action.id), Some(Step::Done | Step::Failed(_)))
+                && !matches!(self.steps.get(&action.id), Some(ActionState::Done | ActionState::Failed(_)))
         })
     }
 
@@ -215,7 +215,7 @@ impl Driver {
         self.plan
             .actions
             .iter()
-            .any(|action| runs_once(action) && self.steps.get(&action.id) == Some(&Step::Done))
+            .any(|action| runs_once(action) && self.steps.get(&action.id) == Some(&ActionState::Done))
     }
 
     /// Returns the next command to dispatch. Pseudo-actions complete internally. Call this until it returns `None`.
@@ -224,18 +224,18 @@ impl Driver {
         for _ in 0..=self.plan.actions.len() {
             let id = self.next_ready()?;
             match self.begin(id, now) {
-                Begun::Fired(command) => return Some(command),
-                Begun::Passed => self.end(id, Outcome::Done),
-                Begun::Impossible(what) => self.end(id, Outcome::Failed(what)),
+                BeginResult::Fired(command) => return Some(command),
+                BeginResult::Passed => self.end(id, Outcome::Done),
+                BeginResult::Impossible(what) => self.end(id, Outcome::Failed(what)),
             }
         }
         None
     }
 
     /// Handles the result of an agent operation, or the first result of a recurring one.
-    pub fn operation_ended(&mut self, transition_key: &str, rc: i32, op_status: i32) -> Matched {
+    pub fn operation_ended(&mut self, transition_key: &str, rc: i32, op_status: i32) -> CompletionMatch {
         let Some(action) = self.keys.get(transition_key).and_then(|&id| self.plan.action(id)) else {
-            return Matched::Unknown;
+            return CompletionMatch::Unknown;
         };
         let expected = action.expected_rc();
         let what = action.operation_key();
@@ -251,12 +251,12 @@ impl Driver {
     }
 
     /// Handles the end of an action in flight.
-    pub fn completed(&mut self, transition_key: &str, outcome: Outcome) -> Matched {
-        let Some(id) = self.keys.remove(transition_key) else { return Matched::Unknown };
+    pub fn completed(&mut self, transition_key: &str, outcome: Outcome) -> CompletionMatch {
+        let Some(id) = self.keys.remove(transition_key) else { return CompletionMatch::Unknown };
         self.count(id, |load| load.saturating_sub(1));
         let matched = match &outcome {
-            Outcome::Done => Matched::AsPlanned,
-            Outcome::Failed(what) => Matched::Failed(what.clone()),
+            Outcome::Done => CompletionMatch::AsPlanned,
+            Outcome::Failed(what) => CompletionMatch::Failed(what.clone()),
         };
         self.end(id, outcome);
         matched
@@ -266,7 +266,7 @@ impl Driver {
     pub fn given_up(&mut self, transition_key: &str, why: String) {
         if let Some(id) = self.keys.remove(transition_key) {
             self.count(id, |load| load.saturating_sub(1));
-            self.steps.insert(id, Step::Failed(why));
+            self.steps.insert(id, ActionState::Failed(why));
         }
     }
 
@@ -274,7 +274,7 @@ impl Driver {
     #[must_use]
     pub fn first_failure(&self) -> Option<&str> {
         self.steps.values().find_map(|step| match step {
-            Step::Failed(why) => Some(why.as_str()),
+            ActionState::Failed(why) => Some(why.as_str()),
             _ => None,
         })
     }
@@ -351,10 +351,10 @@ impl Driver {
         let mut summary = Summary { aborted: self.aborted.clone(), ..Summary::default() };
         for step in self.steps.values() {
             match step {
-                Step::Done => summary.done += 1,
-                Step::Failed(_) => summary.failed += 1,
-                Step::InFlight { .. } => summary.in_flight += 1,
-                Step::Waiting { .. } | Step::Ready => summary.not_begun += 1,
+                ActionState::Done => summary.done += 1,
+                ActionState::Failed(_) => summary.failed += 1,
+                ActionState::InFlight { .. } => summary.in_flight += 1,
+                ActionState::Waiting { .. } | ActionState::Ready => summary.not_begun += 1,
             }
         }
         summary
@@ -362,7 +362,7 @@ impl Driver {
 
     /// Takes the first ready action that no limit holds back.
     fn next_ready(&mut self) -> Option<u32> {
-        self.look_at_traffic();
+        self.check_traffic();
         let is_open = !self.is_batch_full(false);
         let has_room = |host| is_open && !self.is_full(host, false);
         let id = self.ready.first(has_room, |id| self.may_begin(id) && self.held_back(id).is_none())?;
@@ -379,11 +379,11 @@ impl Driver {
     /// stopped on both hosts and restarted.
     fn goes_on(&self, id: u32) -> bool {
         let Some(action) = self.plan.action(id) else { return false };
-        let told = action.priority >= PRIORITY_INFINITE;
+        let is_urgent = action.priority >= PRIORITY_INFINITE;
         match &action.kind {
-            ActionKind::Pseudo { .. } => told,
+            ActionKind::Pseudo { .. } => is_urgent,
             ActionKind::Resource { task, .. } => match task {
-                OperationName::Notify => told,
+                OperationName::Notify => is_urgent,
                 OperationName::MigrateFrom => true,
                 OperationName::Stop => self.ends_migration(action),
                 _ => false,
@@ -401,8 +401,8 @@ impl Driver {
         })
     }
 
-    fn begin(&mut self, id: u32, now: Now) -> Begun {
-        let Some(action) = self.plan.action(id) else { return Begun::Passed };
+    fn begin(&mut self, id: u32, now: Now) -> BeginResult {
+        let Some(action) = self.plan.action(id) else { return BeginResult::Passed };
         let key = action.transition_key(self.settings.transition, &self.settings.uuid).to_string();
         match command::command(action, &key, now) {
             Ok(Some(command)) => {
@@ -418,11 +418,11 @@ impl Driver {
                 self.keys.insert(key.clone(), id);
                 self.count(id, |load| load + 1);
                 self.note_boot(id, now);
-                self.steps.insert(id, Step::InFlight { key, since: now, deadline });
-                Begun::Fired(command)
+                self.steps.insert(id, ActionState::InFlight { key, since: now, deadline });
+                BeginResult::Fired(command)
             }
-            Ok(None) => Begun::Passed,
-            Err(what) => Begun::Impossible(what),
+            Ok(None) => BeginResult::Passed,
+            Err(what) => BeginResult::Impossible(what),
         }
     }
 
@@ -431,10 +431,10 @@ impl Driver {
         match outcome {
             Outcome::Failed(what) if !can_fail => {
                 self.abort(&what);
-                self.steps.insert(id, Step::Failed(what));
+                self.steps.insert(id, ActionState::Failed(what));
             }
             _ => {
-                self.steps.insert(id, Step::Done);
+                self.steps.insert(id, ActionState::Done);
                 self.release_dependents(id);
             }
         }
@@ -442,10 +442,10 @@ impl Driver {
 
     fn release_dependents(&mut self, id: u32) {
         for dependent in self.dependents.get(&id).into_iter().flatten() {
-            let Some(Step::Waiting { inputs_left }) = self.steps.get_mut(dependent) else { continue };
+            let Some(ActionState::Waiting { inputs_left }) = self.steps.get_mut(dependent) else { continue };
             *inputs_left -= 1;
             if *inputs_left == 0 {
-                self.steps.insert(*dependent, Step::Ready);
+                self.steps.insert(*dependent, ActionState::Ready);
                 self.plan.action(*dependent).into_iter().for_each(|action| self.ready.add(action));
             }
         }
@@ -465,7 +465,7 @@ impl Driver {
 
     fn deadline(&self, id: u32) -> Option<u64> {
         match self.steps.get(&id) {
-            Some(Step::InFlight { deadline, .. }) => *deadline,
+            Some(ActionState::InFlight { deadline, .. }) => *deadline,
             _ => None,
         }
     }
@@ -477,7 +477,7 @@ fn runs_once(action: &Action) -> bool {
 }
 
 /// The result of beginning an action.
-enum Begun {
+enum BeginResult {
     Fired(Command),
     Passed,
     Impossible(String),

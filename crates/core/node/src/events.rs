@@ -5,7 +5,7 @@ mod transition;
 
 use hafen_api::{Event, EventKind, EventResult, ProofLevel};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{Found, Step};
+use hafen_protocol::handover::{Found, RecoveryStep};
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult};
 
 pub(crate) use transition::Transition;
@@ -121,9 +121,9 @@ pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
 }
 
 /// Members did not send their hello in time.
-pub(crate) fn greeting_timeout(hosts: &[String], seconds: u64) -> Event {
+pub(crate) fn hello_timeout(hosts: &[String], seconds: u64) -> Event {
     let text = format!("{} did not answer within {seconds} s", hosts.join(", "));
-    event(EventKind::GreetingTimeout, text, "its daemon hangs, or does not come to its turn")
+    event(EventKind::HelloTimeout, text, "its daemon hangs, or does not come to its turn")
 }
 
 pub(crate) fn other_protocol(host: &str, version: u32, ours: u32) -> Event {
@@ -281,7 +281,7 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
 
 /// Describes what a recovery step of a broken migration found.
 fn found(result: &OperationResult) -> Option<&'static str> {
-    Step::of(&result.order.task)?;
+    RecoveryStep::of(&result.order.task)?;
     Some(match crate::replica::found_by(result)? {
         Found::Running => "it runs there",
         Found::Absent => "no copy there",
@@ -325,7 +325,7 @@ pub(crate) fn outcome(result: &OperationResult) -> String {
 }
 
 /// A client has reported a resource as failed.
-pub(crate) fn said_to_have_failed(resource: &str, host: &str) -> Event {
+pub(crate) fn failure_reported(resource: &str, host: &str) -> Event {
     let event = event(EventKind::Result, format!("{resource} on {host} is said to have failed"), "");
     let (about_host, result) = (Some(host.to_owned()), Some(EventResult::Failed));
     of_resource(resource, Event { about_host, result, ..event })
@@ -401,7 +401,7 @@ pub(crate) fn fence_result(start: &FenceStart, result: &FenceResult) -> Event {
     let target = &start.target_uname;
     let (kind, ended, text) = match &result.outcome {
         Ok(proof) => {
-            (EventKind::FenceResult, EventResult::Ok, format!("{target} is fenced ({})", proof_word(*proof)))
+            (EventKind::FenceResult, EventResult::Ok, format!("{target} is fenced ({})", proof_text(*proof)))
         }
         Err(error) => {
             (EventKind::FenceFailed, EventResult::Failed, format!("fencing {target} failed: {error}"))
@@ -413,7 +413,7 @@ pub(crate) fn fence_result(start: &FenceStart, result: &FenceResult) -> Event {
     of_fencing(start, Event { result: Some(ended), reason, took_ms, ..event })
 }
 
-fn proof_word(proof: ProofLevel) -> &'static str {
+fn proof_text(proof: ProofLevel) -> &'static str {
     match proof {
         ProofLevel::None => "nothing proves it",
         ProofLevel::Human => "a human vouches",
@@ -439,13 +439,13 @@ pub(crate) fn fence_held(host: &str, why: &str) -> Event {
     of_host(host, event(EventKind::FenceHeld, why, "a host that has just booted may have been fenced itself"))
 }
 
-pub(crate) fn vouched_off(host: &str, origin: &str) -> Event {
+pub(crate) fn confirmed_as_off(host: &str, origin: &str) -> Event {
     let event = event(EventKind::FenceResult, format!("{origin} vouches that {host} is off"), "human proof");
     of_host(host, Event { operation: Some("off".to_owned()), result: Some(EventResult::Ok), ..event })
 }
 
 /// A host was present after an operator confirmed that it is off, so the confirmation does not count.
-pub(crate) fn word_too_old(host: &str, origin: &str) -> Event {
+pub(crate) fn confirmation_too_old(host: &str, origin: &str) -> Event {
     let text = format!("{host} was here after somebody said that it is off: the word does not count");
     of_host(host, event(EventKind::Refused, text, format!("{origin} said so")))
 }

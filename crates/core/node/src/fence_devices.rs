@@ -25,7 +25,7 @@ use hafen_scheduler::FencingFacts;
 
 pub use checks::{CheckKind, DeviceCheck, checks};
 pub use delay::random_of;
-pub use learned::{DeviceKnowledge, Learned};
+pub use learned::{DeviceKnowledge, DeviceReports};
 pub use warn::warnings;
 
 use levels::Level;
@@ -38,13 +38,13 @@ pub const WATCHDOG_AGENT: &str = hafen_cib::views::WATCHDOG_AGENT;
 
 /// The inputs of [`choose`].
 #[derive(Debug, Clone, Copy)]
-pub struct Situation<'a> {
+pub struct FencingInputs<'a> {
     /// The configuration, with the status section if its attributes matter.
     pub cib: &'a Cib,
     /// The facts that the scheduler derives from the CIB.
     pub facts: &'a FencingFacts,
     /// The devices' reports about themselves.
-    pub learned: &'a Learned,
+    pub learned: &'a DeviceReports,
     /// The coordinator, which is preferred as the member that fences.
     pub coordinator: HostId,
     /// The members that may run fence agents, with their names. The target may be one of them.
@@ -62,7 +62,7 @@ pub struct Situation<'a> {
 
 /// The chosen way to fence a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub struct FencingChoice {
     /// The member that runs the fence agents.
     pub by: HostId,
     /// The levels to try, in order; all devices of a level must succeed.
@@ -84,7 +84,7 @@ pub struct Choice {
 /// # Errors
 ///
 /// No member can fence the target. The message gives the reason for each device.
-pub fn choose(situation: &Situation<'_>, target_uname: &str, action: &str) -> Result<Choice, String> {
+pub fn choose(situation: &FencingInputs<'_>, target_uname: &str, action: &str) -> Result<FencingChoice, String> {
     let action = match situation.cib.property("stonith-action") {
         Some("off") if action == "reboot" => "off",
         _ => action,
@@ -132,16 +132,16 @@ struct Preference {
 }
 
 /// Whether the target should run the level itself. Some devices can unfence a host only from that host.
-fn prefers_target(situation: &Situation<'_>, level: &Level<'_>, action: &str) -> bool {
+fn prefers_target(situation: &FencingInputs<'_>, level: &Level<'_>, action: &str) -> bool {
     action == "on" && level.devices.iter().any(|device| situation.learned.is_on_target(device.id()))
 }
 
 /// Whether a member may run all devices of a level. The watchdog is allowed for every member.
-fn may_run(situation: &Situation<'_>, level: &Level<'_>, uname: &str) -> bool {
+fn may_run(situation: &FencingInputs<'_>, level: &Level<'_>, uname: &str) -> bool {
     level.devices.iter().all(|device| device.is_watchdog() || situation.facts.may_use(device.id(), uname))
 }
 
-fn nobody(situation: &Situation<'_>, levels: &[Level<'_>], target: &str) -> String {
+fn nobody(situation: &FencingInputs<'_>, levels: &[Level<'_>], target: &str) -> String {
     let members: Vec<&str> = situation.members.values().map(String::as_str).collect();
     let ids: Vec<String> = levels.iter().map(Level::ids).collect();
     if members.is_empty() {
@@ -151,12 +151,12 @@ fn nobody(situation: &Situation<'_>, levels: &[Level<'_>], target: &str) -> Stri
     format!("no device can fence {target}: location constraints keep {ids} off {members}")
 }
 
-fn choice(situation: &Situation<'_>, by: HostId, usable: &[Level<'_>], target: &str, action: &str) -> Choice {
+fn choice(situation: &FencingInputs<'_>, by: HostId, usable: &[Level<'_>], target: &str, action: &str) -> FencingChoice {
     let delays = delay::delays(situation, usable, target, action);
     let mut timeout_ms: u64 = 0;
     let mut levels = Vec::new();
     for (level, delays_ms) in usable.iter().zip(&delays.of_devices_ms) {
-        let word = level.action_word(action);
+        let word = level.action_name(action);
         let mut devices = Vec::new();
         for (device, delay_ms) in level.devices.iter().zip(delays_ms) {
             let own_ms = device.timeout_ms(situation.cib, word);
@@ -167,5 +167,5 @@ fn choice(situation: &Situation<'_>, by: HostId, usable: &[Level<'_>], target: &
     }
     // Add 20% for overhead, as Pacemaker does.
     let timeout_ms = timeout_ms.saturating_mul(6) / 5;
-    Choice { by, levels, action: action.to_owned(), delay_ms: delays.first_ms, timeout_ms }
+    FencingChoice { by, levels, action: action.to_owned(), delay_ms: delays.first_ms, timeout_ms }
 }

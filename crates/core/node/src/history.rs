@@ -254,7 +254,7 @@ pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
             is_up && (record.rc, record.op_status) == (0, STATUS_DONE) && record.call_id > failure.call_id
         })
     };
-    is_active(history) && told_failure(history).is_none_or(has_recovered)
+    is_active(history) && reported_failure(history).is_none_or(has_recovered)
 }
 
 /// Returns since when the resource has run on the host, in seconds since the Unix epoch. `None` unless an agent has reported it
@@ -290,7 +290,7 @@ pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
 
 /// Returns the recorded failure that users see. A probe that found an unexpected but valid state is not shown.
 #[must_use]
-pub fn told_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
+pub fn reported_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
     last_failure(history).filter(|record| {
         let is_probe = record.task == OperationName::Monitor && record.interval_ms == 0;
         let found =
@@ -301,7 +301,7 @@ pub fn told_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
 
 /// Whether a failure is on record: of one operation (`TASK_MS`), or of any.
 pub(crate) fn failed_operation(history: &CopyOnChange<ResourceHistory>, operation: Option<&str>) -> bool {
-    told_failure(history).is_some_and(|record| {
+    reported_failure(history).is_some_and(|record| {
         operation.is_none_or(|operation| operation == format!("{}_{}", record.task, record.interval_ms))
     })
 }

@@ -18,7 +18,7 @@ pub enum Phase {
     /// There is no view.
     Detached,
     /// The members exchange hellos.
-    Greeting,
+    AwaitingHellos,
     /// This member waits for a copy of the coordinator's state. Ordered messages are queued until it arrives.
     Copying,
     /// This member has the coordinator's state.
@@ -27,7 +27,7 @@ pub enum Phase {
 
 /// An ordered message that waits for the coordinator's copy.
 #[derive(Debug, Clone)]
-pub struct Waiting {
+pub struct DeferredMessage {
     /// The message's position in the view's total order.
     pub position: u64,
     pub from: MemberId,
@@ -61,9 +61,9 @@ pub struct Membership {
     /// Number of messages delivered in this view.
     pub position: u64,
     /// Number of this member's commands that the bus has not yet delivered back to it.
-    pub unheard_orders: usize,
+    pub undelivered_commands: usize,
     /// Messages that are queued until the copy arrives.
-    pub waiting: Vec<Waiting>,
+    pub waiting: Vec<DeferredMessage>,
     /// A copy that arrived before the last hello.
     pub early_copy: Option<(MemberId, StateCopy)>,
     /// The term that the coordinator proposed in this view, and the position of its proposal.
@@ -91,7 +91,7 @@ impl Default for Membership {
             successions: 0,
             coordinated: false,
             position: 0,
-            unheard_orders: 0,
+            undelivered_commands: 0,
             waiting: Vec::new(),
             early_copy: None,
             term: None,
@@ -107,7 +107,7 @@ impl Membership {
     pub fn enter(&mut self, view: View) {
         *self = Membership {
             view: Some(view),
-            phase: Phase::Greeting,
+            phase: Phase::AwaitingHellos,
             coordinated: self.coordinated,
             ..Membership::default()
         };
@@ -124,7 +124,7 @@ impl Membership {
     }
 
     /// Whether the view has all the hellos and reports that it needs to begin.
-    pub fn all_greeted(&self) -> bool {
+    pub fn has_all_hellos(&self) -> bool {
         self.view.is_some() && self.missing().is_empty()
     }
 
@@ -164,7 +164,7 @@ mod tests {
     use hafen_protocol::Incarnation;
 
     use super::*;
-    use crate::replica::tests::greeting;
+    use crate::replica::tests::sample_hello;
 
     fn member(host: u32) -> MemberId {
         MemberId { host: HostId(host), incarnation: Incarnation(1) }
@@ -176,7 +176,7 @@ mod tests {
         let mut membership = Membership { silent: BTreeSet::from([HostId(3)]), ..Membership::default() };
         for (host, ring) in (1..).zip(rings) {
             let heard_in = ring.map(|ring| BTreeMap::from([(HostId(3), ring)]));
-            membership.hellos.insert(member(host), Hello { heard_in, ..greeting() });
+            membership.hellos.insert(member(host), Hello { heard_in, ..sample_hello() });
         }
         membership.heard_later_than(member(1))
     }

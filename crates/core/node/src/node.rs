@@ -7,7 +7,7 @@
 //!
 //! | Folder | Parts |
 //! |---|---|
-//! | `membership` | `Link` to the bus, the `Group` with its election, `Quorum`, and the `Witness` of absent hosts |
+//! | `membership` | `Link` to the bus, the `Group` with its election, `Quorum`, and the `DownEvidence` of absent hosts |
 //! | `state` | The `Replicated` state, its `Storage`, and the `Stopwatches` for its age |
 //! | `planning` | The `Planner`, the coordinator's other `Duties`, and `Retries` |
 //! | `fencing` | The `Fencer` |
@@ -42,7 +42,7 @@ use std::collections::VecDeque;
 
 use hafen_cib::Cib;
 
-use hafen_protocol::{Machine, MemberId, Message, Now, Transmission};
+use hafen_protocol::{StateMachine, MemberId, Message, Now, Transmission};
 
 use self::clients::requests::Requests;
 use self::fencing::fencer::Fencer;
@@ -51,7 +51,7 @@ use self::log::Log;
 use self::membership::group::Group;
 use self::membership::link::Link;
 use self::membership::quorum::Quorum;
-use self::membership::witness::Witness;
+use self::membership::down_evidence::DownEvidence;
 use self::planning::duties::Duties;
 use self::planning::planner::Planner;
 use self::planning::retries::Retries;
@@ -77,7 +77,7 @@ pub struct Node {
     link: Link,
     membership: Group,
     quorum: Quorum,
-    witness: Witness,
+    witness: DownEvidence,
 
     replica: Replicated,
     storage: Storage,
@@ -131,7 +131,7 @@ impl Node {
             link: Link::new(me),
             membership: Group::default(),
             quorum: Quorum::new(),
-            witness: Witness::default(),
+            witness: DownEvidence::default(),
             replica: Replicated::new(replica),
             storage: Storage::new(store, recovered.damaged),
             stopwatches: Stopwatches::default(),
@@ -229,7 +229,7 @@ impl Node {
     /// Lets each module react to the current state. Runs after every input.
     fn step(&mut self) {
         self.step_alone();
-        self.step_greeting();
+        self.step_hello();
         self.step_disk();
         self.step_admission();
         self.step_local();
@@ -252,7 +252,7 @@ impl Node {
     }
 }
 
-impl Machine for Node {
+impl StateMachine for Node {
     type Input = Input;
     type Output = Output;
 
@@ -272,7 +272,7 @@ impl Machine for Node {
             }
             Input::Load { load_hundredths, cores } => self.load_measured(load_hundredths, cores),
             Input::Usage(usage) => self.usage_measured(usage),
-            Input::Starts { refused } => self.starts_told(refused),
+            Input::Starts { refused } => self.on_start_refusal(refused),
             Input::Copies(result) => self.copy_result(result),
             Input::Removed(removed) => self.local.set_removed(removed),
             Input::FenceDevicesChecked { failures } => self.fencer.devices_checked(failures),
@@ -303,7 +303,7 @@ impl Machine for Node {
         let waits = [
             self.copy_timeout(),
             self.link.timeout(self.now.monotonic_ms),
-            self.greeting_wait_timeout(),
+            self.hello_wait_timeout(),
             self.damping_timeout(),
             self.pulse_timeout(),
             self.copies_timeout(),

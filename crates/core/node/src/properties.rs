@@ -37,8 +37,8 @@ pub(crate) struct Properties {
     pub start_failure_is_fatal: bool,
     /// See [`watchdog_to_note`].
     pub watchdog_to_note: Option<bool>,
-    /// See [`patient_without_quorum`].
-    pub patient_without_quorum: bool,
+    /// See [`waits_long_without_quorum`].
+    pub waits_long_without_quorum: bool,
     /// The remote nodes that have joined and have a connection, and the nodes of bundles, by name.
     pub remotes: BTreeMap<String, Remote>,
     /// The replicas of bundles.
@@ -102,7 +102,7 @@ impl Properties {
             retry_pauses_ms: retry_pauses_ms(cib),
             start_failure_is_fatal: cib.property_boolean("start-failure-is-fatal"),
             watchdog_to_note: watchdog_to_note(cib),
-            patient_without_quorum: patient_without_quorum(cib),
+            waits_long_without_quorum: waits_long_without_quorum(cib),
             remotes: remotes(cib, &replicas),
             replicas,
         }
@@ -173,7 +173,7 @@ fn proof_minimum(cib: &Cib) -> ProofLevel {
 
 /// Whether a host that has lost quorum may delay its stops, because only a fence device or an operator releases its resources. A
 /// watchdog does not wait, and with `ignore`, hosts without quorum recover the resources of the others.
-fn patient_without_quorum(cib: &Cib) -> bool {
+fn waits_long_without_quorum(cib: &Cib) -> bool {
     let ignores = cib.property("no-quorum-policy") == Some("ignore");
     cib.property_boolean("stonith-enabled") && watchdog_device_timeout_ms(cib) == 0 && !ignores
 }

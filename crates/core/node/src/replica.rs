@@ -24,7 +24,7 @@ use hafen_cib::Cib;
 use hafen_protocol::message::{
     Change, Execute, FenceResult, FenceStart, Hello, HostChange, Lineage, OperationResult,
 };
-use hafen_protocol::remote::Closed;
+use hafen_protocol::remote::DisconnectedState;
 use hafen_protocol::{HostId, Incarnation, MemberId, View};
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub(crate) use handovers::{Progress, found_by};
 pub(crate) use host_state::HostEvent;
 pub use host_state::{HostRecord, HostState};
 pub(crate) use ownership::{Refused, Waiver, site_of};
-pub(crate) use remotes::Standing;
+pub(crate) use remotes::RemoteState;
 
 use crate::claims;
 use crate::events::Loss;
@@ -48,7 +48,7 @@ pub struct FenceEntry {
 
 /// The part of a state copy that is neither in the configuration nor in the members' hellos.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shared {
+pub struct SharedState {
     #[serde(default)]
     pub configured: BTreeMap<HostId, String>,
     /// The records of the hosts that have sent no hello in this view.
@@ -61,12 +61,12 @@ pub struct Shared {
     /// Finished fencings, the oldest first.
     pub fence_history: Vec<FenceEntry>,
     /// Whether the cluster's startup wait is over, so that it plans.
-    pub seasoned: bool,
+    #[serde(rename = "seasoned")] pub startup_complete: bool,
 }
 
 /// The reason why a configuration change was not applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ChangeRefusal {
     /// The change is based on another state. Its sender may retry it.
     Stale,
     /// The change is based on this state, but has another result here than at its sender: the replicas differ.
@@ -89,15 +89,15 @@ pub struct Replica {
     /// Finished fencings, the oldest first.
     pub fence_history: Vec<FenceEntry>,
     /// Whether the cluster's startup wait is over, so that it plans.
-    pub seasoned: bool,
+    pub startup_complete: bool,
     /// The alarms for resources that ran on several hosts at once, the oldest first.
     pub alarms: Vec<Alarm>,
     /// The last known state of the remote nodes that no host is connected to. Hellos carry it.
-    pub closed: BTreeMap<String, Closed>,
+    pub closed: BTreeMap<String, DisconnectedState>,
     /// The resources that may be running on several hosts at once, and are probed again.
     possible_doubles: BTreeMap<String, alarms::PossibleDouble>,
     /// The resources on each host for which a result was due when the view began.
-    untold: BTreeSet<(HostId, String)>,
+    outstanding_results: BTreeSet<(HostId, String)>,
     /// The sequence number of the current ring.
     ring: u64,
     /// The hosts in the current ring.
@@ -127,16 +127,16 @@ impl Replica {
             hosts,
             fencings,
             fence_history,
-            seasoned,
+            startup_complete,
             alarms,
             closed,
             possible_doubles,
-            untold,
+            outstanding_results,
             ring,
             in_ring,
         } = self;
-        let membership = (configured, hosts, seasoned, closed, ring, in_ring);
-        (self.digest(), lineage, membership, fencings, fence_history, alarms, possible_doubles, untold)
+        let membership = (configured, hosts, startup_complete, closed, ring, in_ring);
+        (self.digest(), lineage, membership, fencings, fence_history, alarms, possible_doubles, outstanding_results)
     }
 
     /// Creates the state of a starting daemon from its stored configuration. All hosts are unseen.
@@ -150,11 +150,11 @@ impl Replica {
             hosts: records.collect(),
             fencings: BTreeMap::new(),
             fence_history: Vec::new(),
-            seasoned: false,
+            startup_complete: false,
             alarms: Vec::new(),
             closed: BTreeMap::new(),
             possible_doubles: BTreeMap::new(),
-            untold: BTreeSet::new(),
+            outstanding_results: BTreeSet::new(),
             ring: 0,
             in_ring: BTreeSet::new(),
         }
@@ -172,39 +172,39 @@ impl Replica {
     }
 
     /// Returns what a state copy carries besides the configuration. The `present` hosts report their own status in their hellos.
-    pub fn shared(&self, present: &BTreeSet<HostId>) -> Shared {
+    pub fn shared(&self, present: &BTreeSet<HostId>) -> SharedState {
         let absent = self.hosts.iter().filter(|(host, _)| !present.contains(host));
-        Shared {
+        SharedState {
             configured: self.configured.clone(),
             arriving: self.arrivals(|host| present.contains(host)),
             absent: absent.map(|(&host, record)| (host, record.clone())).collect(),
             fencings: self.fencings.clone(),
             fence_history: self.fence_history.clone(),
-            seasoned: self.seasoned,
+            startup_complete: self.startup_complete,
         }
     }
 
     /// Installs the coordinator's state copy. The hosts of the view keep the status from their hellos.
-    pub fn install(&mut self, cib: Cib, lineage: Lineage, shared: Shared) {
+    pub fn install(&mut self, cib: Cib, lineage: Lineage, shared: SharedState) {
         self.configuration = Configuration::of(cib);
         self.lineage = lineage;
         // Drop hosts that are in neither list: they were removed meanwhile, or have not joined yet.
         let known = |host: &HostId| shared.configured.contains_key(host) || shared.absent.contains_key(host);
-        let has_greeted =
+        let has_sent_hello =
             |record: &HostRecord| matches!(record.state(), HostState::Joining | HostState::Member);
-        self.hosts.retain(|host, record| known(host) || has_greeted(record));
+        self.hosts.retain(|host, record| known(host) || has_sent_hello(record));
         self.configured = shared.configured;
         self.hosts.extend(shared.absent);
         self.hosts.values_mut().for_each(|record| claims::derive_missing(&mut record.status));
         self.carry_arrivals(shared.arriving);
         self.fencings = shared.fencings;
         self.fence_history = shared.fence_history;
-        self.seasoned = shared.seasoned;
+        self.startup_complete = shared.startup_complete;
     }
 
     /// Applies a new view, before any hello. Returns the lost hosts, and the targets of the fencings that the view voids.
     pub fn enter_view(&mut self, view: &View) -> Vec<(HostId, Loss)> {
-        let mut told = Vec::new();
+        let mut losses = Vec::new();
         self.ring = view.ring.sequence;
         let were_in_ring = std::mem::replace(&mut self.in_ring, view.hosts.clone());
         for (&host, record) in &mut self.hosts {
@@ -224,11 +224,11 @@ impl Replica {
                 } else {
                     HostEvent::StillOutOfRing
                 };
-                told.extend(record.apply(event).then_some((host, Loss::LeftRing)));
+                losses.extend(record.apply(event).then_some((host, Loss::LeftRing)));
             } else {
                 // While the cluster starts, a daemon that has not joined yet is no loss.
                 let was_seen = *record.state() != HostState::Unseen;
-                told.extend(
+                losses.extend(
                     (record.apply(HostEvent::DaemonMissing) && was_seen).then_some((host, Loss::Daemon)),
                 );
             }
@@ -236,10 +236,10 @@ impl Replica {
         let left = |replica: &Replica, start: &FenceStart| {
             format!("{} left while it did it", replica.uname(start.by.host))
         };
-        told.extend(self.void_fencings(|start| !view.contains(start.by), left));
+        losses.extend(self.void_fencings(|start| !view.contains(start.by), left));
         // A watchdog fences only a host that stays away. One that is back may have fed it all the time.
         let back = |start: &FenceStart| view.members.contains_key(&start.target) && by_watchdog(start);
-        told.extend(self.void_fencings(back, |_, start| {
+        losses.extend(self.void_fencings(back, |_, start| {
             format!("{} came back before its watchdog's time had passed", start.target_uname)
         }));
         // A watchdog also fences only a host without quorum. Unless this ring is a majority, the target may have quorum in
@@ -250,18 +250,18 @@ impl Replica {
                 view.hosts.iter().filter(|host| **host != start.target && configured.contains_key(host));
             by_watchdog(start) && others.count() * 2 <= configured.len()
         };
-        told.extend(self.void_fencings(few, |_, start| {
+        losses.extend(self.void_fencings(few, |_, start| {
             format!(
                 "{} may be fed by a majority elsewhere: its watchdog proves nothing here",
                 start.target_uname
             )
         }));
-        told
+        losses
     }
 
     /// Replaces the records of the view's members with their hellos. The hosts in `synchronised` already have the coordinator's
     /// state. `knows` is set if this member is one of them: it then keeps its records of migrations to these hosts.
-    pub fn greet(
+    pub fn apply_hellos(
         &mut self,
         hellos: &BTreeMap<MemberId, Hello>,
         synchronised: &BTreeSet<HostId>,
@@ -271,7 +271,7 @@ impl Replica {
         for (member, hello) in hellos {
             let mut record = HostRecord::new(&hello.uname, HostState::Unseen);
             let is_current = synchronised.contains(&member.host);
-            record.apply(if is_current { HostEvent::GreetedCurrent } else { HostEvent::GreetedBehind });
+            record.apply(if is_current { HostEvent::HelloCurrent } else { HostEvent::HelloBehind });
             (record.incarnation, record.booted_as) = (Some(member.incarnation), Some(member.incarnation));
             (record.boot_id, record.status) = (hello.boot_id.clone(), hello.status.clone());
             record.heard_in = self.hosts.get(&member.host).map_or(0, |record| record.heard_in);
@@ -282,17 +282,17 @@ impl Replica {
     }
 
     /// Applies a configuration change. A refused change leaves the state untouched.
-    pub fn apply_change(&mut self, change: &Change) -> Result<(), Refusal> {
+    pub fn apply_change(&mut self, change: &Change) -> Result<(), ChangeRefusal> {
         if change.base_digest != self.digest() {
-            return Err(Refusal::Stale);
+            return Err(ChangeRefusal::Stale);
         }
         if let Some(xml) = &change.patchset {
             let next = (self.follow)(&self.configuration, xml);
-            let next = next.map_err(|error| Refusal::Diverged(error.to_string()))?;
+            let next = next.map_err(|error| ChangeRefusal::Diverged(error.to_string()))?;
             if next.digest() != change.result_digest {
                 let (here, there) = (next.digest(), &change.result_digest);
                 let text = format!("the change leads to {here} here, to {there} at its origin");
-                return Err(Refusal::Diverged(text));
+                return Err(ChangeRefusal::Diverged(text));
             }
             self.configuration = next;
             self.drop_abandoned_claims();

@@ -41,7 +41,7 @@ pub struct HostSnapshot<'a> {
 }
 
 /// The membership attributes of a host's `node_state`.
-struct Place {
+struct MembershipAttributes {
     in_ccm: &'static str,
     crmd: &'static str,
     join: &'static str,
@@ -54,7 +54,7 @@ struct Place {
 /// Replaces the status section. Versions are not touched.
 pub fn write<'a>(cib: &mut Cib, hosts: impl IntoIterator<Item = HostSnapshot<'a>>) {
     let hosts: Vec<HostSnapshot<'a>> = hosts.into_iter().collect();
-    let told = departures(&hosts);
+    let departed = departures(&hosts);
     let fences = cib.property_boolean("stonith-enabled");
     let status = cleared(cib);
     let document = cib.document_mut();
@@ -63,7 +63,7 @@ pub fn write<'a>(cib: &mut Cib, hosts: impl IntoIterator<Item = HostSnapshot<'a>
     document.reserve(2 * operations, ATTRIBUTES_USUAL, TEXT_BYTES_USUAL);
     let operation = operation::shape(document);
     for snapshot in &hosts {
-        write_host(document, &operation, status, snapshot, &told, fences);
+        write_host(document, &operation, status, snapshot, &departed, fences);
     }
 }
 
@@ -87,8 +87,8 @@ pub(crate) fn cleared(cib: &mut Cib) -> NodeId {
 ///
 /// A host that is left alone is written as joining. Without fencing it is written as a member in maintenance instead, because the
 /// scheduler would take a joining host for empty, and start its resources elsewhere.
-fn place_of(host_state: &HostState, fences: bool) -> Option<Place> {
-    let place = |in_ccm, crmd, join, expected| Place {
+fn membership_of(host_state: &HostState, fences: bool) -> Option<MembershipAttributes> {
+    let membership = |in_ccm, crmd, join, expected| MembershipAttributes {
         in_ccm,
         crmd,
         join,
@@ -98,14 +98,14 @@ fn place_of(host_state: &HostState, fences: bool) -> Option<Place> {
     };
     match host_state {
         HostState::Unseen => None,
-        HostState::Member => Some(place("true", "online", "member", "member")),
+        HostState::Member => Some(membership("true", "online", "member", "member")),
         HostState::Joining | HostState::DaemonLost => {
             let join = if fences { "pending" } else { "member" };
-            Some(Place { left_alone: true, ..place("true", "online", join, "member") })
+            Some(MembershipAttributes { left_alone: true, ..membership("true", "online", join, "member") })
         }
-        HostState::Unclean { .. } => Some(place("false", "offline", "down", "member")),
+        HostState::Unclean { .. } => Some(membership("false", "offline", "down", "member")),
         HostState::Down { .. } => {
-            Some(Place { has_history: false, ..place("false", "offline", "down", "down") })
+            Some(MembershipAttributes { has_history: false, ..membership("false", "offline", "down", "down") })
         }
     }
 }
@@ -114,10 +114,10 @@ fn place_of(host_state: &HostState, fences: bool) -> Option<Place> {
 type Departures = BTreeSet<(String, String)>;
 
 fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
-    let mut told = Departures::new();
+    let mut departed = Departures::new();
     // Skip lost sources. Their records are stale, and the resource may have arrived since.
     let is_here = |host: &&HostSnapshot<'_>| {
-        place_of(host.host_state, true).is_some_and(|place| place.has_history && place.in_ccm == "true")
+        membership_of(host.host_state, true).is_some_and(|membership| membership.has_history && membership.in_ccm == "true")
     };
     for host in hosts.iter().filter(is_here) {
         for (resource, history) in &host.status.resources {
@@ -125,16 +125,16 @@ fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
             let ended = ended.filter_map(|record| record.migration.clone());
             let pending = history.pending.values().filter(|order| order.task == OperationName::MigrateTo);
             let pending = pending.filter_map(crate::history::migration_of);
-            told.extend(ended.chain(pending).map(|(_, target)| (resource.clone(), target)));
+            departed.extend(ended.chain(pending).map(|(_, target)| (resource.clone(), target)));
         }
         for (resource, broken) in
             host.status.broken_migrations.iter().filter(|(_, broken)| broken.next.is_some())
         {
             let ends = crate::history::migration_of(&broken.failure.order);
-            told.extend(ends.map(|(_, target)| (resource.clone(), target)));
+            departed.extend(ends.map(|(_, target)| (resource.clone(), target)));
         }
     }
-    told
+    departed
 }
 
 /// Writes a resource that may have migrated to this host, when the source's record of the migration is missing. If the resource
@@ -143,14 +143,14 @@ fn write_unknown_arrival(
     document: &mut Document,
     operation: &Operation,
     resources: NodeId,
-    place: &Place,
+    membership: &MembershipAttributes,
     order: &Execute,
     uname: &str,
 ) {
     // A resource that was deleted meanwhile would not be probed. Write it as started, so that it is stopped.
     let id = order.resource.split(':').next().unwrap_or_default();
     let is_configured = [id, &order.resource].iter().any(|id| document.by_id(id).is_some());
-    if is_configured && !place.left_alone && place.in_ccm == "true" {
+    if is_configured && !membership.left_alone && membership.in_ccm == "true" {
         return;
     }
     let kind = (order.class.as_str(), order.provider.as_deref(), order.agent.as_str());
@@ -163,29 +163,29 @@ fn write_host(
     operation: &Operation,
     status: NodeId,
     snapshot: &HostSnapshot<'_>,
-    told: &Departures,
+    departed: &Departures,
     fences: bool,
 ) {
-    let Some(place) = place_of(snapshot.host_state, fences) else { return };
+    let Some(membership) = membership_of(snapshot.host_state, fences) else { return };
     let id = snapshot.host.to_string();
     let state = document
         .append_new(status, "node_state")
         .with("id", &id)
         .with("uname", snapshot.uname)
-        .with("in_ccm", place.in_ccm)
-        .with("crmd", place.crmd)
+        .with("in_ccm", membership.in_ccm)
+        .with("crmd", membership.crmd)
         .with("crm-debug-origin", ORIGIN)
-        .with("join", place.join)
-        .with("expected", place.expected)
+        .with("join", membership.join)
+        .with("expected", membership.expected)
         .node();
-    if !place.has_history {
+    if !membership.has_history {
         return;
     }
     let mut attributes = snapshot.status.attributes.clone();
-    if place.left_alone && attributes.insert("maintenance".to_owned(), "true".to_owned()).is_none() {
+    if membership.left_alone && attributes.insert("maintenance".to_owned(), "true".to_owned()).is_none() {
         attributes.insert(LEFT_ALONE.to_owned(), "true".to_owned());
     }
-    if place.left_alone || matches!(snapshot.host_state, HostState::Unclean { .. }) {
+    if membership.left_alone || matches!(snapshot.host_state, HostState::Unclean { .. }) {
         // The host cannot shut down cleanly yet, or was lost before it did. With this attribute, its resources would count as
         // left behind on purpose.
         attributes.remove("shutdown");
@@ -196,13 +196,13 @@ fn write_host(
     let resources = document.append_element(lrm, "lrm_resources");
     let unknown = |resource: &str| {
         snapshot.status.arriving.contains_key(resource)
-            && !told.contains(&(resource.to_owned(), snapshot.uname.to_owned()))
+            && !departed.contains(&(resource.to_owned(), snapshot.uname.to_owned()))
     };
     for (resource, history) in snapshot.status.resources.iter().filter(|(resource, _)| !unknown(resource)) {
-        write_history(document, operation, resources, resource, history, snapshot.uname, place.left_alone);
+        write_history(document, operation, resources, resource, history, snapshot.uname, membership.left_alone);
     }
     for (_, order) in snapshot.status.arriving.iter().filter(|(resource, _)| unknown(resource)) {
-        write_unknown_arrival(document, operation, resources, &place, order, snapshot.uname);
+        write_unknown_arrival(document, operation, resources, &membership, order, snapshot.uname);
     }
     for (resource, broken) in &snapshot.status.broken_migrations {
         let element = document.append_new(state, FAILED_MIGRATION).with("id", resource).node();

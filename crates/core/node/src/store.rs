@@ -87,7 +87,7 @@ enum Health {
 
 /// The update to the store's state when an effect succeeds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Meaning {
+enum EffectUpdate {
     Nothing,
     /// Everything up to the ticket is on disk, in this many bytes of this generation's log.
     Synced {
@@ -124,8 +124,8 @@ pub struct Store {
     needs_sync: bool,
     /// Names of files that may exist.
     files: BTreeSet<String>,
-    queued: VecDeque<(StorageEffect, Meaning)>,
-    in_flight: VecDeque<(u64, Meaning)>,
+    queued: VecDeque<(StorageEffect, EffectUpdate)>,
+    in_flight: VecDeque<(u64, EffectUpdate)>,
     next_token: u64,
     given: Ticket,
     durable: Ticket,
@@ -325,7 +325,7 @@ impl Store {
     fn begin_generation<S: StoredState>(&mut self, state: &S) {
         // The batched records are already in the state. They still go to the old log, so that it leads to the new snapshot's
         // state in case that snapshot becomes unreadable.
-        self.flush_as(Meaning::Nothing);
+        self.flush_as(EffectUpdate::Nothing);
         self.generation += 1;
         let generation = self.generation;
         let digest = state.digest();
@@ -356,9 +356,9 @@ impl Store {
         self.put(StorageEffect::Write { file: log, bytes: first });
         self.queued.push_back((
             StorageEffect::Rename { from: temporary.clone(), to: final_name },
-            Meaning::Removed(temporary),
+            EffectUpdate::Removed(temporary),
         ));
-        let complete = Meaning::Complete(generation, self.given);
+        let complete = EffectUpdate::Complete(generation, self.given);
         self.queued.push_back((StorageEffect::SyncDirectory, complete));
         let kept = self.kept.replace(generation);
         for file in self.files_except(|other| other == generation || Some(other) == kept) {
@@ -377,26 +377,26 @@ impl Store {
     }
 
     fn put(&mut self, effect: StorageEffect) {
-        self.queued.push_back((effect, Meaning::Nothing));
+        self.queued.push_back((effect, EffectUpdate::Nothing));
     }
 
     fn put_removal(&mut self, file: String) {
-        self.queued.push_back((StorageEffect::Remove { file: file.clone() }, Meaning::Removed(file)));
+        self.queued.push_back((StorageEffect::Remove { file: file.clone() }, EffectUpdate::Removed(file)));
     }
 
-    fn succeeded(&mut self, meaning: Meaning) -> Option<Progress> {
+    fn succeeded(&mut self, meaning: EffectUpdate) -> Option<Progress> {
         match meaning {
-            Meaning::Nothing => None,
-            Meaning::Removed(file) => {
+            EffectUpdate::Nothing => None,
+            EffectUpdate::Removed(file) => {
                 self.files.remove(&file);
                 None
             }
-            Meaning::Synced { ticket, generation, bytes } => {
+            EffectUpdate::Synced { ticket, generation, bytes } => {
                 self.mark_synced(generation, bytes);
                 self.durable = ticket;
                 Some(Progress::Durable(ticket))
             }
-            Meaning::Complete(generation, ticket) => {
+            EffectUpdate::Complete(generation, ticket) => {
                 self.complete = Some(generation);
                 self.durable = ticket;
                 self.health = Health::Healthy;
@@ -418,7 +418,7 @@ impl Store {
         self.gathered.clear();
         self.needs_sync = false;
         for (_, meaning) in &mut self.in_flight {
-            *meaning = Meaning::Nothing;
+            *meaning = EffectUpdate::Nothing;
         }
         self.health =
             Health::Failed { reason: reason.clone(), retry_at: now.monotonic_ms.saturating_add(RETRY_MS) };

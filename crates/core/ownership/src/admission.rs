@@ -6,11 +6,11 @@
 
 use std::ops::Deref;
 
-use crate::{Act, Claim, Claims, Operation, Role};
+use crate::{OperationKind, Claim, Claims, Operation, Role};
 
 /// How far a site's claims can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Standing {
+pub enum SiteState {
     /// Every operation that the site has begun is in its claims.
     Known,
     /// The site was unreachable, and may have begun anything.
@@ -25,7 +25,7 @@ pub struct Site<'a, Id> {
     pub id: Id,
     pub claims: &'a Claims,
     /// How far the claims can be trusted.
-    pub standing: Standing,
+    pub standing: SiteState,
     /// Whether the resource is probed on this site. If the user has turned that off, [`Claim::Unknown`] is no obstacle.
     pub is_probed: bool,
 }
@@ -89,7 +89,7 @@ pub struct Admitted<T>(pub(crate) T);
 impl<T: Operation> Admitted<T> {
     /// Admits an operation that brings nothing up, and returns `None` for any other. Its result clears no claim.
     pub fn without_claim(operation: T) -> Option<Admitted<T>> {
-        matches!(operation.act(), None | Some(Act::Check)).then_some(Admitted(operation))
+        matches!(operation.act(), None | Some(OperationKind::Check)).then_some(Admitted(operation))
     }
 
     pub fn into_inner(self) -> T {
@@ -115,13 +115,13 @@ pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
     rule: &Rule,
     sites: impl IntoIterator<Item = Site<'a, Id>>,
 ) -> Result<Permit<T>, Refusal<T, Id>> {
-    let (Some(act), Some(limit)) = (operation.act().filter(|act| *act != Act::Check), rule.limit) else {
+    let (Some(act), Some(limit)) = (operation.act().filter(|act| *act != OperationKind::Check), rule.limit) else {
         return Ok(Permit(operation));
     };
     let resource = operation.resource();
     let mut obstacles = Vec::new();
-    for site in sites.into_iter().filter(|site| site.standing != Standing::Off) {
-        if site.id == at && act == Act::Resume && site.claims.claim(resource, Role::Started) == Claim::Clear {
+    for site in sites.into_iter().filter(|site| site.standing != SiteState::Off) {
+        if site.id == at && act == OperationKind::Resume && site.claims.claim(resource, Role::Started) == Claim::Clear {
             // The site has no copy to resume.
             return Ok(Permit(operation));
         }
@@ -141,20 +141,20 @@ fn obstacles_on<Id: Copy>(
     site: &Site<'_, Id>,
     is_own: bool,
     resource: &str,
-    act: Act,
+    act: OperationKind,
     rule: &Rule,
 ) -> Vec<Obstacle<Id>> {
     let obstacle = |name: &str, claim| Obstacle { site: site.id, resource: name.to_owned(), claim };
     // A migration or a resume continues an ownership that was checked at the start. Waiting for an unrelated site would keep the VM paused.
-    let is_new = matches!(act, Act::Start | Act::Promote);
-    if site.standing == Standing::Lost && !is_own {
+    let is_new = matches!(act, OperationKind::Start | OperationKind::Promote);
+    if site.standing == SiteState::Lost && !is_own {
         match rule.lost {
             LostSites::Ignored => return Vec::new(),
             LostSites::MayHaveAll if is_new => return vec![obstacle(resource, None)],
             LostSites::MayHaveAll | LostSites::AsLastKnown => {}
         }
     }
-    let role = if act == Act::Promote { Role::Promoted } else { Role::Started };
+    let role = if act == OperationKind::Promote { Role::Promoted } else { Role::Started };
     let aliases = rule.identity.iter().flat_map(|uuid| site.claims.names_of(uuid));
     let others = rule.siblings.iter().map(String::as_str).chain(aliases).filter(|name| *name != resource);
     let in_the_way = |name: &str| {
@@ -162,7 +162,7 @@ fn obstacles_on<Id: Copy>(
         let is_same_copy = is_own && (name == resource || role == Role::Started);
         let counts = match is_same_copy {
             // A site cannot run one VM twice, but its copy may be on its way to another site.
-            true => site.claims.acts(name).any(|act| act == Act::Send),
+            true => site.claims.acts(name).any(|act| act == OperationKind::Send),
             false => claim.is_raised() || claim == Claim::Unknown && is_new && site.is_probed,
         };
         counts.then(|| obstacle(name, Some(claim)))

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::admission::{Admitted, Permit};
-use crate::{Act, Operation};
+use crate::{OperationKind, Operation};
 
 /// The role that a claim is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +67,7 @@ pub enum Evidence {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct InFlight {
     id: String,
-    act: Act,
+    act: OperationKind,
     /// A migration may have delivered a copy after this operation ran.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_stale: bool,
@@ -92,9 +92,9 @@ impl Claims {
     /// The claim for a resource in a role. An operation that may bring it up counts from its admission.
     #[must_use]
     pub fn claim(&self, resource: &str, role: Role) -> Claim {
-        let raises = |act: Act| match role {
-            Role::Started => matches!(act, Act::Start | Act::Receive | Act::Promote),
-            Role::Promoted => act == Act::Promote,
+        let raises = |act: OperationKind| match role {
+            Role::Started => matches!(act, OperationKind::Start | OperationKind::Receive | OperationKind::Promote),
+            Role::Promoted => act == OperationKind::Promote,
         };
         if self.acts(resource).any(raises) { Claim::Held } else { self.recorded(resource, role) }
     }
@@ -254,7 +254,7 @@ impl Claims {
         self.identities.iter().filter(move |(_, known)| *known == uuid).map(|(name, _)| name.as_str())
     }
 
-    pub(crate) fn acts(&self, resource: &str) -> impl Iterator<Item = Act> {
+    pub(crate) fn acts(&self, resource: &str) -> impl Iterator<Item = OperationKind> {
         self.in_flight.get(resource).into_iter().flatten().map(|entry| entry.act)
     }
 
@@ -282,11 +282,11 @@ impl Claims {
         claims.insert(resource.to_owned(), claim);
     }
 
-    fn keep_claim(&mut self, resource: &str, act: Act) {
+    fn keep_claim(&mut self, resource: &str, act: OperationKind) {
         match act {
-            Act::Start | Act::Receive => self.raise_by(resource, Evidence::Present),
-            Act::Promote => self.raise_by(resource, Evidence::Promoted),
-            Act::Send | Act::Resume | Act::Check => {}
+            OperationKind::Start | OperationKind::Receive => self.raise_by(resource, Evidence::Present),
+            OperationKind::Promote => self.raise_by(resource, Evidence::Promoted),
+            OperationKind::Send | OperationKind::Resume | OperationKind::Check => {}
         }
     }
 

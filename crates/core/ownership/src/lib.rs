@@ -10,7 +10,7 @@
 mod admission;
 mod claims;
 
-pub use admission::{Admitted, LostSites, Obstacle, Permit, Refusal, Rule, Site, Standing, admit};
+pub use admission::{Admitted, LostSites, Obstacle, Permit, Refusal, Rule, Site, SiteState, admit};
 pub use claims::{Claim, Claims, Evidence, Role};
 
 /// An operation of a resource agent, as far as the ledger needs to know it.
@@ -20,13 +20,13 @@ pub trait Operation {
     /// An ID that is unique among all operations.
     fn id(&self) -> &str;
     /// The operation's effect on ownership. With `None` it has no effect, and its result can only raise a claim.
-    fn act(&self) -> Option<Act>;
+    fn act(&self) -> Option<OperationKind>;
 }
 
 /// The effect of an operation on ownership.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Act {
+pub enum OperationKind {
     /// Starts a copy.
     Start,
     /// Promotes this site's copy.

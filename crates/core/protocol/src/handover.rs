@@ -2,7 +2,7 @@
 //! failed migration can leave a copy of the VM on both hosts, and resuming both would run it twice.
 //!
 //! `migrate_to` leaves the VM paused on the target, and succeeds only when the source's copy is gone. Only `migrate_from` resumes
-//! the target's copy. After a failed `migrate_to` the cluster orders [`Step`]s, one at a time. Each acts only on its own host,
+//! the target's copy. After a failed `migrate_to` the cluster orders [`RecoveryStep`]s, one at a time. Each acts only on its own host,
 //! can be repeated, and reports what is [`Found`] there afterwards.
 //!
 //! The other actions treat the leftovers of a migration as follows. `stop` destroys every copy. `start` never resumes a copy that
@@ -26,7 +26,7 @@ pub struct BrokenMigration {
     /// The result of `migrate_to`.
     pub failure: OperationResult,
     /// The next recovery step, or `None` once recovery has finished.
-    pub next: Option<Step>,
+    pub next: Option<RecoveryStep>,
     /// The error from the last attempt of that step, if it gave no usable result.
     pub trouble: Option<String>,
     /// How many migrations from this host have failed in a row.
@@ -41,20 +41,20 @@ pub struct BrokenMigration {
 
 /// An agent action that recovers from a failed migration. It gets the parameters and meta attributes of the `migrate_to`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Step {
+pub enum RecoveryStep {
     /// On the source: end the transfer, and wait until the copy's state is stable.
     Abort,
     /// On the target: check whether the copy is complete, without changing it. An incomplete copy is [`Found::Absent`].
     Inspect,
-    /// On the source: as [`Step::Abort`], then destroy a [`Found::Held`] copy, which makes it [`Found::Left`].
+    /// On the source: as [`RecoveryStep::Abort`], then destroy a [`Found::Held`] copy, which makes it [`Found::Left`].
     Release,
     /// On the target: destroy the copy that arrived, complete or not. A running VM is left alone.
     Discard,
-    /// On the source: as [`Step::Abort`], then resume a [`Found::Held`] copy. The migration is over.
+    /// On the source: as [`RecoveryStep::Abort`], then resume a [`Found::Held`] copy. The migration is over.
     Resume,
 }
 
-impl Step {
+impl RecoveryStep {
     pub const ALL: [Self; 5] = [Self::Abort, Self::Inspect, Self::Release, Self::Discard, Self::Resume];
     /// The timeout of each step.
     pub const TIMEOUT_SECONDS: u32 = 60;
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn a_step_has_the_task_that_its_agent_expects() {
-        for step in Step::ALL {
+        for step in RecoveryStep::ALL {
             assert_eq!(step.task().as_str(), step.action());
         }
     }

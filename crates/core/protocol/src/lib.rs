@@ -8,7 +8,7 @@
 
 pub mod frame;
 pub mod handover;
-pub mod machine;
+pub mod state_machine;
 pub mod message;
 pub mod ownership;
 pub mod quorum;
@@ -18,7 +18,7 @@ mod sharing;
 pub mod transport;
 pub mod view;
 
-pub use machine::{Machine, Now};
+pub use state_machine::{StateMachine, Now};
 pub use message::Message;
 pub use quorum::QuorumJoiner;
 pub use reassembly::REASSEMBLY_BYTES_MAXIMUM;

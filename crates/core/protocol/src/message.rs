@@ -16,18 +16,18 @@ use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use crate::handover::BrokenMigration;
-use crate::remote::{Closed, RemoteStatus};
+use crate::remote::{DisconnectedState, RemoteStatus};
 use crate::sharing::CopyOnChange;
 use crate::view::{HostId, Incarnation, MemberId, ViewId};
 
 pub use acknowledgement::Acknowledgement;
 pub use attributes::{AttributeUpdate, Damped, ValueUpdate};
-pub use change::{Change, ChangeAsked, HostChange, Requester, WantedChange};
+pub use change::{Change, ForwardedChange, HostChange, Requester, ChangeSpec};
 pub use fencing::{
     FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceReason, FenceResult, FenceStart,
     RING_RETURNS_MS,
 };
-pub use load::{HostLoad, HostUsage, LoadLevel, MachineUsage};
+pub use load::{HostLoad, HostUsage, LoadLevel, VmUsage};
 
 /// The newest protocol version that this build speaks. A view uses the version of its oldest member.
 pub const PROTOCOL_VERSION: u32 = 1;
@@ -56,7 +56,7 @@ pub enum Message {
         term: u64,
     },
     /// A member forwards a client's change request to the coordinator.
-    ChangeAsked(Box<ChangeAsked>),
+    ChangeAsked(Box<ForwardedChange>),
     /// A change of the configuration. Every member applies it if its base is the current state, and refuses it otherwise.
     Change(Box<Change>),
     /// The coordinator's reply to a change request that led to no change.
@@ -152,7 +152,7 @@ pub enum Message {
     /// The sender leaves cleanly, and runs no resources any more.
     Leaving,
     /// An operator's request to the cluster.
-    Operator(Operator),
+    Operator(OperatorRequest),
 }
 
 impl Message {
@@ -168,7 +168,7 @@ impl Message {
 
 /// Requests of operators that travel to the coordinator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Operator {
+pub enum OperatorRequest {
     /// Fences a host immediately.
     Fence {
         host: HostId,
@@ -262,7 +262,7 @@ pub struct Hello {
     /// its own state wins the election.
     pub complete: bool,
     /// Whether the member has been in a cluster that finished its startup wait and planned (`Started`).
-    pub seasoned: bool,
+    #[serde(rename = "seasoned")] pub startup_complete: bool,
     /// The sequence of the last ring with quorum in which the member was synchronised in this run, or 0. Its data about absent
     /// hosts is as recent as that ring.
     pub quorate_ring: u64,
@@ -300,7 +300,7 @@ pub struct Hello {
     pub still_off: Option<BTreeSet<HostId>>,
     /// The member's knowledge of remote nodes without a connection. `None` from a release that does not manage such nodes.
     #[serde(default)]
-    pub closed: Option<BTreeMap<String, Closed>>,
+    pub closed: Option<BTreeMap<String, DisconnectedState>>,
     /// Whether the member's release has the ownership ledger, and so refuses and acknowledges orders.
     #[serde(default)]
     pub has_ledger: bool,

@@ -1,10 +1,10 @@
 //! Maps an order to its effect on the ownership ledger. The ledger checks and records only what is classified here, so every task
-//! that can bring up a copy needs an [`Act`]. A recurring operation never counts as a check, so its result cannot clear a claim.
+//! that can bring up a copy needs an [`OperationKind`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
-use hafen_ownership::{Act, Operation};
+use hafen_ownership::{OperationKind, Operation};
 use hafen_operation_name::OperationName;
 
-use crate::handover::Step;
+use crate::handover::RecoveryStep;
 use crate::message::Execute;
 
 /// Prefix of the line on standard output in which a probe or start reports its VM's UUID, in lower case without dashes.
@@ -19,15 +19,15 @@ impl Operation for Execute {
         &self.transition_key
     }
 
-    fn act(&self) -> Option<Act> {
-        match (&self.task, Step::of(&self.task)) {
-            (OperationName::Start, _) => Some(Act::Start),
-            (OperationName::Promote, _) => Some(Act::Promote),
-            (OperationName::MigrateTo, _) => Some(Act::Send),
-            (OperationName::MigrateFrom, _) => Some(Act::Receive),
-            (_, Some(Step::Resume)) => Some(Act::Resume),
+    fn act(&self) -> Option<OperationKind> {
+        match (&self.task, RecoveryStep::of(&self.task)) {
+            (OperationName::Start, _) => Some(OperationKind::Start),
+            (OperationName::Promote, _) => Some(OperationKind::Promote),
+            (OperationName::MigrateTo, _) => Some(OperationKind::Send),
+            (OperationName::MigrateFrom, _) => Some(OperationKind::Receive),
+            (_, Some(RecoveryStep::Resume)) => Some(OperationKind::Resume),
             (OperationName::Stop | OperationName::Demote | OperationName::Monitor, _) | (_, Some(_)) if self.interval_ms == 0 => {
-                Some(Act::Check)
+                Some(OperationKind::Check)
             }
             _ => None,
         }

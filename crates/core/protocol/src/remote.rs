@@ -80,7 +80,7 @@ pub struct RemoteStatus {
 
 /// The known state of a node to which no host is connected.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Closed {
+pub enum DisconnectedState {
     /// The node runs nothing.
     Empty {
         /// The fencing proof, or `None` if the cluster stopped the node's resources.
@@ -107,7 +107,7 @@ impl Execute {
     /// Whether this is an operation of a node's connection resource, which has the node's name.
     #[must_use]
     pub fn is_of_connection(&self) -> bool {
-        self.agent == "remote" && self.provider.as_deref() == Some("pacemaker") && self.place.is_none()
+        self.agent == "remote" && self.provider.as_deref() == Some("pacemaker") && self.remote_node.is_none()
     }
 
     /// The session that the order belongs to.
@@ -120,14 +120,14 @@ impl Execute {
     /// that the host serves.
     #[must_use]
     pub fn executor_name(&self) -> String {
-        executor_name(&self.resource, self.place.as_deref())
+        executor_name(&self.resource, self.remote_node.as_deref())
     }
 }
 
 /// Returns `web` for a resource on the host, or `web@node` for one on a remote node.
 #[must_use]
-pub fn executor_name(resource: &str, place: Option<&str>) -> String {
-    place.map_or_else(|| resource.to_owned(), |place| format!("{resource}@{place}"))
+pub fn executor_name(resource: &str, remote_node: Option<&str>) -> String {
+    remote_node.map_or_else(|| resource.to_owned(), |remote_node| format!("{resource}@{remote_node}"))
 }
 
 impl HostStatus {
@@ -139,8 +139,8 @@ impl HostStatus {
 
     /// Returns the status in which an order for this host is recorded, or `None` if the order's session has ended.
     pub fn of_order(&mut self, order: &Execute) -> Option<&mut HostStatus> {
-        let Some(place) = &order.remote_node else { return Some(self) };
-        let remote = self.remotes.get_mut(place)?;
+        let Some(remote_node) = &order.remote_node else { return Some(self) };
+        let remote = self.remotes.get_mut(remote_node)?;
         (order.session() == Some(&remote.link.session)).then_some(&mut remote.status)
     }
 }

@@ -14,7 +14,7 @@ use hafen_dispatch::{Dispatcher, LinkEvent};
 use hafen_node::api::{Input, Output};
 use hafen_node::{Identity, Node, Settings};
 use hafen_protocol::message::HostUsage;
-use hafen_protocol::{Delivery, HostId, Machine, MemberId};
+use hafen_protocol::{Delivery, HostId, StateMachine, MemberId};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_protocol::message::{HostUsage, MachineUsage};
+use hafen_protocol::message::{HostUsage, VmUsage};
 use tokio::sync::mpsc;
 
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -75,7 +75,7 @@ impl Counters {
         let machines = self.machines.iter().map(|(name, process)| {
             let known = before.machines.get(name).filter(|known| known.started == process.started);
             let ticks = known.map_or(0, |known| process.ticks.saturating_sub(known.ticks));
-            let usage = MachineUsage {
+            let usage = VmUsage {
                 up_seconds: self.up_seconds.saturating_sub(process.started / TICKS_PER_SECOND),
                 cpu_percent: percent_of(ticks, seconds),
                 memory_mib: process.memory_mib,
@@ -201,7 +201,7 @@ mod tests {
             (usage.up_seconds, usage.cpu_percent, usage.memory_mib, usage.available_mib),
             (1000, 50, 2000, 1000)
         );
-        let machine = MachineUsage { up_seconds: 100, cpu_percent: 50, memory_mib: 200 };
+        let machine = VmUsage { up_seconds: 100, cpu_percent: 50, memory_mib: 200 };
         assert_eq!(usage.machines, BTreeMap::from([("vm1".to_owned(), machine)]));
     }
 }

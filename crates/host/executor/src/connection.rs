@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::frame::{FrameReader, encode};
-use crate::hung::Pulse;
+use crate::hung::HangDetector;
 use crate::wire::{Event, OPERATION_LENGTH_LIMIT_BYTES, PROTOCOL_VERSION, Request};
 
 /// Timeout for a new connection's `Hello`.
@@ -36,7 +36,7 @@ pub(crate) struct DaemonConnection {
     pub(crate) id: u64,
     events: mpsc::Sender<Vec<u8>>,
     /// Detects a hang. It is set from the daemon's first report on.
-    pub(crate) pulse: Option<Pulse>,
+    pub(crate) pulse: Option<HangDetector>,
     pub(crate) peer: Option<UCred>,
 }
 

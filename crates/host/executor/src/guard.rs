@@ -8,23 +8,23 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::ExecutorConfig;
 use crate::engine::Now;
-use crate::watchdog::{Done, Feeding, Keeper, Left, Memory, Order, Refusal, WatchdogConfig};
+use crate::watchdog::{WatchdogOutcome, WatchdogFeeder, Keeper, SavedWatchdog, Memory, WatchdogCommand, StartRefusal, WatchdogConfig};
 
 /// The pause between two polls for the result of an order.
-const LOOK_PAUSE_MS: u64 = 50;
+const CHECK_PAUSE_MS: u64 = 50;
 /// The error for a host that needs a watchdog and has none.
 const NO_WATCHDOG: &str = "this host has none: name it in the daemon's configuration (\"watchdog\")";
 
 pub(crate) struct Guard {
-    feeding: Feeding,
+    feeding: WatchdogFeeder,
     /// The watchdog in use. One that is already running takes precedence over the configured one.
     watchdog: Option<WatchdogConfig>,
     keeper: Option<Keeper>,
     memory: Memory,
     /// The state that `memory` has saved.
-    remembered: Option<Left>,
+    remembered: Option<SavedWatchdog>,
     /// The last reported reason why nothing may start.
-    refusal: Option<Refusal>,
+    refusal: Option<StartRefusal>,
     /// The last error, so that it is logged only once.
     trouble: Option<String>,
 }
@@ -40,9 +40,9 @@ impl Guard {
         let left = remembered.as_ref().filter(|_| watchdog.is_some());
         let fed_until_uptime_ms = left.and_then(|left| left.fed_until_uptime_ms);
         let mut guard = Self {
-            feeding: Feeding::new(
+            feeding: WatchdogFeeder::new(
                 config.daemon_restart_timeout_ms,
-                left.map(|left| (left.wish, left.idle)),
+                left.map(|left| (left.spec, left.idle)),
                 fed_until_uptime_ms,
             ),
             keeper: watchdog.as_ref().map(|one| Keeper::start(one.watchdog())).transpose()?,
@@ -69,7 +69,7 @@ impl Guard {
     }
 
     /// The reason why nothing may start, if any.
-    pub(crate) fn refusal(&self) -> Option<&Refusal> {
+    pub(crate) fn refusal(&self) -> Option<&StartRefusal> {
         self.refusal.as_ref()
     }
 
@@ -78,14 +78,14 @@ impl Guard {
         let is_busy = self.keeper.as_ref().is_some_and(|keeper| !keeper.is_free());
         let pause_ms = self.feeding.plan.due_ms()?.saturating_sub(uptime_ms());
         Some(now.monotonic_ms.saturating_add(if is_busy {
-            LOOK_PAUSE_MS
+            CHECK_PAUSE_MS
         } else {
-            pause_ms.max(LOOK_PAUSE_MS)
+            pause_ms.max(CHECK_PAUSE_MS)
         }))
     }
 
     /// Carries out the orders that are due. Returns `Some` with the new refusal of starts if that has changed.
-    pub(crate) fn tend(&mut self) -> Option<Option<Refusal>> {
+    pub(crate) fn tend(&mut self) -> Option<Option<StartRefusal>> {
         while let Some((order, result)) = self.keeper.as_mut().and_then(Keeper::ended) {
             self.done(order, result);
         }
@@ -103,7 +103,7 @@ impl Guard {
         }
         let refusal = self.feeding.refusal();
         (refusal != self.refusal).then(|| {
-            if let Some(Refusal { reason, .. }) = &refusal {
+            if let Some(StartRefusal { reason, .. }) = &refusal {
                 tracing::warn!("nothing is started on this host: {reason}");
             }
             self.refusal.clone_from(&refusal);
@@ -111,26 +111,26 @@ impl Guard {
         })
     }
 
-    fn done(&mut self, order: Order, result: io::Result<Done>) {
+    fn done(&mut self, order: WatchdogCommand, result: io::Result<WatchdogOutcome>) {
         let time = |timeout_ms: &Option<u64>| match timeout_ms {
             Some(timeout_ms) => format!("{} s", timeout_ms.div_ceil(1000)),
             None => "a time that its driver does not tell".to_owned(),
         };
         match &result {
-            Ok(Done::Armed(timeout_ms)) => {
+            Ok(WatchdogOutcome::Armed(timeout_ms)) => {
                 tracing::info!(
                     "the watchdog is armed: it resets this host {} after it was last fed",
                     time(timeout_ms)
                 );
             }
-            Ok(Done::Stopped) => tracing::info!("the watchdog is disarmed"),
-            Ok(Done::GoesOn(timeout_ms)) => tracing::warn!(
+            Ok(WatchdogOutcome::Stopped) => tracing::info!("the watchdog is disarmed"),
+            Ok(WatchdogOutcome::GoesOn(timeout_ms)) => tracing::warn!(
                 "the watchdog cannot be disarmed (nowayout): process {} feeds it until the host is off; without that process the host \
                  is reset after {}",
                 std::process::id(),
                 time(timeout_ms)
             ),
-            Ok(Done::Fed) => {}
+            Ok(WatchdogOutcome::Fed) => {}
             Err(error) if self.trouble.as_ref() != Some(&error.to_string()) => {
                 tracing::error!("the watchdog cannot be {}: {error}", word(order));
             }
@@ -143,8 +143,8 @@ impl Guard {
 
     /// Saves the watchdog's state for the next executor.
     fn remember(&mut self) {
-        let left = self.feeding.plan.to_remember().map(|(wish, idle)| Left {
-            wish,
+        let left = self.feeding.plan.to_remember().map(|(spec, idle)| SavedWatchdog {
+            spec,
             idle,
             watchdog: self.watchdog.clone(),
             fed_until_uptime_ms: self.feeding.allowed_until_ms,
@@ -158,11 +158,11 @@ impl Guard {
     }
 }
 
-fn word(order: Order) -> &'static str {
+fn word(order: WatchdogCommand) -> &'static str {
     match order {
-        Order::Arm(_) => "armed",
-        Order::Feed => "fed",
-        Order::Disarm => "disarmed",
+        WatchdogCommand::Arm(_) => "armed",
+        WatchdogCommand::Feed => "fed",
+        WatchdogCommand::Disarm => "disarmed",
     }
 }
 

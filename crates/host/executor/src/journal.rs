@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn without_its_date_a_journal_tells_of_processes_only() {
+    fn without_its_date_a_journal_yields_only_processes() {
         let bytes = sample();
         let header = bytes.iter().position(|byte| *byte == b'\n').expect("a line");
         let Replay { state, .. } = replay(&bytes[header + 1..], "boot");

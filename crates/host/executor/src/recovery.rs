@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hafen_sys::{Signal, group_members, kill_group};
 
-use crate::state::{JournalState, RunOfAgent};
+use crate::state::{JournalState, AgentRun};
 
 /// The grace period between SIGTERM and SIGKILL.
 const TERMINATE_GRACE: Duration = Duration::from_secs(2);
@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 ///
 /// The kernel does not reuse a process ID while a group has it, so a group with this ID whose leader is gone is the same group.
 /// It is a different group if its leader has another start time, or a member is older than the agent.
-fn is_left(run: &RunOfAgent) -> io::Result<bool> {
+fn is_left(run: &AgentRun) -> io::Result<bool> {
     let members = group_members(run.pid)?;
     let other = members.iter().any(|member| {
         member.start_time_ticks < run.start_time_ticks
@@ -33,14 +33,14 @@ fn is_left(run: &RunOfAgent) -> io::Result<bool> {
 /// end in time. Processes in sessions or groups of their own survive: they are the resources that the agents started. `meanwhile`
 /// is called repeatedly during the wait.
 pub fn end_left_processes(state: &JournalState, mut meanwhile: impl FnMut()) -> io::Result<Vec<u32>> {
-    let mut left: Vec<RunOfAgent> = state.runs.values().copied().collect();
-    for (signal, patience) in [(Signal::TERM, TERMINATE_GRACE), (Signal::KILL, KILL_WAIT)] {
+    let mut left: Vec<AgentRun> = state.runs.values().copied().collect();
+    for (signal, timeout) in [(Signal::TERM, TERMINATE_GRACE), (Signal::KILL, KILL_WAIT)] {
         left = still_left(left)?;
         for run in &left {
             // The group may have just ended.
             let _ = kill_group(run.pid, signal);
         }
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         while !left.is_empty() && Instant::now() < deadline {
             meanwhile();
             sleep(PAUSE);
@@ -50,7 +50,7 @@ pub fn end_left_processes(state: &JournalState, mut meanwhile: impl FnMut()) -> 
     Ok(left.into_iter().map(|run| run.pid).collect())
 }
 
-fn still_left(runs: Vec<RunOfAgent>) -> io::Result<Vec<RunOfAgent>> {
+fn still_left(runs: Vec<AgentRun>) -> io::Result<Vec<AgentRun>> {
     let mut left = Vec::new();
     for run in runs {
         if is_left(&run)? {

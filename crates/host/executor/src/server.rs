@@ -25,10 +25,10 @@ use crate::connection::{DaemonConnection, Incoming, serve};
 use crate::engine::{Engine, Input, Now, Output};
 use crate::excerpt::end_of;
 use crate::guard::Guard;
-use crate::hung::Pulse;
+use crate::hung::HangDetector;
 use crate::journal::Journal;
 use crate::recovery::end_left_processes;
-use crate::state::RunOfAgent;
+use crate::state::AgentRun;
 use crate::surroundings::{adopted_children, is_allowed, is_shutting_down, listen};
 use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, Request};
 
@@ -121,7 +121,7 @@ impl Clock {
 
 /// The end of an agent's run, a quick check or a metadata request.
 #[derive(Debug)]
-enum Ended {
+enum Completion {
     Run { run: u64, pid: Option<u32>, end: End },
     Check { run: u64, call_id: u64, operation: Box<Operation>, has_passed: bool },
     Metadata { connection: u64, request_id: u64, pid: Option<u32>, outcome: Result<String, String> },
@@ -136,7 +136,7 @@ struct Shell {
     agents: Agents,
     clock: Clock,
     welcome: Event,
-    ended: mpsc::UnboundedSender<Ended>,
+    ended: mpsc::UnboundedSender<Completion>,
     daemon: Option<DaemonConnection>,
     /// Children that a task here waits for. All other children are adopted orphans.
     own: BTreeSet<u32>,
@@ -158,7 +158,7 @@ impl Shell {
     async fn run(
         mut self,
         listener: UnixListener,
-        mut ends: mpsc::UnboundedReceiver<Ended>,
+        mut ends: mpsc::UnboundedReceiver<Completion>,
     ) -> Result<(), ExecutorError> {
         let (incoming, mut requests) = mpsc::channel(QUEUED_REQUESTS_LIMIT);
         let mut connections: BTreeMap<u64, JoinHandle<()>> = BTreeMap::new();
@@ -174,10 +174,10 @@ impl Shell {
             }
             self.tend_watchdog();
             if let Some(pulse) = self.daemon.as_mut().and_then(|daemon| daemon.pulse.as_mut()) {
-                pulse.look();
+                pulse.check();
             }
             let due = self.engine.poll_timeout().into_iter().chain(self.guard.due_ms(self.clock.now())).min();
-            let pulse = self.daemon.as_ref().and_then(|daemon| daemon.pulse.as_ref()).map(Pulse::due);
+            let pulse = self.daemon.as_ref().and_then(|daemon| daemon.pulse.as_ref()).map(HangDetector::due);
             let due = due.map(|at_ms| self.clock.instant(at_ms)).into_iter().chain(pulse).min();
             tokio::select! {
                 accepted = listener.accept(), if connections.len() < CONNECTIONS_LIMIT => {
@@ -217,15 +217,15 @@ impl Shell {
     fn tend_watchdog(&mut self) {
         if let Some(refusal) = self.guard.tend() {
             self.feed(Input::StartsRefused(refusal));
-            self.tell_of_starts();
+            self.report_start_refusal();
         }
     }
 
-    fn tell_of_starts(&mut self) {
+    fn report_start_refusal(&mut self) {
         if self.hears_of_starts {
             let lasting = self.guard.refusal().filter(|refusal| refusal.lasting);
             let refused = lasting.map(|refusal| refusal.reason.clone());
-            self.tell(&Event::Starts { refused });
+            self.send_event(&Event::Starts { refused });
         }
     }
 
@@ -241,7 +241,7 @@ impl Shell {
         self.tend_watchdog();
         if limit_ms.is_some() && !self.hears_of_starts {
             self.hears_of_starts = true;
-            self.tell_of_starts();
+            self.report_start_refusal();
         }
     }
 
@@ -253,7 +253,7 @@ impl Shell {
                 self.hears_of_starts = false;
                 info!(replaced = before.is_some(), "a daemon has connected");
                 let welcome = self.welcome.clone();
-                self.tell(&welcome);
+                self.send_event(&welcome);
                 self.feed(Input::Connected);
                 before.map(|before| before.id)
             }
@@ -285,12 +285,12 @@ impl Shell {
         let Some((daemon, limit)) = self.daemon.as_mut().zip(self.hung_daemon_limit) else { return };
         match &mut daemon.pulse {
             Some(pulse) => pulse.beats(),
-            None if reports => daemon.pulse = daemon.peer.as_ref().and_then(|peer| Pulse::of(peer, limit)),
+            None if reports => daemon.pulse = daemon.peer.as_ref().and_then(|peer| HangDetector::of(peer, limit)),
             None => {}
         }
     }
 
-    fn tell(&mut self, event: &Event) {
+    fn send_event(&mut self, event: &Event) {
         if let Some(daemon) = &self.daemon
             && let Err(error) = daemon.send(event)
         {
@@ -314,7 +314,7 @@ impl Shell {
                 }
                 Output::Run(run, call_id, operation) => self.check_or_run(run, call_id, operation),
                 Output::RunFence(run, call_id, operation) => self.run_fence_agent(run, call_id, operation),
-                Output::Send(event) => self.tell(&event),
+                Output::Send(event) => self.send_event(&event),
                 Output::Exit => return true,
             }
         }
@@ -333,7 +333,7 @@ impl Shell {
         {
             let (ended, operation) = (self.ended.clone(), Box::new(operation.clone()));
             let work =
-                move || ended.send(Ended::Check { run, call_id, operation, has_passed: check() }).is_ok();
+                move || ended.send(Completion::Check { run, call_id, operation, has_passed: check() }).is_ok();
             if std::thread::Builder::new().spawn(work).is_ok() {
                 return;
             }
@@ -393,19 +393,19 @@ impl Shell {
         let pid = running.pid();
         self.own.extend(pid);
         if let Some(Ok(ProcessIdentity { pid, start_time_ticks })) = pid.map(ProcessIdentity::of) {
-            self.feed(Input::Started(run, RunOfAgent { call_id, pid, start_time_ticks }));
+            self.feed(Input::Started(run, AgentRun { call_id, pid, start_time_ticks }));
         }
         let ended = self.ended.clone();
         tokio::spawn(async move {
             let end = end_of(running.end().await, started_at_seconds);
-            let _ = ended.send(Ended::Run { run, pid, end });
+            let _ = ended.send(Completion::Run { run, pid, end });
         });
     }
 
     fn start_metadata(&mut self, connection: u64, request_id: u64, agent: &hafen_agent_runner::AgentName) {
         if self.metadata_runs >= METADATA_RUNS_LIMIT {
             let outcome = Err("too many agents are asked for their metadata at the same time".to_owned());
-            return self.tell(&Event::Metadata { request_id, outcome });
+            return self.send_event(&Event::Metadata { request_id, outcome });
         }
         let ended = self.ended.clone();
         match self.agents.start_metadata(agent) {
@@ -415,34 +415,34 @@ impl Shell {
                 self.metadata_runs += 1;
                 tokio::spawn(async move {
                     let outcome = metadata_of(&agent, running.end().await).map_err(|error| error.to_string());
-                    let _ = ended.send(Ended::Metadata { connection, request_id, pid, outcome });
+                    let _ = ended.send(Completion::Metadata { connection, request_id, pid, outcome });
                 });
             }
             Err(not_started) => {
                 let outcome = metadata_of(agent, not_started.outcome).map_err(|error| error.to_string());
-                self.tell(&Event::Metadata { request_id, outcome });
+                self.send_event(&Event::Metadata { request_id, outcome });
             }
         }
     }
 
-    fn ended(&mut self, ended: Ended) {
+    fn ended(&mut self, ended: Completion) {
         match ended {
-            Ended::Check { run, has_passed: true, .. } => {
+            Completion::Check { run, has_passed: true, .. } => {
                 return self.feed(Input::Ended(
                     run,
                     End::bare(OcfExitCode::OK, OpStatus::Done, None, self.clock.now()),
                 ));
             }
-            Ended::Check { run, call_id, operation, .. } => self.run_agent(run, call_id, *operation),
-            Ended::Run { run, pid, end } => {
+            Completion::Check { run, call_id, operation, .. } => self.run_agent(run, call_id, *operation),
+            Completion::Run { run, pid, end } => {
                 self.own.retain(|own| Some(*own) != pid);
                 self.feed(Input::Ended(run, end));
             }
-            Ended::Metadata { connection, request_id, pid, outcome } => {
+            Completion::Metadata { connection, request_id, pid, outcome } => {
                 self.own.retain(|own| Some(*own) != pid);
                 self.metadata_runs -= 1;
                 if self.daemon.as_ref().is_some_and(|daemon| daemon.id == connection) {
-                    self.tell(&Event::Metadata { request_id, outcome });
+                    self.send_event(&Event::Metadata { request_id, outcome });
                 }
             }
         }

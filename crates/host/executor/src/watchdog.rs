@@ -2,7 +2,7 @@
 //! watchdog fencing, the other hosts take over this host's resources after a timeout, which is safe only if the host was reset by
 //! then.
 //!
-//! A separate thread drives the device, because a device, or the socket that replaces it, may hang. The pure [`Feeding`] decides,
+//! A separate thread drives the device, because a device, or the socket that replaces it, may hang. The pure [`WatchdogFeeder`] decides,
 //! [`Keeper`] is the thread's handle, and [`Watchdog`] is the device's interface.
 
 use std::io;
@@ -15,9 +15,9 @@ mod keeper;
 mod memory;
 mod socket;
 
-pub use hafen_executor_core::watchdog::{Done, Feeding, IDLE_TIMEOUT_MS, Order, Refusal, Wish};
+pub use hafen_executor_core::watchdog::{WatchdogOutcome, WatchdogFeeder, IDLE_TIMEOUT_MS, WatchdogCommand, StartRefusal, TimeoutSpec};
 pub(crate) use keeper::Keeper;
-pub(crate) use memory::{Left, Memory};
+pub(crate) use memory::{SavedWatchdog, Memory};
 
 /// The watchdog that a host uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub enum WatchdogConfig {
 
 /// The result of disarming a watchdog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Disarmed {
+pub enum DisarmOutcome {
     /// The watchdog has stopped, and needs no more feeding.
     Stopped,
     /// The watchdog cannot be stopped until the host is off. It runs with this timeout in milliseconds, if known.
@@ -45,11 +45,11 @@ pub trait Watchdog: Send {
     ///
     /// # Errors
     /// The watchdog does not run. An unsuitable timeout is no error, because a running watchdog has to be fed.
-    fn arm(&mut self, wish: Wish) -> io::Result<Option<u64>>;
+    fn arm(&mut self, spec: TimeoutSpec) -> io::Result<Option<u64>>;
     /// Restarts the watchdog's timer.
     fn feed(&mut self) -> io::Result<()>;
     /// Stops the watchdog, if that is possible.
-    fn disarm(&mut self) -> io::Result<Disarmed>;
+    fn disarm(&mut self) -> io::Result<DisarmOutcome>;
 }
 
 impl WatchdogConfig {

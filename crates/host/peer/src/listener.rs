@@ -23,7 +23,7 @@ use crate::released_texts::{BEING_REMOVED, NOT_LISTED, NOT_UNDERSTOOD, REMOVED};
 use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
 use crate::slots::{ConnectionSlot, ConnectionSlots, SlotLimits};
 use crate::tls::{CONSOLE_ALPN, Credentials, Identity, JOIN_ALPN, PEER_ALPN, STREAM_ALPN};
-use crate::wire::{self, FRAME_BYTES_MAXIMUM, STRANGER_BYTES_MAXIMUM};
+use crate::wire::{self, FRAME_BYTES_MAXIMUM, UNAUTHENTICATED_BYTES_MAXIMUM};
 
 /// Limits of unauthenticated connections from the addresses of cluster hosts.
 const HOST_LIMITS: SlotLimits = SlotLimits { total: 128, each: 16 };
@@ -248,7 +248,7 @@ async fn answer_offer<S: AsyncRead + Unpin>(
     from: u32,
     shared: &Shared,
 ) -> io::Result<Option<PeerReply>> {
-    let frame = timeout_at(deadline, wire::receive(stream, STRANGER_BYTES_MAXIMUM)).await?;
+    let frame = timeout_at(deadline, wire::receive(stream, UNAUTHENTICATED_BYTES_MAXIMUM)).await?;
     let request = frame.ok().flatten().and_then(|bytes| serde_json::from_slice(&bytes).ok());
     let Some(request @ PeerRequest::Offer(_)) = request else { return Ok(None) };
     let handler = Arc::clone(&shared.handler);
@@ -326,7 +326,7 @@ async fn join<S: AsyncRead + AsyncWrite + Unpin>(
     shared: &Shared,
 ) -> io::Result<()> {
     let mut until = hello_deadline;
-    while let Some(bytes) = timeout_at(until, wire::receive(stream, STRANGER_BYTES_MAXIMUM)).await?? {
+    while let Some(bytes) = timeout_at(until, wire::receive(stream, UNAUTHENTICATED_BYTES_MAXIMUM)).await?? {
         slot.keep();
         let handler = Arc::clone(&shared.handler);
         let answer = answer(bytes, join_refusal, move |request| handler.join(request)).await;

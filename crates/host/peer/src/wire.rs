@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// Limit of a frame's size (8 MiB), enough for the largest synchronised file.
 pub const FRAME_BYTES_MAXIMUM: usize = 8 << 20;
 /// Limit of a frame's size (256 KiB) for clients that are not members.
-pub(crate) const STRANGER_BYTES_MAXIMUM: usize = 256 << 10;
+pub(crate) const UNAUTHENTICATED_BYTES_MAXIMUM: usize = 256 << 10;
 
 fn length(bytes: [u8; 4], maximum: usize) -> io::Result<usize> {
     let length = u32::from_be_bytes(bytes) as usize;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use hafen_hypervisor::files::definition;
 use hafen_hypervisor::outcome::AgentError;
-use hafen_protocol::handover::{Found, Step};
+use hafen_protocol::handover::{Found, RecoveryStep};
 use hafen_storage::volumes::{self, POOLS_DIR};
 use hafen_sys::Deadline;
 use hafen_system::HostError;
@@ -44,9 +44,9 @@ pub(crate) fn with_volumes(
     file_parameter: &str,
     act: fn(&str) -> Result<i32, AgentError>,
 ) -> Result<i32, AgentError> {
-    let step = Step::named(action);
+    let step = RecoveryStep::named(action);
     let matters = ["start", "stop", "migrate_to", "migrate_from"].contains(&action)
-        || matches!(step, Some(Step::Discard | Step::Resume));
+        || matches!(step, Some(RecoveryStep::Discard | RecoveryStep::Resume));
     if !matters || !Path::new(POOLS_DIR).exists() {
         return act(action);
     }
@@ -65,8 +65,8 @@ pub(crate) fn with_volumes(
     }
     let status = act(action)?;
     let afterwards = match (action, step, Found::of_status(status)) {
-        ("stop", ..) | (_, Some(Step::Discard), Some(Found::Absent)) => volumes::release,
-        ("migrate_from", ..) | (_, Some(Step::Resume), Some(Found::Running)) => volumes::own,
+        ("stop", ..) | (_, Some(RecoveryStep::Discard), Some(Found::Absent)) => volumes::release,
+        ("migrate_from", ..) | (_, Some(RecoveryStep::Resume), Some(Found::Running)) => volumes::own,
         _ => return Ok(status),
     };
     let (all, (done, outcome)) = (of(&resource, file_parameter), mpsc::channel());

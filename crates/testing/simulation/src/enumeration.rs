@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::{HashMap, HashSet};
-use hafen_ownership::{Act, Claims, Evidence, LostSites, Operation, Role, Rule, Site, Standing, admit};
+use hafen_ownership::{OperationKind, Claims, Evidence, LostSites, Operation, Role, Rule, Site, SiteState, admit};
 
 const NAMES: [&str; 2] = ["a", "b"];
 
@@ -67,14 +67,14 @@ impl Operation for Job {
         }
     }
 
-    fn act(&self) -> Option<Act> {
+    fn act(&self) -> Option<OperationKind> {
         Some(match self.task {
-            Task::Start => Act::Start,
-            Task::Promote => Act::Promote,
-            Task::Send(_) => Act::Send,
-            Task::Receive => Act::Receive,
-            Task::Resume => Act::Resume,
-            Task::Stop | Task::Probe | Task::Demote => Act::Check,
+            Task::Start => OperationKind::Start,
+            Task::Promote => OperationKind::Promote,
+            Task::Send(_) => OperationKind::Send,
+            Task::Receive => OperationKind::Receive,
+            Task::Resume => OperationKind::Resume,
+            Task::Stop | Task::Probe | Task::Demote => OperationKind::Check,
         })
     }
 }
@@ -96,7 +96,7 @@ impl Job {
 struct Host {
     real: [ActualState; 2],
     claims: Claims,
-    standing: Standing,
+    standing: SiteState,
     jobs: Vec<Job>,
 }
 
@@ -167,12 +167,12 @@ impl Model {
         &self.hosts[number as usize]
     }
 
-    fn booted(&self, standing: Standing) -> Host {
+    fn booted(&self, standing: SiteState) -> Host {
         let mut claims = Claims::default();
         if self.kind == Kind::OneVm {
             NAMES[..self.names].iter().for_each(|name| claims.identify(name, "uuid".to_owned()));
         }
-        let runs = self.kind == Kind::UniqueClone && standing != Standing::Off;
+        let runs = self.kind == Kind::UniqueClone && standing != SiteState::Off;
         NAMES.iter().filter(|_| runs).for_each(|name| claims.observe(name, Evidence::Present));
         Host {
             real: [if runs { ActualState::Running } else { ActualState::Stopped }; 2],
@@ -219,15 +219,15 @@ impl Model {
     /// Returns the states that a host can reach on its own. An agent runs, a result arrives, an operation is cancelled, a
     /// resource dies or is refreshed, or the host is lost, returns or boots.
     fn local_steps(&self, host: &Host) -> Vec<Host> {
-        if host.standing == Standing::Off {
-            return vec![self.booted(Standing::Known)];
+        if host.standing == SiteState::Off {
+            return vec![self.booted(SiteState::Known)];
         }
         let mut next = Vec::new();
         let mut step = |change: &dyn Fn(&mut Host)| {
             next.push(host.clone());
             change(next.last_mut().expect("just added"));
         };
-        let other = if host.standing == Standing::Lost { Standing::Known } else { Standing::Lost };
+        let other = if host.standing == SiteState::Lost { SiteState::Known } else { SiteState::Lost };
         step(&|host| host.standing = other);
         for (index, name) in NAMES[..self.names].iter().enumerate() {
             step(&|host| host.claims.doubt(name));
@@ -316,7 +316,7 @@ impl Model {
     fn expected(&mut self, state: State, source: usize, job: Job) -> State {
         let Task::Send(distance) = job.task else { return state };
         let target = (source + distance) % 3;
-        if self.host(state[target]).standing == Standing::Off {
+        if self.host(state[target]).standing == SiteState::Off {
             return state;
         }
         self.changed(state, target, Change::Expects(job.name), |host| host.claims.expect(job.resource()))
@@ -329,7 +329,7 @@ impl Model {
         let queued = jobs.iter().position(|job| job.phase == Phase::Queued);
         if let Some(index) = queued.filter(|_| real == ActualState::Running)
             && let Task::Send(distance) = jobs[index].task
-            && self.host(state[(at + distance) % 3]).standing != Standing::Off
+            && self.host(state[(at + distance) % 3]).standing != SiteState::Off
         {
             let arrived = self
                 .changed(state, (at + distance) % 3, Change::Arrived, |host| host.real[0] = ActualState::Running);
@@ -358,7 +358,7 @@ impl Model {
         let is_free =
             |host: &Host| !claims(host) && host.real.iter().all(|one| *one != real && *one != ActualState::Paused);
         let host = self.host(state[at]);
-        if host.standing == Standing::Lost
+        if host.standing == SiteState::Lost
             && host.jobs.is_empty()
             && state.iter().all(|one| is_free(self.host(*one)))
         {
@@ -377,8 +377,8 @@ impl Model {
             if !self.local.contains_key(&state[at]) {
                 let mut steps = self.local_steps(self.host(state[at]));
                 // A host can return only after it has reported everything that it did alone.
-                let was_lost = self.host(state[at]).standing == Standing::Lost;
-                steps.retain(|host| !was_lost || host.standing == Standing::Lost || has_reported(host));
+                let was_lost = self.host(state[at]).standing == SiteState::Lost;
+                steps.retain(|host| !was_lost || host.standing == SiteState::Lost || has_reported(host));
                 let numbers = steps.into_iter().map(|host| self.number(host)).collect();
                 self.local.insert(state[at], numbers);
             }
@@ -388,14 +388,14 @@ impl Model {
                 state
             }));
             let standing = self.host(state[at]).standing;
-            if standing != Standing::Off {
+            if standing != SiteState::Off {
                 self.shared_steps(state, at, &mut next);
             }
             if in_flight < self.in_flight {
                 match standing {
-                    Standing::Known => self.orders(state, at, &mut next),
-                    Standing::Lost => self.acts_alone(state, at, &mut next),
-                    Standing::Off => {}
+                    SiteState::Known => self.orders(state, at, &mut next),
+                    SiteState::Lost => self.acts_alone(state, at, &mut next),
+                    SiteState::Off => {}
                 }
             }
         }
@@ -407,8 +407,8 @@ impl Model {
     /// # Errors
     /// A state with two copies, as text.
     pub fn explore(&mut self) -> Result<usize, String> {
-        assert_eq!(self.number(self.booted(Standing::Off)), OFF);
-        let mut with_copy = self.booted(Standing::Known);
+        assert_eq!(self.number(self.booted(SiteState::Off)), OFF);
+        let mut with_copy = self.booted(SiteState::Known);
         let empty = self.number(with_copy.clone());
         with_copy.real[0] = self.exclusive().0;
         let mut open = VecDeque::from([[empty; 3], [self.number(with_copy), empty, empty]]);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use hafen_executor_core::engine::{Engine, Now};
 use hafen_executor_core::state::JournalState;
-use hafen_executor_core::watchdog::{Feeding, Refusal};
+use hafen_executor_core::watchdog::{WatchdogFeeder, StartRefusal};
 use hafen_executor_core::wire::Operation;
 use hafen_protocol::message::Execute;
 
@@ -34,9 +34,9 @@ pub struct Executor {
     /// Decides which operation runs when.
     pub engine: Engine,
     /// Decides when the watchdog is fed.
-    pub feeding: Feeding,
+    pub feeding: WatchdogFeeder,
     /// The watchdog's refusal of starts, as last passed to the engine.
-    pub refusal: Option<Refusal>,
+    pub refusal: Option<StartRefusal>,
     /// The running resource agents, by run number.
     pub flights: BTreeMap<u64, RunningOperation>,
     /// Whether this process found interrupted operations of its predecessor.
@@ -49,13 +49,13 @@ pub struct Executor {
 
 impl Default for Executor {
     fn default() -> Self {
-        let feeding = Feeding::new(DAEMON_RESTART_TIMEOUT_MS, None, None);
+        let feeding = WatchdogFeeder::new(DAEMON_RESTART_TIMEOUT_MS, None, None);
         Executor::with(JournalState::default(), feeding, Now { monotonic_ms: 0, wall_seconds: 0 })
     }
 }
 
 impl Executor {
-    fn with(state: JournalState, feeding: Feeding, now: Now) -> Executor {
+    fn with(state: JournalState, feeding: WatchdogFeeder, now: Now) -> Executor {
         let (engine, interrupted) = Engine::recover(state, CONCURRENT_RUNS_LIMIT, now);
         let (flights, recurring, recovered) = (BTreeMap::new(), BTreeMap::new(), !interrupted.is_empty());
         Executor {
@@ -73,7 +73,7 @@ impl Executor {
     /// Starts a new process, which kills the previous one's agents and takes over its files.
     pub fn restart(&mut self, now: Now) {
         let left = self.feeding.plan.to_remember();
-        let feeding = Feeding::new(DAEMON_RESTART_TIMEOUT_MS, left, left.and(self.feeding.allowed_until_ms));
+        let feeding = WatchdogFeeder::new(DAEMON_RESTART_TIMEOUT_MS, left, left.and(self.feeding.allowed_until_ms));
         *self = Executor { alive: true, ..Executor::with(self.engine.state().clone(), feeding, now) };
     }
 

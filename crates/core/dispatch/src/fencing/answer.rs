@@ -4,10 +4,10 @@ use hafen_executor_core::OpStatus;
 use hafen_executor_core::wire::End;
 use hafen_protocol::message::FENCE_ANSWER_BYTES_MAXIMUM;
 
-use super::{STATUS_OFF, STATUS_ON, Step};
+use super::{STATUS_OFF, STATUS_ON, FencingStage};
 
 /// Describes a failure: the exit status, and the agent's exit reason or standard error.
-pub(super) fn said(end: &End) -> String {
+pub(super) fn failure_text(end: &End) -> String {
     let reason = end.exit_reason.clone().unwrap_or_default();
     let reason = if reason.trim().is_empty() { end.stderr.clone() } else { reason };
     match end.op_status {
@@ -17,15 +17,15 @@ pub(super) fn said(end: &End) -> String {
 }
 
 /// Describes a step's result for the fencing history.
-pub(super) fn answer(end: &End, step: Step) -> String {
+pub(super) fn answer(end: &End, step: FencingStage) -> String {
     match (step, end.op_status, end.rc.0) {
-        (Step::Status, OpStatus::Done, STATUS_OFF) => "off".to_owned(),
-        (Step::Status, OpStatus::Done, STATUS_ON) => "on".to_owned(),
+        (FencingStage::Status, OpStatus::Done, STATUS_OFF) => "off".to_owned(),
+        (FencingStage::Status, OpStatus::Done, STATUS_ON) => "on".to_owned(),
         (_, OpStatus::Done, 0) => {
             let line = end.stdout.lines().rev().find(|line| !line.trim().is_empty());
             line.map_or("done", str::trim).to_owned()
         }
-        _ => said(end),
+        _ => failure_text(end),
     }
 }
 

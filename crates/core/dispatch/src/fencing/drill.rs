@@ -10,14 +10,14 @@ use hafen_node::fence_devices::{DeviceCheck, DeviceKnowledge};
 use hafen_protocol::message::StateVersion;
 
 use super::agent::AgentFacts;
-use super::look::{Found, Look, Looked, Purpose};
+use super::device_check::{CheckResult, RunningCheck, CheckProgress, Purpose};
 
 /// Limit of concurrent drills.
 const DRILLS_MAXIMUM: usize = 16;
 
 /// An action for the dispatcher.
 #[derive(Debug)]
-pub(crate) enum Todo {
+pub(crate) enum DeviceAction {
     /// Run this agent.
     Run(Box<FenceOperation>),
     /// Ask the executor for an agent's metadata.
@@ -33,7 +33,7 @@ pub(crate) enum Todo {
 struct Drill {
     /// The client's request, or `None` for a periodic drill.
     request: Option<u64>,
-    looks: BTreeSet<u64>,
+    running_checks: BTreeSet<u64>,
     checks: Vec<FenceCheck>,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct Drills {
     /// Devices whose targets are not known yet.
     to_learn: Vec<DeviceCheck>,
     knowledge: BTreeMap<String, DeviceKnowledge>,
-    looks: Vec<Look>,
+    running_checks: Vec<RunningCheck>,
     drills: Vec<Drill>,
     last_number: u64,
 }
@@ -75,16 +75,16 @@ impl Drills {
         version: StateVersion,
         checks: Vec<DeviceCheck>,
         here: &str,
-    ) -> Vec<Todo> {
+    ) -> Vec<DeviceAction> {
         self.version = Some(version);
         self.knowledge.retain(|device, _| checks.iter().any(|check| check.device.id == *device));
         let mut todo = Vec::new();
         for check in &checks {
             let agent = &check.device.agent;
             if self.asked.insert(agent.clone()) {
-                todo.push(Todo::Describe(agent.clone()));
+                todo.push(DeviceAction::Describe(agent.clone()));
             } else if self.agents.contains_key(agent) {
-                todo.extend(self.told_by(check));
+                todo.extend(self.report_metadata(check));
             }
         }
         self.to_learn = checks;
@@ -93,27 +93,27 @@ impl Drills {
     }
 
     /// Handles an agent's metadata, or the failure to get it.
-    pub(crate) fn described(&mut self, agent: &str, metadata: Result<&str, &str>, here: &str) -> Vec<Todo> {
+    pub(crate) fn described(&mut self, agent: &str, metadata: Result<&str, &str>, here: &str) -> Vec<DeviceAction> {
         let facts =
             metadata.ok().and_then(|xml| AgentMetadata::parse(xml).ok()).map(|data| AgentFacts::of(&data));
         self.agents.insert(agent.to_owned(), facts);
         let known: Vec<DeviceCheck> =
             self.to_learn.iter().filter(|check| check.device.agent == agent).cloned().collect();
-        let mut todo: Vec<Todo> = known.iter().filter_map(|check| self.told_by(check)).collect();
+        let mut todo: Vec<DeviceAction> = known.iter().filter_map(|check| self.report_metadata(check)).collect();
         todo.extend(self.learn(here));
         todo
     }
 
     /// Reports the unfencing properties that a device has from its agent's metadata.
-    fn told_by(&mut self, check: &DeviceCheck) -> Option<Todo> {
+    fn report_metadata(&mut self, check: &DeviceCheck) -> Option<DeviceAction> {
         let facts = self.agents.get(&check.device.agent)?.as_ref()?;
         let knowledge = self.knowledge.entry(check.device.id.clone()).or_default();
         (knowledge.unfences, knowledge.on_target) = (facts.unfences, facts.on_target);
-        Some(Todo::Learned { device: check.device.id.clone(), knowledge: knowledge.clone() })
+        Some(DeviceAction::Learned { device: check.device.id.clone(), knowledge: knowledge.clone() })
     }
 
     /// Queries the devices whose targets are unknown, once the metadata requests for their agents are answered.
-    fn learn(&mut self, here: &str) -> Vec<Todo> {
+    fn learn(&mut self, here: &str) -> Vec<DeviceAction> {
         let (ready, later): (Vec<_>, Vec<_>) = std::mem::take(&mut self.to_learn)
             .into_iter()
             .partition(|check| self.agents.contains_key(&check.device.agent));
@@ -121,23 +121,23 @@ impl Drills {
         let mut todo = Vec::new();
         for check in ready {
             // A check that ends without running an agent has found no targets.
-            if let (_, Looked::Run(operation)) = self.look(check, here, Purpose::Learn) {
-                todo.push(Todo::Run(operation));
+            if let (_, CheckProgress::Run(operation)) = self.running_check(check, here, Purpose::Learn) {
+                todo.push(DeviceAction::Run(operation));
             }
         }
         todo
     }
 
     /// Begins a check of one device, and keeps it while it is in progress.
-    fn look(&mut self, check: DeviceCheck, here: &str, purpose: Purpose) -> (u64, Looked) {
+    fn running_check(&mut self, check: DeviceCheck, here: &str, purpose: Purpose) -> (u64, CheckProgress) {
         self.last_number += 1;
         let number = self.last_number;
         let facts = self.agents.get(&check.device.agent).cloned().flatten();
-        let (look, looked) = Look::begin(number, check, facts, here, purpose);
-        if matches!(looked, Looked::Run(_)) {
-            self.looks.push(look);
+        let (running_check, progress) = RunningCheck::begin(number, check, facts, here, purpose);
+        if matches!(progress, CheckProgress::Run(_)) {
+            self.running_checks.push(running_check);
         }
-        (number, looked)
+        (number, progress)
     }
 
     /// Begins a drill of all devices, or of those for the target `only`. `request` is the client's request, if any. Fails if too
@@ -148,11 +148,11 @@ impl Drills {
         checks: Vec<DeviceCheck>,
         here: &str,
         only: Option<&str>,
-    ) -> Result<Vec<Todo>, String> {
+    ) -> Result<Vec<DeviceAction>, String> {
         if self.drills.len() >= DRILLS_MAXIMUM {
             return Err(format!("{DRILLS_MAXIMUM} drills are under way"));
         }
-        let mut drill = Drill { request, looks: BTreeSet::new(), checks: Vec::new() };
+        let mut drill = Drill { request, running_checks: BTreeSet::new(), checks: Vec::new() };
         let mut todo = Vec::new();
         for check in checks {
             let is_meant =
@@ -160,12 +160,12 @@ impl Drills {
             if only.is_some_and(|only| !is_meant(only)) {
                 continue;
             }
-            match self.look(check, here, Purpose::Drill(only.map(str::to_owned))) {
-                (number, Looked::Run(operation)) => {
-                    drill.looks.insert(number);
-                    todo.push(Todo::Run(operation));
+            match self.running_check(check, here, Purpose::Drill(only.map(str::to_owned))) {
+                (number, CheckProgress::Run(operation)) => {
+                    drill.running_checks.insert(number);
+                    todo.push(DeviceAction::Run(operation));
                 }
-                (_, Looked::Found(found)) => drill.checks.extend(found.checks),
+                (_, CheckProgress::Found(found)) => drill.checks.extend(found.checks),
             }
         }
         self.drills.push(drill);
@@ -179,58 +179,58 @@ impl Drills {
     }
 
     /// Handles a step's result. Returns `None` if the step belongs to none of these checks.
-    pub(crate) fn step_ended(&mut self, id: &str, end: &End) -> Option<Vec<Todo>> {
-        let look = self.looks.iter_mut().find(|look| look.operation_id() == id)?;
-        let number = look.number;
-        Some(match look.step_ended(end) {
-            Looked::Run(operation) => vec![Todo::Run(operation)],
-            Looked::Found(found) => self.found(number, found),
+    pub(crate) fn step_ended(&mut self, id: &str, end: &End) -> Option<Vec<DeviceAction>> {
+        let running_check = self.running_checks.iter_mut().find(|running_check| running_check.operation_id() == id)?;
+        let number = running_check.number;
+        Some(match running_check.step_ended(end) {
+            CheckProgress::Run(operation) => vec![DeviceAction::Run(operation)],
+            CheckProgress::Found(found) => self.found(number, found),
         })
     }
 
     /// Handles a step that could not be run. Returns `None` if it belongs to none of these checks.
-    pub(crate) fn step_lost(&mut self, id: &str, reason: &str) -> Option<Vec<Todo>> {
-        let look = self.looks.iter_mut().find(|look| look.operation_id() == id)?;
-        let (number, found) = (look.number, look.step_lost(reason));
+    pub(crate) fn step_lost(&mut self, id: &str, reason: &str) -> Option<Vec<DeviceAction>> {
+        let running_check = self.running_checks.iter_mut().find(|running_check| running_check.operation_id() == id)?;
+        let (number, found) = (running_check.number, running_check.step_lost(reason));
         Some(self.found(number, found))
     }
 
     /// Handles the loss of the executor: checks in progress fail, and all devices will be queried again.
-    pub(crate) fn lost(&mut self, reason: &str) -> Vec<Todo> {
+    pub(crate) fn lost(&mut self, reason: &str) -> Vec<DeviceAction> {
         self.asked.clear();
         self.version = None;
-        let ids: Vec<String> = self.looks.iter().map(Look::operation_id).collect();
+        let ids: Vec<String> = self.running_checks.iter().map(RunningCheck::operation_id).collect();
         ids.iter().filter_map(|id| self.step_lost(id, reason)).flatten().collect()
     }
 
-    fn found(&mut self, number: u64, found: Found) -> Vec<Todo> {
-        self.looks.retain(|look| look.number != number);
-        let mut todo: Vec<Todo> = self.learned(&found).into_iter().collect();
-        if let Some(drill) = self.drills.iter_mut().find(|drill| drill.looks.contains(&number)) {
-            drill.looks.remove(&number);
+    fn found(&mut self, number: u64, found: CheckResult) -> Vec<DeviceAction> {
+        self.running_checks.retain(|running_check| running_check.number != number);
+        let mut todo: Vec<DeviceAction> = self.learned(&found).into_iter().collect();
+        if let Some(drill) = self.drills.iter_mut().find(|drill| drill.running_checks.contains(&number)) {
+            drill.running_checks.remove(&number);
             drill.checks.extend(found.checks);
         }
         todo.extend(self.drilled());
         todo
     }
 
-    fn learned(&mut self, found: &Found) -> Option<Todo> {
+    fn learned(&mut self, found: &CheckResult) -> Option<DeviceAction> {
         if found.targets.is_empty() {
             return None;
         }
         let knowledge = self.knowledge.entry(found.device.clone()).or_default();
         knowledge.targets.clone_from(&found.targets);
-        Some(Todo::Learned { device: found.device.clone(), knowledge: knowledge.clone() })
+        Some(DeviceAction::Learned { device: found.device.clone(), knowledge: knowledge.clone() })
     }
 
     /// Removes and reports the drills whose last check has ended.
-    fn drilled(&mut self) -> Vec<Todo> {
+    fn drilled(&mut self) -> Vec<DeviceAction> {
         let (done, open): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.drills).into_iter().partition(|drill| drill.looks.is_empty());
+            std::mem::take(&mut self.drills).into_iter().partition(|drill| drill.running_checks.is_empty());
         self.drills = open;
         let todo = |mut drill: Drill| {
             drill.checks.sort_by(|a, b| (&a.device, &a.target).cmp(&(&b.device, &b.target)));
-            Todo::Drilled { request: drill.request, checks: drill.checks }
+            DeviceAction::Drilled { request: drill.request, checks: drill.checks }
         };
         done.into_iter().map(todo).collect()
     }

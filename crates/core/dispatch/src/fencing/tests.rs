@@ -91,7 +91,7 @@ fn ended(operation: &FenceOperation, rc: u8, op_status: OpStatus) -> AgentResult
 #[derive(Debug, Default)]
 struct Played {
     ran: Vec<String>,
-    told: Vec<Result<ProofLevel, String>>,
+    reported: Vec<Result<ProofLevel, String>>,
     waited: Vec<u64>,
     tried: Vec<FenceTry>,
     left: Option<String>,
@@ -103,14 +103,14 @@ fn play(start: FenceStart, agents: BTreeMap<String, AgentFacts>, codes: &[u8]) -
     let mut played = Played::default();
     let (mut codes, mut now_ms) = (codes.iter(), 0);
     loop {
-        let mut tell = |result: FenceResult| {
-            played.told.push(result.outcome);
+        let mut report = |result: FenceResult| {
+            played.reported.push(result.outcome);
             played.tried = result.tried;
         };
         let operation = match next {
             Next::Run(operation) => operation,
-            Next::TellAndRun(result, operation) => {
-                tell(result);
+            Next::ReportAndRun(result, operation) => {
+                report(result);
                 operation
             }
             Next::Wait(until_ms) => {
@@ -120,8 +120,8 @@ fn play(start: FenceStart, agents: BTreeMap<String, AgentFacts>, codes: &[u8]) -
                 next = fencing.time_passed(at(now_ms));
                 continue;
             }
-            Next::Tell(result) => {
-                tell(result);
+            Next::Report(result) => {
+                report(result);
                 break;
             }
             Next::Finished(text) => {
@@ -147,7 +147,7 @@ fn reboot(text: &str, codes: &[u8]) -> Played {
 fn a_reboot_is_proved_before_the_host_is_switched_on() {
     let played = reboot("a", &[0, 2, 0]);
     assert_eq!(played.ran, ["a:off", "a:status", "a:on"]);
-    assert_eq!(played.told, [Ok(ProofLevel::OffVerified)]);
+    assert_eq!(played.reported, [Ok(ProofLevel::OffVerified)]);
     let tried: Vec<_> =
         played.tried.iter().map(|one| (one.action.as_str(), one.succeeded, one.answer.as_str())).collect();
     assert_eq!(tried, [("off", true, "done"), ("status", true, "off")]);
@@ -170,7 +170,7 @@ fn only_a_device_that_reboots_switches_on_again() {
     let mut custom = start("reboot", "a");
     custom.levels[0][0].actions.get_mut("reboot").expect("there").name = "cycle".to_owned();
     let played = play(custom, facts(METADATA), &[0]);
-    assert_eq!((played.ran, played.told), (vec!["a:cycle".to_owned()], vec![Ok(ProofLevel::AgentReported)]));
+    assert_eq!((played.ran, played.reported), (vec!["a:cycle".to_owned()], vec![Ok(ProofLevel::AgentReported)]));
     let no_off = METADATA.replace(r#"<action name="off"/>"#, "");
     assert_eq!(play(start("reboot", "a"), facts(&no_off), &[0]).ran, ["a:reboot"]);
 }
@@ -184,45 +184,45 @@ fn what_is_learned_while_it_runs_counts() {
         panic!("status")
     };
     let next = fencing.step_ended(&ended(&status, 2, OpStatus::Done), at(2));
-    assert!(matches!(&next, Next::TellAndRun(_, on) if on.action == "on"), "{next:?}");
+    assert!(matches!(&next, Next::ReportAndRun(_, on) if on.action == "on"), "{next:?}");
 }
 
 #[test]
 fn a_status_that_cannot_be_read_lowers_the_proof() {
-    assert_eq!(play(start("off", "a"), facts(METADATA), &[0, 1]).told, [Ok(ProofLevel::AgentReported)]);
+    assert_eq!(play(start("off", "a"), facts(METADATA), &[0, 1]).reported, [Ok(ProofLevel::AgentReported)]);
     let blind = METADATA.replace(r#"<action name="status"/>"#, "");
-    assert_eq!(play(start("off", "a"), facts(&blind), &[0]).told, [Ok(ProofLevel::AgentReported)]);
+    assert_eq!(play(start("off", "a"), facts(&blind), &[0]).reported, [Ok(ProofLevel::AgentReported)]);
 }
 
 #[test]
 fn a_device_that_lies_is_no_proof() {
     let played = reboot("a b", &[0, 0, 0, 2, 1]);
     assert_eq!(played.ran, ["a:off", "a:status", "b:off", "b:status", "b:on"]);
-    assert_eq!(played.told, [Ok(ProofLevel::OffVerified)]);
+    assert_eq!(played.reported, [Ok(ProofLevel::OffVerified)]);
 }
 
 #[test]
 fn all_devices_of_a_level_are_off_before_one_is_on() {
     let played = reboot("a+b c", &[0, 2, 0, 2, 1, 0]);
     assert_eq!(played.ran, ["a:off", "a:status", "b:off", "b:status", "a:on", "b:on"]);
-    assert_eq!((played.told, played.left), (vec![Ok(ProofLevel::OffVerified)], None));
+    assert_eq!((played.reported, played.left), (vec![Ok(ProofLevel::OffVerified)], None));
     let played = reboot("a+b c", &[0, 2, 1, 0, 2, 0]);
     assert_eq!(
         played.ran,
         ["a:off", "a:status", "b:off", "c:off", "c:status", "c:on"],
         "the rest of a level is left out"
     );
-    assert_eq!(played.told, [Ok(ProofLevel::OffVerified)]);
+    assert_eq!(played.reported, [Ok(ProofLevel::OffVerified)]);
     assert_eq!(played.tried.iter().map(|one| one.level).collect::<Vec<_>>(), [1, 1, 1, 2, 2]);
 }
 
 #[test]
 fn a_level_proves_what_its_weakest_device_proves() {
     assert_eq!(
-        play(start("off", "a+b"), facts(METADATA), &[0, 2, 0, 1]).told,
+        play(start("off", "a+b"), facts(METADATA), &[0, 2, 0, 1]).reported,
         [Ok(ProofLevel::AgentReported)]
     );
-    assert_eq!(play(start("off", "a+null1"), facts(METADATA), &[0, 2, 0]).told, [Ok(ProofLevel::None)]);
+    assert_eq!(play(start("off", "a+null1"), facts(METADATA), &[0, 2, 0]).reported, [Ok(ProofLevel::None)]);
     for (device, action, proof) in [
         ("null1", "reboot", ProofLevel::None),
         ("ssh1", "reboot", ProofLevel::None),
@@ -230,7 +230,7 @@ fn a_level_proves_what_its_weakest_device_proves() {
         ("glue1", "reboot", ProofLevel::AgentReported),
     ] {
         let played = reboot(device, &[0]);
-        assert_eq!((played.ran, played.told), (vec![format!("{device}:{action}")], vec![Ok(proof)]));
+        assert_eq!((played.ran, played.reported), (vec![format!("{device}:{action}")], vec![Ok(proof)]));
     }
     assert_eq!(reboot("glue1+glue2", &[0, 0, 0, 0]).ran, ["glue1:off", "glue2:off", "glue1:on", "glue2:on"]);
 }
@@ -240,12 +240,12 @@ fn a_failure_is_tried_again_while_there_is_time() {
     let mut twice = start("off", "a");
     twice.levels[0][0].actions.get_mut("off").expect("there").retries = 2;
     assert_eq!(play(twice.clone(), facts(METADATA), &[1, 0, 2]).ran, ["a:off", "a:off", "a:status"]);
-    assert_eq!(play(twice.clone(), facts(METADATA), &[1, 1]).told.len(), 1);
+    assert_eq!(play(twice.clone(), facts(METADATA), &[1, 1]).reported.len(), 1);
     for status in [OpStatus::Timeout, OpStatus::NotInstalled] {
         let (mut fencing, next) = Fencing::begin(twice.clone(), facts(METADATA), at(0));
         let Next::Run(operation) = next else { panic!("{next:?}") };
         let next = fencing.step_ended(&ended(&operation, 1, status), at(5));
-        assert!(matches!(next, Next::Tell(FenceResult { outcome: Err(_), .. })), "{status:?}: {next:?}");
+        assert!(matches!(next, Next::Report(FenceResult { outcome: Err(_), .. })), "{status:?}: {next:?}");
     }
     let (mut fencing, next) = Fencing::begin(twice, facts(METADATA), at(0));
     let Next::Run(operation) = next else { panic!("{next:?}") };
@@ -297,26 +297,26 @@ fn a_watchdog_takes_its_time() {
     let mut last = start("reboot", "a watchdog1");
     last.levels[1][0].actions.get_mut("off").expect("there").timeout_ms = Some(40_000);
     let played = play(last, facts(METADATA), &[1]);
-    assert_eq!((played.waited, played.told), (vec![40_010], vec![Ok(ProofLevel::AgentReported)]));
+    assert_eq!((played.waited, played.reported), (vec![40_010], vec![Ok(ProofLevel::AgentReported)]));
 }
 
 #[test]
 fn unfencing_switches_on_at_all_devices() {
     let played = play(start("on", "a+b"), facts(METADATA), &[0, 0]);
     assert_eq!(
-        (played.ran, played.told),
+        (played.ran, played.reported),
         (vec!["a:on".to_owned(), "b:on".to_owned()], vec![Ok(ProofLevel::AgentReported)])
     );
-    assert!(play(start("on", "a+b"), facts(METADATA), &[0, 1]).told[0].is_err());
+    assert!(play(start("on", "a+b"), facts(METADATA), &[0, 1]).reported[0].is_err());
 }
 
 #[test]
-fn all_failures_are_told() {
+fn all_failures_are_reported() {
     let played = reboot("a b", &[1, 5]);
-    assert_eq!(played.told, [Err("a: exit status 1: no answer; b: exit status 5: no answer".to_owned())]);
+    assert_eq!(played.reported, [Err("a: exit status 1: no answer; b: exit status 5: no answer".to_owned())]);
     assert_eq!(played.tried.len(), 2);
     assert!(
-        play(start("off", ""), facts(METADATA), &[]).told[0]
+        play(start("off", ""), facts(METADATA), &[]).reported[0]
             .as_ref()
             .expect_err("no device")
             .contains("no device")
@@ -327,7 +327,7 @@ fn all_failures_are_told() {
 fn a_lost_executor_fails_the_fencing() {
     let (mut fencing, _) = Fencing::begin(start("off", "a"), facts(METADATA), at(0));
     let next = fencing.step_lost("the executor is gone", at(5));
-    let Next::Tell(result) = next else { panic!("{next:?}") };
+    let Next::Report(result) = next else { panic!("{next:?}") };
     assert_eq!((result.outcome, result.took_ms), (Err("a: the executor is gone".to_owned()), 5));
 }
 

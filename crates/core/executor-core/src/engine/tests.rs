@@ -83,8 +83,8 @@ impl Bench {
     }
 
     fn started(&mut self, now: Now, run: u64, call_id: u64, what: String) {
-        let agent = RunOfAgent { call_id, pid: 1000 + run as u32, start_time_ticks: run };
-        let RunOfAgent { pid, start_time_ticks, .. } = agent;
+        let agent = AgentRun { call_id, pid: 1000 + run as u32, start_time_ticks: run };
+        let AgentRun { pid, start_time_ticks, .. } = agent;
         self.journal.push(Record::Started { run, call_id, pid, start_time_ticks });
         self.runs.push((run, what));
         self.engine.handle(now, Input::Started(run, agent));
@@ -125,7 +125,7 @@ impl Bench {
 
     /// The results since the last call: resource, task, return code.
     fn results(&mut self) -> Vec<String> {
-        let told = std::mem::take(&mut self.events).into_iter().filter_map(|event| match event {
+        let reported = std::mem::take(&mut self.events).into_iter().filter_map(|event| match event {
             Event::Result(result) => {
                 let Operation { resource, task, .. } = &result.operation;
                 Some(format!("{resource} {task} {}", result.end.rc.0))
@@ -133,7 +133,7 @@ impl Bench {
             Event::FenceResult(result) => Some(format!("fence {} {}", result.operation.id, result.end.rc.0)),
             _ => None,
         });
-        told.collect()
+        reported.collect()
     }
 }
 
@@ -180,25 +180,25 @@ fn no_more_agents_run_than_allowed_but_fencing_always() {
 }
 
 #[test]
-fn a_monitor_recurs_and_tells_changes_only() {
+fn a_monitor_recurs_and_reports_only_changes() {
     let mut bench = Bench::new();
     bench.execute(0, operation("a", "monitor", 1000, "7:1:0:u"));
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for (round, rc) in [0, 0, 7, 7, 1, 0].into_iter().enumerate() {
         let now_ms = round as u64 * 1000;
         bench.handle(at(now_ms), Input::Timeout);
         bench.end(now_ms, "a monitor", end(rc));
         assert_eq!(bench.engine.poll_timeout(), Some(now_ms + 1000));
-        told.extend(bench.results());
+        reported.extend(bench.results());
     }
-    assert_eq!(told, ["a monitor 0", "a monitor 7", "a monitor 1", "a monitor 0"]);
+    assert_eq!(reported, ["a monitor 0", "a monitor 7", "a monitor 1", "a monitor 0"]);
     assert_eq!(bench.engine.state().unacknowledged.len(), 1, "the newest says all");
     let History { last, failure } = bench.engine.state().history.values().next().expect("one").clone();
     assert_eq!((last.expect("last").end.rc.0, failure.expect("failure").end.rc.0), (0, 1));
 }
 
 #[test]
-fn a_cancelled_monitor_is_told_to_nobody() {
+fn a_cancelled_monitor_is_not_reported() {
     let mut bench = Bench::new();
     bench.execute(0, operation("a", "monitor", 1000, ""));
     let key = OperationKey { resource: "a".to_owned(), task: "monitor".into(), interval_ms: 1000 };
@@ -206,7 +206,7 @@ fn a_cancelled_monitor_is_told_to_nobody() {
     let cancel = Request::CancelRecurring { resource, task, interval_ms };
     bench.handle(at(1), Input::Request(cancel.clone()));
     bench.handle(at(1), Input::Request(cancel));
-    let told: Vec<bool> = bench
+    let reported: Vec<bool> = bench
         .events
         .iter()
         .filter_map(|event| match event {
@@ -214,7 +214,7 @@ fn a_cancelled_monitor_is_told_to_nobody() {
             _ => None,
         })
         .collect();
-    assert_eq!(told, [true, false]);
+    assert_eq!(reported, [true, false]);
     bench.execute(2, operation("a", "stop", 0, ""));
     assert_eq!(bench.running(), ["a monitor"], "the stop waits for it");
     bench.end(3, "a monitor", end(0));
@@ -254,7 +254,7 @@ fn a_request_that_is_repeated_is_not_run_again() {
 }
 
 #[test]
-fn results_are_told_until_they_are_acknowledged() {
+fn results_are_repeated_until_they_are_acknowledged() {
     let mut bench = Bench::new();
     for resource in ["a", "b"] {
         bench.execute(0, operation(resource, "start", 0, ""));
@@ -376,7 +376,7 @@ fn waiting_operations_and_results_have_a_limit() {
 #[test]
 fn where_starts_are_refused_for_good_a_start_fails_and_everything_else_goes_on() {
     let mut bench = Bench::new();
-    let refusal = |lasting| Some(Refusal { reason: "no watchdog".to_owned(), lasting });
+    let refusal = |lasting| Some(StartRefusal { reason: "no watchdog".to_owned(), lasting });
     bench.handle(at(0), Input::StartsRefused(refusal(false)));
     bench.execute(0, operation("a", "start", 0, "1"));
     let refused = |event: &Event| matches!(event, Event::Refused { reason, .. } if reason == "no watchdog");

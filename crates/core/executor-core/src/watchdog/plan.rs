@@ -2,7 +2,7 @@
 //! armed with a short enough timeout. Otherwise they could take over a resource that still runs here. A watchdog that cannot be
 //! stopped is fed even when no host relies on it, since it would reset a healthy host.
 
-use super::Wish;
+use super::TimeoutSpec;
 
 /// The number of feeds within one timeout.
 const FEEDS_PER_TIMEOUT: u64 = 5;
@@ -17,16 +17,16 @@ const REOPEN_PAUSE_MS: u64 = 100;
 
 /// A command for the watchdog device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum WatchdogCommand {
     /// Start the watchdog, or change its timeout.
-    Arm(Wish),
+    Arm(TimeoutSpec),
     Feed,
     Disarm,
 }
 
-/// The result of an [`Order`].
+/// The result of an [`WatchdogCommand`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Done {
+pub enum WatchdogOutcome {
     /// The watchdog runs with this timeout in milliseconds, if known.
     Armed(Option<u64>),
     Fed,
@@ -37,7 +37,7 @@ pub enum Done {
 
 /// The reason why nothing may start on this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct StartRefusal {
     pub reason: String,
     /// False if the condition is transient, as while the watchdog is being armed.
     pub lasting: bool,
@@ -47,7 +47,7 @@ pub struct Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Running {
     /// The request for which the timeout was set.
-    wish: Wish,
+    spec: TimeoutSpec,
     /// The effective timeout, if known.
     timeout_ms: Option<u64>,
     /// Whether no host relies on the watchdog, so that it is fed without the daemon's permission.
@@ -58,12 +58,12 @@ struct Running {
 
 /// Decides when the watchdog is armed, fed and disarmed. The caller supplies the time, in milliseconds of a monotonic clock.
 #[derive(Debug, Default)]
-pub struct Plan {
+pub struct WatchdogPlan {
     /// The daemon's request, or `None` until it has made one.
-    wanted: Option<Wish>,
+    wanted: Option<TimeoutSpec>,
     running: Option<Running>,
     /// A watchdog that a previous executor left running, and whether it is idle. It must be opened before it expires.
-    left: Option<(Wish, bool)>,
+    left: Option<(TimeoutSpec, bool)>,
     /// The error of the last change.
     failure: Option<String>,
     /// The earliest time to retry a change.
@@ -72,22 +72,22 @@ pub struct Plan {
     feed_not_before_ms: u64,
 }
 
-impl Plan {
+impl WatchdogPlan {
     /// Creates a plan for a watchdog that a previous executor left running. `idle` means that no host relies on it.
-    pub fn left_running(wish: Wish, idle: bool) -> Self {
-        Self { left: Some((wish, idle)), ..Self::default() }
+    pub fn left_running(spec: TimeoutSpec, idle: bool) -> Self {
+        Self { left: Some((spec, idle)), ..Self::default() }
     }
 
     /// Records the daemon's request. The watchdog is disarmed only if the daemon asks for that.
-    pub fn want(&mut self, wish: Wish) {
-        if self.wanted != Some(wish) {
+    pub fn want(&mut self, spec: TimeoutSpec) {
+        if self.wanted != Some(spec) {
             self.change_not_before_ms = 0;
         }
-        self.wanted = Some(wish);
+        self.wanted = Some(spec);
     }
 
     /// Returns the next order. `may_feed` means that the daemon's last report allows feeding and is recent enough.
-    pub fn next(&mut self, now_ms: u64, may_feed: bool) -> Option<Order> {
+    pub fn next(&mut self, now_ms: u64, may_feed: bool) -> Option<WatchdogCommand> {
         if let Some(change) = self.change().filter(|_| now_ms >= self.change_not_before_ms) {
             return Some(change);
         }
@@ -96,51 +96,51 @@ impl Plan {
             return None;
         }
         self.feed_not_before_ms = now_ms.saturating_add(feed_pause_ms(running.timeout_ms));
-        Some(Order::Feed)
+        Some(WatchdogCommand::Feed)
     }
 
     /// Returns the order that brings the watchdog to the requested state.
-    fn change(&self) -> Option<Order> {
+    fn change(&self) -> Option<WatchdogCommand> {
         match (self.left, self.wanted, self.running) {
-            (Some((wish, _)), _, None) => Some(Order::Arm(wish)),
-            (_, Some(Wish { timeout_ms: 0, .. }), Some(running)) if !running.endless => Some(Order::Disarm),
-            (_, Some(wish), running) if wish.timeout_ms > 0 => {
-                running.is_none_or(|running| running.wish != wish).then_some(Order::Arm(wish))
+            (Some((spec, _)), _, None) => Some(WatchdogCommand::Arm(spec)),
+            (_, Some(TimeoutSpec { timeout_ms: 0, .. }), Some(running)) if !running.endless => Some(WatchdogCommand::Disarm),
+            (_, Some(spec), running) if spec.timeout_ms > 0 => {
+                running.is_none_or(|running| running.spec != spec).then_some(WatchdogCommand::Arm(spec))
             }
             _ => None,
         }
     }
 
-    /// The time at which [`Plan::next`] may have an order, or `None` if that takes an input.
+    /// The time at which [`WatchdogPlan::next`] may have an order, or `None` if that takes an input.
     pub fn due_ms(&self) -> Option<u64> {
         let change_ms = self.change().map(|_| self.change_not_before_ms);
         change_ms.into_iter().chain(self.running.map(|_| self.feed_not_before_ms)).min()
     }
 
     /// Records the result of an order.
-    pub fn done(&mut self, order: Order, result: Result<Done, String>, now_ms: u64) {
+    pub fn done(&mut self, order: WatchdogCommand, result: Result<WatchdogOutcome, String>, now_ms: u64) {
         match (order, result) {
-            (Order::Arm(wish), Ok(Done::Armed(timeout_ms))) => {
+            (WatchdogCommand::Arm(spec), Ok(WatchdogOutcome::Armed(timeout_ms))) => {
                 let idle = self.left.take().is_some_and(|(_, idle)| idle);
-                self.running = Some(Running { wish, timeout_ms, idle, endless: false });
+                self.running = Some(Running { spec, timeout_ms, idle, endless: false });
                 (self.failure, self.feed_not_before_ms) = (None, 0);
             }
-            (_, Ok(Done::Stopped)) => (self.running, self.failure) = (None, None),
-            (_, Ok(Done::GoesOn(timeout_ms))) => {
-                self.running = Some(Running { wish: Wish::IDLE, timeout_ms, idle: true, endless: true });
+            (_, Ok(WatchdogOutcome::Stopped)) => (self.running, self.failure) = (None, None),
+            (_, Ok(WatchdogOutcome::GoesOn(timeout_ms))) => {
+                self.running = Some(Running { spec: TimeoutSpec::IDLE, timeout_ms, idle: true, endless: true });
                 (self.failure, self.feed_not_before_ms) = (None, 0);
             }
             (_, Ok(_)) => {}
             // The next regular feed is the retry.
-            (Order::Feed, Err(_)) => {}
-            (Order::Arm(_) | Order::Disarm, Err(error)) => {
+            (WatchdogCommand::Feed, Err(_)) => {}
+            (WatchdogCommand::Arm(_) | WatchdogCommand::Disarm, Err(error)) => {
                 self.failure = Some(error);
                 let pause_ms = if self.left.is_some() { REOPEN_PAUSE_MS } else { RETRY_PAUSE_MS };
                 self.change_not_before_ms = now_ms.saturating_add(pause_ms);
-                if order == Order::Disarm
+                if order == WatchdogCommand::Disarm
                     && let Some(running) = &mut self.running
                 {
-                    (running.wish, running.idle) = (Wish::IDLE, true);
+                    (running.spec, running.idle) = (TimeoutSpec::IDLE, true);
                 }
             }
         }
@@ -148,14 +148,14 @@ impl Plan {
 
     /// Returns the reason why nothing may start on this host: the other hosts rely on a watchdog that does not run, or resets too
     /// late. `daemon_restart_timeout_ms` is how long it is fed without a report from the daemon.
-    pub fn refusal(&self, daemon_restart_timeout_ms: u64) -> Option<Refusal> {
+    pub fn refusal(&self, daemon_restart_timeout_ms: u64) -> Option<StartRefusal> {
         const COUNTED_ON: &str = "and stonith-watchdog-timeout counts on it";
-        let wanted = self.wanted.filter(|wish| wish.timeout_ms > 0)?;
-        let lasting = |reason: String| Some(Refusal { reason, lasting: true });
-        let is_changing = self.failure.is_none() && self.running.is_none_or(|running| running.wish != wanted);
+        let wanted = self.wanted.filter(|spec| spec.timeout_ms > 0)?;
+        let lasting = |reason: String| Some(StartRefusal { reason, lasting: true });
+        let is_changing = self.failure.is_none() && self.running.is_none_or(|running| running.spec != wanted);
         if is_changing {
             let reason = format!("the watchdog is being armed, {COUNTED_ON}");
-            return Some(Refusal { reason, lasting: false });
+            return Some(StartRefusal { reason, lasting: false });
         }
         let Some(running) = self.running else {
             let why = self.failure.as_deref().unwrap_or_default();
@@ -177,8 +177,8 @@ impl Plan {
     }
 
     /// The state for the next executor: the request that the watchdog runs with, and whether it is idle.
-    pub fn to_remember(&self) -> Option<(Wish, bool)> {
-        self.running.map(|running| (running.wish, running.idle)).or(self.left)
+    pub fn to_remember(&self) -> Option<(TimeoutSpec, bool)> {
+        self.running.map(|running| (running.spec, running.idle)).or(self.left)
     }
 
     /// Whether the watchdog must be fed although no host relies on it, because it could not be stopped.

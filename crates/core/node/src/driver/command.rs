@@ -79,9 +79,9 @@ pub(super) fn command(action: &Action, key: &str, now: Now) -> Result<Option<Com
             transition_key,
         })),
         ActionKind::Resource { resource, task, operation_key, .. } => {
-            let (host, place) = (host_of(action)?, place_of(action)?);
+            let (host, node_id) = (host_of(action)?, node_id_of(action)?);
             let forget = |operation| Command::Forget {
-                host: place,
+                host: node_id,
                 resource: known_name(resource).to_owned(),
                 operation,
                 transition_key: key.to_owned(),
@@ -104,7 +104,7 @@ fn cluster(
     resource: Option<&ResourceRef>,
     transition_key: String,
 ) -> Result<Option<Command>, String> {
-    let host = || place_of(action);
+    let host = || node_id_of(action);
     let resource = || {
         let missing = || format!("{} names no resource", action.operation_key());
         resource.map(|resource| known_name(resource).to_owned()).ok_or_else(missing)
@@ -165,7 +165,7 @@ pub(super) fn host_of(action: &Action) -> Result<HostId, String> {
 }
 
 /// The host or remote node that the action is about.
-fn place_of(action: &Action) -> Result<HostId, String> {
+fn node_id_of(action: &Action) -> Result<HostId, String> {
     action.node.as_deref().map(number_of).ok_or_else(|| format!("{} names no node", action.operation_key()))
 }
 

@@ -37,14 +37,14 @@ impl Load {
     }
 
     /// Returns the number of slots in use, with or without stops and outgoing migrations.
-    pub(super) fn places(self, with_departures: bool) -> usize {
+    pub(super) fn slots(self, with_departures: bool) -> usize {
         self.operations - if with_departures { 0 } else { self.departures }
     }
 }
 
 /// The operations that earlier plans have in flight.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Others {
+pub struct EarlierOperations {
     pub(super) load: BTreeMap<HostId, Load>,
     /// The number of migrations to each host, by its name.
     pub(super) arrivals: BTreeMap<String, usize>,
@@ -52,7 +52,7 @@ pub struct Others {
     pub(super) starting: Vec<String>,
 }
 
-impl Others {
+impl EarlierOperations {
     /// Adds an operation.
     pub fn add(&mut self, host: HostId, task: &OperationName, resource: &str) {
         self.load.entry(host).or_default().count(task, |count| count + 1);

@@ -88,7 +88,7 @@ impl Driver {
         &self.settings.pacing.booting
     }
 
-    pub(super) fn look_at_traffic(&mut self) {
+    pub(super) fn check_traffic(&mut self) {
         let pacing = &self.settings.pacing;
         if self.ranks.is_empty() && pacing.start_limit == 0 && pacing.draining.is_empty() {
             return;

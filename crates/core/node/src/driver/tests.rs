@@ -101,16 +101,16 @@ fn a_failover_goes_step_by_step() {
     let commands = drain(&mut driver);
     assert!(matches!(commands.as_slice(), [Command::Fence { target: HostId(2), .. }]), "{commands:?}");
     assert!(!driver.is_finished());
-    assert_eq!(driver.completed(&key(1, 0), Outcome::Done), Matched::AsPlanned);
+    assert_eq!(driver.completed(&key(1, 0), Outcome::Done), CompletionMatch::AsPlanned);
     let commands = drain(&mut driver);
     let [Command::Execute(start)] = commands.as_slice() else { panic!("{commands:?}") };
     assert_eq!((start.host, start.task.as_str()), (HostId(3), "start"));
     assert_eq!(start.parameters, BTreeMap::from([("state".to_owned(), "/run/x".to_owned())]));
     assert_eq!(start.meta, BTreeMap::from([("timeout".to_owned(), "20000".to_owned())]));
     assert_eq!(start.expected_rc(), Some(0));
-    assert_eq!(driver.operation_ended(&start.transition_key, 0, 0), Matched::AsPlanned);
+    assert_eq!(driver.operation_ended(&start.transition_key, 0, 0), CompletionMatch::AsPlanned);
     assert_eq!(drain(&mut driver).len(), 1);
-    assert_eq!(driver.operation_ended(&key(4, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(driver.operation_ended(&key(4, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(driver.is_finished());
     assert_eq!(driver.summary(), Summary { done: 4, ..Summary::default() });
     assert!(driver.explain_waiting().is_empty());
@@ -126,13 +126,13 @@ fn a_failure_aborts_and_what_is_in_flight_is_awaited() {
     ]);
     assert_eq!(drain(&mut driver).len(), 2);
     let matched = driver.operation_ended(&key(1, 0), 1, 0);
-    assert_eq!(matched, Matched::Failed("a_stop_0 on host1 ended with 1, the plan expected 0".into()));
+    assert_eq!(matched, CompletionMatch::Failed("a_stop_0 on host1 ended with 1, the plan expected 0".into()));
     assert!(!driver.is_finished());
     let reasons: Vec<WaitingFor> = driver.explain_waiting().into_iter().map(|w| w.reason).collect();
     assert_eq!(reasons[0], WaitingFor::Answer { since: now(0) });
     assert_eq!(reasons[1], WaitingFor::FailedInput(1));
     assert!(matches!(reasons[2], WaitingFor::Aborted(_)));
-    assert_eq!(driver.operation_ended(&key(2, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(driver.operation_ended(&key(2, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(drain(&mut driver).is_empty());
     assert!(driver.is_finished());
     let summary = driver.summary();
@@ -142,26 +142,26 @@ fn a_failure_aborts_and_what_is_in_flight_is_awaited() {
 /// A start sets a promotion score, which aborts the plan. The clone is still notified of the start.
 #[test]
 fn clones_are_notified_although_the_plan_is_aborted() {
-    let told = |mut action: Action| {
+    let urgent = |mut action: Action| {
         action.priority = 1_000_000;
         action
     };
     let mut driver = driver(vec![
         operation(1, "a", "start", 1, &[]),
-        told(pseudo(2, &[1])),
-        told(operation(3, "a", "notify", 1, &[2])),
-        told(operation(4, "b", "start", 1, &[2])),
+        urgent(pseudo(2, &[1])),
+        urgent(operation(3, "a", "notify", 1, &[2])),
+        urgent(operation(4, "b", "start", 1, &[2])),
         operation(5, "a", "promote", 1, &[3]),
     ]);
     assert_eq!(drain(&mut driver).len(), 1);
     driver.abort("an attribute changed");
     assert!(drain(&mut driver).is_empty() && !driver.is_finished());
-    assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(!driver.is_finished());
     let commands = drain(&mut driver);
     let [Command::Execute(notify)] = commands.as_slice() else { panic!("{commands:?}") };
     assert_eq!(notify.task.as_str(), "notify");
-    assert_eq!(driver.operation_ended(&key(3, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(driver.operation_ended(&key(3, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(drain(&mut driver).is_empty() && driver.is_finished());
     assert_eq!(driver.summary().not_begun, 2);
 }
@@ -179,12 +179,12 @@ fn a_migration_under_way_is_taken_to_its_end_although_the_plan_is_aborted() {
     assert_eq!(drain(&mut moved).len(), 1);
     moved.abort("the configuration changed");
     for (id, task) in [(1, "migrate_from"), (2, "stop")] {
-        assert_eq!(moved.operation_ended(&key(id, 0), 0, 0), Matched::AsPlanned);
+        assert_eq!(moved.operation_ended(&key(id, 0), 0, 0), CompletionMatch::AsPlanned);
         let commands = drain(&mut moved);
         let [Command::Execute(next)] = commands.as_slice() else { panic!("{commands:?}") };
         assert_eq!((next.task.as_str(), next.resource.as_str()), (task, "vm1"));
     }
-    assert_eq!(moved.operation_ended(&key(3, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(moved.operation_ended(&key(3, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(drain(&mut moved).is_empty() && moved.is_finished());
 }
 
@@ -197,7 +197,7 @@ fn an_answer_that_does_not_come_is_a_failure() {
     assert_eq!(driver.handle_timeout(now(80_000)), [key(1, 0)]);
     assert_eq!(driver.aborted(), Some("no answer about a_start_0 on host1"));
     assert!(!driver.is_finished(), "the fencing is still in flight");
-    assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), Matched::Unknown);
+    assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), CompletionMatch::Unknown);
     driver.completed(&key(2, 0), Outcome::Done);
     assert!(driver.is_finished());
 }
@@ -215,9 +215,9 @@ fn a_host_without_which_the_cluster_goes_on_is_not_awaited() {
     driver.go_without(&BTreeSet::from([HostId(2)]));
     assert_eq!(driver.aborted(), Some("host2 tells nothing of vm1_start_0"));
     assert!(!driver.is_finished(), "host3 answers");
-    assert_eq!(driver.operation_ended(&key(2, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(driver.operation_ended(&key(2, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(driver.is_finished());
-    assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), Matched::Unknown, "it comes too late");
+    assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), CompletionMatch::Unknown, "it comes too late");
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn limits_hold_actions_back() {
     let mut limited =
         Driver::start(Plan { actions: many, ..Plan::default() }, limited).expect("a sound plan");
     assert_eq!(drain(&mut limited).len(), 3);
-    assert_eq!(limited.operation_ended(&key(1, 0), 0, 0), Matched::AsPlanned);
+    assert_eq!(limited.operation_ended(&key(1, 0), 0, 0), CompletionMatch::AsPlanned);
     assert_eq!(drain(&mut limited).len(), 1, "one place is free again");
 
     let migrations = vec![operation(1, "a", "migrate_to", 1, &[]), operation(2, "b", "migrate_to", 1, &[])];
@@ -332,7 +332,7 @@ fn the_controllers_own_actions_become_orders() {
     assert!(matches!(&commands[2], Command::ClearFailcount { host: HostId(2), .. }));
     assert!(matches!(&commands[3], Command::Shutdown { host: HostId(2), .. }));
     for command in &commands {
-        assert_eq!(driver.completed(command.transition_key(), Outcome::Done), Matched::AsPlanned);
+        assert_eq!(driver.completed(command.transition_key(), Outcome::Done), CompletionMatch::AsPlanned);
     }
     assert!(driver.is_finished());
 }

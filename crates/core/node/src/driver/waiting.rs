@@ -7,11 +7,11 @@ use hafen_protocol::{HostId, Now, handover};
 use hafen_scheduler::{Action, ActionKind};
 use hafen_operation_name::OperationName;
 
-use super::{Driver, Outcome, Step, command, limits};
+use super::{Driver, Outcome, ActionState, command, limits};
 
 /// An unfinished action and what it waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiting {
+pub struct WaitingAction {
     /// The action's ID in its plan.
     pub action: u32,
     /// The operation key, such as `vm1_start_0`.
@@ -75,9 +75,9 @@ impl fmt::Display for WaitingFor {
 impl Driver {
     /// Returns the reason why each unfinished action waits, in plan order.
     #[must_use]
-    pub fn explain_waiting(&self) -> Vec<Waiting> {
+    pub fn explain_waiting(&self) -> Vec<WaitingAction> {
         let explain = |action: &hafen_scheduler::Action| {
-            Some(Waiting {
+            Some(WaitingAction {
                 action: action.id,
                 operation_key: action.operation_key().into_owned(),
                 node: action.node.as_ref().map(|node| node.uname.clone()),
@@ -109,13 +109,13 @@ impl Driver {
     fn waits_for(&self, id: u32, inputs: &[u32]) -> Option<WaitingFor> {
         let aborted = || self.aborted.clone().filter(|_| !self.goes_on(id)).map(WaitingFor::Aborted);
         match self.steps.get(&id)? {
-            Step::Done | Step::Failed(_) => None,
-            Step::InFlight { since, .. } => Some(WaitingFor::Answer { since: *since }),
-            Step::Ready => aborted().or_else(|| self.held_back(id)).or(Some(WaitingFor::Turn)),
-            Step::Waiting { .. } => {
+            ActionState::Done | ActionState::Failed(_) => None,
+            ActionState::InFlight { since, .. } => Some(WaitingFor::Answer { since: *since }),
+            ActionState::Ready => aborted().or_else(|| self.held_back(id)).or(Some(WaitingFor::Turn)),
+            ActionState::Waiting { .. } => {
                 let failed =
-                    inputs.iter().find(|input| matches!(self.steps.get(input), Some(Step::Failed(_))));
-                let open = |input: &&u32| !matches!(self.steps.get(input), Some(Step::Done));
+                    inputs.iter().find(|input| matches!(self.steps.get(input), Some(ActionState::Failed(_))));
+                let open = |input: &&u32| !matches!(self.steps.get(input), Some(ActionState::Done));
                 failed
                     .map(|input| WaitingFor::FailedInput(*input))
                     .or_else(aborted)
@@ -160,14 +160,14 @@ impl Driver {
     /// other such actions (`departs`).
     pub(super) fn is_batch_full(&self, departs: bool) -> bool {
         let loads = || self.load.values().chain(self.others.load.values());
-        let all = || loads().map(|load| load.places(departs || self.settings.batch_limit > 0)).sum::<usize>();
+        let all = || loads().map(|load| load.slots(departs || self.settings.batch_limit > 0)).sum::<usize>();
         limits::in_all(&self.settings, &self.loads).is_some_and(|limit| all() >= limit)
     }
 
     /// Whether a host has no free slot. Departures count as in `is_batch_full`.
     pub(super) fn is_full(&self, host: HostId, departs: bool) -> bool {
         let taken =
-            self.loads_on(host).map(|load| load.places(departs || self.settings.node_action_limit > 0));
+            self.loads_on(host).map(|load| load.slots(departs || self.settings.node_action_limit > 0));
         taken.sum::<usize>() >= limits::on_host(&self.settings, self.loads.get(&host))
     }
 }

@@ -1,7 +1,7 @@
 //! Fencing delays. After a split, hosts may try to fence each other, and without a delay both could go down. Different delays let
 //! one of them fence first.
 
-use super::Situation;
+use super::FencingInputs;
 use super::device::Device;
 use super::levels::Level;
 
@@ -14,7 +14,7 @@ pub(super) struct Delays {
 }
 
 /// Combines `priority-fencing-delay`, `pcmk_delay_base` and the random part of `pcmk_delay_max`. The action `on` has no delay.
-pub(super) fn delays(situation: &Situation<'_>, levels: &[Level<'_>], target: &str, action: &str) -> Delays {
+pub(super) fn delays(situation: &FencingInputs<'_>, levels: &[Level<'_>], target: &str, action: &str) -> Delays {
     let mut random = situation.random;
     let mut own_ms = |device: &Device<'_>| {
         random = random_of("", random);
@@ -47,7 +47,7 @@ fn device_delay_ms(device: &Device<'_>, target: &str, action: &str, random: u64)
 
 /// Returns the `priority-fencing-delay` for a target. A partition without a majority delays fencing the hosts with the highest
 /// priority. There is no delay if all hosts have the same priority.
-fn priority_delay_ms(situation: &Situation<'_>, target: &str) -> u64 {
+fn priority_delay_ms(situation: &FencingInputs<'_>, target: &str) -> u64 {
     let configured_ms = situation.cib.property_duration_ms("priority-fencing-delay");
     let others = situation.members.values().filter(|uname| !uname.eq_ignore_ascii_case(target)).count();
     if configured_ms == 0 || others * 2 > situation.hosts {

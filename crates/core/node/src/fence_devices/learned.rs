@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 /// The reports of all devices.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Learned {
+pub struct DeviceReports {
     /// The reports by device ID.
     pub devices: BTreeMap<String, DeviceKnowledge>,
     /// The failures of the last device check, one sentence for each.
@@ -23,7 +23,7 @@ pub struct DeviceKnowledge {
     pub on_target: bool,
 }
 
-impl Learned {
+impl DeviceReports {
     /// Whether a device has reported that it cannot fence a host.
     pub(super) fn refuses(&self, device: &str, uname: &str) -> bool {
         let known = self.devices.get(device).and_then(|known| known.targets.get(&uname.to_ascii_lowercase()));

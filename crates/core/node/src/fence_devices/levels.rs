@@ -8,7 +8,7 @@ use hafen_cib::views::{FENCING_LEVELS, FencingDevice, FencingLevel};
 use regex_lite::Regex;
 
 use super::device::{Device, watchdog_timeout_ms};
-use super::{Learned, Situation};
+use super::{DeviceReports, FencingInputs};
 
 /// A fencing level. All its devices must succeed.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ pub(super) struct Level<'a> {
 
 impl Level<'_> {
     /// Returns the action to send to the level's devices. A reboot with several devices is `off` on all of them, then `on`.
-    pub(super) fn action_word<'w>(&self, action: &'w str) -> &'w str {
+    pub(super) fn action_name<'w>(&self, action: &'w str) -> &'w str {
         match &self.devices[..] {
             [_] => action,
             _ if action == "reboot" => "off",
@@ -40,7 +40,7 @@ impl Level<'_> {
 ///
 /// No level is usable. The message gives the reason for each device.
 pub(super) fn for_target<'a>(
-    situation: &Situation<'a>,
+    situation: &FencingInputs<'a>,
     uname: &str,
     action: &str,
 ) -> Result<Vec<Level<'a>>, String> {
@@ -74,7 +74,7 @@ const NO_MAJORITY: &str =
     "counts only where more than half of the configured hosts are here without it: add a fence device";
 
 /// Returns the reason why a device cannot fence a host, or `None` if it can.
-fn refusal(situation: &Situation<'_>, device: FencingDevice<'_>, uname: &str) -> Option<String> {
+fn refusal(situation: &FencingInputs<'_>, device: FencingDevice<'_>, uname: &str) -> Option<String> {
     if !device.is_enabled() {
         return Some("is switched off (target-role=Stopped)".to_owned());
     }
@@ -99,7 +99,7 @@ fn refusal(situation: &Situation<'_>, device: FencingDevice<'_>, uname: &str) ->
 }
 
 /// Returns the levels for `on`. All devices that provide unfencing form one level, so each must succeed.
-fn unfencing<'a>(learned: &Learned, able: Vec<Device<'a>>, uname: &str) -> Result<Vec<Level<'a>>, String> {
+fn unfencing<'a>(learned: &DeviceReports, able: Vec<Device<'a>>, uname: &str) -> Result<Vec<Level<'a>>, String> {
     let provides = |device: &Device<'_>| {
         let configured = device.configured().is_some_and(FencingDevice::provides_unfencing);
         configured || learned.unfences(device.id())
@@ -121,7 +121,7 @@ fn each_alone<'a>(mut devices: Vec<Device<'a>>, uname: &str) -> Vec<Level<'a>> {
 }
 
 /// Adds the target's own watchdog as the last level. It needs no other host, but takes longer than any device.
-fn add_own_watchdog(situation: &Situation<'_>, levels: &mut Vec<Level<'_>>, refusals: &mut Vec<String>) {
+fn add_own_watchdog(situation: &FencingInputs<'_>, levels: &mut Vec<Level<'_>>, refusals: &mut Vec<String>) {
     let cib = situation.cib;
     let is_configured = cib.fencing_devices().any(FencingDevice::is_watchdog);
     if watchdog_timeout_ms(cib) == 0 || is_configured || !situation.has_watchdog {

@@ -46,7 +46,7 @@ fn never(id: &str, node: &str) -> String {
 /// The inputs of `choose`. By default, hosts 1 to 3 are the members.
 struct Asked<'a> {
     cib: &'a Cib,
-    learned: Learned,
+    learned: DeviceReports,
     facts: FencingFacts,
     coordinator: u32,
     members: Vec<u32>,
@@ -58,12 +58,12 @@ impl<'a> Asked<'a> {
     fn of(cib: &'a Cib) -> Self {
         let facts = hafen_scheduler::fencing_facts(cib, 0);
         let members = vec![1, 2, 3];
-        Asked { cib, learned: Learned::default(), facts, coordinator: 1, members, majority: true, random: 0 }
+        Asked { cib, learned: DeviceReports::default(), facts, coordinator: 1, members, majority: true, random: 0 }
     }
 
-    fn choose(&self, target: &str, action: &str) -> Result<Choice, String> {
+    fn choose(&self, target: &str, action: &str) -> Result<FencingChoice, String> {
         let members = self.members.iter().map(|host| (HostId(*host), format!("host{host}"))).collect();
-        let situation = Situation {
+        let situation = FencingInputs {
             has_watchdog: true,
             cib: self.cib,
             facts: &self.facts,
@@ -78,11 +78,11 @@ impl<'a> Asked<'a> {
     }
 }
 
-fn reboot(cib: &Cib, target: &str) -> Result<Choice, String> {
+fn reboot(cib: &Cib, target: &str) -> Result<FencingChoice, String> {
     Asked::of(cib).choose(target, "reboot")
 }
 
-fn ids(choice: &Choice) -> Vec<String> {
+fn ids(choice: &FencingChoice) -> Vec<String> {
     let level = |level: &Vec<FenceDevice>| {
         level.iter().map(|device| device.id.as_str()).collect::<Vec<_>>().join("+")
     };
@@ -206,10 +206,10 @@ fn a_device_with_a_fixed_outlet_proves_nothing_of_other_hosts() {
         "no device can fence host1: d is for host2"
     );
     assert!(reboot(&fixed("3"), "host1").expect_err("nobody knows").contains("same outlet"));
-    let told = warnings(&fixed("3"));
+    let reported = warnings(&fixed("3"));
     assert!(
-        told.len() == 1 && told[0].contains("`plug=3`") && told[0].contains("pcmk_host_list"),
-        "{told:?}"
+        reported.len() == 1 && reported[0].contains("`plug=3`") && reported[0].contains("pcmk_host_list"),
+        "{reported:?}"
     );
 }
 

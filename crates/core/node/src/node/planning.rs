@@ -6,7 +6,7 @@ pub(super) mod graph;
 mod handovers;
 mod holding;
 pub(super) mod in_flight;
-mod machines;
+mod vms;
 mod overdue;
 mod plan;
 pub(super) mod planner;

@@ -11,7 +11,7 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_protocol::message::{Acknowledgement, Hello, ResourceHistory};
 use hafen_protocol::{HostId, MemberId};
 
-use super::copies::{CopyReport, Since, promoted_since, running_since};
+use super::copies::{CopyReport, ActiveSince, promoted_since, running_since};
 use super::{HostRecord, HostState, Replica};
 use crate::history;
 
@@ -23,7 +23,7 @@ const ALARMS_MAXIMUM: usize = 50;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct PossibleDouble {
     /// Since when the resource has been running on each host, according to its history.
-    since: BTreeMap<HostId, Since>,
+    since: BTreeMap<HostId, ActiveSince>,
     /// The hosts whose history has not been erased for the probe yet.
     unasked: BTreeSet<HostId>,
 }
@@ -55,7 +55,7 @@ impl Replica {
     /// only a suspicion if a probe can resolve it.
     pub fn find_doubles(&mut self) -> Vec<Alarm> {
         self.possible_doubles.clear();
-        self.untold = self.operations_under_way();
+        self.outstanding_results = self.operations_under_way();
         let present = self.hosts.values().filter(|record| speaks_for_itself(record));
         let mut seen = BTreeSet::new();
         let mut twice = BTreeSet::new();
@@ -71,8 +71,8 @@ impl Replica {
     /// Records an overlap in the histories as a suspicion if probes can resolve it. Otherwise it raises the alarm at once.
     fn doubt_double(&mut self, resource: String, probes: bool, at: Option<u64>) -> Option<Alarm> {
         let (since, allowed) = self.limited_copies(&resource, false);
-        let is_told = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
-        if !probes || is_told || since.keys().any(|host| self.has_failed(*host, &resource)) {
+        let is_reported = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
+        if !probes || is_reported || since.keys().any(|host| self.has_failed(*host, &resource)) {
             return self.find_double(&resource, at);
         }
         if since.len() > allowed {
@@ -94,7 +94,7 @@ impl Replica {
 
     /// Whether an alarm or a suspicion may be affected if a resource is found stopped.
     pub(crate) fn watches_for_double(&self, resource: &str) -> bool {
-        !self.untold.is_empty()
+        !self.outstanding_results.is_empty()
             || self.possible_doubles.contains_key(resource)
             || self.alarms.iter().any(|alarm| alarm.resource == resource)
     }
@@ -102,7 +102,7 @@ impl Replica {
     /// Checks a resource for a double run after a host's result. A result that was outstanding when the view began may be stale,
     /// because it may have waited for the host's daemon. It therefore only raises a suspicion.
     pub fn find_double_after_result(&mut self, host: HostId, resource: &str, at: u64) -> Option<Alarm> {
-        if self.untold.is_empty() || !self.untold.remove(&(host, resource.to_owned())) {
+        if self.outstanding_results.is_empty() || !self.outstanding_results.remove(&(host, resource.to_owned())) {
             return self.find_double(resource, Some(at));
         }
         let (running, allowed) = self.limited_copies(resource, false);
@@ -174,9 +174,9 @@ impl Replica {
     }
 
     /// Records that these hosts run a resource at the same time, if they are too many. Returns the alarm if it is new.
-    fn raise_alarm(&mut self, resource: &str, hosts: BTreeMap<String, Since>) -> Option<Alarm> {
+    fn raise_alarm(&mut self, resource: &str, hosts: BTreeMap<String, ActiveSince>) -> Option<Alarm> {
         let promoted_max = self.promoted_max(resource);
-        let mut times: Vec<Since> = hosts.values().copied().collect();
+        let mut times: Vec<ActiveSince> = hosts.values().copied().collect();
         times.sort_by_key(|since| (since.at, since.is_exact));
         // The overlap began with the first copy too many. Any later one that was only found may be older than that.
         let excess = times.get(promoted_max.unwrap_or(1)..)?;
@@ -231,7 +231,7 @@ impl Replica {
         &self,
         resource: &str,
         with_remotes: bool,
-    ) -> (BTreeMap<HostId, Since>, usize) {
+    ) -> (BTreeMap<HostId, ActiveSince>, usize) {
         let running = self.recorded_copies(resource, with_remotes, running_since);
         if running.len() < 2 || self.runs_once(resource) {
             return (running, 1);
@@ -245,8 +245,8 @@ impl Replica {
         &self,
         resource: &str,
         with_remotes: bool,
-        since: fn(&ResourceHistory) -> Option<Since>,
-    ) -> BTreeMap<HostId, Since> {
+        since: fn(&ResourceHistory) -> Option<ActiveSince>,
+    ) -> BTreeMap<HostId, ActiveSince> {
         // Of two connections to a remote node only the later one works.
         let is_connection = self.properties().remotes.contains_key(resource);
         let present = || self.hosts.iter().filter(|(_, record)| speaks_for_itself(record));
@@ -280,7 +280,7 @@ impl Replica {
     fn has_failed(&self, host: HostId, resource: &str) -> bool {
         let history = self.hosts.get(&host).and_then(|record| record.status.resources.get(resource));
         history
-            .is_some_and(|history| history::told_failure(history).is_some() && !history::is_healthy(history))
+            .is_some_and(|history| history::reported_failure(history).is_some() && !history::is_healthy(history))
     }
 
     /// Whether every suspected host has a result for the resource again.
@@ -393,7 +393,7 @@ mod tests {
     }
 
     /// Simulates probes that find the resource running on both hosts.
-    fn looked_again(replica: &mut Replica, resource: &str) -> Vec<Alarm> {
+    fn probed_again(replica: &mut Replica, resource: &str) -> Vec<Alarm> {
         (1..=2).for_each(|host| replica.asked_again(HostId(host), resource));
         replica.hosts.values_mut().for_each(|record| record.status = started(resource, 120));
         replica.find_double(resource, Some(120)).into_iter().collect()
@@ -414,7 +414,7 @@ mod tests {
             .collect();
         assert_eq!(possible_doubles, [(1, "vm".to_owned(), true), (2, "vm".to_owned(), true)]);
         assert_eq!(replica.find_double("vm", Some(110)), None, "nobody has looked");
-        let found = looked_again(&mut replica, "vm");
+        let found = probed_again(&mut replica, "vm");
         let [alarm] = &found[..] else { panic!("{found:?}") };
         assert_eq!((alarm.resource.as_str(), alarm.since, alarm.hosts.len()), ("vm", 102, 2));
         assert!(replica.find_doubles().is_empty(), "it is told once");
@@ -463,13 +463,13 @@ mod tests {
     fn an_alarm_that_was_acknowledged_anywhere_stays_so() {
         let mut one = both_run("vm", HostState::Member);
         one.find_doubles();
-        looked_again(&mut one, "vm");
+        probed_again(&mut one, "vm");
         let open = one.alarms.clone();
         one.acknowledge(&acknowledged("vm"));
         let seen_to = one.alarms.clone();
         for (first, second) in [(&open, &seen_to), (&seen_to, &open)] {
             let hello =
-                |alarms: &Vec<Alarm>| Hello { alarms: alarms.clone(), ..super::super::tests::greeting() };
+                |alarms: &Vec<Alarm>| Hello { alarms: alarms.clone(), ..super::super::tests::sample_hello() };
             let member = |host| MemberId { host: HostId(host), incarnation: hafen_protocol::Incarnation(1) };
             let mut replica = both_run("vm", HostState::Member);
             replica.take_alarms(&BTreeMap::from([(member(1), hello(first)), (member(2), hello(second))]));

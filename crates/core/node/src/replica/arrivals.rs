@@ -56,7 +56,7 @@ impl Replica {
     /// healthy resource repeatedly, or treat each failure as expired.
     pub(crate) fn after_earlier_records(&self, result: &OperationResult) -> Option<OperationResult> {
         let is_migration = |task: &OperationName| matches!(task, OperationName::MigrateTo | OperationName::MigrateFrom);
-        let histories = self.node_entries().filter_map(|place| place.status.resources.get(&result.order.resource));
+        let histories = self.node_entries().filter_map(|entry| entry.status.resources.get(&result.order.resource));
         let records = histories.flat_map(|history| history.operations.values());
         let compared =
             records.filter(|record| is_migration(&record.task) || is_migration(&result.order.task));

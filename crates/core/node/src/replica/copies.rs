@@ -23,7 +23,7 @@ pub(crate) const COPIES_ATTRIBUTE: &str = "#copies";
 
 /// The time from which a copy has been running, or has been promoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Since {
+pub(crate) struct ActiveSince {
     /// In seconds since the Unix epoch.
     pub at: u64,
     /// False if the copy was only found at that time, and may have begun much earlier.
@@ -55,11 +55,11 @@ pub(crate) struct ForeignCopy {
     pub instance: u64,
     /// False if it is paused.
     pub is_running: bool,
-    pub since: Since,
+    pub since: ActiveSince,
     /// A number that other hosts echo if their own copy runs in a check that began after they received it.
     pub challenge: u64,
     /// The hosts that are proven to run it at the same time, including this one. Empty without such a proof.
-    pub overlap: BTreeMap<String, Since>,
+    pub overlap: BTreeMap<String, ActiveSince>,
 }
 
 /// A host's statement that its own copy runs.
@@ -67,7 +67,7 @@ pub(crate) struct ForeignCopy {
 pub(crate) struct Confirmation {
     /// The challenges that it answers, by the name of their host.
     pub challenges: BTreeMap<String, u64>,
-    pub since: Since,
+    pub since: ActiveSince,
     /// Whether the hypervisor is migrating the copy.
     pub is_migrating: bool,
 }
@@ -81,7 +81,7 @@ impl CopyReport {
 
 /// The state of a resource on a host, according to the operation history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Expected {
+pub(crate) enum ExpectedState {
     /// The resource may be active. For a promotable clone, it may be promoted.
     Active,
     /// The resource was found stopped, or not promoted.
@@ -136,33 +136,33 @@ impl Replica {
     }
 
     /// Returns the state of a resource on a host, according to the operation history.
-    pub(crate) fn expected(&self, host: HostId, resource: &str) -> Expected {
+    pub(crate) fn expected(&self, host: HostId, resource: &str) -> ExpectedState {
         let Some(status) = self.hosts.get(&host).map(|record| &record.status) else {
-            return Expected::Undecided;
+            return ExpectedState::Undecided;
         };
         if status.arriving.contains_key(resource) || status.broken_migrations.contains_key(resource) {
-            return Expected::Active;
+            return ExpectedState::Active;
         }
-        let Some(history) = status.resources.get(resource) else { return Expected::Unprobed };
+        let Some(history) = status.resources.get(resource) else { return ExpectedState::Unprobed };
         let is_pending = history.pending.values().any(|order| order.interval_ms == 0);
         if !status.claims.may_run(resource) {
             let is_stopped = !is_pending && status.claims.claim(resource, Role::Started) == Claim::Clear;
-            return if is_stopped { Expected::Inactive } else { Expected::Undecided };
+            return if is_stopped { ExpectedState::Inactive } else { ExpectedState::Undecided };
         }
         if self.promoted_max(resource).is_none() || promoted_since(history).is_some() {
-            return Expected::Active;
+            return ExpectedState::Active;
         }
         // A recurring monitor reports a promotion by itself.
         let is_monitored = history.operations.values().any(|record| record.interval_ms > 0);
-        if is_pending || is_monitored || history::told_failure(history).is_some() {
-            Expected::Active
+        if is_pending || is_monitored || history::reported_failure(history).is_some() {
+            ExpectedState::Active
         } else {
-            Expected::Inactive
+            ExpectedState::Inactive
         }
     }
 
     /// Since when the cluster's own copy on a host has been running, or promoted, while no operation is pending.
-    pub(crate) fn active_since(&self, host: HostId, resource: &str) -> Option<Since> {
+    pub(crate) fn active_since(&self, host: HostId, resource: &str) -> Option<ActiveSince> {
         let history = self.hosts.get(&host)?.status.resources.get(resource)?;
         if self.promoted_max(resource).is_some() { promoted_since(history) } else { running_since(history) }
     }
@@ -195,23 +195,23 @@ fn ancestors(resource: Resource<'_>) -> impl Iterator<Item = Resource<'_>> {
 }
 
 /// Since when a resource runs. The time is exact if the cluster started it or migrated it there.
-pub(super) fn running_since(history: &ResourceHistory) -> Option<Since> {
+pub(super) fn running_since(history: &ResourceHistory) -> Option<ActiveSince> {
     let at = history::runs_since(history)?;
     let began = |record: &OperationRecord| {
         matches!(record.task, OperationName::Start | OperationName::MigrateFrom) && record.last_rc_change == at
     };
-    Some(Since { at, is_exact: history.operations.values().any(began) })
+    Some(ActiveSince { at, is_exact: history.operations.values().any(began) })
 }
 
 /// Since when an instance is promoted, while no operation is pending. The time is exact if the cluster promoted it.
-pub(crate) fn promoted_since(history: &ResourceHistory) -> Option<Since> {
+pub(crate) fn promoted_since(history: &ResourceHistory) -> Option<ActiveSince> {
     if history.pending.values().any(|order| order.interval_ms == 0) {
         return None;
     }
     let mut records: Vec<&OperationRecord> = history.operations.values().collect();
     records.sort_by_key(|record| (record.call_id, record.last_rc_change));
     records.into_iter().fold(None, |since, record| {
-        let from_now = |is_exact| Some(Since { at: record.last_rc_change, is_exact });
+        let from_now = |is_exact| Some(ActiveSince { at: record.last_rc_change, is_exact });
         match (&record.task, record.op_status, record.rc) {
             (OperationName::Promote, 0, 0) => from_now(true),
             (OperationName::Monitor, 0, rc) if is_promoted(rc) => since.or(from_now(false)),

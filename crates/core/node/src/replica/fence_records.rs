@@ -35,12 +35,12 @@ impl Replica {
     ) -> Vec<(HostId, Loss)> {
         let gone: Vec<String> =
             self.fencings.iter().filter(|(_, start)| is_gone(start)).map(|(id, _)| id.clone()).collect();
-        let mut told = Vec::new();
+        let mut losses = Vec::new();
         for id in gone {
             if let Some(start) = self.fencings.remove(&id) {
                 let why = why(self, &start);
                 let error = released_texts::void_fencing(&why);
-                told.push((start.target, Loss::FencingUnknown(why)));
+                losses.push((start.target, Loss::FencingUnknown(why)));
                 let (id, wall_ms) = (start.id.clone(), start.wall_ms);
                 let outcome = Err(error);
                 let result =
@@ -48,7 +48,7 @@ impl Replica {
                 self.keep_fencing(FenceEntry { start, result });
             }
         }
-        told
+        losses
     }
 
     /// Records the result of a fencing. Returns the target if the result proves it off. `meant` is the incarnation of its daemon

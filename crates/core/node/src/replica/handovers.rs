@@ -7,7 +7,7 @@
 
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{self, BrokenMigration, Found, Step};
+use hafen_protocol::handover::{self, BrokenMigration, Found, RecoveryStep};
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_operation_name::OperationName;
 
@@ -32,19 +32,19 @@ pub(crate) fn found_by(result: &OperationResult) -> Option<Found> {
 
 /// Returns the next step, or the final outcome as `Err`. A step that destroys or resumes a copy is repeated while its finding is
 /// unknown.
-fn after(step: Step, found: Option<Found>) -> Result<Step, Progress> {
+fn after(step: RecoveryStep, found: Option<Found>) -> Result<RecoveryStep, Progress> {
     match (step, found) {
-        (Step::Abort | Step::Release, Some(Found::Left)) => Err(Progress::Moved),
+        (RecoveryStep::Abort | RecoveryStep::Release, Some(Found::Left)) => Err(Progress::Moved),
         // If the VM kept running on its source, the target's copy is outdated.
-        (Step::Abort | Step::Release, Some(Found::Running | Found::Absent)) => Ok(Step::Discard),
-        (Step::Abort, Some(Found::Held) | None) => Ok(Step::Inspect),
-        (Step::Inspect, Some(Found::Held | Found::Running)) => Ok(Step::Release),
-        (Step::Inspect, _) => Ok(Step::Discard),
-        (Step::Discard, Some(Found::Absent | Found::Left)) => Ok(Step::Resume),
+        (RecoveryStep::Abort | RecoveryStep::Release, Some(Found::Running | Found::Absent)) => Ok(RecoveryStep::Discard),
+        (RecoveryStep::Abort, Some(Found::Held) | None) => Ok(RecoveryStep::Inspect),
+        (RecoveryStep::Inspect, Some(Found::Held | Found::Running)) => Ok(RecoveryStep::Release),
+        (RecoveryStep::Inspect, _) => Ok(RecoveryStep::Discard),
+        (RecoveryStep::Discard, Some(Found::Absent | Found::Left)) => Ok(RecoveryStep::Resume),
         // Do not resume the source beside a running copy. The target is probed next, and a double run raises the alarm.
-        (Step::Discard, Some(Found::Running)) => Err(Progress::Stayed),
-        (Step::Release | Step::Discard | Step::Resume, Some(Found::Held) | None) => Ok(step),
-        (Step::Resume, Some(_)) => Err(Progress::Stayed),
+        (RecoveryStep::Discard, Some(Found::Running)) => Err(Progress::Stayed),
+        (RecoveryStep::Release | RecoveryStep::Discard | RecoveryStep::Resume, Some(Found::Held) | None) => Ok(step),
+        (RecoveryStep::Resume, Some(_)) => Err(Progress::Stayed),
     }
 }
 
@@ -88,10 +88,10 @@ impl Replica {
 
     /// Records the resume of the source's copy when it is ordered, so that no later answer of the target counts.
     pub(crate) fn handover_ordered(&mut self, order: &Execute) {
-        if Step::of(&order.task) == Some(Step::Resume)
+        if RecoveryStep::of(&order.task) == Some(RecoveryStep::Resume)
             && let Some((_, broken)) = self.broken_by(order)
         {
-            broken.next = Some(Step::Resume);
+            broken.next = Some(RecoveryStep::Resume);
         }
     }
 
@@ -104,7 +104,7 @@ impl Replica {
         let breaks =
             is_kept && order.task == OperationName::MigrateTo && has_failed && self.runs_once(&order.resource);
         let status = &mut self.hosts.get_mut(&order.host)?.status;
-        if let Some(step) = Step::of(&order.task) {
+        if let Some(step) = RecoveryStep::of(&order.task) {
             history::drop_pending(status, order);
             return Some(self.step_ended(step, result).unwrap_or(Progress::Open));
         }
@@ -114,7 +114,7 @@ impl Replica {
             let (failure, count) = (result.clone(), before.saturating_add(1));
             let broken = BrokenMigration {
                 failure,
-                next: Some(Step::Abort),
+                next: Some(RecoveryStep::Abort),
                 trouble: None,
                 count,
                 went_back: false,
@@ -126,23 +126,23 @@ impl Replica {
         if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) || found_by(result) == Some(Found::Absent) {
             match &mut status.broken_migrations.get_mut(&order.resource)?.next {
                 None => drop(status.broken_migrations.remove(&order.resource)),
-                Some(Step::Resume) => {}
+                Some(RecoveryStep::Resume) => {}
                 // The VM may start anywhere after this, so the target's copy must never run.
-                next => *next = Some(Step::Discard),
+                next => *next = Some(RecoveryStep::Discard),
             }
         }
         None
     }
 
-    fn step_ended(&mut self, step: Step, result: &OperationResult) -> Option<Progress> {
+    fn step_ended(&mut self, step: RecoveryStep, result: &OperationResult) -> Option<Progress> {
         let (source, broken) =
             self.broken_by(&result.order).filter(|(_, broken)| broken.next == Some(step))?;
         let mut next = after(step, found_by(result));
         let again = match (step, found_by(result)) {
             // The transfer ended only after the target was inspected.
-            (Step::Resume, Some(Found::Left)) => Some(Step::Discard),
+            (RecoveryStep::Resume, Some(Found::Left)) => Some(RecoveryStep::Discard),
             // The VM was started on the target meanwhile, so a copy that the source still holds is outdated.
-            (Step::Discard, Some(Found::Running)) => Some(Step::Release),
+            (RecoveryStep::Discard, Some(Found::Running)) => Some(RecoveryStep::Release),
             _ => None,
         };
         if let Some(again) = again.filter(|_| !broken.went_back) {
@@ -160,7 +160,7 @@ impl Replica {
             let (exit_reason, ended_wall_ms) = (String::new(), result.ended_wall_ms);
             let success = OperationResult { rc: 0, op_status: 0, exit_reason, ended_wall_ms, ..failure };
             history::record_result(&mut record.status, &success, &record.uname, false);
-        } else if step == Step::Discard && next == Ok(Step::Resume) {
+        } else if step == RecoveryStep::Discard && next == Ok(RecoveryStep::Resume) {
             self.hosts.get_mut(&result.order.host)?.status.arriving.remove(&result.order.resource);
         }
         next.err()

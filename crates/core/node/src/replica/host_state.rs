@@ -40,9 +40,9 @@ pub(crate) enum HostEvent {
     /// A new view lacks the host, like the previous one.
     StillOutOfRing,
     /// Its hello shows that it has the coordinator's state.
-    GreetedCurrent,
+    HelloCurrent,
     /// Its hello shows that it needs a copy of the state.
-    GreetedBehind,
+    HelloBehind,
     /// It has installed that copy.
     CaughtUp,
     /// The others go on without its daemon, which does not answer.
@@ -70,8 +70,8 @@ impl HostState {
     /// | `DaemonMissing` | DaemonLost | DaemonLost | DaemonLost | . | . | . |
     /// | `LeftRing` | . | Unclean | Unclean | Unclean | . | . |
     /// | `StillOutOfRing` | . | Unclean | Unclean | . | . | . |
-    /// | `GreetedCurrent` | Member | Member | Member | Member | Member | Member |
-    /// | `GreetedBehind` | Joining | Joining | Joining | Joining | Joining | Joining |
+    /// | `HelloCurrent` | Member | Member | Member | Member | Member | Member |
+    /// | `HelloBehind` | Joining | Joining | Joining | Joining | Joining | Joining |
     /// | `CaughtUp` | . | Member | . | . | . | . |
     /// | `FellSilent` | DaemonLost | DaemonLost | DaemonLost | DaemonLost | DaemonLost | DaemonLost |
     /// | `LeftWithResources` | DaemonLost | DaemonLost | DaemonLost | DaemonLost | DaemonLost | DaemonLost |
@@ -92,8 +92,8 @@ impl HostState {
             (Joining | Member | DaemonLost, Event::LeftRing) | (Joining | Member, Event::StillOutOfRing) => {
                 Some(Unclean { cause: "lost from the view".to_owned() })
             }
-            (_, Event::GreetedCurrent) | (Joining, Event::CaughtUp) => Some(Member),
-            (_, Event::GreetedBehind) => Some(Joining),
+            (_, Event::HelloCurrent) | (Joining, Event::CaughtUp) => Some(Member),
+            (_, Event::HelloBehind) => Some(Joining),
             (_, Event::FellSilent | Event::LeftWithResources) => Some(DaemonLost),
             (Joining | Member | DaemonLost, Event::TimedOut { cause }) => Some(Unclean { cause }),
             (_, Event::Off { proof }) => Some(Down { proof }),
@@ -196,8 +196,8 @@ mod tests {
             DaemonMissing,
             LeftRing,
             StillOutOfRing,
-            GreetedCurrent,
-            GreetedBehind,
+            HelloCurrent,
+            HelloBehind,
             CaughtUp,
             FellSilent,
             LeftWithResources,

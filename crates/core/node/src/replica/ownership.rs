@@ -5,14 +5,14 @@
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{
-    Act, Claim, Claims, LostSites, Operation, Permit, Role, Rule, Site, Standing as Trust,
+    OperationKind, Claim, Claims, LostSites, Operation, Permit, Role, Rule, Site, SiteState as Trust,
 };
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
-use hafen_protocol::remote::Closed;
+use hafen_protocol::remote::DisconnectedState;
 use hafen_vm_config::{DEFINITION, DomainId};
 
-use super::{HostRecord, HostState, Replica, Standing};
+use super::{HostRecord, HostState, Replica, RemoteState};
 
 /// An order that the ledger has refused, with the hosts and remote nodes in its way.
 pub(crate) type Refused = hafen_ownership::Refusal<Execute, HostId>;
@@ -119,7 +119,7 @@ impl Replica {
         let (at, no_claims) = (site_of(&order), Claims::default());
         let mut sites = if rule.limit.is_some() { self.sites(&order, &no_claims) } else { Vec::new() };
         // A foreign copy must not keep the rightful one from migrating, or from being resumed.
-        let is_new = rule.limit.is_some() && matches!(order.act(), Some(Act::Start | Act::Promote));
+        let is_new = rule.limit.is_some() && matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote));
         let (hosts, foreign) = if is_new { self.foreign_claims(&order.resource) } else { Default::default() };
         for site in sites.iter_mut().filter(|site| site.id != at && hosts.contains(&site.id)) {
             site.claims = &foreign;
@@ -131,10 +131,10 @@ impl Replica {
     pub(crate) fn rule_for(&self, order: &Execute) -> Rule {
         let resource = self.cib().resource(base_name(&order.resource));
         let (limit, siblings) = match order.act() {
-            None | Some(Act::Check) => return Rule::UNLIMITED,
+            None | Some(OperationKind::Check) => return Rule::UNLIMITED,
             // Of two connections to a remote node only the later one works.
             _ if order.is_of_connection() => return Rule::UNLIMITED,
-            Some(Act::Promote) => self.promotion_limit(order, resource),
+            Some(OperationKind::Promote) => self.promotion_limit(order, resource),
             _ if self.runs_once(&order.resource) => (1, Vec::new()),
             _ => return Rule::UNLIMITED,
         };
@@ -161,7 +161,7 @@ impl Replica {
         let base = base_name(&order.resource);
         let mut siblings = Vec::new();
         if base != order.resource {
-            let names = self.node_entries().flat_map(|place| place.status.claims.raised());
+            let names = self.node_entries().flat_map(|entry| entry.status.claims.raised());
             siblings.extend(names.filter(|name| base_name(name) == base).map(str::to_owned));
             siblings.sort_unstable();
             siblings.dedup();
@@ -206,12 +206,12 @@ impl Replica {
 
     /// Whether the VM or container of a guest node runs nowhere, as far as `order` needs to know. A host keeps its claims across a
     /// restart of its daemon. Those of a remote node can be lost with the host that was connected to it, so it must have been probed.
-    pub(crate) fn is_machine_off(&self, machine: &str, order: &Execute) -> bool {
+    pub(crate) fn is_vm_off(&self, machine: &str, order: &Execute) -> bool {
         if self.may_be_active(machine) {
             return false;
         }
         let (subject, no_claims) = (self.subject(machine, order), Claims::default());
-        let remotes = self.managed_remotes().into_iter().filter(|name| self.machine_of(name).is_none());
+        let remotes = self.managed_remotes().into_iter().filter(|name| self.vm_of(name).is_none());
         let mut sites = remotes.filter_map(|name| self.remote_site(name, subject, &no_claims));
         !sites.any(|site| site.is_probed && site.claims.claim(machine, Role::Started) == Claim::Unknown)
     }
@@ -224,13 +224,13 @@ impl Replica {
         no_claims: &'a Claims,
     ) -> Option<Site<'a, HostId>> {
         let (claims, is_connected) = match self.standing(name) {
-            Standing::Empty(..) => return None,
-            Standing::Connected(_, _, remote) => (&remote.status.claims, true),
-            Standing::Doubted(last) => (last.map_or(no_claims, |last| &last.status.claims), false),
+            RemoteState::Empty(..) => return None,
+            RemoteState::Connected(_, _, remote) => (&remote.status.claims, true),
+            RemoteState::Unknown(last) => (last.map_or(no_claims, |last| &last.status.claims), false),
         };
-        let machine = self.machine_of(name);
+        let machine = self.vm_of(name);
         let is_off = match machine {
-            Some(machine) => self.is_machine_off(machine, order),
+            Some(machine) => self.is_vm_off(machine, order),
             None => !self.properties().fencing_enabled && self.connection_has_failed(name),
         };
         let inside = self.properties().remotes.get(name).and_then(|remote| remote.primitive.as_deref());
@@ -260,10 +260,10 @@ impl Replica {
     /// Whether a lost host or a disconnected remote node has a claim for a resource, and has yet to be fenced.
     fn may_be_active_out_of_reach(&self, resource: &str) -> bool {
         let closed = self.closed.values().filter_map(|closed| match closed {
-            Closed::Lost(last) => Some(&last.status),
-            Closed::Empty { .. } => None,
+            DisconnectedState::Lost(last) => Some(&last.status),
+            DisconnectedState::Empty { .. } => None,
         });
-        let mut all = self.node_entries().map(|place| place.status).chain(closed);
+        let mut all = self.node_entries().map(|entry| entry.status).chain(closed);
         self.properties().fencing_enabled && all.any(|status| status.claims.may_run(resource))
     }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::ProofLevel;
 use hafen_ownership::Evidence;
 use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult};
-use hafen_protocol::remote::{Closed, LEAVES_EMPTY, Link, RemoteStatus};
+use hafen_protocol::remote::{DisconnectedState, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
 use hafen_operation_name::OperationName;
 
@@ -18,18 +18,18 @@ use crate::history;
 
 /// The state of a remote node.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Standing<'a> {
+pub(crate) enum RemoteState<'a> {
     /// The node is connected to this host, which is not lost.
     Connected(HostId, &'a HostRecord, &'a RemoteStatus),
     /// The node runs nothing. Holds the proof of fencing, if any, and the wall clock time in milliseconds.
     Empty(Option<ProofLevel>, u64),
     /// The node may run anything. Holds its last known status, if any.
-    Doubted(Option<&'a RemoteStatus>),
+    Unknown(Option<&'a RemoteStatus>),
 }
 
 /// A host, or a remote node that a host is connected to.
 #[derive(Debug)]
-pub(crate) struct Place<'a, S> {
+pub(crate) struct NodeEntry<'a, S> {
     pub(crate) id: HostId,
     pub(crate) name: &'a str,
     /// The host itself, or the one that is connected to the remote node.
@@ -41,31 +41,31 @@ pub(crate) struct Place<'a, S> {
 
 impl Replica {
     /// Returns all hosts, each followed by the remote nodes that it is connected to.
-    pub(crate) fn node_entries(&self) -> impl Iterator<Item = Place<'_, &HostStatus>> {
+    pub(crate) fn node_entries(&self) -> impl Iterator<Item = NodeEntry<'_, &HostStatus>> {
         self.hosts.iter().flat_map(|(&host, record)| {
             let (uname, state, status) = (&record.uname, record.state(), &record.status);
-            let place = move |id, name, status| Place { id, name, host, state, status };
+            let entry = move |id, name, status| NodeEntry { id, name, host, state, status };
             let remotes = status.remotes.iter();
             let remotes = remotes
-                .map(move |(name, remote)| place(HostId::of_remote(name), name.as_str(), &remote.status));
-            std::iter::once(place(host, uname.as_str(), status)).chain(remotes)
+                .map(move |(name, remote)| entry(HostId::of_remote(name), name.as_str(), &remote.status));
+            std::iter::once(entry(host, uname.as_str(), status)).chain(remotes)
         })
     }
 
     /// Returns a host or connected remote node by its ID.
-    pub(crate) fn node_entry(&self, id: HostId) -> Option<Place<'_, &HostStatus>> {
-        self.node_entries().find(|place| place.id == id)
+    pub(crate) fn node_entry(&self, id: HostId) -> Option<NodeEntry<'_, &HostStatus>> {
+        self.node_entries().find(|entry| entry.id == id)
     }
 
-    /// Like `place`, with a mutable status.
-    pub(crate) fn place_mut(&mut self, id: HostId) -> Option<Place<'_, &mut HostStatus>> {
+    /// Like `entry`, with a mutable status.
+    pub(crate) fn node_entry_mut(&mut self, id: HostId) -> Option<NodeEntry<'_, &mut HostStatus>> {
         let host = if self.hosts.contains_key(&id) { id } else { self.node_entry(id)?.host };
         let (uname, state, status) = self.hosts.get_mut(&host)?.parts_mut();
         if host == id {
-            return Some(Place { id, name: uname, host, state, status });
+            return Some(NodeEntry { id, name: uname, host, state, status });
         }
         let (name, remote) = status.remotes.iter_mut().find(|(name, _)| HostId::of_remote(name) == id)?;
-        Some(Place { id, name, host, state, status: &mut remote.status })
+        Some(NodeEntry { id, name, host, state, status: &mut remote.status })
     }
 
     /// The nodes that the cluster manages: those that have joined, those that a host is still connected to, and those in containers
@@ -87,13 +87,13 @@ impl Replica {
 
     fn last_link(&self, name: &str) -> Option<&Link> {
         match self.standing(name) {
-            Standing::Connected(_, _, remote) | Standing::Doubted(Some(remote)) => Some(&remote.link),
-            Standing::Empty(..) | Standing::Doubted(None) => None,
+            RemoteState::Connected(_, _, remote) | RemoteState::Unknown(Some(remote)) => Some(&remote.link),
+            RemoteState::Empty(..) | RemoteState::Unknown(None) => None,
         }
     }
 
     /// Returns the VM or container resource of a guest node.
-    pub(crate) fn machine_of(&self, name: &str) -> Option<&str> {
+    pub(crate) fn vm_of(&self, name: &str) -> Option<&str> {
         match self.properties().remotes.get(name) {
             Some(remote) => remote.connection.machine.as_deref(),
             None => self.last_container(name),
@@ -123,30 +123,30 @@ impl Replica {
         self.host_by_name(name).or_else(remote)
     }
 
-    pub(crate) fn standing(&self, name: &str) -> Standing<'_> {
+    pub(crate) fn standing(&self, name: &str) -> RemoteState<'_> {
         let held = self
             .hosts
             .iter()
             .find_map(|(&host, record)| Some((host, record, record.status.remotes.get(name)?)));
         match (held, self.closed.get(name)) {
             // A lost host may have started something there that no other member knows of.
-            (Some((_, record, remote)), _) if !record.is_present() => Standing::Doubted(Some(remote)),
-            (Some((host, record, remote)), _) => Standing::Connected(host, record, remote),
-            (None, Some(Closed::Empty { proof, wall_ms })) => Standing::Empty(*proof, *wall_ms),
-            (None, Some(Closed::Lost(last))) => Standing::Doubted(Some(last)),
-            (None, None) => Standing::Doubted(None),
+            (Some((_, record, remote)), _) if !record.is_present() => RemoteState::Unknown(Some(remote)),
+            (Some((host, record, remote)), _) => RemoteState::Connected(host, record, remote),
+            (None, Some(DisconnectedState::Empty { proof, wall_ms })) => RemoteState::Empty(*proof, *wall_ms),
+            (None, Some(DisconnectedState::Lost(last))) => RemoteState::Unknown(Some(last)),
+            (None, None) => RemoteState::Unknown(None),
         }
     }
 
     /// Whether a node has failed to answer in its current session. Also true if it is not connected.
     pub(crate) fn connection_has_failed(&self, name: &str) -> bool {
-        let Standing::Connected(_, record, remote) = self.standing(name) else { return true };
+        let RemoteState::Connected(_, record, remote) = self.standing(name) else { return true };
         let records =
             || record.status.resources.get(name).into_iter().flat_map(|history| history.operations.values());
         let began = records()
             .find(|record| record.transition_key == remote.link.session)
             .map(|record| record.call_id);
-        let failure = record.status.resources.get(name).and_then(|history| history::told_failure(history));
+        let failure = record.status.resources.get(name).and_then(|history| history::reported_failure(history));
         failure.is_some_and(|failure| Some(failure.call_id) > began)
             || remote.status.resources.values().any(|history| history::went_unanswered(history))
     }
@@ -178,7 +178,7 @@ impl Replica {
     /// also loses the connection's history and claim, so that no connection counts as running without the node's status.
     fn take_remote(&mut self, name: &str, forgets: impl Fn(HostId) -> bool) -> Option<RemoteStatus> {
         let mut last = match self.closed.remove(name) {
-            Some(Closed::Lost(last)) => Some(*last),
+            Some(DisconnectedState::Lost(last)) => Some(*last),
             _ => None,
         };
         for (&host, record) in &mut self.hosts {
@@ -214,8 +214,8 @@ impl Replica {
                 let is_empty =
                     order.meta.contains_key(LEAVES_EMPTY) && !last.status.claims.may_run_something();
                 let closed = match is_empty {
-                    true => Closed::Empty { proof: None, wall_ms: result.ended_wall_ms },
-                    false => Closed::Lost(Box::new(last)),
+                    true => DisconnectedState::Empty { proof: None, wall_ms: result.ended_wall_ms },
+                    false => DisconnectedState::Lost(Box::new(last)),
                 };
                 self.closed.insert(name.clone(), closed);
             }
@@ -262,9 +262,9 @@ impl Replica {
             if running.len() > allowed
                 && running.contains_key(&site)
                 && self.probes_always()
-                && let Some(place) = self.place_mut(site)
+                && let Some(entry) = self.node_entry_mut(site)
             {
-                history::forget(place.status, &resource);
+                history::forget(entry.status, &resource);
             }
         }
     }
@@ -272,14 +272,14 @@ impl Replica {
     /// Records that a node runs nothing, because it is or was off.
     pub(crate) fn remote_is_off(&mut self, name: &str, proof: Option<ProofLevel>, wall_ms: u64) {
         self.take_remote(name, |_| true);
-        self.closed.insert(name.to_owned(), Closed::Empty { proof, wall_ms });
+        self.closed.insert(name.to_owned(), DisconnectedState::Empty { proof, wall_ms });
     }
 
     /// Whether a resource may be active anywhere but on hosts that are lost.
     pub(crate) fn may_be_active_here(&self, resource: &str) -> bool {
         self.node_entries()
-            .filter(|place| !matches!(place.state, HostState::Unclean { .. }))
-            .any(|place| place.status.claims.may_run(resource))
+            .filter(|entry| !matches!(entry.state, HostState::Unclean { .. }))
+            .any(|entry| entry.status.claims.may_run(resource))
     }
 
     /// Moves a host's remote nodes to `closed` before its status is erased. They keep running without it.
@@ -289,21 +289,21 @@ impl Replica {
         for order in
             record.status.orders().filter(|order| order.is_of_connection() && order.task == OperationName::Start)
         {
-            self.closed.retain(|name, closed| *name != order.resource || matches!(closed, Closed::Lost(_)));
+            self.closed.retain(|name, closed| *name != order.resource || matches!(closed, DisconnectedState::Lost(_)));
         }
         let remotes = std::mem::take(&mut record.status.remotes).into_iter();
-        self.closed.extend(remotes.map(|(name, last)| (name, Closed::Lost(Box::new(last)))));
+        self.closed.extend(remotes.map(|(name, last)| (name, DisconnectedState::Lost(Box::new(last)))));
     }
 
     /// Returns the disconnected nodes for this member's hello. Only a witness reports a node as empty, since another partition
     /// may have connected to it.
-    pub(crate) fn closed_as_told(&self, is_witness: bool) -> BTreeMap<String, Closed> {
-        let is_told = |name: &String, closed: &Closed| match closed {
-            Closed::Empty { .. } => is_witness && self.properties().remotes.contains_key(name),
-            Closed::Lost(_) => true,
+    pub(crate) fn closed_for_hello(&self, is_witness: bool) -> BTreeMap<String, DisconnectedState> {
+        let is_reported = |name: &String, closed: &DisconnectedState| match closed {
+            DisconnectedState::Empty { .. } => is_witness && self.properties().remotes.contains_key(name),
+            DisconnectedState::Lost(_) => true,
         };
-        let told = self.closed.iter().filter(|(name, closed)| is_told(name, closed));
-        told.map(|(name, closed)| (name.clone(), closed.clone())).collect()
+        let reported = self.closed.iter().filter(|(name, closed)| is_reported(name, closed));
+        reported.map(|(name, closed)| (name.clone(), closed.clone())).collect()
     }
 
     /// Rebuilds `closed` from the hellos of the members that had quorum last. A node is empty only if all of them report it as
@@ -311,22 +311,22 @@ impl Replica {
     pub(crate) fn take_closed(&mut self, hellos: &BTreeMap<MemberId, Hello>) {
         let newest = hellos.values().map(|hello| hello.quorate_ring).max();
         let last = hellos.values().filter(|hello| Some(hello.quorate_ring) == newest);
-        let told: Vec<_> = last.filter_map(|hello| hello.closed.as_ref()).collect();
+        let reported: Vec<_> = last.filter_map(|hello| hello.closed.as_ref()).collect();
         let is_empty =
-            |name: &String| told.iter().all(|one| matches!(one.get(name), Some(Closed::Empty { .. })));
-        let all = told.iter().copied().flatten();
-        let kept = all.filter(|(name, closed)| matches!(closed, Closed::Lost(_)) || is_empty(name));
+            |name: &String| reported.iter().all(|one| matches!(one.get(name), Some(DisconnectedState::Empty { .. })));
+        let all = reported.iter().copied().flatten();
+        let kept = all.filter(|(name, closed)| matches!(closed, DisconnectedState::Lost(_)) || is_empty(name));
         self.closed = kept.map(|(name, closed)| (name.clone(), closed.clone())).collect();
         // A member may have closed a connection without quorum. No other member then knows what the node was last seen to run.
         // Only the hellos may decide this: `closed` is not in a state copy, so every member must get the same result.
         let is_held = |name: &String| hellos.values().any(|hello| hello.status.remotes.contains_key(name));
         for (name, closed) in hellos.values().filter_map(|hello| hello.closed.as_ref()).flatten() {
-            if matches!(closed, Closed::Lost(_)) && !is_held(name) {
+            if matches!(closed, DisconnectedState::Lost(_)) && !is_held(name) {
                 self.closed.entry(name.clone()).or_insert_with(|| closed.clone());
             }
         }
         for closed in self.closed.values_mut() {
-            if let Closed::Lost(last) = closed {
+            if let DisconnectedState::Lost(last) = closed {
                 crate::claims::derive_missing(&mut last.status);
             }
         }
@@ -341,7 +341,7 @@ impl Replica {
             let mut last = self.take_remote(&name, |_| true).unwrap_or_default();
             last.status.resources.clear();
             last.status.claims.doubt_all();
-            self.closed.insert(name, Closed::Lost(Box::new(last)));
+            self.closed.insert(name, DisconnectedState::Lost(Box::new(last)));
         }
     }
 }

@@ -29,7 +29,7 @@ fn order(host: u32) -> Execute {
 }
 
 /// Returns a hello with default values.
-pub(crate) fn greeting() -> Hello {
+pub(crate) fn sample_hello() -> Hello {
     hello(1, "boot", HostStatus::default())
 }
 
@@ -43,7 +43,7 @@ fn hello(host: u32, boot_id: &str, status: HostStatus) -> Hello {
         promised_term: 0,
         disk_healthy: true,
         complete: true,
-        seasoned: true,
+        startup_complete: true,
         quorate_ring: 1,
         coordinated: false,
         status,
@@ -70,7 +70,7 @@ fn replica() -> Replica {
 fn migrating() -> Replica {
     let mut replica = replica();
     let hellos = (1..=3).map(|host| (member(host, 1), hello(host, "boot", HostStatus::default()))).collect();
-    replica.greet(&hellos, &BTreeSet::from([HostId(1), HostId(2), HostId(3)]), true);
+    replica.apply_hellos(&hellos, &BTreeSet::from([HostId(1), HostId(2), HostId(3)]), true);
     let target = replica.hosts.get_mut(&HostId(2)).expect("host2");
     target.status.arriving.insert("vm1".into(), order(1));
     replica
@@ -81,23 +81,23 @@ fn arriving(replica: &Replica) -> Vec<&str> {
 }
 
 /// Begins the next view, in which a restarted daemon on host2 sends this hello.
-fn greet_anew(replica: &mut Replica, hello: Hello) {
+fn apply_new_hello(replica: &mut Replica, hello: Hello) {
     let mut hellos: BTreeMap<MemberId, Hello> = BTreeMap::from([(member(2, 2), hello)]);
     hellos.insert(member(3, 1), self::hello(3, "boot", HostStatus::default()));
-    replica.greet(&hellos, &BTreeSet::from([HostId(3)]), true);
+    replica.apply_hellos(&hellos, &BTreeSet::from([HostId(3)]), true);
 }
 
 #[test]
 fn what_may_have_arrived_is_known_after_the_target_s_daemon_forgot_it() {
     let mut known = migrating();
-    greet_anew(&mut known, hello(2, "boot", HostStatus::default()));
+    apply_new_hello(&mut known, hello(2, "boot", HostStatus::default()));
     assert_eq!(arriving(&known), ["vm1"]);
     // The new daemon itself learns of the arrival from the state copy.
     let present = BTreeSet::from([HostId(2), HostId(3)]);
     let shared = known.shared(&present);
     let mut forgetful = replica();
     let hellos = BTreeMap::from([(member(2, 2), hello(2, "boot", HostStatus::default()))]);
-    forgetful.greet(&hellos, &BTreeSet::from([HostId(3)]), false);
+    forgetful.apply_hellos(&hellos, &BTreeSet::from([HostId(3)]), false);
     assert!(arriving(&forgetful).is_empty());
     forgetful.install(
         Cib::parse("<cib><configuration/><status/></cib>").expect("a CIB"),
@@ -110,7 +110,7 @@ fn what_may_have_arrived_is_known_after_the_target_s_daemon_forgot_it() {
 #[test]
 fn a_host_that_booted_or_found_out_has_nothing_arriving() {
     let mut booted = migrating();
-    greet_anew(&mut booted, hello(2, "another boot", HostStatus::default()));
+    apply_new_hello(&mut booted, hello(2, "another boot", HostStatus::default()));
     assert!(arriving(&booted).is_empty());
     let mut found_out = migrating();
     let mut status = HostStatus::default();
@@ -136,7 +136,7 @@ fn a_host_that_booted_or_found_out_has_nothing_arriving() {
     status
         .resources
         .insert("vm1".into(), ResourceHistory { operations, ..ResourceHistory::default() }.into());
-    greet_anew(&mut found_out, hello(2, "boot", status));
+    apply_new_hello(&mut found_out, hello(2, "boot", status));
     assert!(arriving(&found_out).is_empty());
 }
 
@@ -180,8 +180,8 @@ fn a_fencing_whose_member_falls_silent_is_on_record_as_of_unknown_outcome() {
     let mut replica = migrating();
     let start = fencing_of_host2(None);
     replica.fencings.insert("f1".into(), start);
-    let told = replica.go_without(&BTreeSet::from([HostId(3)]));
-    assert_eq!(told.len(), 1);
+    let losses = replica.go_without(&BTreeSet::from([HostId(3)]));
+    assert_eq!(losses.len(), 1);
     assert_eq!(*replica.hosts[&HostId(3)].state(), HostState::DaemonLost);
     let error = replica.fence_history[0].result.outcome.as_ref().expect_err("unknown");
     assert!(error.starts_with("its outcome is unknown"), "{error}");
@@ -190,7 +190,7 @@ fn a_fencing_whose_member_falls_silent_is_on_record_as_of_unknown_outcome() {
 #[test]
 fn a_proof_says_nothing_of_a_newer_run_that_is_lost_again() {
     let mut replica = migrating();
-    greet_anew(&mut replica, hello(2, "another boot", HostStatus::default()));
+    apply_new_hello(&mut replica, hello(2, "another boot", HostStatus::default()));
     let fencer =
         Hello { fencings: Some(vec![fencing_of_host2(Some(1))]), ..hello(3, "boot", HostStatus::default()) };
     replica.take_fencings(&BTreeMap::from([(member(3, 1), fencer)]));
@@ -205,7 +205,7 @@ fn a_proof_says_nothing_of_a_newer_run_that_is_lost_again() {
 }
 
 #[test]
-fn a_member_tells_what_it_fences_but_for_what_a_watchdog_s_time_would_prove() {
+fn a_member_reports_its_fencings_except_those_by_watchdog_timeout() {
     let mut replica = migrating();
     let mut start = fencing_of_host2(Some(1));
     replica.fencings.insert("f1".into(), start.clone());
@@ -315,8 +315,8 @@ fn a_member_of_an_earlier_term_stays_a_witness_while_a_release_counts_it_as_one(
         let cib = format!("<cib><configuration><crm_config>{options}</crm_config></configuration></cib>");
         let mut replica = Replica::new(Cib::parse(&cib).expect("a CIB"), Lineage::default(), &hosts);
         replica.hosts.get_mut(&HostId(3)).expect("host3").set_state(HostState::Down { proof: None });
-        let earlier = Hello { promised_term: 1, still_off: Some([HostId(3)].into()), ..greeting() };
-        let later = Hello { promised_term: 2, still_off: Some([].into()), has_ledger, ..greeting() };
+        let earlier = Hello { promised_term: 1, still_off: Some([HostId(3)].into()), ..sample_hello() };
+        let later = Hello { promised_term: 2, still_off: Some([].into()), has_ledger, ..sample_hello() };
         replica.forget_unwitnessed(&[(member(1, 1), earlier), (member(2, 1), later)].into())
     };
     assert_eq!(forgotten(true), [HostId(3)]);

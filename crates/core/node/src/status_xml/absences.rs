@@ -21,10 +21,10 @@ type History = CopyOnChange<ResourceHistory>;
 
 /// The histories that were left out of a scheduler input.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Absences(Vec<OfHost>);
+pub struct Absences(Vec<HostAbsences>);
 
 #[derive(Debug, Clone, PartialEq)]
-struct OfHost {
+struct HostAbsences {
     uname: String,
     /// The IDs of the resources, separated by spaces.
     ids: String,
@@ -54,7 +54,7 @@ fn steady(replica: &Replica) -> BTreeMap<&str, [&str; 3]> {
             let is_steady = parents.all(|parent| parent.kind() == ResourceKind::Group)
                 && agent(history) == [resource.class(), resource.provider(), resource.agent_type()]
                 && history::runs_since(history).is_some()
-                && history::told_failure(history).is_none();
+                && history::reported_failure(history).is_none();
             is_steady.then(|| (id, agent(history)))
         }));
     }
@@ -118,7 +118,7 @@ impl Absences {
             written.insert(*host, status);
             let (ids, histories): (Vec<&str>, _) =
                 absent.into_iter().map(|(id, history)| (id.as_str(), history.clone())).unzip();
-            absences.0.push(OfHost { uname: record.uname.clone(), ids: ids.join(" "), histories });
+            absences.0.push(HostAbsences { uname: record.uname.clone(), ids: ids.join(" "), histories });
         }
         (absences, written)
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::xml::Shape;
 use hafen_cib::{Document, FEATURE_SET, NodeId};
-use hafen_protocol::handover::Step;
+use hafen_protocol::handover::RecoveryStep;
 use hafen_protocol::message::{Execute, OperationRecord, ResourceHistory};
 use hafen_operation_name::OperationName;
 
@@ -48,7 +48,7 @@ pub(super) fn pending_of(
     uname: &str,
 ) -> BTreeMap<String, OperationRecord> {
     let id = |order: &Execute| history::record_id(resource, &order.task, order.interval_ms);
-    let recorded = history.pending.values().filter(|order| Step::of(&order.task).is_none());
+    let recorded = history.pending.values().filter(|order| RecoveryStep::of(&order.task).is_none());
     recorded.map(|order| (id(order), pending_record(order, uname))).collect()
 }
 

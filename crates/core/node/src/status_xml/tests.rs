@@ -143,7 +143,7 @@ fn what_is_being_done_takes_the_place_of_what_was_done() {
 }
 
 #[test]
-fn each_standing_has_its_place() {
+fn each_host_state_has_its_membership_attributes() {
     let mut status = HostStatus::default();
     ended(&mut status, &order("start", 0, 2, 0), 0);
     let cause = "lost".to_owned();

@@ -1,7 +1,7 @@
 //! Appends records to the current log, in batches that share a sync.
 
 use super::format::{Chain, Record, SyncMark, encode_record};
-use super::{LOG_BYTES_MAXIMUM, LOG_RECORDS_MAXIMUM, Meaning, Store, StoredState, Ticket, log_name};
+use super::{LOG_BYTES_MAXIMUM, LOG_RECORDS_MAXIMUM, EffectUpdate, Store, StoredState, Ticket, log_name};
 use crate::api::StorageEffect;
 
 impl Store {
@@ -27,14 +27,14 @@ impl Store {
 
     /// Queues the batched records and a sync, which covers all writes so far.
     pub(super) fn flush(&mut self) {
-        self.flush_as(Meaning::Synced {
+        self.flush_as(EffectUpdate::Synced {
             ticket: self.given,
             generation: self.generation,
             bytes: self.log_bytes,
         });
     }
 
-    pub(super) fn flush_as(&mut self, meaning: Meaning) {
+    pub(super) fn flush_as(&mut self, meaning: EffectUpdate) {
         if self.gathered.is_empty() {
             return;
         }

@@ -148,7 +148,7 @@ fn what_is_no_change_of_the_configuration_needs_rights_too() {
 }
 
 #[test]
-fn who_changed_it_last_is_the_nodes_to_say() {
+fn the_node_records_who_made_the_last_change() {
     let mut world = cluster();
     let signed = |world: &World| {
         let cib = world.node(3).replica().cib();

@@ -2,11 +2,11 @@
 
 use hafen_api::{FenceOutcome, Reply, Request, StatusReport};
 use hafen_bus_model::sequencer::Input;
-use hafen_protocol::message::{Message, Operator};
+use hafen_protocol::message::{Message, OperatorRequest};
 use hafen_protocol::{HostId, Transmission, Transport};
 
 use crate::world::World;
-use crate::{MACHINES, all_synchronised, running_on, settled};
+use crate::{VMS, all_synchronised, running_on, settled};
 
 fn confirm_off(host: u32) -> Request {
     Request::ConfirmOff { host: format!("host{host}"), origin: "alice".to_string() }
@@ -24,7 +24,7 @@ fn acknowledge(alarms_of: Option<&str>, fencings_of: Option<&str>) -> Request {
 /// Then the network is repaired.
 fn run_twice() -> World {
     let policy = r#"<nvpair id="policy" name="no-quorum-policy" value="freeze"/></cluster_property_set>"#;
-    let machines = MACHINES.replacen("</cluster_property_set>", policy, 1);
+    let machines = VMS.replacen("</cluster_property_set>", policy, 1);
     let mut world = World::new(3, &machines);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1").len() == 1);
     world.fencing_fails = true;
@@ -47,10 +47,10 @@ fn alarm(status: &StatusReport) -> &hafen_api::Alarm {
 }
 
 #[test]
-fn what_ran_twice_is_told_by_all_until_somebody_acknowledges_it() {
+fn all_hosts_report_a_double_run_until_it_is_acknowledged() {
     let mut world = run_twice();
-    let told = world.status(1);
-    let first = alarm(&told).clone();
+    let reported = world.status(1);
+    let first = alarm(&reported).clone();
     assert_eq!((first.resource.as_str(), first.hosts.len()), ("vm1", 2));
     assert!(first.until >= Some(first.since), "{first:?}");
     assert!(
@@ -93,7 +93,7 @@ fn what_ran_twice_is_told_by_all_until_somebody_acknowledges_it() {
 fn what_ended_while_its_daemon_was_away_did_not_run_twice_and_nothing_is_stopped_for_it() {
     let sticky = r#"<constraints/><rsc_defaults><meta_attributes id="d"><nvpair id="d1" name="resource-stickiness" value="1"/>
 </meta_attributes></rsc_defaults>"#;
-    let machines = MACHINES.replace(r#"value="true""#, r#"value="false""#).replace("<constraints/>", sticky);
+    let machines = VMS.replace(r#"value="true""#, r#"value="false""#).replace("<constraints/>", sticky);
     for ended in [true, false] {
         let mut world = World::new(3, &machines);
         world.until("all run", |world| settled(world, 1) && running_on(world, "vm2").len() == 1);
@@ -111,17 +111,17 @@ fn what_ended_while_its_daemon_was_away_did_not_run_twice_and_nothing_is_stopped
         world.start_daemon(HostId(first));
         world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, second));
         let stopped = world.ran.iter().any(|(_, task, resource)| task == "stop" && resource == "vm2");
-        let told = world.status(second).alarms;
-        assert_eq!((stopped, told.len()), (!ended, usize::from(!ended)), "{told:?}\n{}", world.story());
+        let reported = world.status(second).alarms;
+        assert_eq!((stopped, reported.len()), (!ended, usize::from(!ended)), "{reported:?}\n{}", world.story());
         assert_eq!(running_on(&world, "vm2").len(), 1, "{}", world.story());
-        assert!(told.iter().all(|alarm| alarm.hosts.len() == 2 && alarm.since < back), "{told:?}");
+        assert!(reported.iter().all(|alarm| alarm.hosts.len() == 2 && alarm.since < back), "{reported:?}");
     }
 }
 
 /// Like the previous test, but the daemon misses the end of the start, and reports it after its restart.
 #[test]
-fn a_start_that_is_told_late_is_looked_at_before_it_raises_an_alarm() {
-    let machines = MACHINES.replace(r#"value="true""#, r#"value="false""#);
+fn a_start_that_is_reported_late_is_probed_before_it_raises_an_alarm() {
+    let machines = VMS.replace(r#"value="true""#, r#"value="false""#);
     for ended in [true, false] {
         let mut world = World::new(3, &machines);
         let starter = |world: &World| {
@@ -143,16 +143,16 @@ fn a_start_that_is_told_late_is_looked_at_before_it_raises_an_alarm() {
         world.start_daemon(HostId(first));
         world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
         world.pass(20_000);
-        let told = world.status(second).alarms;
-        let alarmed = told.iter().any(|alarm| alarm.resource == "vm2");
-        assert_eq!(alarmed, !ended, "{told:?}\n{}", world.story());
+        let reported = world.status(second).alarms;
+        let alarmed = reported.iter().any(|alarm| alarm.resource == "vm2");
+        assert_eq!(alarmed, !ended, "{reported:?}\n{}", world.story());
         assert_eq!(running_on(&world, "vm2").len(), 1, "{}", world.story());
     }
 }
 
 #[test]
 fn a_failed_fencing_is_no_trouble_any_more_when_the_host_is_back() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     world.fencing_fails = true;
     world.power_off(HostId(3));
@@ -166,27 +166,27 @@ fn a_failed_fencing_is_no_trouble_any_more_when_the_host_is_back() {
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
     assert_eq!(world.status(1).fencings, Vec::<String>::new());
     // The warning about the device stays, because the device may fail again.
-    let is_told = |world: &mut World| {
+    let is_reported = |world: &mut World| {
         world.status(2).warnings.iter().any(|line| line.contains("the fence device switch failed"))
     };
-    assert!(is_told(&mut world));
+    assert!(is_reported(&mut world));
     (1..=3).for_each(|host| world.power_off(HostId(host)));
     world.pass(1_000);
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, 1));
-    assert!(is_told(&mut world), "also after all hosts were off");
+    assert!(is_reported(&mut world), "also after all hosts were off");
     let request = world.ask(2, acknowledge(None, Some("host3")));
     world.until("an answer", |world| world.replies.contains_key(&request));
     let request = world.ask(1, Request::FenceHistory { host: None });
     assert_eq!(world.replies[&request], Reply::FenceHistory { records: Vec::new(), fenced_ms_ago: None });
-    assert!(!is_told(&mut world), "somebody has seen to it");
+    assert!(!is_reported(&mut world), "somebody has seen to it");
 }
 
 #[test]
 fn a_fencing_that_nobody_can_do_ends_with_the_reason() {
-    let (start, end) = (MACHINES.find("<primitive id=\"switch\"").expect("there"), "</primitive>");
-    let length = MACHINES[start..].find(end).expect("its end") + end.len();
-    let without = MACHINES.replace(&MACHINES[start..start + length], "");
+    let (start, end) = (VMS.find("<primitive id=\"switch\"").expect("there"), "</primitive>");
+    let length = VMS[start..].find(end).expect("its end") + end.len();
+    let without = VMS.replace(&VMS[start..start + length], "");
     let mut world = World::new(2, &without);
     world.until("a cluster", |world| settled(world, 1));
     let (host, action, origin) = ("host2".to_string(), "reboot".to_string(), "bob".to_string());
@@ -203,15 +203,15 @@ fn a_fencing_that_nobody_can_do_ends_with_the_reason() {
 }
 
 #[test]
-fn hosts_of_the_release_before_understand_what_is_said() {
+fn hosts_of_the_previous_release_understand_the_messages() {
     // An older release reads only the fields that it knows, and its own messages lack the others.
     let old = r#"{"Operator":{"Replan":{"cause":"alice"}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");
-    let Message::Operator(Operator::Replan { acknowledged: None, .. }) = &read else { panic!("{read:?}") };
+    let Message::Operator(OperatorRequest::Replan { acknowledged: None, .. }) = &read else { panic!("{read:?}") };
     assert_eq!(serde_json::to_string(&read).expect("text"), old, "nothing new is said without need");
     let old = r#"{"Operator":{"ConfirmOff":{"host":2,"origin":"alice","wall_ms":1}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");
-    assert!(matches!(read, Message::Operator(Operator::ConfirmOff { run: None, .. })), "{read:?}");
+    assert!(matches!(read, Message::Operator(OperatorRequest::ConfirmOff { run: None, .. })), "{read:?}");
 }
 
 /// Sends a message from `host`, as if it had been queued for a while.
@@ -227,14 +227,14 @@ fn say(world: &mut World, host: u32, message: &Message) {
 }
 
 #[test]
-fn a_word_does_not_count_for_a_host_that_was_back_since() {
-    let mut world = World::new(3, MACHINES);
+fn a_confirmation_does_not_count_for_a_host_that_has_rejoined_since() {
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     let run = |world: &World| world.node(1).replica().hosts[&HostId(3)].incarnation;
     let state = |world: &mut World| world.status(1).hosts[2].state.to_string();
     let word = |run| {
         let (host, origin) = (HostId(3), "alice".to_string());
-        Message::Operator(Operator::ConfirmOff { host, origin, wall_ms: 1, run })
+        Message::Operator(OperatorRequest::ConfirmOff { host, origin, wall_ms: 1, run })
     };
     world.fencing_fails = true;
     let early = word(run(&world));

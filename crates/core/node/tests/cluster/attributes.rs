@@ -4,7 +4,7 @@ use hafen_api::{AttributeMode, AttributeReport, Edit, Reply, Request};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{EMPTY, MACHINES, running_on, settled};
+use crate::{EMPTY, VMS, running_on, settled};
 
 fn set(name: &str, value: Option<&str>, dampen_ms: Option<u64>) -> Request {
     let (name, value) = (name.to_string(), value.map(str::to_string));
@@ -38,9 +38,9 @@ fn values_wait_for_each_other_and_count_at_once() {
     world.ask(3, set("pingd", Some("2000"), Some(5_000)));
     world.pass(1_000);
     assert_eq!((counts(&world, 1, "pingd"), counts(&world, 3, "pingd")), (None, None), "both wait");
-    let told: Vec<_> = query(&mut world, "pingd").into_iter().map(|one| (one.host, one.value)).collect();
+    let reported: Vec<_> = query(&mut world, "pingd").into_iter().map(|one| (one.host, one.value)).collect();
     let expected = [("host1", "1000"), ("host3", "2000")];
-    assert_eq!(told, expected.map(|(host, value)| (host.to_string(), Some(value.to_string()))));
+    assert_eq!(reported, expected.map(|(host, value)| (host.to_string(), Some(value.to_string()))));
     world.until("they count", |world| counts(world, 1, "pingd").is_some());
     assert_eq!(counts(&world, 3, "pingd").as_deref(), Some("2000"), "at the same place of the order");
 }
@@ -114,7 +114,7 @@ fn what_waits_survives_the_daemon_and_the_coordinator() {
 fn many_updates_are_planned_for_together() {
     let rule = r#"<rsc_location id="away" rsc="vm1"><rule id="away-rule" score="-INFINITY"><expression
         id="away-rule-expression" attribute="away" operation="defined"/></rule></rsc_location></constraints>"#;
-    let mut world = World::new(3, &MACHINES.replace("<constraints/>", &format!("<constraints>{rule}")));
+    let mut world = World::new(3, &VMS.replace("<constraints/>", &format!("<constraints>{rule}")));
     world.until("all run", |world| settled(world, 1) && !running_on(world, "vm1").is_empty());
     let host = running_on(&world, "vm1")[0];
     world.events.clear();
@@ -144,7 +144,7 @@ fn nonsense_is_refused() {
 
 #[test]
 fn a_failure_that_a_new_definition_makes_void_is_forgotten_once() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| {
         settled(world, 1) && world.runs(1, "vm1") | world.runs(2, "vm1") | world.runs(3, "vm1")
     });

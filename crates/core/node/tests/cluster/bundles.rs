@@ -5,7 +5,7 @@ use hafen_protocol::HostId;
 
 use crate::joined::{REMOTE, change};
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 const PRIMITIVE: &str = r#"<primitive id="db" class="ocf" provider="test" type="vm">
     <operations><op id="db-m" name="monitor" interval="10s"/></operations></primitive>"#;
@@ -18,7 +18,7 @@ fn bundle(replicas: u32) -> String {
 
 fn with_replicas(replicas: u32) -> World {
     let mut world =
-        World::new(3, &MACHINES.replace("</resources>", &format!("{}</resources>", bundle(replicas))));
+        World::new(3, &VMS.replace("</resources>", &format!("{}</resources>", bundle(replicas))));
     world.until("all replicas run", |world| {
         settled(world, 1) && world.agents.on_remotes.len() == replicas as usize
     });
@@ -106,7 +106,7 @@ fn no_replica_is_promoted_while_a_container_may_run_on_a_remote_node_that_nobody
         <constraints><rsc_location id="l1" rsc="far" node="host1" score="100"/><rsc_location id="l2" rsc="box" node="host2" score="200"/>
         <rsc_location id="l3" rsc="box" node="far" score="100"/></constraints>"#
     );
-    let cib = MACHINES.replace("<nodes/>", &nodes).replace("</resources><constraints/>", &rest);
+    let cib = VMS.replace("<nodes/>", &nodes).replace("</resources><constraints/>", &rest);
     let mut world = World::new(3, &cib);
     world.pass(30_000);
     let promoted = |world: &World| {

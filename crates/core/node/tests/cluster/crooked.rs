@@ -9,9 +9,9 @@ use hafen_protocol::message::Lineage;
 use hafen_protocol::{HostId, Incarnation, RingId, View};
 
 use crate::world::World;
-use crate::{EMPTY, MACHINES, all_synchronised, property, running_on, settled};
+use crate::{EMPTY, VMS, all_synchronised, property, running_on, settled};
 
-fn machines_run(world: &World) -> bool {
+fn vms_run(world: &World) -> bool {
     settled(world, 1) && running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1
 }
 
@@ -44,8 +44,8 @@ fn a_full_disk_does_not_make_an_older_state_win() {
 #[test]
 fn a_restarted_daemon_acknowledges_alone_only_if_its_disk_had_the_last_state() {
     for is_full in [false, true] {
-        let mut world = World::with(2, MACHINES, |settings| settings.two_node = true);
-        world.until("they run", machines_run);
+        let mut world = World::with(2, VMS, |settings| settings.two_node = true);
+        world.until("they run", vms_run);
         world.power_off(HostId(2));
         world.pass(30_000);
         let first = world.ask(1, property("cluster-name", "acknowledged"));
@@ -76,11 +76,11 @@ fn a_restarted_daemon_acknowledges_alone_only_if_its_disk_had_the_last_state() {
 
 #[test]
 fn nothing_is_stopped_while_quorum_is_not_known_yet() {
-    let mut world = World::with(3, MACHINES, |settings| {
+    let mut world = World::with(3, VMS, |settings| {
         settings.quorum_first = PerMille(0);
         settings.quorum_delay = Span::exactly(1_000);
     });
-    world.until("all run", machines_run);
+    world.until("all run", vms_run);
     world.pass(3_000);
     world.ran.clear();
     let busy = |host: &u32| !world.active(*host).is_empty();
@@ -93,8 +93,8 @@ fn nothing_is_stopped_while_quorum_is_not_known_yet() {
 
 #[test]
 fn a_clean_up_does_not_forget_what_runs_on_a_host_without_its_daemon() {
-    let mut world = World::new(3, MACHINES);
-    world.until("all run", machines_run);
+    let mut world = World::new(3, VMS);
+    world.until("all run", vms_run);
     world.pass(2_000);
     let host = running_on(&world, "vm1")[0];
     world.kill_daemon(HostId(host));
@@ -123,7 +123,7 @@ fn a_host_that_asked_to_leave_leaves_although_the_view_changed() {
 
 #[test]
 fn a_daemon_that_was_killed_while_it_left_stays_when_it_is_started_again() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1").len() == 1);
     let leaves = |world: &World| {
         let record = &world.node(1).replica().hosts[&HostId(3)];
@@ -143,7 +143,7 @@ fn a_daemon_that_was_killed_while_it_left_stays_when_it_is_started_again() {
 #[test]
 fn a_host_does_not_leave_while_plans_leave_alone_what_it_runs() {
     let there = r#"<constraints><rsc_location id="l1" rsc="vm1" node="host2" score="100"/></constraints>"#;
-    let mut world = World::new(3, &MACHINES.replace("<constraints/>", there));
+    let mut world = World::new(3, &VMS.replace("<constraints/>", there));
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [2]);
     world.agents.fail(3, "vm1", "monitor", 1);
     let managed = |value: &str| {
@@ -155,10 +155,10 @@ fn a_host_does_not_leave_while_plans_leave_alone_what_it_runs() {
     world.pass(1_000);
     let (resource, host) = ("vm1".to_string(), Some("host3".to_string()));
     world.ask(1, Request::Cleanup { resource, host, failures: None });
-    let is_said = |event: &Event| {
+    let is_reported = |event: &Event| {
         event.kind.as_str() == "result" && event.subject == "vm1" && event.text.contains("status 1")
     };
-    world.until("nobody knows whether it runs on host3", |world| world.events.iter().any(is_said));
+    world.until("nobody knows whether it runs on host3", |world| world.events.iter().any(is_reported));
     world.pass(1_000);
     world.kill_daemon(HostId(3));
     world.ask(1, managed("true"));
@@ -171,7 +171,7 @@ fn a_host_does_not_leave_while_plans_leave_alone_what_it_runs() {
 
 #[test]
 fn the_wait_at_the_start_begins_with_quorum() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("a cluster", |world| all_synchronised(world, &[1, 2, 3]));
     world.pass(5_000);
     for host in 1..=3 {

@@ -4,7 +4,7 @@ use hafen_api::{Event, EventResult};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 /// Returns `event` and its direct and indirect causes in a host's log, nearest first.
 fn led_to<'a>(log: &[&'a Event], event: &'a Event) -> Vec<&'a Event> {
@@ -21,7 +21,7 @@ fn led_to<'a>(log: &[&'a Event], event: &'a Event) -> Vec<&'a Event> {
 
 #[test]
 fn each_event_of_a_recovery_leads_back_to_the_loss_of_the_host() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1) && !running_on(world, "vm1").is_empty());
     let host = running_on(&world, "vm1")[0];
     world.events.clear();
@@ -56,7 +56,7 @@ fn each_event_of_a_recovery_leads_back_to_the_loss_of_the_host() {
 
 #[test]
 fn a_cluster_that_starts_loses_no_host() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     assert!(world.events.iter().all(|event| event.kind.as_str() != "host-lost"), "{}", world.story());
 }

@@ -4,7 +4,7 @@ use hafen_api::{AttributeMode, Edit, Request};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 /// Returns a CIB with the resources `r` and `other`, which both prefer host1. The operation `task` of `r` has the given
 /// `on-fail`.
@@ -168,8 +168,8 @@ fn standby_empties_the_host() {
 fn fence_takes_the_host_down() {
     let (monitor, start, stop) = (after_a_monitor_fences(), after_a_start("fence"), after_a_stop("fence"));
     for (world, what) in [(monitor, "monitor"), (start, "start"), (stop, "stop")] {
-        let told = |event: &&hafen_api::Event| event.kind.as_str() == "fence-start" && event.host == "host2";
-        let causes: Vec<&str> = world.events.iter().filter(told).map(|event| event.cause.as_str()).collect();
+        let reported = |event: &&hafen_api::Event| event.kind.as_str() == "fence-start" && event.host == "host2";
+        let causes: Vec<&str> = world.events.iter().filter(reported).map(|event| event.cause.as_str()).collect();
         assert_eq!(causes, [format!("{what} of r failed on it")], "{}", world.story());
         assert_eq!(running_on(&world, "other").len(), 1, "{what}: {}", world.story());
         let wanted = usize::from(what != "stop");
@@ -245,11 +245,11 @@ fn restart_container_without_a_container_restarts() {
 }
 
 #[test]
-fn what_cannot_be_driven_yet_is_said() {
+fn unsupported_configuration_is_reported() {
     let more = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>
         <primitive id="guest" class="ocf" provider="test" type="vm"><meta_attributes id="guest-m">
         <nvpair id="guest-m-r" name="remote-node" value="inner"/></meta_attributes></primitive></resources>"#;
-    let mut world = World::new(3, &MACHINES.replace("</resources>", more));
+    let mut world = World::new(3, &VMS.replace("</resources>", more));
     let warnings = world.status(1).warnings;
     for text in ["far is left alone", "inner is left alone"] {
         assert!(warnings.iter().any(|line| line.starts_with(text)), "{text}: {warnings:?}");
@@ -264,6 +264,6 @@ fn the_status_gives_the_failure_that_says_most() {
     (2..=3).for_each(|host| world.agents.fail(host, "r", "monitor", 5));
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.pass(60_000);
-    let told = world.status(2).resources.into_iter().find(|one| one.id == "r").expect("r").reason;
-    assert!(told.contains("start ended with 1 on host1"), "{told}");
+    let reported = world.status(2).resources.into_iter().find(|one| one.id == "r").expect("r").reason;
+    assert!(reported.contains("start ended with 1 on host1"), "{reported}");
 }

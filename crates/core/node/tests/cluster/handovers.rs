@@ -5,7 +5,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::handover::Found;
 
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 const UNKNOWN: i32 = 1;
 const HELD: i32 = Found::Held as i32;
@@ -31,7 +31,7 @@ fn broken(operation: &str, answers: &[(u32, &str, i32)]) -> World {
         <nvpair id="m2" name="is-managed" value="true"/></meta_attributes><operations>{operation}"#
     );
     let likes = r#"<constraints><rsc_location id="first" rsc="vm1" node="host1" score="100"/></constraints>"#;
-    let cib = MACHINES
+    let cib = VMS
         .replace(r#"provider="test" type="vm"><operations>"#, &agent)
         .replace("<constraints/>", likes);
     let mut world = World::new(3, &cib);
@@ -78,7 +78,7 @@ fn a_guest_that_a_mistyped_file_hid_is_found_after_the_correction() {
         ),
     };
     for hidden_on in 1..=3 {
-        let mut world = World::new(3, MACHINES);
+        let mut world = World::new(3, VMS);
         world.until("all run", |world| settled(world, 1));
         (1..=3).for_each(|host| world.agents.fail(host, "web", "start", 5));
         change(&mut world, guest("/wbe.xml"));
@@ -162,7 +162,7 @@ fn a_host_without_quorum_stops_its_part_of_a_group_that_was_migrating() {
         r#"<meta_attributes id="m"><nvpair id="m1" name="allow-migrate" value="true"/></meta_attributes>"#;
     let group =
         format!(r#"<group id="both">{meta}{}{}</group></resources>"#, member("first"), member("second"));
-    let mut world = World::new(3, &MACHINES.replace("</resources>", &group));
+    let mut world = World::new(3, &VMS.replace("</resources>", &group));
     world.until("all run", |world| settled(world, 1) && running_on(world, "second").len() == 1);
     let target = running_on(&world, "first")[0] % 3 + 1;
     (world.agents.takes_ms, world.fencing_fails) = (Some(2000), true);
@@ -187,7 +187,7 @@ fn no_answer_from_the_target_resumes_nothing_until_it_is_fenced() {
 }
 
 #[test]
-fn the_target_s_copy_is_never_resumed_without_the_word_of_the_source() {
+fn the_target_s_copy_is_never_resumed_without_a_report_of_the_source() {
     let mut world = broken("", &[(1, "abort", UNKNOWN), (2, "inspect", HELD), (1, "release", UNKNOWN)]);
     done_after(&mut world, 5);
     world.power_off(HostId(1));

@@ -5,7 +5,7 @@ use hafen_bus_model::sequencer;
 use hafen_protocol::{Delivery, HostId};
 
 use crate::world::World;
-use crate::{EMPTY, MACHINES, all_synchronised, settled};
+use crate::{EMPTY, VMS, all_synchronised, settled};
 
 fn configured(world: &World, host: u32) -> Vec<u32> {
     world.node(host).replica().configured.keys().map(|host| host.0).collect()
@@ -54,7 +54,7 @@ fn hosts_that_join_are_configured_one_after_the_other_and_for_good() {
 
 #[test]
 fn a_host_that_was_never_here_is_not_fenced_when_it_is_added() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+    let mut world = World::dark(3, VMS, |_| ());
     for host in 1..=3 {
         world.boot(HostId(host));
     }
@@ -72,7 +72,7 @@ fn confirm_off(world: &mut World, host: &str) {
 
 #[test]
 fn a_host_that_is_still_joining_does_not_hide_the_advice_for_a_minority() {
-    let mut world = World::dark(3, MACHINES, |bus| bus.two_node = true);
+    let mut world = World::dark(3, VMS, |bus| bus.two_node = true);
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("three", |world| settled(world, 1));
     (1..=3).for_each(|host| world.power_off(HostId(host)));
@@ -93,7 +93,7 @@ fn a_host_that_is_still_joining_does_not_hide_the_advice_for_a_minority() {
 fn joined_while_host3_was_off() -> World {
     let there = r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/>
 <rsc_order id="after" first="vm1" then="vm2"/></constraints>"#;
-    let mut world = World::dark(3, &MACHINES.replace("<constraints/>", there), |bus| bus.two_node = true);
+    let mut world = World::dark(3, &VMS.replace("<constraints/>", there), |bus| bus.two_node = true);
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("three", |world| settled(world, 1));
     world.power_off(HostId(3));
@@ -153,7 +153,7 @@ fn nothing_is_stopped_for_a_restart_that_an_unknown_host_would_hold_back() {
 
 #[test]
 fn a_host_that_was_removed_is_not_fenced_by_a_member_with_an_old_list() {
-    let mut world = World::dark(4, MACHINES, |_| ());
+    let mut world = World::dark(4, VMS, |_| ());
     (1..=4).for_each(|host| world.boot(HostId(host)));
     world.until("four", |world| settled(world, 1));
     world.power_off(HostId(4));
@@ -177,7 +177,7 @@ fn a_host_that_was_removed_is_not_fenced_by_a_member_with_an_old_list() {
 
 #[test]
 fn a_daemon_that_is_not_in_its_stored_host_list_still_knows_what_its_host_runs() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+    let mut world = World::dark(3, VMS, |_| ());
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("vm1 runs", |world| settled(world, 1) && world.running_on("vm1").len() == 1);
     let host = world.running_on("vm1")[0];
@@ -196,7 +196,7 @@ fn dc_deadtime_gives_a_slow_host_more_time_at_the_start() {
     for (deadtime, waits_s) in [("2s", 20), ("3min", 180)] {
         let asked =
             format!(r#"<nvpair id="d" name="dc-deadtime" value="{deadtime}"/></cluster_property_set>"#);
-        let mut world = World::dark(3, &MACHINES.replacen("</cluster_property_set>", &asked, 1), |_| ());
+        let mut world = World::dark(3, &VMS.replacen("</cluster_property_set>", &asked, 1), |_| ());
         let fences = |world: &World| world.events.iter().any(|event| event.kind.as_str() == "fence-start");
         world.boot(HostId(3));
         world.power_off(HostId(3));
@@ -211,7 +211,7 @@ fn dc_deadtime_gives_a_slow_host_more_time_at_the_start() {
 
 #[test]
 fn a_host_is_removed_with_its_status_once_it_is_proven_off() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+    let mut world = World::dark(3, VMS, |_| ());
     for host in 1..=3 {
         world.boot(HostId(host));
     }
@@ -254,7 +254,7 @@ fn hosts_do_not_change_without_quorum() {
 
 #[test]
 fn a_member_that_the_configuration_does_not_know_is_planned_for() {
-    let mut world = World::dark(2, MACHINES, |_| ());
+    let mut world = World::dark(2, VMS, |_| ());
     for host in 1..=3 {
         world.boot(HostId(host));
     }

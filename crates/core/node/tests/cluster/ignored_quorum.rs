@@ -6,7 +6,7 @@ use hafen_protocol::HostId;
 
 use crate::parts::part;
 use crate::world::World;
-use crate::{MACHINES, settled};
+use crate::{VMS, settled};
 
 /// vm1 prefers the host with the highest number.
 fn running(hosts: u32) -> World {
@@ -14,7 +14,7 @@ fn running(hosts: u32) -> World {
     let prefer =
         |host| format!(r#"<rsc_location id="l{host}" rsc="vm1" node="host{host}" score="{host}00"/>"#);
     let constraints = format!("<constraints>{}</constraints>", (1..=4).map(prefer).collect::<String>());
-    let cib = MACHINES.replace("</cluster_property_set>", policy).replace("<constraints/>", &constraints);
+    let cib = VMS.replace("</cluster_property_set>", policy).replace("<constraints/>", &constraints);
     let mut world = World::dark(hosts, &cib, |_| ());
     (1..=hosts).for_each(|host| world.boot(HostId(host)));
     world.until("vm1 runs", |world| settled(world, 1) && world.running_on("vm1") == [hosts]);

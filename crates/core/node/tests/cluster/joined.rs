@@ -6,7 +6,7 @@ use hafen_protocol::HostId;
 
 use crate::recovery::fencings;
 use crate::world::World;
-use crate::{MACHINES, property, running_on, settled};
+use crate::{VMS, property, running_on, settled};
 
 pub(crate) const REMOTE: &str = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote">
     <operations><op id="far-m" name="monitor" interval="10s"/></operations></primitive>"#;
@@ -19,7 +19,7 @@ pub(crate) fn with(connection: &str) -> World {
         <nvpair id="far-j" name="hafen-remote" value="00"/></instance_attributes></node></nodes>"#;
     let there = r#"</resources><constraints><rsc_location id="there" rsc="vm1" node="far" score="100"/>
         <rsc_location id="not-there" rsc="vm2" node="far" score="-INFINITY"/></constraints>"#;
-    let cib = MACHINES
+    let cib = VMS
         .replace("<nodes/>", node)
         .replace("</resources><constraints/>", &format!("{connection}{there}"));
     let mut world = World::new(3, &cib);
@@ -73,7 +73,7 @@ fn what_runs_on_a_remote_node_outlives_all_hosts_even_without_probes() {
 }
 
 #[test]
-fn a_lost_node_that_no_device_fences_holds_its_resources_until_somebody_vouches() {
+fn a_lost_node_that_no_device_fences_holds_its_resources_until_it_is_confirmed_off() {
     let mut world = with(REMOTE);
     let confirm = || Request::ConfirmOff { host: "far".into(), origin: "a test".into() };
     world.ask(1, confirm());
@@ -268,7 +268,7 @@ fn a_node_whose_connection_was_stopped_without_quorum_does_not_count_as_empty() 
 }
 
 #[test]
-fn a_guest_whose_machine_has_failed_is_not_empty_before_the_stop_is_heard() {
+fn a_guest_node_whose_vm_has_failed_is_not_empty_before_the_stop_is_delivered() {
     let monitor =
         r#"<operations><op id="machine-o" name="monitor" interval="10s"/></operations></primitive>"#;
     let mut world = with(&GUEST.replace("</primitive>", monitor));
@@ -288,7 +288,7 @@ fn a_guest_whose_machine_has_failed_is_not_empty_before_the_stop_is_heard() {
 }
 
 #[test]
-fn a_guest_is_not_empty_while_its_machine_is_probed_on_a_remote_node() {
+fn a_guest_node_is_not_empty_while_its_vm_is_probed_on_a_remote_node() {
     let monitor =
         r#"<operations><op id="machine-o" name="monitor" interval="10s"/></operations></primitive>"#;
     let mut world = with(&GUEST.replace("</primitive>", monitor));

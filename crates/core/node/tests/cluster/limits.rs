@@ -2,7 +2,7 @@
 
 use hafen_node::api::Input;
 use hafen_protocol::HostId;
-use hafen_protocol::message::{HostLoad, HostUsage, LoadLevel, MachineUsage};
+use hafen_protocol::message::{HostLoad, HostUsage, LoadLevel, VmUsage};
 
 use crate::world::World;
 use crate::{all_synchronised, property, running_on, settled};
@@ -89,7 +89,7 @@ fn one_very_busy_host_slows_the_cluster_down() {
 }
 
 #[test]
-fn a_load_is_told_when_it_lasts_and_known_to_the_next_coordinator() {
+fn a_lasting_load_is_reported_and_known_to_the_next_coordinator() {
     let mut world = cluster(&[("batch-limit", "-1")], &[(1, 10), (2, 10), (3, 10)]);
     let level = |world: &World| world.node(2).loads()[&HostId(3)].level;
     world.input(HostId(3), Input::Load { load_hundredths: 900, cores: 2 });
@@ -103,9 +103,9 @@ fn a_load_is_told_when_it_lasts_and_known_to_the_next_coordinator() {
     world.start_daemon(HostId(1));
     world.until("a cluster", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, 1));
     world.pass(1_000);
-    let told = world.node(1).loads()[&HostId(3)].clone();
+    let reported = world.node(1).loads()[&HostId(3)].clone();
     assert_eq!(
-        told,
+        reported,
         HostLoad { level: LoadLevel::High, cores: 2, usage: None },
         "who comes later is told too"
     );
@@ -115,12 +115,12 @@ fn a_load_is_told_when_it_lasts_and_known_to_the_next_coordinator() {
 /// All hosts learn the usage that is measured on a host, both its own and that of its VMs.
 #[test]
 fn every_host_knows_what_the_others_use() {
-    let cib = crate::MACHINES.replace(r#"provider="test" type="vm""#, r#"provider="hafen" type="qemu""#);
+    let cib = crate::VMS.replace(r#"provider="test" type="vm""#, r#"provider="hafen" type="qemu""#);
     let mut world = World::new(3, &cib);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1").len() == 1);
     let host = running_on(&world, "vm1")[0];
     world.input(HostId(host), Input::Load { load_hundredths: 10, cores: 2 });
-    let machine = MachineUsage { up_seconds: 60, cpu_percent: 150, memory_mib: 512 };
+    let machine = VmUsage { up_seconds: 60, cpu_percent: 150, memory_mib: 512 };
     let machines = [("vm1".to_owned(), machine)].into();
     let usage =
         HostUsage { up_seconds: 99, cpu_percent: 80, memory_mib: 4096, available_mib: 1024, machines };
@@ -128,8 +128,8 @@ fn every_host_knows_what_the_others_use() {
     world.pass(1_000);
     for asked in 1..=3 {
         let report = world.node(asked).report();
-        let told = report.hosts.iter().find(|one| one.id == host).expect("it is configured");
-        assert_eq!((told.up_seconds, told.cpu_percent, told.available_mib), (Some(99), Some(80), Some(1024)));
+        let reported = report.hosts.iter().find(|one| one.id == host).expect("it is configured");
+        assert_eq!((reported.up_seconds, reported.cpu_percent, reported.available_mib), (Some(99), Some(80), Some(1024)));
         let vm1 = report.resources.iter().find(|one| one.id == "vm1").expect("it is configured");
         assert_eq!((vm1.cpu_percent, vm1.memory_mib), (Some(150), Some(512)), "by host{asked}");
     }

@@ -7,10 +7,10 @@ use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, all_synchronised, property, running_on, settled};
+use crate::{VMS, all_synchronised, property, running_on, settled};
 
 fn with_options(options: &str) -> String {
-    MACHINES.replace("</cluster_property_set>", &format!("{options}</cluster_property_set>"))
+    VMS.replace("</cluster_property_set>", &format!("{options}</cluster_property_set>"))
 }
 
 fn option(name: &str, value: &str) -> String {
@@ -38,7 +38,7 @@ fn stopped(world: &World, host: u32) -> bool {
 #[test]
 fn a_lost_host_is_fenced_while_something_takes_long_elsewhere() {
     // The VMs run on different hosts. Lose either the coordinator or another host.
-    let apart = MACHINES.replace(
+    let apart = VMS.replace(
         "<constraints/>",
         r#"<constraints><rsc_location id="l1" rsc="vm1" node="host2" score="100"/>
 <rsc_location id="l2" rsc="vm2" node="host3" score="100"/></constraints>"#,
@@ -101,7 +101,7 @@ fn a_host_without_quorum_stops_what_it_runs_within_seconds() {
 
 #[test]
 fn a_short_outage_of_the_network_stops_and_fences_nothing() {
-    let (mut world, host) = running(MACHINES);
+    let (mut world, host) = running(VMS);
     world.events.clear();
     world.sequencer(Input::Partition(Vec::new()));
     world.pass(8_000);
@@ -119,7 +119,7 @@ fn a_short_outage_of_the_network_stops_and_fences_nothing() {
 /// The other hosts start the resource elsewhere as soon as this host counts as off.
 #[test]
 fn what_was_just_starting_is_stopped_where_the_bus_is_lost() {
-    let mut world = World::new(3, &MACHINES.replace("true", "false"));
+    let mut world = World::new(3, &VMS.replace("true", "false"));
     world.agents.takes_ms = Some(1_000);
     let starting = |world: &World| {
         world.ran.iter().find(|(_, task, name)| task == "start" && name == "vm1").map(|(host, _, _)| *host)
@@ -189,7 +189,7 @@ fn hosts_that_restore_quorum_are_not_fenced_for_the_lack_of_it() {
 
 #[test]
 fn a_host_whose_bus_dies_says_so_by_name_and_stops_what_it_runs() {
-    let (mut world, host) = running(MACHINES);
+    let (mut world, host) = running(VMS);
     let began = world.now_ms;
     world.lose_bus(host, "corosync on this host has died");
     let status = world.status(host);
@@ -223,7 +223,7 @@ fn a_host_whose_bus_dies_keeps_what_it_runs_and_begins_nothing_where_the_policy_
 
 #[test]
 fn a_bus_that_is_back_at_once_stops_nothing() {
-    let (mut world, host) = running(MACHINES);
+    let (mut world, host) = running(VMS);
     world.fencing_fails = true;
     world.lose_bus(host, "corosync on this host has died");
     world.pass(1_000);
@@ -269,7 +269,7 @@ fn a_restarted_daemon_neither_extends_nor_ends_the_feeding_before_its_first_view
 
 #[test]
 fn a_host_does_not_count_as_empty_while_a_start_is_under_way() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     let is_starting = |world: &World, host: u32| {
         let record = world.node(host).replica().hosts.get(&HostId(host));
         let is_starting = |status: &hafen_protocol::message::HostStatus| {
@@ -298,25 +298,25 @@ fn no_policy_feeds_a_watchdog_that_others_count_on() {
 
 #[test]
 fn a_host_that_starts_nothing_says_why_to_all() {
-    let (mut world, _) = running(MACHINES);
-    let told = |world: &mut World| {
+    let (mut world, _) = running(VMS);
+    let reported = |world: &mut World| {
         let warnings = world.status(1).warnings;
         warnings.into_iter().filter(|line| line.contains("starts nothing")).collect::<Vec<_>>()
     };
-    assert!(told(&mut world).is_empty());
+    assert!(reported(&mut world).is_empty());
     let refused = Some("its watchdog is too slow".to_owned());
     world.input(HostId(3), hafen_node::Input::Starts { refused });
     world.pass(1_000);
-    assert_eq!(told(&mut world), ["host3 starts nothing: its watchdog is too slow"]);
+    assert_eq!(reported(&mut world), ["host3 starts nothing: its watchdog is too slow"]);
     assert!(world.story().contains("nothing is started on this host"));
     world.input(HostId(3), hafen_node::Input::Starts { refused: None });
     world.pass(1_000);
-    assert!(told(&mut world).is_empty());
+    assert!(reported(&mut world).is_empty());
 }
 
 #[test]
 fn a_fencing_that_hangs_does_not_keep_a_part_without_quorum_from_stopping() {
-    let (mut world, host) = running(MACHINES);
+    let (mut world, host) = running(VMS);
     let victim = if host == 3 { 2 } else { 3 };
     world.fencing_hangs = true;
     world.power_off(HostId(victim));
@@ -328,7 +328,7 @@ fn a_fencing_that_hangs_does_not_keep_a_part_without_quorum_from_stopping() {
 
 #[test]
 fn a_part_without_quorum_stops_what_it_runs_although_its_disk_is_full() {
-    let (mut world, host) = running(MACHINES);
+    let (mut world, host) = running(VMS);
     world.fill_disk(host, true);
     world.ask(host, property("cluster-name", "full"));
     world.pass(1_000);
@@ -337,11 +337,11 @@ fn a_part_without_quorum_stops_what_it_runs_although_its_disk_is_full() {
 }
 
 #[test]
-fn machines_run_where_only_watchdogs_fence() {
-    let device = MACHINES.find("<primitive id=\"switch\"").expect("a device");
-    let machine = MACHINES.find("<primitive id=\"vm1\"").expect("a machine");
+fn vms_run_where_only_watchdogs_fence() {
+    let device = VMS.find("<primitive id=\"switch\"").expect("a device");
+    let machine = VMS.find("<primitive id=\"vm1\"").expect("a machine");
     let options = option("stonith-watchdog-timeout", "60s");
-    let cib = [&MACHINES[..device], &MACHINES[machine..]].concat();
+    let cib = [&VMS[..device], &VMS[machine..]].concat();
     let cib = cib.replace("</cluster_property_set>", &format!("{options}</cluster_property_set>"));
     let mut world = World::new(3, &cib);
     world
@@ -354,7 +354,7 @@ fn machines_run_where_only_watchdogs_fence() {
 
 /// Starts a migration of vm1. Returns the cluster, the source and the target.
 fn migrating(takes_ms: u64) -> (World, u32, u32) {
-    let cib = MACHINES.replace(
+    let cib = VMS.replace(
         r#"type="vm"><operations>"#,
         r#"type="vm"><meta_attributes id="vm1-meta"><nvpair id="vm1-move" name="allow-migrate" value="true"/></meta_attributes><operations>"#,
     );
@@ -374,7 +374,7 @@ fn migrating(takes_ms: u64) -> (World, u32, u32) {
 
 /// `crm resource clear` during a migration must not stop the VM.
 #[test]
-fn a_machine_that_migrates_while_the_configuration_changes_is_not_interrupted() {
+fn a_vm_that_migrates_while_the_configuration_changes_is_not_interrupted() {
     let (mut world, source, target) = migrating(15_000);
     let edits = vec![Edit::Delete { id: "there".to_string(), missing_ok: false }];
     let change =
@@ -436,7 +436,7 @@ fn a_host_leaves_only_when_it_was_asked_for_what_may_have_arrived_there() {
 /// Both other hosts were off meanwhile, so only the hung daemon knows what runs on its host.
 #[test]
 fn what_a_hanging_daemon_alone_knows_starts_nowhere_else() {
-    let (mut world, host) = running(MACHINES);
+    let (mut world, host) = running(VMS);
     world.fencing_fails = false;
     let others: Vec<u32> = (1..=3).filter(|&other| other != host).collect();
     for &other in &others {

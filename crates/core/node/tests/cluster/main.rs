@@ -9,14 +9,14 @@ mod clocks;
 mod crooked;
 mod events;
 mod failures;
-mod greeting;
+mod hello;
 mod handovers;
 mod hosts;
 mod ignored_quorum;
 mod joined;
 mod limits;
 mod loss;
-mod machines;
+mod vms;
 mod maintenance;
 mod minority;
 mod operators;
@@ -45,7 +45,7 @@ const EMPTY: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch=
 <crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"#;
 
 /// A CIB with two VMs and a fence device.
-const MACHINES: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
+const VMS: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="options"><nvpair id="o1" name="stonith-enabled" value="true"/>
 </cluster_property_set></crm_config><nodes/><resources>
 <primitive id="switch" class="stonith" type="fence_test"><instance_attributes id="switch-i">
@@ -141,8 +141,8 @@ fn another_member_coordinates_when_the_disk_of_the_coordinator_is_full() {
 }
 
 #[test]
-fn the_machines_of_a_lost_host_start_elsewhere_after_it_is_fenced() {
-    let mut world = World::new(3, MACHINES);
+fn the_vms_of_a_lost_host_start_elsewhere_after_it_is_fenced() {
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| {
         settled(world, 1) && running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1
     });
@@ -163,7 +163,7 @@ fn the_machines_of_a_lost_host_start_elsewhere_after_it_is_fenced() {
 
 #[test]
 fn nothing_moves_while_a_daemon_is_started_again() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1").len() == 1);
     let host = running_on(&world, "vm1")[0];
     world.ran.clear();
@@ -178,7 +178,7 @@ fn nothing_moves_while_a_daemon_is_started_again() {
 }
 
 #[test]
-fn a_constraint_on_what_does_not_exist_is_refused_with_a_mend() {
+fn a_constraint_on_a_missing_resource_is_refused_with_a_hint() {
     let mut world = World::new(3, EMPTY);
     world.until("a cluster", |world| all_synchronised(world, &[1, 2, 3]));
     let xml = r#"<rsc_location id="l1" rsc="nothing" node="host1" score="100"/>"#.to_string();

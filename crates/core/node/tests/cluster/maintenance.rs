@@ -218,7 +218,7 @@ value="{fake}"/><nvpair id="q-s" name="state" value="{state}"/></instance_attrib
 /// A recurring operation reports only changes. Unless it is restarted, a failure that is cleared too early would never be
 /// reported again.
 #[test]
-fn a_failure_that_is_forgotten_before_it_is_mended_is_found_again() {
+fn a_failure_that_is_cleared_before_it_is_fixed_is_found_again() {
     let mut world = cluster();
     change(&mut world, meta("r", "is-managed", Some("false")));
     world.monitor_finds(1, "r_monitor_10000", 7);
@@ -237,7 +237,7 @@ fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
     for fences in [false, true] {
         let mut world = match fences {
             false => cluster(),
-            true => World::new(3, crate::MACHINES),
+            true => World::new(3, crate::VMS),
         };
         let resource = if fences { "vm1" } else { "r" };
         world.until("it runs", |world| settled(world, 3) && running_on(world, resource).len() == 1);

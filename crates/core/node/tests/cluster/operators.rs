@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use hafen_api::{Edit, FenceOutcome, FenceRecord, GapExtent, ProofLevel, Reply, Request};
 use hafen_bus_model::sequencer::Input;
 use hafen_node::replica::HostState;
-use hafen_protocol::{HostId, Machine as _};
+use hafen_protocol::{HostId, StateMachine as _};
 
 use crate::world::World;
-use crate::{MACHINES, all_synchronised, property, running_on, settled};
+use crate::{VMS, all_synchronised, property, running_on, settled};
 
 fn proceed_without(host: &str) -> Request {
     Request::ProceedWithout { host: host.to_string(), origin: "alice".to_string() }
@@ -28,7 +28,7 @@ fn both_run(world: &World) -> bool {
 
 #[test]
 fn a_host_that_has_just_booted_shoots_nobody_until_a_human_says_so() {
-    let mut world = World::dark(2, MACHINES, |settings| settings.two_node = true);
+    let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.until("quorum", |world| world.node(1).quorate());
     world.pass(60_000);
@@ -48,9 +48,9 @@ fn a_host_that_has_just_booted_shoots_nobody_until_a_human_says_so() {
 }
 
 #[test]
-fn the_word_of_a_human_counts_whatever_proof_devices_must_give() {
+fn a_manual_confirmation_counts_whatever_proof_devices_must_give() {
     let asked = r#"<nvpair id="minimum" name="fencing-proof-minimum" value="agent-reported"/></cluster_property_set>"#;
-    let machines = MACHINES.replacen("</cluster_property_set>", asked, 1);
+    let machines = VMS.replacen("</cluster_property_set>", asked, 1);
     let mut world = World::dark(2, &machines, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.until("quorum", |world| world.node(1).quorate());
@@ -67,7 +67,7 @@ fn the_word_of_a_human_counts_whatever_proof_devices_must_give() {
 
 #[test]
 fn two_hosts_that_have_seen_each_other_shoot() {
-    let mut world = World::dark(2, MACHINES, |settings| settings.two_node = true);
+    let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
     world.until("the machines run", |world| settled(world, 1) && both_run(world));
@@ -87,7 +87,7 @@ fn two_hosts_that_have_seen_each_other_shoot() {
 
 #[test]
 fn a_cluster_that_waits_for_all_names_whom_and_goes_on_without_it() {
-    let mut world = World::dark(3, MACHINES, |settings| settings.wait_for_all = true);
+    let mut world = World::dark(3, VMS, |settings| settings.wait_for_all = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
     world.pass(60_000);
@@ -101,14 +101,14 @@ fn a_cluster_that_waits_for_all_names_whom_and_goes_on_without_it() {
         "it is proven off\n{}",
         world.story()
     );
-    let said: BTreeSet<u32> = world.proceeded.iter().map(|(host, _)| *host).collect();
-    assert_eq!(said, BTreeSet::from([1, 2]), "every engine is told");
+    let notified: BTreeSet<u32> = world.proceeded.iter().map(|(host, _)| *host).collect();
+    assert_eq!(notified, BTreeSet::from([1, 2]), "every engine is told");
 }
 
 #[test]
 fn a_host_that_waits_for_others_after_it_had_planned_alone_sleeps_meanwhile() {
     let soon = r#"<nvpair id="soon" name="cluster-recheck-interval" value="10s"/></cluster_property_set>"#;
-    let mut world = World::new(2, &MACHINES.replacen("</cluster_property_set>", soon, 1));
+    let mut world = World::new(2, &VMS.replacen("</cluster_property_set>", soon, 1));
     world.until("the machines run", |world| settled(world, 1) && both_run(world));
     world.power_off(HostId(2));
     world.kill_daemon(HostId(1));
@@ -128,7 +128,7 @@ fn a_host_that_waits_for_others_after_it_had_planned_alone_sleeps_meanwhile() {
 
 #[test]
 fn who_goes_on_without_several_hosts_says_so_of_all_of_them() {
-    let mut world = World::dark(3, MACHINES, |settings| settings.wait_for_all = true);
+    let mut world = World::dark(3, VMS, |settings| settings.wait_for_all = true);
     world.boot(HostId(1));
     world.pass(60_000);
     let first = world.status(1);
@@ -148,8 +148,8 @@ fn who_goes_on_without_several_hosts_says_so_of_all_of_them() {
 }
 
 #[test]
-fn the_last_of_three_goes_on_when_both_others_were_vouched_for() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+fn the_last_of_three_goes_on_when_both_others_are_confirmed_off() {
+    let mut world = World::dark(3, VMS, |_| ());
     world.boot(HostId(1));
     world.pass(60_000);
     let command = |world: &mut World| {
@@ -168,7 +168,7 @@ fn the_last_of_three_goes_on_when_both_others_were_vouched_for() {
 
 #[test]
 fn a_host_that_never_saw_quorum_stops_at_once() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+    let mut world = World::dark(3, VMS, |_| ());
     world.boot(HostId(1));
     world.pass(10_000);
     let request = world.ask(1, Request::Shutdown);
@@ -179,7 +179,7 @@ fn a_host_that_never_saw_quorum_stops_at_once() {
 
 #[test]
 fn nobody_goes_on_without_a_host_that_is_here() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     for request in [
         proceed_without("host2"),
@@ -214,7 +214,7 @@ fn lose_vm1(world: &mut World, for_ms: u64) -> (String, u32) {
 
 #[test]
 fn when_all_devices_fail_the_status_says_what_unblocks() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1) && both_run(world));
     world.fencing_fails = true;
     let (name, asked) = lose_vm1(&mut world, 30_000);
@@ -239,7 +239,7 @@ fn when_all_devices_fail_the_status_says_what_unblocks() {
 
 #[test]
 fn the_last_host_does_not_switch_itself_off_to_restart() {
-    let mut world = World::with(2, MACHINES, |settings| settings.two_node = true);
+    let mut world = World::with(2, VMS, |settings| settings.two_node = true);
     world.until("all run", |world| settled(world, 1));
     world.power_off(HostId(2));
     world.until("host2 is fenced", |world| settled(world, 1) && !running_on(world, "vm1").is_empty());
@@ -272,8 +272,8 @@ fn the_last_host_does_not_switch_itself_off_to_restart() {
 }
 
 #[test]
-fn nothing_waits_for_an_attempt_that_hangs_once_somebody_has_vouched() {
-    let mut world = World::new(3, MACHINES);
+fn nothing_waits_for_a_hung_attempt_once_the_host_is_confirmed_off() {
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1) && both_run(world));
     world.fencing_hangs = true;
     let (name, asked) = lose_vm1(&mut world, 5_000);
@@ -286,7 +286,7 @@ fn nothing_waits_for_an_attempt_that_hangs_once_somebody_has_vouched() {
 
 #[test]
 fn the_history_of_fencing_is_bounded() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     world.fencing_fails = true;
     world.power_off(HostId(3));
@@ -296,7 +296,7 @@ fn the_history_of_fencing_is_bounded() {
 
 #[test]
 fn an_operator_s_fencing_is_recorded_with_who_asked() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     let (host, action, origin) = ("host3".to_string(), "reboot".to_string(), "bob".to_string());
     world.ask(2, Request::Fence { host, action, origin });
@@ -326,7 +326,7 @@ fn limit(world: &World, host: u32) -> Option<String> {
 
 #[test]
 fn a_host_that_joins_stands_for_none_of_those_that_may_know_more() {
-    let mut world = World::dark(2, MACHINES, |settings| settings.two_node = true);
+    let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
     world.until("the machines run", |world| settled(world, 1) && both_run(world));
@@ -353,7 +353,7 @@ fn a_host_that_joins_stands_for_none_of_those_that_may_know_more() {
 
 #[test]
 fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
-    let mut world = World::dark(2, MACHINES, |settings| settings.two_node = true);
+    let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
     world.until("the machines run", |world| settled(world, 1) && both_run(world));
@@ -380,7 +380,7 @@ fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
 /// The three missing hosts could boot and form a majority that does not have the change.
 #[test]
 fn fewer_than_half_acknowledge_a_change_only_when_all_others_are_given_up() {
-    let mut world = World::new(5, &MACHINES.replace("host2 host3", "host2 host3 host4 host5"));
+    let mut world = World::new(5, &VMS.replace("host2 host3", "host2 host3 host4 host5"));
     world.until("all run", |world| settled(world, 1) && both_run(world));
     (3..=5).for_each(|host| world.power_off(HostId(host)));
     world.pass(10_000);
@@ -403,7 +403,7 @@ fn fewer_than_half_acknowledge_a_change_only_when_all_others_are_given_up() {
 
 #[test]
 fn the_last_host_needs_no_new_confirmations_after_a_restart_of_its_daemon() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+    let mut world = World::dark(3, VMS, |_| ());
     world.boot(HostId(1));
     for host in ["host2", "host3"] {
         world.pass(60_000);
@@ -421,7 +421,7 @@ fn the_last_host_needs_no_new_confirmations_after_a_restart_of_its_daemon() {
 /// The host may be the isolated one, and may have been fenced for that reason.
 #[test]
 fn a_host_that_booted_alone_says_at_once_that_it_fences_nobody() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("a cluster", |world| all_synchronised(world, &[1, 2, 3]));
     world.sequencer(Input::Isolate(HostId(2)));
     world.power_off(HostId(2));

@@ -7,11 +7,11 @@ use hafen_protocol::{Delivery, HostId, Incarnation, MemberId};
 
 use crate::parts::part;
 use crate::world::World;
-use crate::{MACHINES, all_synchronised, running_on, settled};
+use crate::{VMS, all_synchronised, running_on, settled};
 
 /// Returns a settled cluster in which vm1 runs on host1, can migrate, and has host3 as its second choice.
 fn cluster(hosts: u32) -> World {
-    cluster_of(hosts, MACHINES)
+    cluster_of(hosts, VMS)
 }
 
 fn cluster_of(hosts: u32, cib: &str) -> World {
@@ -69,7 +69,7 @@ fn nothing_starts_until_a_silent_host_that_was_out_of_sight_is_fenced() {
 }
 
 #[test]
-fn a_host_that_was_out_of_sight_and_speaks_in_time_keeps_its_machines() {
+fn a_host_that_was_unreachable_and_answers_in_time_keeps_its_vms() {
     let mut world = moved_unseen();
     never_runs_twice(&mut world, 10);
     world.start_daemon(HostId(3));
@@ -78,7 +78,7 @@ fn a_host_that_was_out_of_sight_and_speaks_in_time_keeps_its_machines() {
 }
 
 #[test]
-fn a_daemon_that_comes_and_goes_without_a_word_does_not_hold_the_cluster_for_ever() {
+fn a_daemon_that_comes_and_goes_without_a_hello_does_not_block_the_cluster_for_ever() {
     let mut world = moved_unseen();
     for _ in 0..12 {
         never_runs_twice(&mut world, 3);
@@ -94,7 +94,7 @@ fn a_daemon_that_comes_and_goes_without_a_word_does_not_hold_the_cluster_for_eve
 }
 
 /// Returns five hosts, of which host4 and host5 were fenced. Then host4 boots into a partition with host3, without quorum.
-fn told_without_quorum() -> World {
+fn reported_without_quorum() -> World {
     let mut world = cluster(5);
     world.power_off(HostId(4));
     world.power_off(HostId(5));
@@ -107,7 +107,7 @@ fn told_without_quorum() -> World {
 
 #[test]
 fn a_host_stays_off_for_those_who_had_quorum_when_it_was_fenced() {
-    let mut world = told_without_quorum();
+    let mut world = reported_without_quorum();
     world.pass(60_000);
     world.fencing_fails = true;
     world.sequencer(Input::HealAll);
@@ -117,7 +117,7 @@ fn a_host_stays_off_for_those_who_had_quorum_when_it_was_fenced() {
 
 #[test]
 fn that_a_host_was_off_is_not_believed_of_one_who_only_heard_it_without_quorum() {
-    let mut world = told_without_quorum();
+    let mut world = reported_without_quorum();
     assert!(is_off(&world, 4, 5));
     // The other partition has quorum with host5, fences host3, and considers host4 off.
     world.boot(HostId(5));
@@ -227,7 +227,7 @@ fn fencings_before_the_start(world: &mut World) -> usize {
 #[test]
 fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
     for source_returns in [true, false] {
-        let mut world = slow_migration(MACHINES);
+        let mut world = slow_migration(VMS);
         world.power_off(HostId(3));
         world.until("the target is fenced", |world| is_off(world, 2, 3));
         world.fencing_fails = true;
@@ -247,7 +247,7 @@ fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
 #[test]
 fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running_vm() {
     let option = r#"<nvpair id="w" name="stonith-watchdog-timeout" value="10s"/></cluster_property_set>"#;
-    let watchdogs = MACHINES.replace("</cluster_property_set>", option).replace("host1 host2 host3", "none");
+    let watchdogs = VMS.replace("</cluster_property_set>", option).replace("host1 host2 host3", "none");
     let own_agent =
         watchdogs.replacen(r#"provider="test" type="vm""#, r#"provider="hafen" type="libvirt""#, 1);
     let (neither, lost_source, upgrade) = ((false, false), (true, false), (false, true));
@@ -280,7 +280,7 @@ fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running
 
 #[test]
 fn the_watchdog_of_a_target_counts_again_when_its_daemon_is_back() {
-    let mut world = slow_migration(MACHINES);
+    let mut world = slow_migration(VMS);
     world.power_off(HostId(3));
     world.until("the migration ends", |world| state(world, 2, 3) == &HostState::DaemonLost);
     let was_down = |world: &World| world.node(2).replica().hosts[&HostId(3)].status.was_down;
@@ -349,7 +349,7 @@ fn a_coordinator_that_has_just_booted_stops_what_others_run_without_quorum() {
 /// that.
 #[test]
 fn a_host_that_cannot_leave_yet_holds_up_no_other_step() {
-    let mut world = slow_migration(MACHINES);
+    let mut world = slow_migration(VMS);
     world.fencing_fails = true;
     world.agents.slow.insert(("vm1".into(), "monitor".into()), 60_000);
     world.sequencer(Input::Partition(vec![part(&[3]), part(&[1, 2, 4, 5])]));

@@ -4,7 +4,7 @@ use hafen_api::{Advice, Edit, Reply, Request};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, property, running_on, settled};
+use crate::{VMS, property, running_on, settled};
 
 const ON_HOST3: &str =
     r#"<constraints><rsc_location id="l" rsc="vm1" node="host3" score="100"/></constraints>"#;
@@ -46,7 +46,7 @@ fn assert_warns(world: &mut World, text: &str) {
 fn no_instance_is_promoted_while_the_promoted_one_is_refreshed_and_its_daemon_is_away() {
     let clone = r#"<clone id="dbs"><meta_attributes id="dbs-m"><nvpair id="dbs-p" name="promotable" value="true"/>
 </meta_attributes><primitive id="db" class="ocf" provider="test" type="db"/></clone></resources>"#;
-    let mut world = vm1_on_host3(&MACHINES.replace("</resources>", clone));
+    let mut world = vm1_on_host3(&VMS.replace("</resources>", clone));
     for (node, score) in [("host3", "100"), ("host2", "10")] {
         let (node, name, value) = (node.to_owned(), "master-db".to_owned(), Some(score.to_owned()));
         ask(&mut world, edit(Edit::NodeAttribute { node, name, value }));
@@ -67,7 +67,7 @@ fn no_instance_is_promoted_while_the_promoted_one_is_refreshed_and_its_daemon_is
 
 #[test]
 fn a_host_that_leaves_after_a_failed_probe_keeps_the_resource() {
-    let mut world = vm1_on_host3(MACHINES);
+    let mut world = vm1_on_host3(VMS);
     ask(&mut world, property("maintenance-mode", "true"));
     world.agents.fail(3, "vm1", "monitor", 1);
     ask(&mut world, refresh("vm1", None));
@@ -82,7 +82,7 @@ fn a_host_that_leaves_after_a_failed_probe_keeps_the_resource() {
 
 #[test]
 fn an_agent_that_is_uninstalled_under_its_resource_does_not_set_it_free() {
-    let mut world = vm1_on_host3(MACHINES);
+    let mut world = vm1_on_host3(VMS);
     world.agents.fail(3, "vm1", "monitor", 5);
     ask(&mut world, refresh("vm1", None));
     world.pass(40_000);
@@ -96,7 +96,7 @@ fn an_agent_that_is_uninstalled_under_its_resource_does_not_set_it_free() {
 
 #[test]
 fn a_host_leaves_cleanly_after_its_unmanaged_resource_has_ended() {
-    let mut world = vm1_on_host3(MACHINES);
+    let mut world = vm1_on_host3(VMS);
     let (resource, name, value) = ("vm1".to_owned(), "is-managed".to_owned(), Some("false".to_owned()));
     ask(&mut world, edit(Edit::ResourceMeta { resource, name, value }));
     world.monitor_finds(3, "vm1_monitor_10000", 7);
@@ -107,7 +107,7 @@ fn a_host_leaves_cleanly_after_its_unmanaged_resource_has_ended() {
 
 #[test]
 fn an_outdated_record_of_a_stopped_host_starts_and_stops_nothing() {
-    let mut world = vm1_on_host3(&MACHINES.replace(r#"id="vm2""#, r#"id="idle""#));
+    let mut world = vm1_on_host3(&VMS.replace(r#"id="vm2""#, r#"id="idle""#));
     let role = |role: &str| {
         let (resource, name, value) = ("idle".to_owned(), "target-role".to_owned(), Some(role.to_owned()));
         edit(Edit::ResourceMeta { resource, name, value })
@@ -134,7 +134,7 @@ fn an_outdated_record_of_a_stopped_host_starts_and_stops_nothing() {
 
 #[test]
 fn a_start_waits_until_all_members_have_acknowledged_it() {
-    let mut world = vm1_on_host3(MACHINES);
+    let mut world = vm1_on_host3(VMS);
     world.hang(2);
     world.monitor_finds(3, "vm1_monitor_10000", 7);
     world.pass(5_000);
@@ -156,7 +156,7 @@ fn two_resources_for_one_vm_start_once() {
 |<rsc_location id="{id}-l" rsc="{id}" node="host{host}" score="100"/>"#
         )
     };
-    let mut cib = MACHINES.replace("<constraints/>", "<constraints></constraints>");
+    let mut cib = VMS.replace("<constraints/>", "<constraints></constraints>");
     for both in [resource("web", 1), resource("double", 2)] {
         let (primitive, location) = both.split_once('|').expect("two parts");
         cib = cib.replace("</resources>", &format!("{primitive}</resources>"));
@@ -170,7 +170,7 @@ fn two_resources_for_one_vm_start_once() {
 
 #[test]
 fn a_confirmation_is_refused_and_not_advised_for_a_host_in_the_ring() {
-    let mut world = vm1_on_host3(MACHINES);
+    let mut world = vm1_on_host3(VMS);
     world.fencing_fails = true;
     world.kill_daemon(HostId(3));
     world.pass(40_000);
@@ -214,14 +214,14 @@ fn stopped_before_the_first_plan(cib: &str, fencing_fails: bool) -> World {
 
 #[test]
 fn a_host_that_stops_hafen_at_once_is_probed_before_it_counts_as_off() {
-    let world = stopped_before_the_first_plan(MACHINES, false);
+    let world = stopped_before_the_first_plan(VMS, false);
     assert!(matches!(running_on(&world, "vm1")[..], [1 | 3]), "{}", world.story());
 }
 
 #[test]
 fn a_host_is_probed_and_leaves_while_unfencing_fails() {
     let meta = r#"<meta_attributes id="switch-m"><nvpair id="switch-p" name="provides" value="unfencing"/></meta_attributes>"#;
-    let cib = MACHINES.replace(r#"type="fence_test">"#, &format!(r#"type="fence_test">{meta}"#));
+    let cib = VMS.replace(r#"type="fence_test">"#, &format!(r#"type="fence_test">{meta}"#));
     let world = stopped_before_the_first_plan(&cib, true);
     assert_eq!((count(&world, "stop", "vm1"), running_on(&world, "vm1")), (1, vec![]), "{}", world.story());
     assert!(world.story().contains("fences host3 (on) (it must be unfenced"), "{}", world.story());
@@ -229,7 +229,7 @@ fn a_host_is_probed_and_leaves_while_unfencing_fails() {
 
 #[test]
 fn a_host_that_stops_hafen_before_the_cluster_starts_does_not_count_as_off() {
-    let mut world = World::dark(5, MACHINES, |_| ());
+    let mut world = World::dark(5, VMS, |_| ());
     world.fencing_fails = true;
     (1..=2).for_each(|host| world.boot(HostId(host)));
     world.pass(5_000);

@@ -7,7 +7,7 @@ use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, all_synchronised, running_on, settled};
+use crate::{VMS, all_synchronised, running_on, settled};
 
 pub(crate) fn part(hosts: &[u32]) -> BTreeSet<HostId> {
     hosts.iter().copied().map(HostId).collect()
@@ -18,7 +18,7 @@ pub(crate) fn part(hosts: &[u32]) -> BTreeSet<HostId> {
 fn moved_in_a_part() -> World {
     let policy = r#"<nvpair id="policy" name="no-quorum-policy" value="freeze"/></cluster_property_set>"#;
     let likes = r#"<constraints><rsc_location id="l" rsc="vm1" node="host3" score="100"/></constraints>"#;
-    let machines = MACHINES.replacen("</cluster_property_set>", policy, 1).replace("<constraints/>", likes);
+    let machines = VMS.replacen("</cluster_property_set>", policy, 1).replace("<constraints/>", likes);
     let mut world = World::new(4, &machines);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [3]);
     world.sequencer(Input::Partition(vec![part(&[1, 4]), part(&[2, 3])]));
@@ -47,7 +47,7 @@ fn what_a_daemon_that_hangs_runs_is_known_from_who_was_with_it_last() {
 
 #[test]
 fn a_host_that_is_cut_off_does_not_say_that_what_others_may_run_is_stopped() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1").len() == 1);
     let cut = running_on(&world, "vm1")[0];
     let state = |world: &mut World, host| {
@@ -59,8 +59,8 @@ fn a_host_that_is_cut_off_does_not_say_that_what_others_may_run_is_stopped() {
     world.sequencer(Input::Isolate(HostId(cut)));
     world.until("it stops there", |world| running_on(world, "vm1") != [cut]);
     world.pass(5_000);
-    let (told, reason) = state(&mut world, cut);
-    assert!(told == "unknown" && reason.contains("it may run on"), "{told} {reason}");
+    let (reported, reason) = state(&mut world, cut);
+    assert!(reported == "unknown" && reason.contains("it may run on"), "{reported} {reason}");
     world.sequencer(Input::HealAll);
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, cut));
     assert_eq!(state(&mut world, cut).0, "running");
@@ -89,8 +89,8 @@ fn nobody_waits_for_ever_for_who_was_there() {
     world.fencing_fails = true;
     world.hang(2);
     world.sequencer(Input::HealAll);
-    let greeted = |world: &World| world.node(1).membership().hellos.len() == 3;
-    world.until("three have greeted", greeted);
+    let has_three_hellos = |world: &World| world.node(1).membership().hellos.len() == 3;
+    world.until("three have greeted", has_three_hellos);
     world.hang(3);
     world.until("two go on", |world| {
         [1, 4].iter().all(|&host| world.node(host).membership().silent == part(&[2, 3]))

@@ -3,11 +3,11 @@
 use hafen_api::FailedOperation;
 
 use crate::world::World;
-use crate::{MACHINES, settled};
+use crate::{VMS, settled};
 
 #[test]
-fn a_status_tells_how_far_the_plan_has_come() {
-    let mut world = World::new(3, MACHINES);
+fn the_status_shows_the_progress_of_the_plan() {
+    let mut world = World::new(3, VMS);
     world.agents.takes_ms = Some(2_000);
     let started = |world: &World| world.ran.iter().any(|(_, task, _)| task == "monitor");
     world.until("probes run", started);
@@ -44,8 +44,8 @@ fn a_status_tells_how_far_the_plan_has_come() {
 }
 
 #[test]
-fn a_status_tells_what_failed_with_its_reason_and_output() {
-    let mut world = World::new(3, MACHINES);
+fn the_status_shows_a_failure_with_its_reason_and_output() {
+    let mut world = World::new(3, VMS);
     for host in 1..=3 {
         world.agents.fail(host, "vm1", "start", 1);
     }

@@ -3,7 +3,7 @@
 use hafen_api::Request;
 
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 /// A promotable clone as for DRBD, and a group that runs where it is promoted.
 const STORAGE: &str = r#"<clone id="storage"><meta_attributes id="storage-m">
@@ -17,7 +17,7 @@ const STORAGE: &str = r#"<clone id="storage"><meta_attributes id="storage-m">
 
 #[test]
 fn a_refresh_stops_nothing_that_runs() {
-    let mut world = World::new(3, &MACHINES.replace("</resources><constraints/>", STORAGE));
+    let mut world = World::new(3, &VMS.replace("</resources><constraints/>", STORAGE));
     world.until("all run", |world| settled(world, 1) && running_on(world, "address") == [2]);
     world.ran.clear();
     // Slow probes leave time for a wrong plan to stop the dependent resources.

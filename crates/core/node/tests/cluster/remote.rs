@@ -6,7 +6,7 @@ use hafen_api::{Edit, Reply, Request};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, property, running_on, settled};
+use crate::{VMS, property, running_on, settled};
 
 /// Returns a CIB taken over from Pacemaker: `web` and the bundle `shop` run on the remote node, and `mail` inside the VM `vm3`.
 fn with_remote_nodes() -> String {
@@ -23,7 +23,7 @@ fn with_remote_nodes() -> String {
         <rsc_location id="l4" rsc="shop" node="far" score="100"/>
         <rsc_location id="l2" rsc="mail" node="inner" score="100"/>
         <rsc_location id="l3" rsc="vm1" node="far" score="-INFINITY"/></constraints>"#;
-    MACHINES.replace("</resources>", resources).replace("<constraints/>", constraints)
+    VMS.replace("</resources>", resources).replace("<constraints/>", constraints)
 }
 
 #[test]
@@ -41,8 +41,8 @@ fn what_belongs_to_a_remote_node_is_never_run_on_a_host() {
     assert_eq!(touched, BTreeSet::from(["switch", "vm1", "vm2", "vm3"]), "{}", world.story());
     let warnings = world.status(survivor).warnings;
     for left in ["far", "web", "beside", "shop", "mail", "inner"] {
-        let told = warnings.iter().filter(|line| line.starts_with(&format!("{left} is left alone"))).count();
-        assert_eq!(told, 1, "{left}: {warnings:?}");
+        let reported = warnings.iter().filter(|line| line.starts_with(&format!("{left} is left alone"))).count();
+        assert_eq!(reported, 1, "{left}: {warnings:?}");
     }
 }
 
@@ -75,7 +75,7 @@ fn no_parameter_restarts_what_was_started_with_it() {
         )
     };
     let resources: String = values.iter().enumerate().map(resource).collect();
-    let mut world = World::new(3, &MACHINES.replace("</resources>", &(resources + "</resources>")));
+    let mut world = World::new(3, &VMS.replace("</resources>", &(resources + "</resources>")));
     let names: Vec<String> = (0..values.len()).map(|number| format!("r{number}")).collect();
     let all_run = |world: &World| names.iter().all(|name| running_on(world, name).len() == 1);
     world.until("all run", |world| settled(world, 1) && all_run(world));
@@ -91,7 +91,7 @@ fn no_parameter_restarts_what_was_started_with_it() {
 /// Loads a CIB from another cluster, whose status shows `vm1` running on a remote node.
 #[test]
 fn a_running_cluster_does_not_take_in_what_it_would_start_a_second_time() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("settled", |world| settled(world, 1));
     let status = r#"<status><node_state remote_node="true" id="far" uname="far" in_ccm="true"><lrm id="far"><lrm_resources>
         <lrm_resource id="vm1" class="ocf" provider="test" type="vm"><lrm_rsc_op id="vm1_last_0" operation_key="vm1_start_0"
@@ -118,13 +118,13 @@ fn a_running_cluster_does_not_take_in_what_it_would_start_a_second_time() {
 /// Every host reports the warning exactly once, not only the coordinator.
 #[test]
 fn every_host_says_that_there_is_no_fence_device() {
-    let start = MACHINES.find("<primitive id=\"switch\"").expect("the device");
-    let end = start + MACHINES[start..].find("<primitive id=\"vm1\"").expect("a machine");
-    let mut world = World::new(3, &MACHINES.replace(&MACHINES[start..end], ""));
+    let start = VMS.find("<primitive id=\"switch\"").expect("the device");
+    let end = start + VMS[start..].find("<primitive id=\"vm1\"").expect("a machine");
+    let mut world = World::new(3, &VMS.replace(&VMS[start..end], ""));
     world.until("settled", |world| settled(world, 1));
     for host in 1..=3 {
         let warnings = world.status(host).warnings;
-        let told = warnings.iter().filter(|line| line.contains("there is no fence device")).count();
-        assert_eq!(told, 1, "host {host}: {warnings:?}");
+        let reported = warnings.iter().filter(|line| line.contains("there is no fence device")).count();
+        assert_eq!(reported, 1, "host {host}: {warnings:?}");
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 /// Runs `deed`, and raises `longest` to its duration if that is longer.
 pub(crate) fn timed(longest: &mut Duration, deed: impl FnOnce()) {
@@ -30,7 +30,7 @@ fn configuration(hosts: u32, remotes: usize) -> String {
         r#"<rsc_location id="webN-there" rsc="webN" node="farN" score="100" resource-discovery="exclusive"/>"#,
     );
     let all: Vec<String> = (1..=hosts).map(|host| format!("host{host}")).collect();
-    MACHINES
+    VMS
         .replace("host1 host2 host3", &all.join(" "))
         .replace("<nodes/>", &format!("<nodes>{nodes}</nodes>"))
         .replace(

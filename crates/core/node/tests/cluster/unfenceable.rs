@@ -4,7 +4,7 @@ use hafen_api::{Edit, Event, Request};
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, running_on, settled};
+use crate::{VMS, running_on, settled};
 
 /// Returns a cluster of five hosts in which both VMs run.
 fn five(cib: &str) -> World {
@@ -17,7 +17,7 @@ fn five(cib: &str) -> World {
 
 #[test]
 fn a_host_that_cannot_be_fenced_keeps_no_other_from_it() {
-    let cib = MACHINES.replace("host1 host2 host3", "host1 host2 host3 host4").replace(
+    let cib = VMS.replace("host1 host2 host3", "host1 host2 host3 host4").replace(
         "<constraints/>",
         r#"<constraints><rsc_location id="l1" rsc="vm1" node="host3" score="100"/>
 <rsc_location id="l2" rsc="vm2" node="host5" score="100"/></constraints>"#,
@@ -46,8 +46,8 @@ fn a_host_that_cannot_be_fenced_keeps_no_other_from_it() {
 }
 
 #[test]
-fn a_node_that_is_no_host_is_not_fenced_and_told() {
-    let mut world = five(&MACHINES.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
+fn a_node_that_is_no_host_is_reported_and_not_fenced() {
+    let mut world = five(&VMS.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
     let put = |id: &str| Edit::Put {
         section: "nodes".to_string(),
         xml: format!(r#"<node id="{id}" uname="{id}"/>"#),
@@ -69,7 +69,7 @@ fn a_node_that_is_no_host_is_not_fenced_and_told() {
 /// The removed hosts have the old majority, and would fence the host that continued without them.
 #[test]
 fn hosts_that_were_removed_begin_nothing_together() {
-    let mut world = World::dark(3, MACHINES, |_| ());
+    let mut world = World::dark(3, VMS, |_| ());
     world.boot(HostId(1));
     world.power_off(HostId(1));
     for host in [2, 3] {
@@ -93,7 +93,7 @@ fn confirm_host5(world: &mut World) {
 
 #[test]
 fn an_order_to_fence_is_dropped_if_a_confirmation_overtakes_it() {
-    let mut world = five(&MACHINES.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
+    let mut world = five(&VMS.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
     world.fencing_fails = true;
     world.power_off(HostId(5));
     world.until("an attempt has failed", |world| {
@@ -113,7 +113,7 @@ fn an_order_to_fence_is_dropped_if_a_confirmation_overtakes_it() {
 
 #[test]
 fn a_fencing_that_waits_for_its_delay_is_called_off_by_a_confirmation() {
-    let mut world = five(&MACHINES.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
+    let mut world = five(&VMS.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
     world.fencing_hangs = true;
     world.power_off(HostId(5));
     world.until("it has begun", |world| !world.node(1).replica().fencings.is_empty());

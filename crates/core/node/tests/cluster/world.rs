@@ -13,7 +13,7 @@ use hafen_node::api::{Identity, Input, Output, Settings, StorageError};
 use hafen_node::node::{Checkpoint, Node};
 use hafen_node::testing::SimulatedDisk;
 use hafen_protocol::message::{Execute, FenceResult, OperationResult};
-use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, Transmission};
+use hafen_protocol::{Delivery, HostId, Incarnation, StateMachine, MemberId, Now, Transmission};
 use hafen_scheduler::schedule;
 
 use crate::scale::timed;
@@ -143,11 +143,11 @@ impl World {
         self.nodelist = Some(hosts);
         let running: Vec<HostId> = self.hosts.keys().copied().collect();
         for host in running {
-            self.tell_hosts(host);
+            self.send_host_list(host);
         }
     }
 
-    fn tell_hosts(&mut self, host: HostId) {
+    fn send_host_list(&mut self, host: HostId) {
         let Some(listed) = &self.nodelist else { return };
         let hosts = listed.iter().map(|&host| (host, format!("host{host}"))).collect();
         self.input(host, Input::Bus(Delivery::Hosts(hosts)));
@@ -248,7 +248,7 @@ impl World {
         state.node = Some(node);
         state.hung = None;
         let (member, results) = (state.member, std::mem::take(&mut state.kept));
-        self.tell_hosts(host);
+        self.send_host_list(host);
         let connected = Input::ExecutorConnected { accepted: Vec::new(), results, recovered: false };
         self.input(host, connected);
         member
@@ -346,7 +346,7 @@ impl World {
             .hosts
             .iter()
             .filter(|(_, host)| {
-                let due = host.node.as_ref().and_then(Machine::poll_timeout);
+                let due = host.node.as_ref().and_then(StateMachine::poll_timeout);
                 host.hung.is_none() && due.is_some_and(|at| at <= now.monotonic_ms)
             })
             .map(|(&host, _)| host)
@@ -379,7 +379,7 @@ impl World {
             if let sequencer::Output::Deliver { to, delivery: Delivery::View(view) } = &output
                 && let Some((member, protocol)) = self.foreign.filter(|(member, _)| member == to)
             {
-                self.greet_as_foreigner(member, protocol, view);
+                self.send_incompatible_hello(member, protocol, view);
                 continue;
             }
             if let sequencer::Output::Deliver { to, mut delivery } = output

@@ -1,20 +1,20 @@
 //! Each exemption and each kind of evidence, by example.
 
 use hafen_ownership::{
-    Act, Admitted, Claim, Claims, Evidence, LostSites, Operation, Role, Rule, Site, Standing, admit,
+    OperationKind, Admitted, Claim, Claims, Evidence, LostSites, Operation, Role, Rule, Site, SiteState, admit,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-struct Op(&'static str, Act);
+struct Op(&'static str, OperationKind);
 
 impl Operation for Op {
     fn resource(&self) -> &str {
         self.0
     }
     fn id(&self) -> &str {
-        if self.1 == Act::Check { "check" } else { "other" }
+        if self.1 == OperationKind::Check { "check" } else { "other" }
     }
-    fn act(&self) -> Option<Act> {
+    fn act(&self) -> Option<OperationKind> {
         Some(self.1)
     }
 }
@@ -24,14 +24,14 @@ const ONCE: Rule = Rule { limit: Some(1), siblings: Vec::new(), identity: None, 
 fn after(evidence: &[Evidence]) -> Claims {
     let mut claims = Claims::default();
     for one in evidence {
-        claims.assume(&Op("vm", Act::Check));
-        claims.finish(&Op("vm", Act::Check), Some(*one));
+        claims.assume(&Op("vm", OperationKind::Check));
+        claims.finish(&Op("vm", OperationKind::Check), Some(*one));
     }
     claims
 }
 
 /// Whether the ledger admits `op` on site 0, given one other site.
-fn passes(op: Op, rule: &Rule, claims: &Claims, standing: Standing, is_probed: bool) -> bool {
+fn passes(op: Op, rule: &Rule, claims: &Claims, standing: SiteState, is_probed: bool) -> bool {
     admit(op, 0, rule, [Site { id: 1, claims, standing, is_probed }]).is_ok()
 }
 
@@ -67,16 +67,16 @@ fn a_refresh_keeps_a_claim_and_forgets_an_absence() {
 #[test]
 fn a_result_that_was_not_ordered_clears_nothing() {
     let mut claims = after(&[Evidence::Unpromoted]);
-    claims.finish(&Op("vm", Act::Check), Some(Evidence::Stopped));
+    claims.finish(&Op("vm", OperationKind::Check), Some(Evidence::Stopped));
     assert_eq!(claims.raised().collect::<Vec<_>>(), ["vm"]);
 }
 
 #[test]
 fn a_site_that_was_not_probed_is_in_the_way_unless_probes_are_off() {
-    let start = Op("vm", Act::Start);
-    assert!(!passes(start, &ONCE, &Claims::default(), Standing::Known, true));
-    assert!(passes(start, &ONCE, &Claims::default(), Standing::Known, false));
-    assert!(!passes(start, &ONCE, &after(&[Evidence::Unpromoted]), Standing::Known, false));
+    let start = Op("vm", OperationKind::Start);
+    assert!(!passes(start, &ONCE, &Claims::default(), SiteState::Known, true));
+    assert!(passes(start, &ONCE, &Claims::default(), SiteState::Known, false));
+    assert!(!passes(start, &ONCE, &after(&[Evidence::Unpromoted]), SiteState::Known, false));
 }
 
 #[test]
@@ -89,17 +89,17 @@ fn a_lost_site_counts_as_the_rule_says() {
     ];
     for (lost, expected) in cases {
         let rule = Rule { lost, ..ONCE };
-        let verdict = |claims| passes(Op("vm", Act::Start), &rule, claims, Standing::Lost, true);
+        let verdict = |claims| passes(Op("vm", OperationKind::Start), &rule, claims, SiteState::Lost, true);
         assert_eq!([&empty, &running].map(verdict), expected, "{lost:?}");
     }
-    assert!(passes(Op("vm", Act::Start), &ONCE, &running, Standing::Off, true));
+    assert!(passes(Op("vm", OperationKind::Start), &ONCE, &running, SiteState::Off, true));
 }
 
 #[test]
 fn a_migration_waits_only_for_a_lost_site_that_may_have_the_vm() {
-    for act in [Act::Send, Act::Receive, Act::Resume] {
-        assert!(passes(Op("vm", act), &ONCE, &Claims::default(), Standing::Lost, true));
-        assert!(!passes(Op("vm", act), &ONCE, &after(&[Evidence::Present]), Standing::Lost, true));
+    for act in [OperationKind::Send, OperationKind::Receive, OperationKind::Resume] {
+        assert!(passes(Op("vm", act), &ONCE, &Claims::default(), SiteState::Lost, true));
+        assert!(!passes(Op("vm", act), &ONCE, &after(&[Evidence::Present]), SiteState::Lost, true));
     }
 }
 
@@ -108,7 +108,7 @@ fn the_limit_says_how_many_may_have_the_role() {
     let promoted = after(&[Evidence::Promoted]);
     for (limit, expected) in [(Some(1), false), (Some(2), true), (None, true)] {
         let rule = Rule { limit, ..ONCE };
-        assert_eq!(passes(Op("vm", Act::Promote), &rule, &promoted, Standing::Known, true), expected);
+        assert_eq!(passes(Op("vm", OperationKind::Promote), &rule, &promoted, SiteState::Known, true), expected);
     }
 }
 
@@ -119,15 +119,15 @@ fn a_vm_does_not_pass_under_another_name() {
     claims.observe("renamed", Evidence::Stopped);
     for (uuid, expected) in [("uuid", false), ("another", true)] {
         let rule = Rule { identity: Some(uuid.to_owned()), ..ONCE };
-        assert_eq!(passes(Op("renamed", Act::Start), &rule, &claims, Standing::Known, true), expected);
+        assert_eq!(passes(Op("renamed", OperationKind::Start), &rule, &claims, SiteState::Known, true), expected);
     }
 }
 
 #[test]
 fn nothing_that_brings_up_a_copy_runs_without_its_claim() {
-    for act in [Act::Start, Act::Promote, Act::Send, Act::Receive, Act::Resume] {
+    for act in [OperationKind::Start, OperationKind::Promote, OperationKind::Send, OperationKind::Receive, OperationKind::Resume] {
         assert_eq!(Admitted::without_claim(Op("vm", act)), None);
         assert_eq!(Claims::default().readmit(Op("vm", act)), None);
     }
-    assert!(Admitted::without_claim(Op("vm", Act::Check)).is_some());
+    assert!(Admitted::without_claim(Op("vm", OperationKind::Check)).is_some());
 }

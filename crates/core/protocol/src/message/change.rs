@@ -36,7 +36,7 @@ impl HostChange {
 
 /// A client's request for a configuration change.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct WantedChange {
+pub struct ChangeSpec {
     /// Applied in this order.
     pub edits: Vec<Edit>,
     /// Whether an operator has forced the change without quorum.
@@ -59,13 +59,13 @@ pub struct Requester {
 
 /// A change request that a member forwards to the coordinator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ChangeAsked {
+pub struct ForwardedChange {
     /// An ID that is unique within this run of the sender's daemon.
     pub request: u64,
     /// Identifies the addressed coordinator by the number of takeovers in this view before it. A successor ignores requests to
     /// its predecessor and gets them again, so no change is applied twice.
     pub succession: u32,
-    pub asking: WantedChange,
+    pub asking: ChangeSpec,
 }
 
 /// A configuration change that the coordinator made against its own state. It batches as many requests as fit.

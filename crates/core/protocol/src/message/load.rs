@@ -29,13 +29,13 @@ pub struct HostUsage {
     /// Memory that is available to programs.
     pub available_mib: u64,
     /// The host's VMs, by the name that QEMU got with `-name`.
-    pub machines: BTreeMap<String, MachineUsage>,
+    pub machines: BTreeMap<String, VmUsage>,
 }
 
 /// The resource usage of a VM's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct MachineUsage {
+pub struct VmUsage {
     /// Time that the VM has run on this host.
     pub up_seconds: u64,
     /// CPU usage since the last sample, in percent of one core: up to 400 with four cores.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use hafen_sys::WatchdogDevice;
 
-use super::{Disarmed, Watchdog, Wish};
+use super::{DisarmOutcome, Watchdog, TimeoutSpec};
 
 /// If a driver rejects the requested timeout, longer ones are tried one by one, up to this many seconds above it.
 const TRIED_ABOVE_S: u64 = 30;
@@ -89,7 +89,7 @@ impl Device {
 }
 
 impl Watchdog for Device {
-    fn arm(&mut self, wish: Wish) -> io::Result<Option<u64>> {
+    fn arm(&mut self, spec: TimeoutSpec) -> io::Result<Option<u64>> {
         let driver = match &mut self.driver {
             Some(driver) => driver,
             None => {
@@ -103,7 +103,7 @@ impl Watchdog for Device {
                 self.driver.insert(driver)
             }
         };
-        let timeout_s = set_timeout(driver.as_mut(), wish);
+        let timeout_s = set_timeout(driver.as_mut(), spec);
         // Setting a timeout does not always restart the timer.
         driver.feed()?;
         Ok(timeout_s.map(|timeout_s| u64::from(timeout_s) * 1000))
@@ -113,47 +113,47 @@ impl Watchdog for Device {
         self.driver.as_mut().map_or(Err(io::ErrorKind::NotConnected.into()), |driver| driver.feed())
     }
 
-    fn disarm(&mut self) -> io::Result<Disarmed> {
-        let Some(driver) = &mut self.driver else { return Ok(Disarmed::Stopped) };
+    fn disarm(&mut self) -> io::Result<DisarmOutcome> {
+        let Some(driver) = &mut self.driver else { return Ok(DisarmOutcome::Stopped) };
         // Only this call reveals whether the watchdog has stopped. After a magic close, one that keeps running could not be fed.
         if driver.stop().is_err() {
-            let timeout_s = set_timeout(driver.as_mut(), Wish::IDLE);
+            let timeout_s = set_timeout(driver.as_mut(), TimeoutSpec::IDLE);
             driver.feed()?;
-            return Ok(Disarmed::GoesOn(timeout_s.map(|timeout_s| u64::from(timeout_s) * 1000)));
+            return Ok(DisarmOutcome::GoesOn(timeout_s.map(|timeout_s| u64::from(timeout_s) * 1000)));
         }
         let closed = driver.allow_close();
         self.driver = None;
-        closed.map(|()| Disarmed::Stopped)
+        closed.map(|()| DisarmOutcome::Stopped)
     }
 }
 
 /// The timeouts to try, in seconds: the requested one, then longer ones within the limit, then shorter ones.
-fn candidates(wish: Wish) -> impl Iterator<Item = u64> {
-    let wanted_s = wish.timeout_ms.div_ceil(1000).max(1);
-    let limit_s = wish.limit_ms / 1000;
+fn candidates(spec: TimeoutSpec) -> impl Iterator<Item = u64> {
+    let wanted_s = spec.timeout_ms.div_ceil(1000).max(1);
+    let limit_s = spec.limit_ms / 1000;
     let longer = (wanted_s + 1..=limit_s.min(wanted_s + TRIED_ABOVE_S)).chain(Some(limit_s));
-    let longer = longer.filter(move |longer_s| *longer_s > wanted_s && wish.limit_ms < u64::MAX);
+    let longer = longer.filter(move |longer_s| *longer_s > wanted_s && spec.limit_ms < u64::MAX);
     std::iter::once(wanted_s).chain(longer).chain((wanted_s.div_ceil(2)..wanted_s).rev())
 }
 
 /// Tries timeouts until the driver accepts one within the limit. Returns the effective timeout in seconds, if known.
-fn set_timeout(driver: &mut dyn Driver, wish: Wish) -> Option<u32> {
-    let mut said = None;
-    for candidate_s in candidates(wish) {
+fn set_timeout(driver: &mut dyn Driver, spec: TimeoutSpec) -> Option<u32> {
+    let mut accepted_s = None;
+    for candidate_s in candidates(spec) {
         let candidate_s = u32::try_from(candidate_s).unwrap_or(u32::MAX);
         match driver.set_timeout_s(candidate_s) {
             Ok(set_s) => {
                 let in_force_s = in_force(driver).unwrap_or(set_s);
-                said = Some(in_force_s);
-                if u64::from(in_force_s) * 1000 <= wish.limit_ms {
-                    return said;
+                accepted_s = Some(in_force_s);
+                if u64::from(in_force_s) * 1000 <= spec.limit_ms {
+                    return accepted_s;
                 }
             }
             Err(error) if error.raw_os_error().is_some_and(|code| UNKNOWN_CALL.contains(&code)) => break,
             Err(_) => {}
         }
     }
-    in_force(driver).or(said)
+    in_force(driver).or(accepted_s)
 }
 
 fn in_force(driver: &mut dyn Driver) -> Option<u32> {

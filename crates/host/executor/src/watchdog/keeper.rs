@@ -6,19 +6,19 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use super::{Disarmed, Done, Order, Watchdog};
+use super::{DisarmOutcome, WatchdogOutcome, WatchdogCommand, Watchdog};
 
 /// Timeout for arming and disarming. Starts wait for them.
 const ARM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// An order and its result.
-pub(crate) type Ended = (Order, io::Result<Done>);
+pub(crate) type Ended = (WatchdogCommand, io::Result<WatchdogOutcome>);
 
 /// The handle of the thread.
 #[derive(Debug)]
 pub(crate) struct Keeper {
-    orders: SyncSender<Order>,
-    results: Receiver<Ended>,
+    orders: SyncSender<WatchdogCommand>,
+    results: Receiver<CommandResult>,
     /// Whether an order's result is still outstanding.
     busy: bool,
 }
@@ -32,11 +32,11 @@ impl Keeper {
             hafen_sys::raise_thread_priority();
             while let Ok(order) = incoming.recv() {
                 let result = match order {
-                    Order::Arm(wish) => watchdog.arm(wish).map(Done::Armed),
-                    Order::Feed => watchdog.feed().map(|()| Done::Fed),
-                    Order::Disarm => watchdog.disarm().map(|disarmed| match disarmed {
-                        Disarmed::Stopped => Done::Stopped,
-                        Disarmed::GoesOn(timeout_ms) => Done::GoesOn(timeout_ms),
+                    WatchdogCommand::Arm(spec) => watchdog.arm(spec).map(WatchdogOutcome::Armed),
+                    WatchdogCommand::Feed => watchdog.feed().map(|()| WatchdogOutcome::Fed),
+                    WatchdogCommand::Disarm => watchdog.disarm().map(|disarmed| match disarmed {
+                        DisarmOutcome::Stopped => WatchdogOutcome::Stopped,
+                        DisarmOutcome::GoesOn(timeout_ms) => WatchdogOutcome::GoesOn(timeout_ms),
                     }),
                 };
                 if outgoing.send((order, result)).is_err() {
@@ -53,7 +53,7 @@ impl Keeper {
     }
 
     /// Passes an order to the thread, and waits for its result unless it is a feed.
-    pub(crate) fn give(&mut self, order: Order) -> Option<Ended> {
+    pub(crate) fn give(&mut self, order: WatchdogCommand) -> Option<CommandResult> {
         match self.orders.try_send(order) {
             Ok(()) => self.busy = true,
             Err(TrySendError::Full(_)) => return None,
@@ -61,7 +61,7 @@ impl Keeper {
                 return Some((order, Err(io::Error::other("the watchdog's thread has ended"))));
             }
         }
-        if order == Order::Feed {
+        if order == WatchdogCommand::Feed {
             return None;
         }
         let ended = self.results.recv_timeout(ARM_TIMEOUT).ok();
@@ -70,7 +70,7 @@ impl Keeper {
     }
 
     /// Returns a result that has arrived in the meantime, without blocking.
-    pub(crate) fn ended(&mut self) -> Option<Ended> {
+    pub(crate) fn ended(&mut self) -> Option<CommandResult> {
         let ended = self.results.try_recv().ok()?;
         self.busy = false;
         Some(ended)

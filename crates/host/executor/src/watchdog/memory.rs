@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use hafen_sys::{Fsync, write_atomic};
 use serde::{Deserialize, Serialize};
 
-use super::{WatchdogConfig, Wish};
+use super::{WatchdogConfig, TimeoutSpec};
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Remembered {
+struct StateFile {
     boot_id: String,
     timeout_ms: u64,
     #[serde(default)]
@@ -26,9 +26,9 @@ struct Remembered {
 
 /// The saved state of a running watchdog.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Left {
+pub(crate) struct SavedWatchdog {
     /// The request for which the timeout was set.
-    pub(crate) wish: Wish,
+    pub(crate) spec: TimeoutSpec,
     /// Whether no host relies on the watchdog, so that it is fed without a daemon's permission.
     pub(crate) idle: bool,
     /// The watchdog in use. The configuration may name a different one by the time this is read.
@@ -50,25 +50,25 @@ impl Memory {
     }
 
     /// Reads the state of a watchdog that an earlier executor of this boot left running.
-    pub(crate) fn recall(&self) -> Option<Left> {
-        let remembered: Remembered = serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
-        let Remembered { boot_id, timeout_ms, limit_ms, idle, watchdog, fed_until_uptime_ms } = remembered;
-        let wish = Wish { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) };
-        (boot_id == self.boot_id).then_some(Left { wish, idle, watchdog, fed_until_uptime_ms })
+    pub(crate) fn recall(&self) -> Option<SavedWatchdog> {
+        let remembered: StateFile = serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
+        let StateFile { boot_id, timeout_ms, limit_ms, idle, watchdog, fed_until_uptime_ms } = remembered;
+        let spec = TimeoutSpec { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) };
+        (boot_id == self.boot_id).then_some(SavedWatchdog { spec, idle, watchdog, fed_until_uptime_ms })
     }
 
     /// Saves the state, or removes the file for `None`. If that fails, the next executor learns of the watchdog from the daemon.
-    pub(crate) fn remember(&self, left: Option<&Left>) -> io::Result<()> {
+    pub(crate) fn remember(&self, left: Option<&SavedWatchdog>) -> io::Result<()> {
         let Some(left) = left.cloned() else {
             return match fs::remove_file(&self.path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
                 _ => Ok(()),
             };
         };
-        let remembered = Remembered {
+        let remembered = StateFile {
             boot_id: self.boot_id.clone(),
-            timeout_ms: left.wish.timeout_ms,
-            limit_ms: Some(left.wish.limit_ms),
+            timeout_ms: left.spec.timeout_ms,
+            limit_ms: Some(left.spec.limit_ms),
             idle: left.idle,
             watchdog: left.watchdog,
             fed_until_uptime_ms: left.fed_until_uptime_ms,
@@ -87,9 +87,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let journal = folder.path().join("executor.journal");
         let memory = Memory::beside(&journal, "boot1");
-        let wish = Wish { timeout_ms: 7_000, limit_ms: 9_000 };
+        let spec = TimeoutSpec { timeout_ms: 7_000, limit_ms: 9_000 };
         let watchdog = Some(WatchdogConfig::Device("/dev/watchdog1".into()));
-        let left = Left { wish, idle: true, watchdog, fed_until_uptime_ms: Some(1) };
+        let left = SavedWatchdog { spec, idle: true, watchdog, fed_until_uptime_ms: Some(1) };
         assert_eq!(memory.recall(), None);
         memory.remember(Some(&left)).expect("written");
         assert_eq!(Memory::beside(&journal, "boot1").recall(), Some(left));
@@ -105,8 +105,8 @@ mod tests {
         let journal = folder.path().join("executor.journal");
         fs::write(journal.with_extension("watchdog"), r#"{"boot_id":"b","timeout_ms":5000}"#)
             .expect("written");
-        let wish = Wish { timeout_ms: 5_000, limit_ms: 5_000 };
-        let left = Left { wish, idle: false, watchdog: None, fed_until_uptime_ms: None };
+        let spec = TimeoutSpec { timeout_ms: 5_000, limit_ms: 5_000 };
+        let left = SavedWatchdog { spec, idle: false, watchdog: None, fed_until_uptime_ms: None };
         assert_eq!(Memory::beside(&journal, "b").recall(), Some(left));
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Disarmed, Watchdog, Wish};
+use super::{DisarmOutcome, Watchdog, TimeoutSpec};
 
 /// Timeout for reading from and writing to the socket.
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ struct Request<'a> {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Response {
     result: String,
     #[serde(default)]
     detail: String,
@@ -45,7 +45,7 @@ impl Socket {
         Self { path, host }
     }
 
-    fn ask(&self, request: &str, timeout_ms: Option<u64>) -> io::Result<Answer> {
+    fn ask(&self, request: &str, timeout_ms: Option<u64>) -> io::Result<Response> {
         let mut stream = UnixStream::connect(&self.path)?;
         stream.set_read_timeout(Some(SOCKET_TIMEOUT))?;
         stream.set_write_timeout(Some(SOCKET_TIMEOUT))?;
@@ -54,23 +54,23 @@ impl Socket {
         stream.write_all(&line)?;
         let mut answer = String::new();
         BufReader::new(io::Read::take(stream, ANSWER_BYTES_LIMIT)).read_line(&mut answer)?;
-        let answer: Answer = serde_json::from_str(&answer)?;
+        let answer: Response = serde_json::from_str(&answer)?;
         if answer.result == "ok" { Ok(answer) } else { Err(io::Error::other(answer.detail)) }
     }
 }
 
 impl Watchdog for Socket {
-    fn arm(&mut self, wish: Wish) -> io::Result<Option<u64>> {
-        let answer = self.ask("watchdog-arm", Some(wish.timeout_ms))?;
-        Ok(Some(answer.timeout_ms.unwrap_or(wish.timeout_ms)))
+    fn arm(&mut self, spec: TimeoutSpec) -> io::Result<Option<u64>> {
+        let answer = self.ask("watchdog-arm", Some(spec.timeout_ms))?;
+        Ok(Some(answer.timeout_ms.unwrap_or(spec.timeout_ms)))
     }
 
     fn feed(&mut self) -> io::Result<()> {
         self.ask("watchdog-feed", None).map(drop)
     }
 
-    fn disarm(&mut self) -> io::Result<Disarmed> {
+    fn disarm(&mut self) -> io::Result<DisarmOutcome> {
         let answer = self.ask("watchdog-disarm", None)?;
-        Ok(if answer.goes_on { Disarmed::GoesOn(answer.timeout_ms) } else { Disarmed::Stopped })
+        Ok(if answer.goes_on { DisarmOutcome::GoesOn(answer.timeout_ms) } else { DisarmOutcome::Stopped })
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::common::{HANGS_VARIABLE, Host, PATIENCE};
+use crate::common::{HANGS_VARIABLE, Host, TIMEOUT};
 use hafen_executor::client::connect;
 use hafen_executor::wire::Request;
 
@@ -29,14 +29,14 @@ async fn daemon_process() {
     for _ in 0..30 {
         sender.send(&report).await.expect("the executor listens");
         if std::env::var_os(LIVES_VARIABLE).is_none() {
-            tokio::time::sleep(PATIENCE).await;
+            tokio::time::sleep(TIMEOUT).await;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
 #[test]
-fn a_daemon_that_says_nothing_any_more_is_ended() {
+fn a_silent_daemon_is_killed() {
     for lives in [true, false] {
         let mut host = Host::new();
         host.start_with(HANGS_VARIABLE);

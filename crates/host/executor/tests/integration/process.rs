@@ -56,10 +56,10 @@ async fn a_daemon_that_comes_back_gets_what_it_missed() {
     until(|| host.count("vm1 monitor end") > monitors + 2, "the monitor to go on without a daemon").await;
     host.behaviour("monitor", "rc=7");
     let mut daemon = host.connect().await;
-    let mut told = Vec::new();
-    while !told.contains(&"vm1 monitor 7 0".to_owned()) || !told.contains(&"vm2 start 0 0".to_owned()) {
+    let mut reported = Vec::new();
+    while !reported.contains(&"vm1 monitor 7 0".to_owned()) || !reported.contains(&"vm2 start 0 0".to_owned()) {
         let result = daemon.result().await;
-        told.push(short(&result));
+        reported.push(short(&result));
         daemon.acknowledge(result.sequence).await;
     }
     daemon.send(Request::List).await;
@@ -99,7 +99,7 @@ async fn an_executor_killed_in_a_start_and_a_monitor() {
     let recovered: Vec<String> =
         daemon.welcome.recovered.iter().map(|key| format!("{} {}", key.resource, key.task)).collect();
     assert_eq!(recovered, ["vm1 start", "vm2 monitor"]);
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for _ in 0..3 {
         let result = daemon.result().await;
         if result.operation.task.as_str() == "start" {
@@ -108,10 +108,10 @@ async fn an_executor_killed_in_a_start_and_a_monitor() {
                 "{result:?}"
             );
         }
-        told.push(short(&result));
+        reported.push(short(&result));
     }
-    told.sort();
-    assert_eq!(told, ["vm1 start 1 4", "vm1 stop 0 0", "vm2 monitor 0 0"]);
+    reported.sort();
+    assert_eq!(reported, ["vm1 start 1 4", "vm1 stop 0 0", "vm2 monitor 0 0"]);
     assert_eq!(host.count("vm1 start begin"), 1, "nothing is started twice");
     until(|| host.count("vm2 monitor end") >= 3, "the monitor to recur").await;
 }
@@ -163,10 +163,10 @@ async fn whenever_an_executor_is_killed_nothing_runs_unknown_or_twice() {
         let begun = log.iter().filter(|other| other.starts_with(&format!("{resource} start begin"))).count();
         assert_eq!(begun, 1, "{resource} was started twice");
     }
-    let mut told = 0;
+    let mut reported = 0;
     let started = log.iter().filter(|line| line.contains("start begin")).count();
-    while told < started {
-        told += usize::from(daemon.result().await.operation.task.as_str() == "start");
+    while reported < started {
+        reported += usize::from(daemon.result().await.operation.task.as_str() == "start");
     }
     assert_eq!(daemon.welcome.journal_records_lost, 0);
 }
@@ -233,23 +233,23 @@ async fn fencing_goes_through_the_agent_and_survives_a_daemon() {
     daemon.send(Request::Fence(operation)).await;
     drop(daemon);
     let mut daemon = host.connect().await;
-    let mut told = Vec::new();
-    while told.len() < 2 {
+    let mut reported = Vec::new();
+    while reported.len() < 2 {
         if let Event::FenceResult(result) = daemon.event().await {
-            told.push((result.operation.id.clone(), result.end.rc.0, result.end.exit_reason.clone()));
+            reported.push((result.operation.id.clone(), result.end.rc.0, result.end.exit_reason.clone()));
         }
     }
-    assert_eq!(told[0], ("fencing-1".to_owned(), 0, None));
-    assert_eq!(told[1], ("fencing-2".to_owned(), 1, Some("no power switch".to_owned())));
+    assert_eq!(reported[0], ("fencing-1".to_owned(), 0, None));
+    assert_eq!(reported[1], ("fencing-2".to_owned(), 1, Some("no power switch".to_owned())));
 }
 
 #[tokio::test]
-async fn strangers_and_second_executors_are_refused() {
+async fn incompatible_clients_and_second_executors_are_refused() {
     let mut host = Host::new();
     host.start();
     let mut daemon = host.connect().await;
     let socket = host.path().join("socket");
-    let greet = |request: Request| {
+    let send_hello = |request: Request| {
         let socket = socket.clone();
         async move {
             use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -263,7 +263,7 @@ async fn strangers_and_second_executors_are_refused() {
         }
     };
     for request in [Request::Hello { protocol: PROTOCOL_VERSION + 1 }, Request::List] {
-        assert!(matches!(greet(request).await, Event::Rejected { .. }));
+        assert!(matches!(send_hello(request).await, Event::Rejected { .. }));
     }
     let first = host.executor.take();
     host.start();
@@ -281,7 +281,7 @@ async fn strangers_and_second_executors_are_refused() {
 }
 
 #[tokio::test]
-async fn told_to_end_it_awaits_its_agents_and_reaps_orphans() {
+async fn on_sigterm_it_awaits_its_agents_and_reaps_orphans() {
     let mut host = Host::new();
     host.start();
     let mut daemon = host.connect().await;

@@ -5,7 +5,7 @@ use std::os::unix::net::UnixListener;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::common::{Host, PATIENCE};
+use crate::common::{Host, TIMEOUT};
 use hafen_agent_runner::OpStatus;
 use hafen_executor::client::connect;
 use hafen_executor::wire::{Event, Request};
@@ -73,7 +73,7 @@ impl Switch {
 
     /// Waits until the request `word` has been received more than `before` times.
     async fn until(&self, word: &str, before: usize) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while self.count(word) <= before {
             assert!(Instant::now() < deadline, "not asked for {word}: {:?}", self.asked());
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -82,7 +82,7 @@ impl Switch {
 
     /// Waits until the watchdog has not been fed for a while.
     async fn until_hungry(&self) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let before = self.count("feed");
             tokio::time::sleep(Duration::from_millis(1_200)).await;
@@ -122,7 +122,7 @@ async fn it_is_armed_before_the_first_start_and_fed_while_the_daemon_allows_it()
 }
 
 #[tokio::test]
-async fn without_a_word_of_the_daemon_it_is_not_fed_for_long() {
+async fn without_a_report_of_the_daemon_it_is_not_fed_for_long() {
     let mut host = Host::new();
     let switch = Switch::listen(&host, Habits::default());
     host.start();

@@ -15,7 +15,7 @@ use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, qemu};
 use hafen_hypervisor::outcome::AgentError;
-use hafen_protocol::handover::{Found, Step};
+use hafen_protocol::handover::{Found, RecoveryStep};
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_vm_definition::{Disk, Requirement};
@@ -203,7 +203,7 @@ fn end_job(guest: &VmContext) -> Result<VmStatus, AgentError> {
     Ok(guest.ask(guest.soon())?)
 }
 
-pub(super) fn step(guest: &VmContext, step: Step) -> Result<Found, AgentError> {
+pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<Found, AgentError> {
     if step.is_on_target() {
         return on_target(guest, step);
     }
@@ -215,8 +215,8 @@ pub(super) fn step(guest: &VmContext, step: Step) -> Result<Found, AgentError> {
             Ok(Found::Left)
         }
         (Presence::Absent | Presence::Incoming | Presence::Arrived, _) => Ok(Found::Absent),
-        (Presence::Outgoing, Step::Release) => guest.destroy(&mut status).map(|()| Found::Left),
-        (presence, Step::Resume) => {
+        (Presence::Outgoing, RecoveryStep::Release) => guest.destroy(&mut status).map(|()| Found::Left),
+        (presence, RecoveryStep::Resume) => {
             let (client, domain) = status.domain()?;
             reclaim_disks(guest);
             if presence == Presence::Outgoing {
@@ -230,13 +230,13 @@ pub(super) fn step(guest: &VmContext, step: Step) -> Result<Found, AgentError> {
     }
 }
 
-fn on_target(guest: &VmContext, step: Step) -> Result<Found, AgentError> {
+fn on_target(guest: &VmContext, step: RecoveryStep) -> Result<Found, AgentError> {
     let mut status = guest.probe()?;
     match (status.presence(), step) {
         // Only libvirtd knows whether the VM runs, and only it could resume the VM. Fail without it.
         (Presence::Owned | Presence::Outgoing, _) => status.domain().map(|_| Found::Running),
-        (Presence::Arrived, Step::Inspect) => status.domain().map(|_| Found::Held),
-        (Presence::Absent, _) | (Presence::Incoming, Step::Inspect) => Ok(Found::Absent),
+        (Presence::Arrived, RecoveryStep::Inspect) => status.domain().map(|_| Found::Held),
+        (Presence::Absent, _) | (Presence::Incoming, RecoveryStep::Inspect) => Ok(Found::Absent),
         (Presence::Incoming | Presence::Arrived, _) => {
             guest.destroy(&mut status)?;
             if status.libvirt.is_err() {

@@ -14,7 +14,7 @@ use hafen_hypervisor::identify;
 use hafen_hypervisor::libvirt::foreign;
 use hafen_hypervisor::libvirt::identity::Definition;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_protocol::handover::Step;
+use hafen_protocol::handover::RecoveryStep;
 
 use crate::operation::Operation;
 use vm::VmContext;
@@ -43,7 +43,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
         return naming::unidentified(&guest.parameters, action, error)
             .map(|()| OcfCode::Success.exit_status());
     }
-    if let Some(step) = Step::named(action) {
+    if let Some(step) = RecoveryStep::named(action) {
         return migration::step(&guest, step).map(|found| found as i32);
     }
     match action {

@@ -1,6 +1,6 @@
 //! The metadata of `ocf:hafen:xen`.
 
-use hafen_protocol::handover::Step;
+use hafen_protocol::handover::RecoveryStep;
 
 use crate::description::{Agent, Description, parameter};
 
@@ -106,7 +106,7 @@ stop asks the guest to shut down, asks again, and destroys it when the time is o
 Live migration needs the meta attribute allow-migrate=true, and ssh as root between the hosts without a password. The target is checked first. The guest arrives paused, and is resumed only when the source's copy is gone. PV guests migrate only on a Xen with shadow paging.";
 
 pub(crate) fn to_xml() -> String {
-    let steps = Step::ALL.map(|step| (step.action(), Step::TIMEOUT_SECONDS, None));
+    let steps = RecoveryStep::ALL.map(|step| (step.action(), RecoveryStep::TIMEOUT_SECONDS, None));
     let actions = [&ACTIONS[..], &steps[..]].concat();
     let short = "Runs a Xen guest with xl";
     Agent {

@@ -18,7 +18,7 @@ use hafen_hypervisor::program;
 use hafen_hypervisor::xen::notes::Note;
 use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::xl::Domain;
-use hafen_protocol::handover::{Found, Step};
+use hafen_protocol::handover::{Found, RecoveryStep};
 use hafen_sys::Deadline;
 
 use super::vm::VmContext;
@@ -67,7 +67,7 @@ pub(super) fn migrate_to(guest: &VmContext<'_>, operation: &Operation) -> Result
             program::summary(&log)
         )));
     }
-    match settle(guest, Step::Release)? {
+    match settle(guest, RecoveryStep::Release)? {
         Found::Left => Ok(()),
         _ => Err(guest.error("is still here after xl migrate")),
     }
@@ -93,7 +93,7 @@ pub(super) fn migrate_from(guest: &VmContext<'_>) -> Result<(), AgentError> {
     }
 }
 
-pub(super) fn settle(guest: &VmContext<'_>, step: Step) -> Result<Found, AgentError> {
+pub(super) fn settle(guest: &VmContext<'_>, step: RecoveryStep) -> Result<Found, AgentError> {
     if step.is_on_target() {
         return on_target(guest, step);
     }
@@ -105,11 +105,11 @@ pub(super) fn settle(guest: &VmContext<'_>, step: Step) -> Result<Found, AgentEr
         (Some((CopyState::Suspended, domain)), _) if !is_ours(&domain) => {
             Err(guest.error("was suspended outside the cluster, and may run elsewhere"))
         }
-        (Some((CopyState::Suspended, _)), Step::Release) => {
+        (Some((CopyState::Suspended, _)), RecoveryStep::Release) => {
             guest.notes.write(Note::Left, "")?;
             guest.destroy_all().map(|()| Found::Left)
         }
-        (Some((CopyState::Suspended, domain)), Step::Resume) => resume(guest, &domain),
+        (Some((CopyState::Suspended, domain)), RecoveryStep::Resume) => resume(guest, &domain),
         (Some((CopyState::Suspended, _)), _) => Ok(Found::Held),
         (Some((CopyState::Arrived | CopyState::Ended, _)), _) => {
             Err(guest.error("has a domain here that neither runs nor is suspended"))
@@ -119,8 +119,8 @@ pub(super) fn settle(guest: &VmContext<'_>, step: Step) -> Result<Found, AgentEr
     }
 }
 
-fn on_target(guest: &VmContext<'_>, step: Step) -> Result<Found, AgentError> {
-    if step == Step::Discard {
+fn on_target(guest: &VmContext<'_>, step: RecoveryStep) -> Result<Found, AgentError> {
+    if step == RecoveryStep::Discard {
         guest.destroy(|state| state != CopyState::Running)?;
     }
     match guest.probe()? {

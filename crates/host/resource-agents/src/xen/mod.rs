@@ -17,7 +17,7 @@ use hafen_hypervisor::identify;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::xen::notes::{Note, Notes};
 use hafen_hypervisor::xen::xl::Xl;
-use hafen_protocol::handover::Step;
+use hafen_protocol::handover::RecoveryStep;
 use hafen_sys::Deadline;
 
 use crate::operation::{Operation, stored_definition};
@@ -47,7 +47,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
         let name = naming::find(&parameters, &notes, xl, action)?;
         Ok::<_, AgentError>(VmContext { name, parameters: &parameters, notes: &notes, xl })
     };
-    if let Some(step) = Step::named(action) {
+    if let Some(step) = RecoveryStep::named(action) {
         return migration::settle(&guest()?, step).map(|found| found as i32);
     }
     let has_no_file = parameters.xmfile.as_os_str().is_empty();

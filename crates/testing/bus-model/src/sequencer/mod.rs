@@ -17,7 +17,7 @@ mod settings;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hafen_protocol::machine::{Machine, Now};
+use hafen_protocol::state_machine::{StateMachine, Now};
 use hafen_protocol::view::{Delivery, HostId, Incarnation, MemberId, RingId, Transmission};
 
 use process::Process;
@@ -258,7 +258,7 @@ fn ordered(one: HostId, two: HostId) -> (HostId, HostId) {
     if one < two { (one, two) } else { (two, one) }
 }
 
-impl Machine for Sequencer {
+impl StateMachine for Sequencer {
     type Input = Input;
     type Output = Output;
 

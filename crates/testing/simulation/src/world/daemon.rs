@@ -6,7 +6,7 @@ use hafen_api::{ErrorCode, Event, EventKind, Reply};
 use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
-use hafen_protocol::{HostId, Incarnation, Machine, MemberId, Transmission};
+use hafen_protocol::{HostId, Incarnation, StateMachine, MemberId, Transmission};
 
 use super::{ScheduledEvent, World};
 use crate::rng::bounds;

@@ -3,7 +3,7 @@
 use hafen_dispatch::{LinkEvent, Session};
 use hafen_executor_core::AgentClass;
 use hafen_executor_core::engine::{Input, Now, Output};
-use hafen_executor_core::state::{Record, RunOfAgent};
+use hafen_executor_core::state::{Record, AgentRun};
 use hafen_executor_core::wire::{Event, Request};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
@@ -88,7 +88,7 @@ impl World {
             && let Some(output) = host.executor.engine.poll_output()
         {
             if let Output::Run(run, call_id, _) | Output::RunFence(run, call_id, _) = output {
-                let agent = RunOfAgent { call_id, pid: 0, start_time_ticks: 0 };
+                let agent = AgentRun { call_id, pid: 0, start_time_ticks: 0 };
                 host.executor.engine.handle(now, Input::Started(run, agent));
             }
             match output {

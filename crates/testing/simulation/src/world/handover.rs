@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{self, Found, Step};
+use hafen_protocol::handover::{self, Found, RecoveryStep};
 use hafen_protocol::message::Execute;
 use hafen_operation_name::OperationName;
 
@@ -91,7 +91,7 @@ impl World {
     pub(super) fn vm_course(&mut self, order: &Execute, fault_rates: AgentFaultRates) -> OperationCourse {
         let honest = AgentFaultRates { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..fault_rates };
         let course = Agents::begin(order, &honest, &mut self.agent_rng);
-        let is_step = Step::of(&order.task).is_some();
+        let is_step = RecoveryStep::of(&order.task).is_some();
         let chance = if order.task == OperationName::MigrateTo {
             BREAKS
         } else if is_step {
@@ -109,7 +109,7 @@ impl World {
     /// Applies the effect of an operation on a VM.
     pub(super) fn vm_holds(&mut self, order: &Execute, answer: ResultKind) {
         let here = (order.host, order.resource.clone());
-        let step = Step::of(&order.task);
+        let step = RecoveryStep::of(&order.task);
         if step.is_some_and(|step| !step.is_on_target())
             && let Some((_, Job::GivesUp)) = self.copies.jobs.remove(&here)
         {
@@ -137,9 +137,9 @@ impl World {
                 }
                 self.run_vm(&here);
             }
-            (_, Some(Step::Resume), Some(LeftoverCopy::Outgoing)) => self.run_vm(&here),
-            (_, Some(Step::Release), Some(LeftoverCopy::Outgoing)) => self.vm_has_left(here),
-            (_, Some(Step::Discard), Some(LeftoverCopy::Arrived)) => drop(self.copies.remains.remove(&here)),
+            (_, Some(RecoveryStep::Resume), Some(LeftoverCopy::Outgoing)) => self.run_vm(&here),
+            (_, Some(RecoveryStep::Release), Some(LeftoverCopy::Outgoing)) => self.vm_has_left(here),
+            (_, Some(RecoveryStep::Discard), Some(LeftoverCopy::Arrived)) => drop(self.copies.remains.remove(&here)),
             _ => {}
         }
     }
@@ -222,7 +222,7 @@ impl World {
             _ if course.answer != ResultKind::Truth => return self.agents.end(order, course),
             (OperationName::MigrateTo, Some(LeftoverCopy::Left)) | (OperationName::Monitor, Some(LeftoverCopy::Outgoing)) => RC_OK,
             (OperationName::MigrateTo, _) | (OperationName::Monitor, Some(LeftoverCopy::Arrived)) => RC_ERROR,
-            (task, _) if Step::of(task).is_none() => return self.agents.end(order, course),
+            (task, _) if RecoveryStep::of(task).is_none() => return self.agents.end(order, course),
             (_, Some(LeftoverCopy::Left)) => Found::Left as i32,
             (_, Some(_)) => Found::Held as i32,
             _ if self.agents.is_active(order.host, &order.resource) => Found::Running as i32,

@@ -7,7 +7,7 @@ use hafen_bus_model::sequencer::{
 };
 use hafen_node::Input;
 use hafen_node::membership::Phase;
-use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, View};
+use hafen_protocol::{Delivery, HostId, Incarnation, StateMachine, MemberId, Now, View};
 
 use super::{ScheduledEvent, World};
 use crate::configuration::uname;
@@ -244,7 +244,7 @@ impl World {
             return;
         }
         let situation = match membership.phase {
-            Phase::Greeting => Situation::ViewChangeDuringJoin,
+            Phase::AwaitingHellos => Situation::ViewChangeDuringJoin,
             Phase::Copying => Situation::ViewChangeDuringTransfer,
             Phase::Synchronised if membership.term.is_some() && !membership.term_open => {
                 Situation::TermElectionInterrupted

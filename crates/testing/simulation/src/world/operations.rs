@@ -20,7 +20,7 @@ use crate::invariants::at_most_one_active::at_most_one_active;
 use crate::story;
 
 fn place_of(order: &Execute) -> String {
-    order.remote_node.as_ref().map(|place| format!(" on {place}")).unwrap_or_default()
+    order.remote_node.as_ref().map(|remote_node| format!(" on {remote_node}")).unwrap_or_default()
 }
 
 impl World {

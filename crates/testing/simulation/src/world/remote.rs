@@ -55,7 +55,7 @@ pub(super) fn nodes(kind: Kind) -> BTreeMap<HostId, Remote> {
 /// Returns the remote node or guest node that an order calls, if any.
 pub(super) fn called(order: &Execute) -> Option<HostId> {
     order
-        .place
+        .remote_node
         .as_ref()
         .or(order.is_of_connection().then_some(&order.resource))
         .map(|name| HostId::of_remote(name))

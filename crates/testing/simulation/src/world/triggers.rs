@@ -26,7 +26,7 @@ impl World {
         match trigger {
             FaultTrigger::Anyone => true,
             FaultTrigger::Coordinator => coordinates,
-            FaultTrigger::JoiningHost => phase == Some(Phase::Greeting),
+            FaultTrigger::JoiningHost => phase == Some(Phase::AwaitingHellos),
             FaultTrigger::ReceiverOfCopy => phase == Some(Phase::Copying),
             FaultTrigger::FencingCoordinator => coordinates && self.fencings_in_flight().next().is_some(),
             FaultTrigger::Fencer => self.fencings_in_flight().any(|request| Some(request.by) == host.member()),

@@ -1,7 +1,7 @@
 //! Watchdog devices, which the executor's real rules arm, feed and disarm.
 
 use hafen_executor_core::engine::Input;
-use hafen_executor_core::watchdog::{Done, Order};
+use hafen_executor_core::watchdog::{WatchdogOutcome, WatchdogCommand};
 use hafen_protocol::HostId;
 
 use super::{ScheduledEvent, World};
@@ -20,9 +20,9 @@ impl World {
         let (feeding, boot, was_armed) = (&mut host.executor.feeding, host.boot, host.reset_at_us.is_some());
         while let Some(order) = feeding.next(now.monotonic_ms) {
             let done = match order {
-                Order::Arm(spec) => Done::Armed(Some(spec.timeout_ms)),
-                Order::Feed => Done::Fed,
-                Order::Disarm => Done::Stopped,
+                WatchdogCommand::Arm(spec) => WatchdogOutcome::Armed(Some(spec.timeout_ms)),
+                WatchdogCommand::Feed => WatchdogOutcome::Fed,
+                WatchdogCommand::Disarm => WatchdogOutcome::Stopped,
             };
             feeding.plan.done(order, Ok(done), now.monotonic_ms);
             let timeout_ms =

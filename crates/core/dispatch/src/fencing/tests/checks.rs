@@ -4,8 +4,8 @@ use hafen_api::FenceCheck;
 use hafen_node::fence_devices::{CheckKind, DeviceCheck, DeviceKnowledge};
 
 use super::*;
-use crate::fencing::drill::{Drills, Todo, failures};
-use crate::fencing::look::Looked;
+use crate::fencing::drill::{Drills, DeviceAction, failures};
+use crate::fencing::device_check::CheckProgress;
 
 fn check(kind: CheckKind, targets: &[(&str, &str)]) -> DeviceCheck {
     let targets = targets.iter().map(|(uname, port)| ((*uname).to_owned(), (*port).to_owned())).collect();
@@ -29,20 +29,20 @@ fn answer_to(operation: &FenceOperation, answers: Answers<'_>) -> End {
 
 fn run_all(
     drills: &mut Drills,
-    todo: Vec<Todo>,
+    todo: Vec<DeviceAction>,
     answers: Answers<'_>,
 ) -> (Vec<DeviceKnowledge>, Vec<Vec<FenceCheck>>) {
     let (mut learned, mut drilled) = (Vec::new(), Vec::new());
-    let mut todo: std::collections::VecDeque<Todo> = todo.into();
+    let mut todo: std::collections::VecDeque<DeviceAction> = todo.into();
     while let Some(next) = todo.pop_front() {
         match next {
-            Todo::Run(operation) => {
+            DeviceAction::Run(operation) => {
                 let end = answer_to(&operation, answers);
                 todo.extend(drills.step_ended(&operation.id, &end).expect("it is one of the looks"));
             }
-            Todo::Describe(agent) => todo.extend(drills.described(&agent, Ok(METADATA), "host1")),
-            Todo::Learned { knowledge, .. } => learned.push(knowledge),
-            Todo::Drilled { checks, .. } => drilled.push(checks),
+            DeviceAction::Describe(agent) => todo.extend(drills.described(&agent, Ok(METADATA), "host1")),
+            DeviceAction::Learned { knowledge, .. } => learned.push(knowledge),
+            DeviceAction::Drilled { checks, .. } => drilled.push(checks),
         }
     }
     (learned, drilled)
@@ -58,7 +58,7 @@ fn learned(kind: CheckKind, answers: Answers<'_>) -> BTreeMap<String, bool> {
 }
 
 #[test]
-fn whom_a_device_can_fence_is_asked_as_its_check_says() {
+fn a_device_is_asked_for_its_targets_according_to_its_host_check() {
     let three = |one, two, three| {
         BTreeMap::from(
             [("host1", one), ("host2", two), ("host3", three)].map(|(name, able)| (name.to_owned(), able)),
@@ -81,7 +81,7 @@ fn whom_a_device_can_fence_is_asked_as_its_check_says() {
 
 fn drilled(checks: Vec<DeviceCheck>, only: Option<&str>, answers: Answers<'_>) -> Vec<FenceCheck> {
     let mut drills = Drills::default();
-    run_all(&mut drills, vec![Todo::Describe("fence_x".to_owned())], &[]);
+    run_all(&mut drills, vec![DeviceAction::Describe("fence_x".to_owned())], &[]);
     let todo = drills.drill(Some(7), checks, "host1", only).expect("it begins");
     let mut drilled = run_all(&mut drills, todo, answers).1;
     assert_eq!(drilled.len(), 1);
@@ -132,7 +132,7 @@ fn a_plugin_of_cluster_glue_must_list_its_targets() {
 fn a_lost_executor_ends_all_drills() {
     let mut drills = Drills::default();
     let todo = drills.drill(None, vec![check(CheckKind::Static, &[])], "host1", None).expect("it begins");
-    assert!(matches!(&todo[..], [Todo::Run(_)]) && drills.is_drilling());
+    assert!(matches!(&todo[..], [DeviceAction::Run(_)]) && drills.is_drilling());
     let (_, drilled) = {
         let todo = drills.lost("the executor was lost");
         run_all(&mut drills, todo, &[])
@@ -142,9 +142,9 @@ fn a_lost_executor_ends_all_drills() {
 }
 
 #[test]
-fn a_look_ends_where_an_agent_says_nothing_of_itself() {
+fn a_check_ends_if_an_agent_has_no_metadata() {
     let here = check(CheckKind::Default, &[("host1", "1")]);
-    let (look, looked) = look::Look::begin(1, here, None, "host1", look::Purpose::Learn);
-    let Looked::Run(operation) = looked else { panic!("it asks for the list") };
-    assert_eq!((operation.action.as_str(), operation.id == look.operation_id()), ("list", true));
+    let (running_check, progress) = device_check::RunningCheck::begin(1, here, None, "host1", device_check::Purpose::Learn);
+    let CheckProgress::Run(operation) = progress else { panic!("it asks for the list") };
+    assert_eq!((operation.action.as_str(), operation.id == running_check.operation_id()), ("list", true));
 }

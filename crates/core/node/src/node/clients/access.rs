@@ -8,7 +8,7 @@ use hafen_cib::acl::{self, Access, Permissions, Rights, User};
 use hafen_cib::views::Resource;
 use hafen_cib::{Cib, Element};
 
-use hafen_protocol::message::{Requester, WantedChange};
+use hafen_protocol::message::{Requester, ChangeSpec};
 
 use crate::node::Node;
 use crate::status_xml;
@@ -27,7 +27,7 @@ impl Node {
             return Ok(());
         }
         let live = self.live_cib();
-        let judge = Judge::new(user, &live);
+        let judge = AccessCheck::new(user, &live);
         match right {
             UserRight::Filtered | UserRight::Change => Ok(()),
             UserRight::ReadStatus => judge.status(),
@@ -70,7 +70,7 @@ impl Node {
             // The coordinator checks the ACLs, since they may change while the request is queued.
             Request::Change { edits, without_quorum, origin, written } => {
                 let user = Some(Requester { name: user.name, groups: user.groups });
-                self.enqueue_change(request, WantedChange { edits, without_quorum, origin, written, user });
+                self.enqueue_change(request, ChangeSpec { edits, without_quorum, origin, written, user });
             }
             body if !acl::applies(self.replica.cib(), &user) => self.client_asks(request, body),
             Request::Cib { status } => {
@@ -88,7 +88,7 @@ impl Node {
             }
             Request::Status => {
                 let live = self.live_cib();
-                let report = Judge::new(&user, &live).report(self.report());
+                let report = AccessCheck::new(&user, &live).report(self.report());
                 self.reply(request, Reply::Status(Box::new(report)));
             }
             Request::QueryAttribute { name, host } => {
@@ -97,7 +97,7 @@ impl Node {
                     Ok(host) => {
                         let live = self.live_cib();
                         let mut attributes = self.latest_attributes(name.as_deref(), host);
-                        let judge = Judge::new(&user, &live);
+                        let judge = AccessCheck::new(&user, &live);
                         attributes.retain(|attribute| judge.sees(attribute));
                         self.reply(request, Reply::Attributes { attributes });
                     }
@@ -127,13 +127,13 @@ fn refusal(user: &User, what: &str) -> Failure {
 }
 
 /// One user's rights on the live CIB.
-struct Judge<'a> {
+struct AccessCheck<'a> {
     user: &'a User,
     live: &'a Cib,
     rights: Rights,
 }
 
-impl<'a> Judge<'a> {
+impl<'a> AccessCheck<'a> {
     fn new(user: &'a User, live: &'a Cib) -> Self {
         Self { user, live, rights: Permissions::of(live.document(), user).on(live.document()) }
     }

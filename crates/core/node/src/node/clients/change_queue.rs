@@ -10,7 +10,7 @@ use hafen_cib::acl::{self, User};
 use hafen_cib::merge;
 use hafen_cib::{Cib, Patchset, Version};
 use hafen_protocol::MemberId;
-use hafen_protocol::message::{Change, ChangeAsked, Lineage, Message, Requester, WantedChange};
+use hafen_protocol::message::{Change, ForwardedChange, Lineage, Message, Requester, ChangeSpec};
 
 use super::changes::no_quorum;
 use crate::edits;
@@ -27,16 +27,16 @@ const ORIGINS_MAXIMUM: usize = 4;
 
 /// A queued request.
 #[derive(Debug)]
-struct Waiting {
+struct QueuedChange {
     member: MemberId,
     request: u64,
-    asking: WantedChange,
+    asking: ChangeSpec,
 }
 
 /// The requests that the coordinator has not applied yet.
 #[derive(Debug, Default)]
 pub(crate) struct ChangeQueue {
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<QueuedChange>,
     /// Number of requests at the front of the queue that are in the change in flight.
     under_way: usize,
     /// The most recent earlier configurations, the newest last.
@@ -67,10 +67,10 @@ impl ChangeQueue {
 
 impl Node {
     /// Queues a member's request. One meant for an earlier coordinator is ignored, since the member sends it again.
-    pub(crate) fn change_asked(&mut self, member: MemberId, asked: ChangeAsked) {
+    pub(crate) fn change_asked(&mut self, member: MemberId, asked: ForwardedChange) {
         if self.is_coordinator() && asked.succession == self.membership.successions {
-            let ChangeAsked { request, asking, .. } = asked;
-            self.requests.queue.waiting.push_back(Waiting { member, request, asking });
+            let ForwardedChange { request, asking, .. } = asked;
+            self.requests.queue.waiting.push_back(QueuedChange { member, request, asking });
         }
     }
 
@@ -103,7 +103,7 @@ impl Node {
 
     /// Replies to the first request. Returns false if the bus has no room.
     fn answer_front(&mut self, failure: Option<Failure>) -> bool {
-        let Some(&Waiting { member, request, .. }) = self.requests.queue.waiting.front() else {
+        let Some(&QueuedChange { member, request, .. }) = self.requests.queue.waiting.front() else {
             return false;
         };
         if member == self.me() {
@@ -119,7 +119,7 @@ impl Node {
     /// failing request is the first and fails alone.
     fn make_together(&self, forced: bool) -> (usize, Result<Option<Change>, Failure>) {
         let mut bytes = 0;
-        let fits = |asked: &&Waiting| {
+        let fits = |asked: &&QueuedChange| {
             bytes += asked.asking.edits.iter().map(length).sum::<usize>();
             bytes <= TOGETHER_BYTES_MAXIMUM
         };
@@ -185,8 +185,8 @@ impl Node {
 
     /// Applies one request to the configuration and increments the epoch. An edit made against a version (`Edit::Patch`) then
     /// fails if another request changed the same object first.
-    fn edited(&self, before: Cib, asked: &Waiting, forced: bool) -> Result<Cib, Failure> {
-        let Waiting { member, asking, .. } = asked;
+    fn edited(&self, before: Cib, asked: &QueuedChange, forced: bool) -> Result<Cib, Failure> {
+        let QueuedChange { member, asking, .. } = asked;
         if forced && !asking.without_quorum {
             return Err(no_quorum());
         }
@@ -212,9 +212,9 @@ impl Node {
     }
 
     /// Lists the users and hosts that the requests came from, for the log.
-    fn origins<'a>(&self, asked: impl Iterator<Item = &'a Waiting>) -> String {
+    fn origins<'a>(&self, asked: impl Iterator<Item = &'a QueuedChange>) -> String {
         let mut origins: Vec<String> = Vec::new();
-        for Waiting { member, asking, .. } in asked {
+        for QueuedChange { member, asking, .. } in asked {
             let origin = format!("{} on {}", asking.origin, self.replica.uname(member.host));
             if !origins.contains(&origin) {
                 origins.push(origin);
@@ -229,10 +229,10 @@ impl Node {
 
 /// Records the author, time and host of the last change in the CIB, as Pacemaker does. Digests ignore these attributes. If the
 /// client sent no time, they keep their old values, whatever the edit wrote there.
-fn stamp_author(asking: &WantedChange, cib: &mut Cib, before: &Cib, uname: &str) {
+fn stamp_author(asking: &ChangeSpec, cib: &mut Cib, before: &Cib, uname: &str) {
     let Some(written) = &asking.written else { return cib.sign_as(before) };
-    let (said, client) = asking.origin.split_once(": ").unwrap_or(("", &asking.origin));
-    let user = asking.user.as_ref().map_or(said, |user| user.name.as_str());
+    let (claimed_user, client) = asking.origin.split_once(": ").unwrap_or(("", &asking.origin));
+    let user = asking.user.as_ref().map_or(claimed_user, |user| user.name.as_str());
     cib.sign(written, uname, client, user);
 }
 

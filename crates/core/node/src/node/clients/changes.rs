@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use hafen_api::{ErrorCode, Failure, Reply};
-use hafen_protocol::message::{ChangeAsked, Message, WantedChange};
+use hafen_protocol::message::{ForwardedChange, Message, ChangeSpec};
 
 use super::requests::REQUESTS_MAXIMUM;
 use crate::membership::Phase;
@@ -32,7 +32,7 @@ enum State {
 /// A change that a client waits for.
 #[derive(Debug, Clone)]
 struct ChangeRequest {
-    asking: WantedChange,
+    asking: ChangeSpec,
     state: State,
     deadline_ms: u64,
     /// Whether it was sent in a view that ended before the delivery. Other members may have applied it.
@@ -81,7 +81,7 @@ impl Changes {
 
 impl Node {
     /// Queues a client's change request.
-    pub(super) fn enqueue_change(&mut self, request: u64, asking: WantedChange) {
+    pub(super) fn enqueue_change(&mut self, request: u64, asking: ChangeSpec) {
         if self.requests.changes.pending.len() >= REQUESTS_MAXIMUM {
             let text = "too many changes wait already".to_string();
             return self.refuse(request, ErrorCode::Busy, text, "try again later");
@@ -202,7 +202,7 @@ impl Node {
             return false;
         }
         let succession = self.membership.successions;
-        let asked = ChangeAsked { request, succession, asking: change.asking.clone() };
+        let asked = ForwardedChange { request, succession, asking: change.asking.clone() };
         if self.is_coordinator() {
             self.change_asked(self.me(), asked);
         } else if !self.multicast(&Message::ChangeAsked(Box::new(asked))) {

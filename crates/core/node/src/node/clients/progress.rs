@@ -56,11 +56,11 @@ impl Node {
 
     /// Returns the recorded failures of all hosts and remote nodes, followed by the failed migrations.
     pub(crate) fn failed_operations(&self) -> Vec<FailedOperation> {
-        let records = self.replica.node_entries().flat_map(|place| {
-            place.status.resources.iter().map(move |(id, history)| (place.name, id, history))
+        let records = self.replica.node_entries().flat_map(|entry| {
+            entry.status.resources.iter().map(move |(id, history)| (entry.name, id, history))
         });
         let failed = records.filter_map(|(host, id, history)| {
-            let failure = history::told_failure(history)?;
+            let failure = history::reported_failure(history)?;
             Some(FailedOperation {
                 resource: id.clone(),
                 host: host.to_owned(),

@@ -5,7 +5,7 @@ use hafen_protocol::HostId;
 
 use super::advice::AdviceList;
 use crate::node::Node;
-use crate::replica::{HostState, Standing};
+use crate::replica::{HostState, RemoteState};
 
 impl Node {
     pub(super) fn remote_reports(&self) -> Vec<RemoteReport> {
@@ -16,10 +16,10 @@ impl Node {
         let permanent = self.node_attributes(name);
         let has =
             |name: &str| permanent.get(name).is_some_and(|value| hafen_scheduler::score::is_true(value));
-        let machine = self.replica.machine_of(name);
+        let machine = self.replica.vm_of(name);
         let mut host = None;
         let (state, reason) = match self.replica.standing(name) {
-            Standing::Connected(_, record, _) => {
+            RemoteState::Connected(_, record, _) => {
                 host = Some(record.uname.clone());
                 match () {
                     () if self.replica.connection_has_failed(name) => {
@@ -33,13 +33,13 @@ impl Node {
                     () => (NodeState::Online, String::new()),
                 }
             }
-            _ if self.is_doubted(name) => {
+            _ if self.is_state_unknown(name) => {
                 (NodeState::Unclean, "no host is connected to it, and it may run resources".to_owned())
             }
-            Standing::Empty(Some(ProofLevel::Human), _) => {
+            RemoteState::Empty(Some(ProofLevel::Human), _) => {
                 (NodeState::Offline, "somebody has vouched that it is off".to_owned())
             }
-            Standing::Empty(Some(_), _) => {
+            RemoteState::Empty(Some(_), _) => {
                 (NodeState::Offline, "it was fenced and has not come back".to_owned())
             }
             _ => (NodeState::Offline, "its connection is stopped".to_owned()),
@@ -50,17 +50,17 @@ impl Node {
     /// Returns the remote node on which a resource was last seen, if that node's current state is unknown.
     pub(super) fn last_seen_on_remote(&self, resource: &str) -> Option<&str> {
         self.replica.managed_remotes().into_iter().find(|name| {
-            let Standing::Doubted(Some(last)) = self.replica.standing(name) else { return false };
-            last.status.claims.may_run(resource) && self.is_doubted(name)
+            let RemoteState::Unknown(Some(last)) = self.replica.standing(name) else { return false };
+            last.status.claims.may_run(resource) && self.is_state_unknown(name)
         })
     }
 
     /// The remote nodes that do not answer, and may run something.
     pub(super) fn lost_remotes(&self) -> Vec<&str> {
         let is_lost = |name: &&str| match self.replica.standing(name) {
-            _ if self.replica.machine_of(name).is_some() => false,
-            Standing::Empty(..) => false,
-            Standing::Connected(..) | Standing::Doubted(_) => self.replica.connection_has_failed(name),
+            _ if self.replica.vm_of(name).is_some() => false,
+            RemoteState::Empty(..) => false,
+            RemoteState::Connected(..) | RemoteState::Unknown(_) => self.replica.connection_has_failed(name),
         };
         self.replica.managed_remotes().into_iter().filter(is_lost).collect()
     }

@@ -7,7 +7,7 @@ use hafen_api::{
 };
 use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
-use hafen_protocol::message::{MachineUsage, PROTOCOL_VERSION};
+use hafen_protocol::message::{VmUsage, PROTOCOL_VERSION};
 use hafen_scheduler::{left_alone, leftovers};
 use hafen_operation_name::OperationName;
 use hafen_vm_config::VmAgent;
@@ -76,7 +76,7 @@ impl Node {
         }
         let text = match self.membership.phase {
             Phase::Detached => "the cluster's messaging".to_string(),
-            Phase::Greeting => {
+            Phase::AwaitingHellos => {
                 let missing = self.membership.missing();
                 let names: Vec<String> =
                     missing.iter().map(|member| self.replica.uname(member.host)).collect();
@@ -87,7 +87,7 @@ impl Node {
                 "a disk that takes writes: nobody can coordinate".to_string()
             }
             Phase::Synchronised if self.requests.is_settled() => return None,
-            Phase::Synchronised if self.quorum.quorate() == Some(false) && !self.replica.seasoned => {
+            Phase::Synchronised if self.quorum.quorate() == Some(false) && !self.replica.startup_complete => {
                 format!("quorum: {}", self.without_quorum(advice_list))
             }
             Phase::Synchronised if let Some(name) = self.awaited_host() => {
@@ -95,14 +95,14 @@ impl Node {
             }
             Phase::Synchronised if !self.fencer.held_back().is_empty() => {
                 let held = self.fencer.held_back().iter();
-                let told = held.map(|(&host, why)| {
+                let reasons = held.map(|(&host, why)| {
                     let host = self.replica.uname(host);
                     format!(
                         "{why}. Start {host}. {}",
                         advice_list.add(Advice::ProceedWithout { host: host.clone() })
                     )
                 });
-                told.collect::<Vec<String>>().join("; ")
+                reasons.collect::<Vec<String>>().join("; ")
             }
             Phase::Synchronised => match (self.replica.fencings.values().next(), self.lost_host()) {
                 (Some(start), _) => format!("fencing of {}", start.target_uname),
@@ -215,7 +215,7 @@ impl Node {
         let configured = primitives.map(|primitive| {
             let agent = hafen_vm_config::agent_name(self.replica.cib(), primitive);
             let report = self.resource_report(primitive.id().unwrap_or_default(), agent, &unseen);
-            let used = self.usage_of_machine(primitive, &report.hosts);
+            let used = self.usage_of_vm(primitive, &report.hosts);
             let (cpu_percent, memory_mib) =
                 (used.map(|used| used.cpu_percent), used.map(|used| used.memory_mib));
             let is_wanted = || {
@@ -263,23 +263,23 @@ impl Node {
         let mut doing = None;
         let mut failed = None;
         let mut blocked = false;
-        for place in
-            self.replica.node_entries().filter(|place| place.id == place.host || !self.is_doubted(place.name))
+        for entry in
+            self.replica.node_entries().filter(|entry| entry.id == entry.host || !self.is_state_unknown(entry.name))
         {
-            let histories = place.status.resources.iter();
+            let histories = entry.status.resources.iter();
             let its = histories.filter(|(name, _)| {
                 **name == id || name.strip_prefix(&id).is_some_and(|rest| rest.starts_with(':'))
             });
             for (_, history) in its {
                 // Nobody knows how an operation on a lost host has ended.
                 let may_have_started = || history.pending.values().any(|order| order.task != OperationName::Monitor);
-                if history::is_active(history) || may_have_started() && self.is_lost(place.name) {
-                    hosts.push(place.name.to_owned());
+                if history::is_active(history) || may_have_started() && self.is_lost(entry.name) {
+                    hosts.push(entry.name.to_owned());
                 }
-                if let Some(order) = history.pending.values().next().filter(|_| !self.is_lost(place.name)) {
+                if let Some(order) = history.pending.values().next().filter(|_| !self.is_lost(entry.name)) {
                     doing = Some(&order.task);
                 }
-                if let Some(record) = history::told_failure(history) {
+                if let Some(record) = history::reported_failure(history) {
                     blocked |= record.task == OperationName::Stop
                         && (!self.fencing_enabled() || self.failing_everywhere().contains(id.as_str()));
                     let why = because(&record.exit_reason);
@@ -330,7 +330,7 @@ impl Node {
         ResourceReport { id, agent, virtual_machine, state, hosts, reason, ..ResourceReport::default() }
     }
 
-    fn usage_of_machine(&self, primitive: Element<'_>, hosts: &[String]) -> Option<&MachineUsage> {
+    fn usage_of_vm(&self, primitive: Element<'_>, hosts: &[String]) -> Option<&VmUsage> {
         let name = hafen_vm_config::process_name(self.replica.cib(), primitive)?;
         let mut records = self.replica.hosts.iter().filter(|(_, record)| hosts.contains(&record.uname));
         records.find_map(|(&host, _)| self.usage_of(host)?.machines.get(&name))
@@ -374,11 +374,11 @@ impl Node {
         let mut lines = Vec::new();
         if self.membership.phase == Phase::Synchronised
             && self.quorum.quorate() == Some(false)
-            && self.replica.seasoned
+            && self.replica.startup_complete
             && self.link.outage().is_none()
         {
-            let patience = self.patience_without_quorum();
-            lines.push(format!("no quorum: {}{patience}", self.without_quorum(advice_list)));
+            let timeout_note = self.timeout_without_quorum();
+            lines.push(format!("no quorum: {}{timeout_note}", self.without_quorum(advice_list)));
         }
         for (host, reason) in &self.membership.failed_disks {
             lines.push(format!("the disk of {} does not take writes: {reason}", self.replica.uname(*host)));
@@ -387,7 +387,7 @@ impl Node {
         lines.extend(self.host_warnings(advice_list));
         lines.extend(self.refusing_hosts());
         lines.extend(self.hosts_without_remotes());
-        lines.extend(self.strangers().iter().map(|(_, name)| {
+        lines.extend(self.non_member_nodes().iter().map(|(_, name)| {
             format!("{name} is in the configuration, but is no host of this cluster: `hafen crm node delete {name}`")
         }));
         lines

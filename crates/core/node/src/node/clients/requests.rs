@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_api::{ErrorCode, Failure, FailuresOf, Reply, Request};
-use hafen_protocol::message::{AttributeUpdate, Message, Operator, WantedChange};
+use hafen_protocol::message::{AttributeUpdate, Message, OperatorRequest, ChangeSpec};
 use hafen_protocol::{HostId, MemberId};
 
 use super::change_queue::ChangeQueue;
@@ -21,7 +21,7 @@ pub(super) const REQUESTS_MAXIMUM: usize = 1024;
 /// A request that affects all members, and is broadcast in the total order.
 #[derive(Debug, Clone)]
 pub(crate) enum ClusterRequest {
-    Operator(Operator),
+    Operator(OperatorRequest),
     Attribute(AttributeUpdate),
     CleanUp { resource: String, host: Option<HostId>, failures: Option<FailuresOf> },
 }
@@ -36,8 +36,8 @@ pub(crate) struct Requests {
     awaiting_leave: Vec<u64>,
     /// The cluster requests that have not been delivered yet. They are broadcast one at a time.
     asked: VecDeque<(u64, ClusterRequest)>,
-    asked_said: bool,
-    leave_said: bool,
+    request_sent: bool,
+    leave_sent: bool,
 
     /// The position in the view of the last event that needs a plan. A `Settled` for an earlier position does not count.
     disturbed_at: u64,
@@ -79,7 +79,7 @@ impl Requests {
         self.queue = ChangeQueue::default();
         self.changes.view_changed();
         self.unsettled(0);
-        (self.asked_said, self.leave_said) = (false, false);
+        (self.request_sent, self.leave_sent) = (false, false);
     }
 
     /// Stops waiting on behalf of a client that has disconnected. Its request is not cancelled.
@@ -114,7 +114,7 @@ impl Node {
             Request::Change { edits, without_quorum, origin, written } => {
                 self.enqueue_change(
                     request,
-                    WantedChange { edits, without_quorum, origin, written, user: None },
+                    ChangeSpec { edits, without_quorum, origin, written, user: None },
                 );
             }
             Request::Settled => self.requests.awaiting_settled.push(request),
@@ -134,7 +134,7 @@ impl Node {
                 Some(host) => {
                     self.broadcast_request(
                         request,
-                        ClusterRequest::Operator(Operator::Fence { host, action, origin }),
+                        ClusterRequest::Operator(OperatorRequest::Fence { host, action, origin }),
                     );
                 }
                 None => self.refuse_host(request, &host),
@@ -220,33 +220,33 @@ impl Node {
 
     /// Broadcasts the oldest queued request. It is sent again in each view until it is delivered.
     fn broadcast_requests(&mut self) {
-        if self.requests.asked_said || self.membership.phase != Phase::Synchronised {
+        if self.requests.request_sent || self.membership.phase != Phase::Synchronised {
             return;
         }
         let Some((_, asked)) = self.requests.asked.front().cloned() else { return };
         let operator = match asked {
             ClusterRequest::Operator(operator) => operator,
             ClusterRequest::Attribute(update) => {
-                self.requests.asked_said = self.multicast(&Message::Damped(Box::new(update)));
+                self.requests.request_sent = self.multicast(&Message::Damped(Box::new(update)));
                 return;
             }
             ClusterRequest::CleanUp { resource, host, failures } => {
                 for message in self.clean_up_messages(&resource, host, failures.as_ref()) {
                     self.multicast(&message);
                 }
-                Operator::Replan { cause: format!("clean-up of {resource}"), acknowledged: None }
+                OperatorRequest::Replan { cause: format!("clean-up of {resource}"), acknowledged: None }
             }
         };
-        self.requests.asked_said = self.multicast(&Message::Operator(operator));
+        self.requests.request_sent = self.multicast(&Message::Operator(operator));
     }
 
     /// Replies to the oldest queued request, which has been delivered to all present members. A dampened attribute may take
     /// effect later.
     pub(crate) fn reply_when_delivered(&mut self) {
-        self.requests.asked_said = false;
+        self.requests.request_sent = false;
         if let Some((request, asked)) = self.requests.asked.pop_front() {
             let note = match asked {
-                ClusterRequest::Operator(Operator::Replan { .. }) => None,
+                ClusterRequest::Operator(OperatorRequest::Replan { .. }) => None,
                 ClusterRequest::Operator(_) => Some("asked; `hafen events` tells how it goes".to_string()),
                 ClusterRequest::CleanUp { .. } | ClusterRequest::Attribute(_) => None,
             };
@@ -281,7 +281,7 @@ impl Node {
         let wall_ms = self.now.wall_ms;
         self.broadcast_request(
             request,
-            ClusterRequest::Operator(Operator::Fail { host: id, resource, wall_ms }),
+            ClusterRequest::Operator(OperatorRequest::Fail { host: id, resource, wall_ms }),
         );
     }
 
@@ -291,7 +291,7 @@ impl Node {
             Some((_, found)) => found,
             None => None,
         };
-        let known = self.replica.node_entries().any(|place| place.status.resources.contains_key(resource));
+        let known = self.replica.node_entries().any(|entry| entry.status.resources.contains_key(resource));
         // A clone instance without a history is accepted if the name before its number is configured.
         let number = |(_, instance): &(&str, &str)| instance.parse::<u32>().is_ok();
         let base = resource.rsplit_once(':').filter(number).map_or(resource, |(base, _)| base);
@@ -322,7 +322,7 @@ impl Node {
         let records = self
             .replica
             .node_entries()
-            .filter(|place| only.is_none_or(|only| only == place.id) && *place.state == HostState::Member);
+            .filter(|entry| only.is_none_or(|only| only == entry.id) && *entry.state == HostState::Member);
         let mut messages = Vec::new();
         for record in records {
             let host = record.id;
@@ -365,7 +365,7 @@ impl Node {
     }
 
     /// Broadcasts this host's `shutdown` attribute, again in each view until it is recorded.
-    fn say_leave(&mut self) {
+    fn send_leave(&mut self) {
         let host = self.me().host;
         let on_record = self
             .replica
@@ -373,7 +373,7 @@ impl Node {
             .get(&host)
             .is_some_and(|record| record.status.attributes.contains_key("shutdown"));
         if self.requests.awaiting_leave.is_empty()
-            || self.requests.leave_said
+            || self.requests.leave_sent
             || on_record
             || self.membership.phase != Phase::Synchronised
         {
@@ -385,7 +385,7 @@ impl Node {
         }
         let since = self.now.epoch_seconds().to_string();
         let values = BTreeMap::from([("shutdown".to_string(), Some(since))]);
-        self.requests.leave_said =
+        self.requests.leave_sent =
             self.multicast(&Message::Attributes { host, values, transition_key: None });
     }
 
@@ -403,7 +403,7 @@ impl Node {
         self.step_change_queue();
         self.answer_changes();
         self.broadcast_requests();
-        self.say_leave();
+        self.send_leave();
         if self.requests.settled && self.membership.phase == Phase::Synchronised {
             for request in std::mem::take(&mut self.requests.awaiting_settled) {
                 self.reply(request, Reply::Done { note: None });

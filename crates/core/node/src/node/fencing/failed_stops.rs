@@ -26,7 +26,7 @@ const BLOCKED: &str = "#stop-blocked-";
 struct FailedStop<'a> {
     resource: &'a str,
     /// The host or remote node.
-    place: HostId,
+    node: HostId,
     /// The name and the value of the attribute that marks it as blocked.
     attribute: String,
     key: &'a str,
@@ -52,7 +52,7 @@ impl Node {
                 && !self
                     .replica
                     .node_entries()
-                    .any(|place| place.status.resources.get(*id).is_some_and(history::is_healthy))
+                    .any(|node| node.status.resources.get(*id).is_some_and(history::is_healthy))
         });
         guests
     }
@@ -61,16 +61,16 @@ impl Node {
     /// at once.
     pub(crate) fn failing_everywhere(&self) -> BTreeSet<&str> {
         let failed = self.failed_stops();
-        let on_places: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.place)).collect();
+        let on_nodes: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.node)).collect();
         let mut blocked =
-            &self.fenced_too_often() | &repeated(on_places.into_iter().map(|(resource, _)| resource));
+            &self.fenced_too_often() | &repeated(on_nodes.into_iter().map(|(resource, _)| resource));
         blocked.extend(failed.iter().filter(|stop| stop.is_marked).map(|stop| stop.resource));
         // A guest node that cannot be stopped keeps every other resource from starting. Only a fencing ends that, so it is never
         // blocked.
         let in_guest = |stop: &FailedStop<'_>| {
             let remote = self
                 .replica
-                .remote_name(stop.place)
+                .remote_name(stop.node)
                 .and_then(|name| self.replica.properties().remotes.get(name));
             remote.is_some_and(|remote| remote.connection.machine.is_some())
         };
@@ -84,19 +84,19 @@ impl Node {
     /// Returns the stops that have failed on members and on connected remote nodes.
     fn failed_stops(&self) -> Vec<FailedStop<'_>> {
         let mut found = Vec::new();
-        for place in self.replica.node_entries().filter(|place| *place.state == HostState::Member) {
+        for node in self.replica.node_entries().filter(|node| *node.state == HostState::Member) {
             // A host records each failure in an attribute, and has far fewer attributes than histories to search.
-            if place.id == place.host && !place.status.attributes.keys().any(|name| name.ends_with("#stop_0"))
+            if node.id == node.host && !node.status.attributes.keys().any(|name| name.ends_with("#stop_0"))
             {
                 continue;
             }
-            for (name, history) in &place.status.resources {
-                let Some(failure) = history::told_failure(history) else { continue };
+            for (name, history) in &node.status.resources {
+                let Some(failure) = history::reported_failure(history) else { continue };
                 if failure.task == OperationName::Stop && failure.op_status != STATUS_NOT_CONNECTED {
                     let (attribute, key) = (format!("{BLOCKED}{name}"), failure.transition_key.as_str());
-                    let is_marked = place.status.attributes.get(&attribute).is_some_and(|value| value == key);
+                    let is_marked = node.status.attributes.get(&attribute).is_some_and(|value| value == key);
                     let resource = name.split(':').next().unwrap_or(name);
-                    found.push(FailedStop { resource, place: place.id, attribute, key, is_marked });
+                    found.push(FailedStop { resource, node: node.id, attribute, key, is_marked });
                 }
             }
         }
@@ -111,7 +111,7 @@ impl Node {
         let blocked = if failed.is_empty() { BTreeSet::new() } else { self.failing_everywhere() };
         let mark = |stop: FailedStop<'_>| {
             let values = BTreeMap::from([(stop.attribute, Some(stop.key.to_owned()))]);
-            Message::Attributes { host: stop.place, values, transition_key: None }
+            Message::Attributes { host: stop.node, values, transition_key: None }
         };
         let marks: Vec<Message> =
             failed.into_iter().filter(|stop| blocked.contains(stop.resource)).map(mark).collect();
@@ -127,7 +127,7 @@ impl Node {
             let hosts: Vec<String> = failed
                 .iter()
                 .filter(|stop| stop.resource == id)
-                .map(|stop| self.replica.uname(stop.place))
+                .map(|stop| self.replica.uname(stop.node))
                 .collect();
             (!hosts.is_empty() && self.fencing_enabled()).then(|| format!(
                 "{id} is blocked on {}: its stop keeps failing, so no more hosts are fenced for it. Fix the cause, \

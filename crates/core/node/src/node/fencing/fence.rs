@@ -14,7 +14,7 @@ use super::fencing_report::{is_of_stop, words_of};
 use crate::api::Output;
 use crate::driver::Outcome;
 use crate::events;
-use crate::fence_devices::{self, Choice, DeviceCheck, Situation};
+use crate::fence_devices::{self, FencingChoice, DeviceCheck, FencingInputs};
 use crate::node::Node;
 use crate::node::log::Cause;
 use crate::node::planning::planner::REPEAT_PAUSE_MAXIMUM_MS;
@@ -184,7 +184,7 @@ impl Node {
     }
 
     /// Chooses the devices that would fence a host, and the member that would run them.
-    pub(super) fn choose_fencing(&self, uname: &str, action: &str) -> Result<Choice, String> {
+    pub(super) fn choose_fencing(&self, uname: &str, action: &str) -> Result<FencingChoice, String> {
         let cib = self.fencing_cib();
         let synchronised = self.membership.synchronised.iter();
         let members = synchronised.map(|&host| (host, self.replica.uname(host))).collect();
@@ -194,7 +194,7 @@ impl Node {
         };
         let here = ring.map_or(0, |ring| ring.iter().filter(others).count());
         let disarmed = self.why_disarmed(uname);
-        let situation = Situation {
+        let situation = FencingInputs {
             cib: &cib,
             facts: &hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000),
             learned: self.fencer.learned(),
@@ -239,7 +239,7 @@ impl Node {
 
     fn fence_targets(&self) -> Vec<String> {
         let remotes =
-            self.replica.managed_remotes().into_iter().filter(|name| self.replica.machine_of(name).is_none());
+            self.replica.managed_remotes().into_iter().filter(|name| self.replica.vm_of(name).is_none());
         let hosts = self.replica.hosts.values().map(|record| record.uname.as_str());
         hosts.chain(remotes).map(str::to_owned).collect()
     }
@@ -247,7 +247,7 @@ impl Node {
     /// Checks that the chosen member may fence the target. A host that fences itself with a device stays off, with all its
     /// healthy resources, because the agent dies before it can restore power. That is allowed only if an operator asked for
     /// `off`, or without quorum, when stopping the host matters more.
-    fn may_end(&self, target: HostId, choice: &Choice, wanted_off: bool) -> Result<(), String> {
+    fn may_end(&self, target: HostId, choice: &FencingChoice, wanted_off: bool) -> Result<(), String> {
         let by_watchdog =
             choice.levels.iter().flatten().any(|device| device.agent == fence_devices::WATCHDOG_AGENT);
         let stays_off = choice.by == target && choice.action != "on" && !by_watchdog;
@@ -340,7 +340,7 @@ impl Node {
         if start.by != self.me() || start.levels.is_empty() {
             return;
         }
-        if self.has_lost_the_right(&start) {
+        if self.is_stale_fence_request(&start) {
             let why = format!("{by} has lost quorum since it was told to fence {target}");
             return self.fencing_not_begun(start.id, why);
         }
@@ -349,7 +349,7 @@ impl Node {
 
     /// Whether this host has lost quorum since it was ordered to fence another. A host that is cut off gets the order late. The
     /// others may have fenced the target already, and it may be starting again.
-    fn has_lost_the_right(&self, start: &FenceStart) -> bool {
+    fn is_stale_fence_request(&self, start: &FenceStart) -> bool {
         let ignores = self.replica.properties().ignores_quorum();
         if self.quorum.quorate() != Some(false) || ignores || start.origin.is_some() {
             return false;
@@ -366,8 +366,8 @@ impl Node {
         let minimum = self.proof_minimum();
         let target = start.target_uname.clone();
         let record = self.replica.hosts.get(&start.target);
-        let meant = self.run_that_is_over(&start, result);
-        let was_here_anew = record.is_some_and(|record| record.incarnation != meant);
+        let meant = self.fenced_incarnation(&start, result);
+        let has_rejoined = record.is_some_and(|record| record.incarnation != meant);
         let was_migrating = !self.replica.migrations_from(start.target).is_empty();
         let claimed =
             record.iter().flat_map(|record| record.status.claims.raised()).map(str::to_owned).collect();
@@ -389,10 +389,10 @@ impl Node {
         if down.is_some() {
             self.log.expect_recovery(claimed, event);
         }
-        if was_here_anew {
+        if has_rejoined {
             self.log_because(events::fenced_before(&target), vec![event]);
         }
-        let enough = down.is_some() || start.action == "on" || was_here_anew;
+        let enough = down.is_some() || start.action == "on" || has_rejoined;
         let maximum = fence_devices::attempts_maximum(self.replica.cib());
         self.fencer.attempt_ended(
             start.target,
@@ -421,7 +421,7 @@ impl Node {
 
     /// Returns the run (incarnation) of the target's daemon that the fencing ended: the one in the order, or a later one in the
     /// same boot. A human's confirmation applies only to the run in the order.
-    fn run_that_is_over(&self, start: &FenceStart, result: &FenceResult) -> Option<Incarnation> {
+    fn fenced_incarnation(&self, start: &FenceStart, result: &FenceResult) -> Option<Incarnation> {
         let by_device = result.outcome.as_ref().is_ok_and(|proof| *proof > ProofLevel::Human);
         let boot = Some(&start.target_boot).filter(|boot| by_device && !boot.is_empty());
         let record = self.replica.hosts.get(&start.target);

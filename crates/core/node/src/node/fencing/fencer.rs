@@ -6,7 +6,7 @@ use hafen_cib::Cib;
 use hafen_protocol::message::FenceStart;
 use hafen_protocol::{HostId, MemberId};
 
-use crate::fence_devices::{DeviceKnowledge, Learned};
+use crate::fence_devices::{DeviceKnowledge, DeviceReports};
 
 /// The pause after a failed fencing, in milliseconds.
 const FENCE_PAUSE_MS: u64 = 1_000;
@@ -36,12 +36,12 @@ struct OperatorFencing {
 
 /// The coordinator's timer for the result of a fencing.
 #[derive(Debug)]
-struct Awaited {
+struct ResultTimer {
     since_ms: u64,
     is_reported_overdue: bool,
 }
 
-impl Awaited {
+impl ResultTimer {
     fn deadline_ms(&self, start: &FenceStart) -> Option<u64> {
         let timeout_ms = start.delay_ms + start.timeout_ms + ANSWER_MARGIN_MS;
         (!self.is_reported_overdue).then_some(self.since_ms.saturating_add(timeout_ms))
@@ -50,9 +50,9 @@ impl Awaited {
 
 /// What holds only until the view or the coordinator changes.
 #[derive(Debug, Default)]
-struct Current {
+struct ViewScopedState {
     /// By the ID of the fencing.
-    awaited: BTreeMap<String, Awaited>,
+    awaited: BTreeMap<String, ResultTimer>,
     /// The transition keys of actions that wait for a fencing that was already running, by the fencing's target.
     joined: BTreeMap<HostId, String>,
     /// The hosts that the plan must fence but no device can, with the reason.
@@ -71,15 +71,15 @@ pub(crate) struct Fencer {
     /// All members know these requests, and the coordinator orders them.
     requested: BTreeMap<HostId, OperatorFencing>,
     ordered: u64,
-    learned: Learned,
-    current: Current,
+    learned: DeviceReports,
+    current: ViewScopedState,
 }
 
 /// Orders and their results.
 impl Fencer {
     /// Discards what belongs to the plans of the old view or coordinator.
     pub(crate) fn forget_plan(&mut self) {
-        self.current = Current::default();
+        self.current = ViewScopedState::default();
     }
 
     /// Returns an ID that no other fencing has.
@@ -145,7 +145,7 @@ impl Fencer {
                 .current
                 .awaited
                 .entry(id.clone())
-                .or_insert(Awaited { since_ms: now_ms, is_reported_overdue: false });
+                .or_insert(ResultTimer { since_ms: now_ms, is_reported_overdue: false });
             if awaited.deadline_ms(start).is_some_and(|at| now_ms >= at) {
                 overdue.push((id.clone(), start.by.host, now_ms - awaited.since_ms));
             }
@@ -247,7 +247,7 @@ impl Fencer {
     }
 
     /// The fence devices' reports to this host.
-    pub(crate) fn learned(&self) -> &Learned {
+    pub(crate) fn learned(&self) -> &DeviceReports {
         &self.learned
     }
 

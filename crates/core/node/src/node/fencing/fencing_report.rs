@@ -129,8 +129,8 @@ impl Node {
                 start.cause
             )
         });
-        let mut told = BTreeSet::new();
-        let ended = self.replica.fence_history.iter().rev().filter(|entry| told.insert(entry.start.target));
+        let mut seen_targets = BTreeSet::new();
+        let ended = self.replica.fence_history.iter().rev().filter(|entry| seen_targets.insert(entry.start.target));
         let lines = ended.filter_map(|entry| self.fencing_line(entry)).take(HOSTS_SHOWN);
         under_way.chain(lines).collect()
     }
@@ -165,7 +165,7 @@ impl Node {
     fn is_away(&self, host: HostId) -> bool {
         let record = self.replica.hosts.get(&host);
         record.is_some_and(|record| !matches!(record.state(), HostState::Member | HostState::Joining))
-            || self.replica.remote_name(host).is_some_and(|name| self.is_doubted(name))
+            || self.replica.remote_name(host).is_some_and(|name| self.is_state_unknown(name))
     }
 }
 
@@ -189,7 +189,7 @@ fn utc(wall_ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_time_is_told_with_its_zone() {
+    fn a_time_is_shown_with_its_zone() {
         assert_eq!(super::utc(1_795_365_898_042), "2026-11-22 16:44:58 UTC");
     }
 }

@@ -5,7 +5,7 @@
 //! the incarnation of the host's daemon that was known when it was given, and is refused for a host that is visibly up.
 
 use hafen_api::{ErrorCode, FenceOutcome, FenceRecord, ProofLevel, Reply};
-use hafen_protocol::message::{FenceResult, FenceStart, Operator};
+use hafen_protocol::message::{FenceResult, FenceStart, OperatorRequest};
 use hafen_protocol::{HostId, Incarnation, MemberId, Transmission};
 
 use crate::api::Output;
@@ -28,7 +28,7 @@ const WATCHDOG_WAY_OUT: &str = "Start one of the missing hosts";
 
 /// An operator's confirmation that a host is off.
 #[derive(Debug)]
-pub(crate) struct Word {
+pub(crate) struct OffConfirmation {
     /// The user or program that gave it.
     pub(crate) origin: String,
     /// The time of the confirmation, in milliseconds since the Unix epoch.
@@ -72,20 +72,20 @@ impl Node {
     }
 
     /// Applies an operator's confirmation that a host is off. Returns `false` if the host is up, or the confirmation is outdated.
-    pub(crate) fn vouched_off(
+    pub(crate) fn confirmed_as_off(
         &mut self,
         in_order: InOrder,
         from: MemberId,
         host: HostId,
-        word: &Word,
+        confirmation: &OffConfirmation,
         position: u64,
     ) -> bool {
-        let (origin, wall_ms) = (word.origin.as_str(), word.wall_ms);
+        let (origin, wall_ms) = (confirmation.origin.as_str(), confirmation.wall_ms);
         let name = self.replica.uname(host);
         let meant = self.replica.hosts.get(&host).and_then(|record| record.incarnation);
         // A confirmation may stay queued through many views. Meanwhile the host may have rejoined and been lost again.
-        if word.run.is_some_and(|run| run != meant.unwrap_or(Incarnation(0))) {
-            self.log(events::word_too_old(&name, origin));
+        if confirmation.run.is_some_and(|run| run != meant.unwrap_or(Incarnation(0))) {
+            self.log(events::confirmation_too_old(&name, origin));
             return false;
         }
         // A release without the ledger accepts the confirmation for a host in the ring, and all members must agree.
@@ -105,7 +105,7 @@ impl Node {
         for start in self.replica.change(in_order).end_fencings_of(host) {
             self.release_after_fencing(&start, &Outcome::Done);
         }
-        let event = events::vouched_off(&name, origin);
+        let event = events::confirmed_as_off(&name, origin);
         let text = event.text.clone();
         let event = self.log(event);
         let id = format!("human-{}-{}-{position}", from.host, from.incarnation.0);
@@ -142,13 +142,13 @@ impl Node {
         in_order: InOrder,
         from: MemberId,
         host: HostId,
-        word: &Word,
+        confirmation: &OffConfirmation,
         position: u64,
     ) {
         let in_ring = self.membership.in_ring(host);
         let name = self.replica.uname(host);
-        if in_ring || !self.vouched_off(in_order, from, host, word, position) {
-            self.log(events::cannot_go_without(&name, &word.origin));
+        if in_ring || !self.confirmed_as_off(in_order, from, host, confirmation, position) {
+            self.log(events::cannot_go_without(&name, &confirmation.origin));
             return;
         }
         // Changes that the host accepted alone while the others were off are given up. The next term here must outrank any that
@@ -201,7 +201,7 @@ impl Node {
         let run = self.known_run(host);
         self.broadcast_request(
             request,
-            ClusterRequest::Operator(Operator::ProceedWithout { host, origin, wall_ms, run }),
+            ClusterRequest::Operator(OperatorRequest::ProceedWithout { host, origin, wall_ms, run }),
         );
     }
 
@@ -233,7 +233,7 @@ impl Node {
         let run = self.known_run(host);
         self.broadcast_request(
             request,
-            ClusterRequest::Operator(Operator::ConfirmOff { host, origin, wall_ms, run }),
+            ClusterRequest::Operator(OperatorRequest::ConfirmOff { host, origin, wall_ms, run }),
         );
     }
 

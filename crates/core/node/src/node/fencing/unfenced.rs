@@ -14,16 +14,16 @@ use hafen_scheduler::{ActionKind, FenceAction, Plan};
 
 use crate::dependencies::Dependencies;
 use crate::node::Node;
-use crate::replica::{HostRecord, HostState, Standing};
+use crate::replica::{HostRecord, HostState, RemoteState};
 
 /// The resources that a host or remote node blocks until it is fenced.
-pub(crate) struct Reach<'a> {
+pub(crate) struct BlockedResources<'a> {
     claims: &'a Claims,
     /// The units that it may run, and their dependents.
     units: BTreeSet<&'a str>,
 }
 
-impl Reach<'_> {
+impl BlockedResources<'_> {
     pub(crate) fn includes(&self, resource: &str, dependencies: &Dependencies<'_>) -> bool {
         self.claims.claim(resource, Role::Started) != Claim::Clear
             || self.units.contains(dependencies.unit(resource))
@@ -32,7 +32,7 @@ impl Reach<'_> {
 
 impl Node {
     /// The resources that a host or remote node blocks. `None` means all.
-    pub(crate) fn reach_of<'a>(&'a self, site: HostId, dependencies: &Dependencies<'a>) -> Option<Reach<'a>> {
+    pub(crate) fn reach_of<'a>(&'a self, site: HostId, dependencies: &Dependencies<'a>) -> Option<BlockedResources<'a>> {
         let claims = match self.replica.hosts.get(&site) {
             Some(record) if *record.state() == HostState::Member => {
                 self.all_have_ledger().then_some(&record.status.claims)
@@ -43,19 +43,19 @@ impl Node {
         let own: BTreeSet<&str> = claims.raised().map(|name| dependencies.unit(name)).collect();
         let units =
             own.iter().flat_map(|unit| dependencies.dependents(unit)).chain(own.iter().copied()).collect();
-        Some(Reach { claims, units })
+        Some(BlockedResources { claims, units })
     }
 
     /// Records that a remote node has a session in the current view.
     pub(crate) fn note_connected(&mut self, name: &str) {
-        if matches!(self.replica.standing(name), Standing::Connected(_, record, _) if *record.state() == HostState::Member)
+        if matches!(self.replica.standing(name), RemoteState::Connected(_, record, _) if *record.state() == HostState::Member)
         {
             self.fencer.remote_connected(name);
         }
     }
 
     pub(crate) fn complete_claims_of_remote(&self, name: &str) -> Option<&Claims> {
-        let (Standing::Connected(_, _, last) | Standing::Doubted(Some(last))) = self.replica.standing(name)
+        let (RemoteState::Connected(_, _, last) | RemoteState::Unknown(Some(last))) = self.replica.standing(name)
         else {
             return None;
         };

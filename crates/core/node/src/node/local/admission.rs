@@ -12,8 +12,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_ownership::{Act, Admitted, Claim, Obstacle, Operation, Rule};
-use hafen_protocol::handover::Step;
+use hafen_ownership::{OperationKind, Admitted, Claim, Obstacle, Operation, Rule};
+use hafen_protocol::handover::RecoveryStep;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
@@ -23,7 +23,7 @@ use crate::membership::{Membership, Phase};
 use crate::node::Node;
 use crate::node::state::replicated::InOrder;
 use crate::replica::copies::promoted_since;
-use crate::replica::{HostState, Refused, Standing, Waiver};
+use crate::replica::{HostState, Refused, RemoteState, Waiver};
 use crate::{claims, events, history};
 
 /// The pause between two probes of a site (a host or remote node) whose claim blocks an order, in milliseconds.
@@ -90,7 +90,7 @@ impl Node {
         let is_enforced = self.all_have_ledger() && !makes!(self, NoLedger);
         let rule = if is_enforced { self.replica.rule_for(&order) } else { Rule::UNLIMITED };
         let needs_acknowledgement =
-            rule.limit.is_some() && matches!(order.act(), Some(Act::Start | Act::Promote | Act::Send));
+            rule.limit.is_some() && matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote | OperationKind::Send));
         let permit = match self.replica.admit(order.clone(), &rule) {
             Ok(permit) => permit,
             Err(refused) => {
@@ -99,7 +99,7 @@ impl Node {
                 return;
             }
         };
-        self.machine_ordered(in_order, &order);
+        self.vm_ordered(in_order, &order);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&order.host) else { return };
         // An order for an ended session with a remote node has no claims. The node rejects it, which gives the plan its result.
         let mut no_session = hafen_ownership::Claims::default();
@@ -127,7 +127,7 @@ impl Node {
     /// Applies a result to the claims of its site.
     pub(crate) fn record_evidence(&mut self, in_order: InOrder, host: HostId, result: &OperationResult) {
         let order = &result.order;
-        let is_found = order.act() == Some(Act::Check)
+        let is_found = order.act() == Some(OperationKind::Check)
             && order.task == OperationName::Monitor
             && result.rc != history::RC_NOT_RUNNING;
         let uuid = result.identity.clone().or_else(|| is_found.then(|| self.replica.identity_for(order))?);
@@ -179,7 +179,7 @@ impl Node {
 
     /// Adds a waiver to a start or promote: a fact for the ledger that only the coordinator knows.
     pub(crate) fn add_waiver(&self, order: &mut Execute, plan: &Plan) {
-        if !matches!(order.act(), Some(Act::Start | Act::Promote)) {
+        if !matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote)) {
             return;
         }
         let plans = |wanted: &dyn Fn(&str, &OperationName) -> bool| {
@@ -193,7 +193,7 @@ impl Node {
             let restarts = plans(&|id, task| is_same(id) && matches!(task, OperationName::Stop | OperationName::Demote));
             if restarts { Waiver::Restart } else { Waiver::NoQuorum }.write(order);
         } else if !remotes.is_empty()
-            && plans(&|id, task| *task == OperationName::Start && remotes.contains_key(id) && self.is_doubted(id))
+            && plans(&|id, task| *task == OperationName::Start && remotes.contains_key(id) && self.is_state_unknown(id))
         {
             Waiver::BeforeConnection.write(order);
         } else if self.lost_hosts_are_known() {
@@ -219,7 +219,7 @@ impl Node {
         let (order, why) = (&refused.operation, self.refusal_reason(refused));
         let before = self.local.admission.refused.insert(order.resource.clone(), order.clone());
         // Without fencing, the VM of a broken migration may have been started elsewhere meanwhile. Its resume then has to wait.
-        let may_wait = Step::of(&order.task).is_some() && !self.fencing_enabled();
+        let may_wait = RecoveryStep::of(&order.task).is_some() && !self.fencing_enabled();
         let is_plan_wrong =
             !may_wait && refused.obstacles.iter().any(|obstacle| self.plan_knew_of(order, obstacle));
         if is_plan_wrong || before.is_none() {
@@ -236,7 +236,7 @@ impl Node {
     fn plan_knew_of(&self, order: &Execute, obstacle: &Obstacle<HostId>) -> bool {
         let site = self.replica.node_entry(obstacle.site).filter(|site| self.can_be_probed(site.id));
         let history = site.and_then(|site| site.status.resources.get(&obstacle.resource));
-        let is_promote = order.act() == Some(Act::Promote);
+        let is_promote = order.act() == Some(OperationKind::Promote);
         let shows = |history: &CopyOnChange<ResourceHistory>| {
             if is_promote { promoted_since(history).is_some() } else { history::is_active(history) }
         };
@@ -269,7 +269,7 @@ impl Node {
         }
         let mut probe = Execute { host: site.host, remote_node: None, ..refused.clone() };
         probe.meta.retain(|name, _| name.starts_with("clone") || name == "globally_unique");
-        if let Standing::Connected(_, _, remote) = self.replica.standing(site.name) {
+        if let RemoteState::Connected(_, _, remote) = self.replica.standing(site.name) {
             probe.remote_node = Some(site.name.to_owned());
             remote.link.clone().write(&mut probe);
         }
@@ -278,7 +278,7 @@ impl Node {
     }
 
     fn refusal_reason(&self, refused: &Refused) -> String {
-        let is_promote = refused.operation.act() == Some(Act::Promote);
+        let is_promote = refused.operation.act() == Some(OperationKind::Promote);
         let reason = |Obstacle { site, resource, claim }: &Obstacle<HostId>| {
             let name = self.replica.uname(*site);
             match claim {
@@ -348,7 +348,7 @@ impl Node {
         let away = lost.map(|record| record.uname.as_str()).or_else(|| Some(self.unknown_host()?.1))?;
         let status = self.replica.node_entry(crate::replica::site_of(stop))?.status;
         let has_failed =
-            status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
+            status.resources.get(&stop.resource).is_some_and(|one| history::reported_failure(one).is_some());
         let is_healthy =
             status.claims.may_run(&stop.resource) && !has_failed && self.drain_age_ms(stop.host).is_none();
         let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if *task == OperationName::Start && resource.id == stop.resource);

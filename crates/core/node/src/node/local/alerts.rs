@@ -66,8 +66,8 @@ fn calls(cib: &Cib, kind: Kind<'_>, facts: &Facts, wall_ms: u64) -> Vec<AlertCal
         match recipients.as_slice() {
             [] => calls.extend(call(alert, None, kind, facts, wall_ms)),
             some => {
-                let told = some.iter().filter_map(|some| call(alert, Some(*some), kind, facts, wall_ms));
-                calls.extend(told);
+                let alert_calls = some.iter().filter_map(|some| call(alert, Some(*some), kind, facts, wall_ms));
+                calls.extend(alert_calls);
             }
         }
     }
@@ -200,7 +200,7 @@ mod tests {
         <alert id="off" path="/off"><meta_attributes id="om"><nvpair id="oe" name="enabled" value="false"/></meta_attributes></alert>
         </alerts></configuration></cib>"#;
 
-    fn told(kind: Kind<'_>) -> Vec<String> {
+    fn alert_calls(kind: Kind<'_>) -> Vec<String> {
         let cib = Cib::parse(CIB).expect("a CIB");
         let calls = calls(&cib, kind, &vec![("node", "host1".to_owned())], 7);
         assert!(calls.iter().all(|call| call.environment["CRM_alert_node"] == "host1"));
@@ -219,13 +219,13 @@ mod tests {
     }
 
     #[test]
-    fn an_alert_is_told_what_it_chooses() {
+    fn an_alert_gets_the_events_that_it_selects() {
         let all = ["/all one 1 2 5000", "/all two 3 2 9000"];
-        assert_eq!(told(Kind::Resource), all);
-        assert_eq!(told(Kind::Fencing), all);
-        assert_eq!(told(Kind::Node), [all[0], all[1], "/any    30000"]);
-        assert_eq!(told(Kind::Attribute("pingd")), ["/chosen    30000", "/any    30000"]);
-        assert_eq!(told(Kind::Attribute("other")), ["/any    30000"]);
+        assert_eq!(alert_calls(Kind::Resource), all);
+        assert_eq!(alert_calls(Kind::Fencing), all);
+        assert_eq!(alert_calls(Kind::Node), [all[0], all[1], "/any    30000"]);
+        assert_eq!(alert_calls(Kind::Attribute("pingd")), ["/chosen    30000", "/any    30000"]);
+        assert_eq!(alert_calls(Kind::Attribute("other")), ["/any    30000"]);
     }
 
     const RULED: &str = r#"<cib validate-with="pacemaker-4.0"><configuration><crm_config/><nodes/><resources/>
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_are_judged_when_the_alert_is_told() {
+    fn rules_are_evaluated_when_the_alert_is_sent() {
         assert_eq!(paged(MIDNIGHT_MS + HOUR_MS), None, "nobody is paged at night");
         assert_eq!(paged(MIDNIGHT_MS + 7 * HOUR_MS).as_deref(), Some("old"));
         assert_eq!(paged(MIDNIGHT_MS + 60 * 24 * HOUR_MS).as_deref(), Some("new"));

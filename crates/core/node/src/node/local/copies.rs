@@ -22,7 +22,7 @@ use crate::events;
 use crate::membership::Phase;
 use crate::node::Node;
 use crate::node::state::replicated::InOrder;
-use crate::replica::copies::{COPIES_ATTRIBUTE, Confirmation, CopyReport, Expected, ForeignCopy, Since};
+use crate::replica::copies::{COPIES_ATTRIBUTE, Confirmation, CopyReport, ExpectedState, ForeignCopy, ActiveSince};
 use crate::replica::{HostState, Replica};
 
 /// The time between two listings.
@@ -152,7 +152,7 @@ impl Node {
         let is_disputed =
             |resource: &String| reports.values().any(|report| report.foreign.contains_key(resource));
         let skip =
-            resources.filter(|id| self.replica.expected(host, id) == Expected::Active && !is_disputed(id));
+            resources.filter(|id| self.replica.expected(host, id) == ExpectedState::Active && !is_disputed(id));
         self.outputs.push_back(Output::Copies(CopyCommand::List(skip.cloned().collect())));
         self.local.copies.listing = Some(reports);
         self.local.copies.listing_at = self.now.monotonic_ms + LISTING_INTERVAL_MS;
@@ -187,7 +187,7 @@ impl Node {
             return;
         }
         for alarm in self.replica.change(in_order).update_foreign_alarms(host) {
-            self.tell_alarm(&alarm, "it was started or promoted outside of the cluster");
+            self.report_alarm(&alarm, "it was started or promoted outside of the cluster");
         }
         if host == self.me().host {
             let delivered = self.published_report().ended;
@@ -213,9 +213,9 @@ impl Node {
             let is_recent =
                 now.saturating_sub(previous_at) <= EXACT_WITHIN_S && !previous.unknown.contains(&resource);
             let since = match (before, copy.and_then(|copy| copy.started)) {
-                (Some(before), _) if !before.is_running => Since { at: now, is_exact: is_recent },
-                (_, Some(at)) => Since { at, is_exact: true },
-                (before, None) => Since { at: now, is_exact: is_recent && before.is_none() },
+                (Some(before), _) if !before.is_running => ActiveSince { at: now, is_exact: is_recent },
+                (_, Some(at)) => ActiveSince { at, is_exact: true },
+                (before, None) => ActiveSince { at: now, is_exact: is_recent && before.is_none() },
             };
             self.copy_checked(&resource, copy, since, before.is_some(), reports);
             if copy.is_some_and(|copy| copy.is_running && !copy.is_migrating) {
@@ -228,7 +228,7 @@ impl Node {
         };
         self.local.copies.report.unprotected =
             listing.unprotected.iter().filter(kept).take(UNPROTECTED_MAXIMUM).cloned().collect();
-        let is_own = |id: &str| self.replica.expected(self.me().host, id) == Expected::Active;
+        let is_own = |id: &str| self.replica.expected(self.me().host, id) == ExpectedState::Active;
         let paused = listing.paused.iter().filter(|(id, _)| is_own(id)).take(PAUSED_MAXIMUM);
         self.local.copies.report.paused = paused.map(|(id, pause)| (id.clone(), *pause)).collect();
         self.local.copies.previous = Some((listing, now));
@@ -239,7 +239,7 @@ impl Node {
         &mut self,
         resource: &str,
         copy: Option<VmCopy>,
-        since: Since,
+        since: ActiveSince,
         is_repeated: bool,
         reports: &Reports,
     ) {
@@ -247,13 +247,13 @@ impl Node {
         let expected = self.replica.expected(host, resource);
         let foreign = &self.local.copies.report.foreign;
         let is_foreign = copy.is_some_and(|copy| match expected {
-            Expected::Active => false,
+            ExpectedState::Active => false,
             _ if foreign.contains_key(resource) => true,
             _ if foreign.len() >= FOREIGN_COPIES_MAXIMUM => false,
-            Expected::Undecided => false,
-            Expected::Inactive if copy.is_running => !self.replica.is_recovering_to(host, resource),
+            ExpectedState::Undecided => false,
+            ExpectedState::Inactive if copy.is_running => !self.replica.is_recovering_to(host, resource),
             // A migration leaves a paused copy for a moment, and a refresh leaves no history.
-            Expected::Inactive | Expected::Unprobed => is_repeated && !self.replica.is_migrating(resource),
+            ExpectedState::Inactive | ExpectedState::Unprobed => is_repeated && !self.replica.is_migrating(resource),
         });
         self.update_foreign_copy(resource, copy.filter(|_| is_foreign), since, reports);
         let challenge_of = |(other, report): (&HostId, &CopyReport)| {
@@ -276,7 +276,7 @@ impl Node {
             .insert(resource.to_owned(), Confirmation { challenges, since, is_migrating: copy.is_migrating });
     }
 
-    fn update_foreign_copy(&mut self, resource: &str, copy: Option<VmCopy>, since: Since, reports: &Reports) {
+    fn update_foreign_copy(&mut self, resource: &str, copy: Option<VmCopy>, since: ActiveSince, reports: &Reports) {
         let old = self.local.copies.report.foreign.remove(resource);
         let had_overlap = old.as_ref().is_some_and(|old| !old.overlap.is_empty());
         let new = copy.map(|copy| {
@@ -328,7 +328,7 @@ impl Node {
         let counts =
             |challenge: u64| copy.is_running && (challenge == copy.challenge || !copy.overlap.is_empty());
         let others = self.confirmations(resource, reports).filter(|(.., challenge)| counts(*challenge));
-        let mut overlap: BTreeMap<String, Since> =
+        let mut overlap: BTreeMap<String, ActiveSince> =
             others.map(|(host, answer, _)| (self.replica.uname(host), answer.since)).collect();
         overlap.insert(self.identity.uname.clone(), copy.since);
         if overlap.len() <= self.replica.promoted_max(resource).unwrap_or(1) {

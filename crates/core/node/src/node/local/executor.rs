@@ -36,7 +36,7 @@ impl Node {
         for order in self.local.take_waiting() {
             self.run_here(order);
         }
-        self.greet_if_ready();
+        self.send_hello_if_ready();
     }
 
     /// Handles recorded orders that the executor never got. A new daemon (`first`) withdraws them, since they never began. The
@@ -151,7 +151,7 @@ impl Node {
         let properties = self.replica.properties();
         let timeout_ms = properties.watchdog_device_timeout_ms;
         let is_joining = !self.local.has_reported_watchdog() && self.membership.view.is_none();
-        if is_joining && timeout_ms > 0 && !self.local.is_doomed() && !self.runs_nothing_for_certain() {
+        if is_joining && timeout_ms > 0 && !self.local.is_self_fencing() && !self.runs_nothing_for_certain() {
             return;
         }
         let policy = properties.no_quorum_policy.as_deref();

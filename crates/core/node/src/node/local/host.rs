@@ -31,14 +31,14 @@ pub struct Checkpoint {
     pub recurring: Vec<CopyOnChange<Execute>>,
     /// Whether the cluster had planned since its start.
     #[serde(default)]
-    pub seasoned: bool,
+    #[serde(rename = "seasoned")] pub startup_complete: bool,
     /// Whether this host may fence: since it booted, it has been in a quorate ring with another host, or an operator has
     /// confirmed that a host is off.
     #[serde(default)]
     pub seen_quorum: bool,
     /// Whether this host is being fenced by its own watchdog.
     #[serde(default)]
-    pub doomed: bool,
+    #[serde(rename = "doomed")] pub self_fencing: bool,
     /// The other hosts that were off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts_off: Option<HostsOff>,
@@ -60,27 +60,27 @@ pub(crate) struct Local {
     /// Whether the executor has reported its operations since this daemon started.
     known: bool,
     /// Whether this member has sent its hello in this view.
-    greeted: bool,
+    hello_sent: bool,
     /// Orders that wait for the executor.
     runs: VecDeque<Admitted<Execute>>,
     recurring: BTreeMap<RecurringKey, CopyOnChange<Execute>>,
     /// Results that the bus has not delivered yet, by sequence number.
     results: BTreeMap<u64, OperationResult>,
-    results_said: BTreeSet<u64>,
+    results_sent: BTreeSet<u64>,
     fence_results: BTreeMap<String, FenceResult>,
-    fence_results_said: BTreeSet<String>,
-    was_seasoned: bool,
+    fence_results_sent: BTreeSet<String>,
+    was_startup_complete: bool,
     seen_quorum: bool,
     /// The last watchdog report to the executor.
     watchdog: Option<Output>,
     /// Whether this host is being fenced by its own watchdog, which is then never fed again.
-    doomed: bool,
+    self_fencing: bool,
     /// Whether other hosts report that this one was removed while it was off.
     removed: bool,
     /// The previous daemon's record, until this one's first view.
     hosts_off: Option<HostsOff>,
     leaving: bool,
-    leaving_said: bool,
+    leaving_sent: bool,
     changed: bool,
     pub(super) admission: Admission,
     pub(super) starts: Starts,
@@ -102,9 +102,9 @@ impl Local {
             // The shutdown request was for the earlier run, not for this one.
             record.status.attributes.remove("shutdown");
             record.status.attributes.remove(LEFT_RUNNING);
-            local.was_seasoned = recalled.seasoned;
+            local.was_startup_complete = recalled.startup_complete;
             local.seen_quorum = recalled.seen_quorum;
-            local.doomed = recalled.doomed;
+            local.self_fencing = recalled.self_fencing;
             local.hosts_off = recalled.hosts_off;
             local.recurring =
                 recalled.recurring.into_iter().map(|order| (recurring_key(&order), order)).collect();
@@ -118,13 +118,13 @@ impl Local {
     }
 
     /// Whether an earlier run of the daemon in this boot was in a cluster that had planned.
-    pub(crate) fn was_seasoned(&self) -> bool {
-        self.was_seasoned
+    pub(crate) fn was_startup_complete(&self) -> bool {
+        self.was_startup_complete
     }
 
     /// Notes that this host was in a cluster that had planned. The flag is never cleared.
-    pub(crate) fn remember_season(&mut self, seasoned: bool) {
-        self.was_seasoned |= seasoned;
+    pub(crate) fn remember_startup_complete(&mut self, startup_complete: bool) {
+        self.was_startup_complete |= startup_complete;
     }
 
     pub(crate) fn set_removed(&mut self, removed: bool) {
@@ -150,23 +150,23 @@ impl Local {
 
     /// Notes that this host is being fenced by its own watchdog.
     pub(crate) fn expect_reset(&mut self) {
-        self.doomed = true;
+        self.self_fencing = true;
         self.changed = true;
     }
 
     /// Whether to send the hello now. Returns true once in each view, after the executor has reported.
-    pub(crate) fn take_greeting(&mut self) -> bool {
-        let now = self.known && !self.greeted;
-        self.greeted |= now;
+    pub(crate) fn take_hello_due(&mut self) -> bool {
+        let now = self.known && !self.hello_sent;
+        self.hello_sent |= now;
         now
     }
 
     /// Marks undelivered messages to be sent again, since they may be lost with the old view.
     pub(crate) fn view_changed(&mut self) {
-        self.greeted = false;
-        self.results_said.clear();
-        self.fence_results_said.clear();
-        self.leaving_said = false;
+        self.hello_sent = false;
+        self.results_sent.clear();
+        self.fence_results_sent.clear();
+        self.leaving_sent = false;
         self.starts.view_changed();
     }
 
@@ -188,13 +188,13 @@ impl Local {
     /// Drops one of this host's results after the bus has delivered it back in the total order.
     pub(crate) fn result_delivered(&mut self, sequence: u64) {
         self.results.remove(&sequence);
-        self.results_said.remove(&sequence);
+        self.results_sent.remove(&sequence);
     }
 
     /// Drops one of this host's fencing results after the bus has delivered it.
     pub(crate) fn fence_result_delivered(&mut self, id: &str) {
         self.fence_results.remove(id);
-        self.fence_results_said.remove(id);
+        self.fence_results_sent.remove(id);
     }
 }
 
@@ -317,8 +317,8 @@ impl Local {
 
     /// The results that were not sent in this view, in the order in which they must be.
     pub(super) fn unsent_results(&self) -> Vec<Message> {
-        let results = self.results.values().filter(|one| !self.results_said.contains(&one.sequence));
-        let fencings = self.fence_results.values().filter(|one| !self.fence_results_said.contains(&one.id));
+        let results = self.results.values().filter(|one| !self.results_sent.contains(&one.sequence));
+        let fencings = self.fence_results.values().filter(|one| !self.fence_results_sent.contains(&one.id));
         let results = results.map(|one| Message::Result(Box::new(one.clone())));
         results.chain(fencings.map(|one| Message::FenceResult(Box::new(one.clone())))).collect()
     }
@@ -328,19 +328,19 @@ impl Local {
     }
 
     pub(super) fn must_announce_leaving(&self) -> bool {
-        self.leaving && !self.leaving_said
+        self.leaving && !self.leaving_sent
     }
 
     /// Notes that a result, or the announcement that this host leaves, was sent.
     pub(super) fn sent(&mut self, message: Message) {
         match message {
             Message::Result(result) => {
-                self.results_said.insert(result.sequence);
+                self.results_sent.insert(result.sequence);
             }
             Message::FenceResult(result) => {
-                self.fence_results_said.insert(result.id);
+                self.fence_results_sent.insert(result.id);
             }
-            Message::Leaving => self.leaving_said = true,
+            Message::Leaving => self.leaving_sent = true,
             _ => {}
         }
     }
@@ -349,8 +349,8 @@ impl Local {
 /// The watchdog and the checkpoint.
 impl Local {
     /// Whether this host is being fenced by its own watchdog.
-    pub(super) fn is_doomed(&self) -> bool {
-        self.doomed
+    pub(super) fn is_self_fencing(&self) -> bool {
+        self.self_fencing
     }
 
     pub(super) fn has_reported_watchdog(&self) -> bool {
@@ -364,7 +364,7 @@ impl Local {
         timeout_ms: u64,
         limit_ms: u64,
     ) -> Option<Output> {
-        let report = Output::Watchdog { feed: may_feed && !self.doomed, timeout_ms, limit_ms };
+        let report = Output::Watchdog { feed: may_feed && !self.self_fencing, timeout_ms, limit_ms };
         (self.watchdog.as_ref() != Some(&report)).then(|| self.watchdog.insert(report).clone())
     }
 
@@ -391,9 +391,9 @@ impl Local {
             boot_id: identity.boot_id.clone(),
             status: status.clone(),
             recurring: self.recurring.values().cloned().collect(),
-            seasoned: replica.seasoned || self.was_seasoned,
+            startup_complete: replica.startup_complete || self.was_startup_complete,
             seen_quorum: self.seen_quorum,
-            doomed: self.doomed,
+            self_fencing: self.self_fencing,
             hosts_off: self.hosts_off.clone().or(hosts_off),
         })));
     }
@@ -401,10 +401,10 @@ impl Local {
     pub(crate) fn check_invariants(&self) {
         debug_assert!(self.known || !self.connected);
         debug_assert!(self.runs.is_empty() || !self.connected, "orders wait only for a missing executor");
-        debug_assert!(self.results_said.iter().all(|sequence| self.results.contains_key(sequence)));
-        debug_assert!(self.fence_results_said.iter().all(|id| self.fence_results.contains_key(id)));
+        debug_assert!(self.results_sent.iter().all(|sequence| self.results.contains_key(sequence)));
+        debug_assert!(self.fence_results_sent.iter().all(|id| self.fence_results.contains_key(id)));
         debug_assert!(
-            !self.doomed || matches!(self.watchdog, Some(Output::Watchdog { feed: false, .. })),
+            !self.self_fencing || matches!(self.watchdog, Some(Output::Watchdog { feed: false, .. })),
             "a host that is fenced by its watchdog does not feed it"
         );
     }

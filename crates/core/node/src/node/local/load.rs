@@ -24,8 +24,8 @@ pub(crate) struct Load {
     /// The load in effect. It needs two equal samples in a row, so that a short peak changes nothing.
     current: Option<HostLoad>,
     /// The load that this host has sent in this view.
-    said: Option<HostLoad>,
-    told: Loads,
+    sent: Option<HostLoad>,
+    reported: Loads,
     /// This host's measured usage, until it is sent.
     usage: Option<Box<HostUsage>>,
     /// The usage that each host has reported.
@@ -35,8 +35,8 @@ pub(crate) struct Load {
 impl Load {
     /// Begins a view. The load is sent again, because new members do not know it.
     pub(crate) fn begin(&mut self, present: &BTreeSet<HostId>) {
-        self.said = None;
-        self.told.retain(|host, _| present.contains(host));
+        self.sent = None;
+        self.reported.retain(|host, _| present.contains(host));
         self.usages.retain(|host, _| present.contains(host));
     }
 }
@@ -59,13 +59,13 @@ impl Node {
 
     /// Multicasts this host's load and usage if they have changed.
     pub(crate) fn step_load(&mut self) {
-        let is_new = self.local.load.said != self.local.load.current || self.local.load.usage.is_some();
+        let is_new = self.local.load.sent != self.local.load.current || self.local.load.usage.is_some();
         if self.membership.phase != Phase::Synchronised || !is_new {
             return;
         }
         let Some(load) = self.local.load.current.clone() else { return };
         if self.multicast(&Message::Load(HostLoad { usage: self.local.load.usage.clone(), ..load.clone() })) {
-            self.local.load.said = Some(load);
+            self.local.load.sent = Some(load);
             self.local.load.usage = None;
         }
     }
@@ -75,7 +75,7 @@ impl Node {
         if let Some(usage) = load.usage.take() {
             self.local.load.usages.insert(from.host, *usage);
         }
-        self.local.load.told.insert(from.host, load);
+        self.local.load.reported.insert(from.host, load);
     }
 
     /// Stores this host's measured usage for the next report.
@@ -90,7 +90,7 @@ impl Node {
 
     /// Returns the load that each host has reported.
     pub fn loads(&self) -> &BTreeMap<HostId, HostLoad> {
-        &self.local.load.told
+        &self.local.load.reported
     }
 }
 

@@ -20,13 +20,13 @@ pub(crate) struct Starts {
     /// The reason why it refuses starts. `Some(None)` if it accepts them, and `None` before its first report.
     refused: Option<Option<String>>,
     /// Whether that report was broadcast in this view.
-    said: bool,
+    is_sent: bool,
 }
 
 impl Starts {
     /// Allows another broadcast, because that of the old view may be lost.
     pub(crate) fn view_changed(&mut self) {
-        self.said = false;
+        self.is_sent = false;
     }
 }
 
@@ -38,14 +38,14 @@ pub(crate) fn refusal(record: &HostRecord) -> Option<&str> {
 
 impl Node {
     /// Handles the executor's report on whether it accepts starts.
-    pub(crate) fn starts_told(&mut self, refused: Option<String>) {
+    pub(crate) fn on_start_refusal(&mut self, refused: Option<String>) {
         match &refused {
             None if self.own_refusal().is_none() => {}
             refused => {
                 self.log(events::starts(refused.as_deref()));
             }
         }
-        self.local.starts = Starts { refused: Some(refused), said: false };
+        self.local.starts = Starts { refused: Some(refused), is_sent: false };
     }
 
     fn own_refusal(&self) -> Option<&String> {
@@ -57,7 +57,7 @@ impl Node {
         let Some(reason) = self.own_refusal() else { return Vec::new() };
         let histories = self.replica.hosts.get(&self.me().host).map(|record| &record.status.resources);
         let refused = |history: &ResourceHistory| {
-            history::told_failure(history)
+            history::reported_failure(history)
                 .is_some_and(|failure| released_texts::is_refused_start(failure, reason))
         };
         let resources = histories.into_iter().flatten().filter(|(_, history)| refused(history));
@@ -69,20 +69,20 @@ impl Node {
         let Some(refused) = &self.local.starts.refused else { return };
         let host = self.me().host;
         let Some(record) = self.replica.hosts.get(&host) else { return };
-        if self.local.starts.said
+        if self.local.starts.is_sent
             || self.membership.phase != Phase::Synchronised
             || record.status.attributes.get(ATTRIBUTE) == refused.as_ref()
         {
             return;
         }
         let values = BTreeMap::from([(ATTRIBUTE.to_owned(), refused.clone())]);
-        self.local.starts.said = self.multicast(&Message::Attributes { host, values, transition_key: None });
+        self.local.starts.is_sent = self.multicast(&Message::Attributes { host, values, transition_key: None });
     }
 
     /// Returns a status warning for each host that refuses starts.
     pub(crate) fn refusing_hosts(&self) -> Vec<String> {
-        let told =
+        let refusal_of =
             |record: &HostRecord| Some(format!("{} starts nothing: {}", record.uname, refusal(record)?));
-        self.replica.hosts.values().filter_map(told).collect()
+        self.replica.hosts.values().filter_map(refusal_of).collect()
     }
 }

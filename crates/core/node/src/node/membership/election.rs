@@ -4,7 +4,7 @@
 //! best state wins. No votes are needed: all members get the same hellos in the same order, and rank them in the same way.
 //!
 //! - Every member has sent its hello, or the others go on without it (`greeting.rs`).
-//! - The member that last saw an absent host sends its record of that host (`hear_who_was_there`).
+//! - The member that last saw an absent host sends its record of that host (`collect_last_seen`).
 //! - The member with the best state coordinates (`elect`). Members with another state get a copy.
 //! - If the coordinator's disk fails later, another synchronised member takes over (`succeed`).
 
@@ -23,7 +23,7 @@ use crate::node::state::replicated::InOrder;
 impl Node {
     /// Collects the newest record of each silent or absent host from the member that saw it last, then elects. Runs once all
     /// members are accounted for. The winning state may come from another partition, and have older records.
-    pub(super) fn hear_who_was_there(&mut self, in_order: InOrder) {
+    pub(super) fn collect_last_seen(&mut self, in_order: InOrder) {
         let Some(base) = self.membership.state_donor() else { return };
         let asked = self.membership.ask_for_records(base, self.now.monotonic_ms);
         if self.membership.must_report.is_empty() {
@@ -49,7 +49,7 @@ impl Node {
                 return self.diverged(&format!("what {name} tells of a host is unreadable: {error}"));
             }
         };
-        self.hear_who_was_there(in_order);
+        self.collect_last_seen(in_order);
     }
 
     /// Elects the coordinator once all hellos are in. The same hellos in the same order give every member the same result.
@@ -60,7 +60,7 @@ impl Node {
         if self.membership.elect(base, all_here, me) && base == me {
             self.storage.state_accepted();
         }
-        let name = self.membership.coordinator.map(|member| self.greeted_name(member));
+        let name = self.membership.coordinator.map(|member| self.name_from_hello(member));
         self.log(events::coordinator(name.as_deref(), "all members have greeted"));
         if self.membership.synchronised.contains(&self.me().host) {
             self.take_last_seen(in_order);
@@ -81,7 +81,7 @@ impl Node {
             }
         }
         let knows = self.membership.synchronised.contains(&self.me().host);
-        self.replica.change(in_order).greet(&self.membership.hellos, &self.membership.synchronised, knows);
+        self.replica.change(in_order).apply_hellos(&self.membership.hellos, &self.membership.synchronised, knows);
         self.replica.change(in_order).take_alarms(&self.membership.hellos);
         self.replica.change(in_order).take_closed(&self.membership.hellos);
         self.local.begin_view(&present);
@@ -93,7 +93,7 @@ impl Node {
         }
     }
 
-    fn greeted_name(&self, member: MemberId) -> String {
+    fn name_from_hello(&self, member: MemberId) -> String {
         self.membership.hellos.get(&member).map(|hello| hello.uname.clone()).unwrap_or_default()
     }
 
@@ -153,7 +153,7 @@ impl Membership {
     pub fn state_donor(&self) -> Option<MemberId> {
         let rank = |(member, hello): &(&MemberId, &Hello)| {
             let lowest_first = Reverse(member.host);
-            let knowledge = (hello.complete, hello.version, hello.quorate_ring, hello.seasoned);
+            let knowledge = (hello.complete, hello.version, hello.quorate_ring, hello.startup_complete);
             (knowledge, hello.disk_healthy, hello.coordinated, lowest_first)
         };
         self.hellos.iter().max_by_key(rank).map(|(&member, _)| member)

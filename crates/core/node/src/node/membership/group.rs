@@ -7,14 +7,14 @@ use hafen_protocol::message::Hello;
 use hafen_protocol::transport::StateCopy;
 use hafen_protocol::{HostId, MemberId, View};
 
-use super::greeting::GreetingWait;
-use super::pulse::Pulse;
-use crate::membership::{Membership, Phase, Waiting};
+use super::hello::HelloWait;
+use super::heartbeat::Heartbeat;
+use crate::membership::{Membership, Phase, DeferredMessage};
 use crate::replica::HostRecord;
 
 /// Timeout for the executor's answer, which a member needs for its hello, in milliseconds. The member then leaves, because it
 /// blocks all others.
-const GREETING_MAXIMUM_MS: u64 = 15_000;
+const HELLO_DELAY_MAXIMUM_MS: u64 = 15_000;
 
 /// The current view, and the timers of a view change. Times are on the monotonic clock.
 #[derive(Debug, Default)]
@@ -23,11 +23,11 @@ pub(crate) struct Group {
     /// The protocol version of each host whose daemon has another one, until it sends a compatible hello.
     other_protocols: BTreeMap<HostId, u32>,
     /// The deadline for this member's own hello.
-    greet_by: Option<u64>,
+    hello_deadline: Option<u64>,
     /// When this member began to wait for a copy of the state.
     copying_since: Option<u64>,
-    pub(super) greeting_wait: GreetingWait,
-    pub(super) pulse: Pulse,
+    pub(super) hello_wait: HelloWait,
+    pub(super) pulse: Heartbeat,
 }
 
 impl Deref for Group {
@@ -41,9 +41,9 @@ impl Deref for Group {
 /// Views, and the order of their messages.
 impl Group {
     pub(crate) fn enter(&mut self, view: View, now_ms: u64) {
-        self.greeting_wait.restart(&self.current, now_ms);
+        self.hello_wait.restart(&self.current, now_ms);
         self.current.enter(view);
-        self.greet_by = Some(now_ms + GREETING_MAXIMUM_MS);
+        self.hello_deadline = Some(now_ms + HELLO_DELAY_MAXIMUM_MS);
     }
 
     pub(super) fn detach(&mut self) {
@@ -51,12 +51,12 @@ impl Group {
     }
 
     pub(crate) fn order_sent(&mut self) {
-        self.current.unheard_orders += 1;
+        self.current.undelivered_commands += 1;
     }
 
     /// Counts a delivered message, and returns its position.
     pub(super) fn deliver(&mut self, is_own_order: bool) -> u64 {
-        self.current.unheard_orders = self.unheard_orders.saturating_sub(usize::from(is_own_order));
+        self.current.undelivered_commands = self.undelivered_commands.saturating_sub(usize::from(is_own_order));
         self.current.position += 1;
         self.position
     }
@@ -89,18 +89,18 @@ impl Group {
 impl Group {
     /// Whether the executor has failed to report in time for this member's hello. True at most once in a view.
     pub(super) fn is_hello_overdue(&mut self, executor_has_reported: bool, now_ms: u64) -> bool {
-        if self.phase != Phase::Greeting || executor_has_reported {
-            self.greet_by = None;
+        if self.phase != Phase::AwaitingHellos || executor_has_reported {
+            self.hello_deadline = None;
         }
-        self.greet_by.take_if(|at| now_ms >= *at).is_some()
+        self.hello_deadline.take_if(|at| now_ms >= *at).is_some()
     }
 
     pub(crate) fn hello_timeout(&self) -> Option<u64> {
-        self.greet_by
+        self.hello_deadline
     }
 
     pub(super) fn hello_delivered(&mut self, from: MemberId, hello: Hello) {
-        debug_assert_eq!(self.phase, Phase::Greeting, "the election's inputs are fixed once it is over");
+        debug_assert_eq!(self.phase, Phase::AwaitingHellos, "the election's inputs are fixed once it is over");
         self.other_protocols.remove(&from.host);
         self.current.hellos.insert(from, hello);
     }
@@ -109,7 +109,7 @@ impl Group {
     pub(super) fn other_protocol_delivered(&mut self, from: MemberId, version: u32) -> bool {
         self.other_protocols.insert(from.host, version);
         let is_awaited =
-            self.phase == Phase::Greeting && self.view.as_ref().is_some_and(|view| view.contains(from));
+            self.phase == Phase::AwaitingHellos && self.view.as_ref().is_some_and(|view| view.contains(from));
         self.current.foreign.extend(is_awaited.then_some((from.host, version)));
         is_awaited
     }
@@ -130,7 +130,7 @@ impl Group {
         let asked = std::mem::replace(&mut self.current.must_report, wanted.clone());
         wanted.retain(|host, member| asked.get(host) != Some(&*member));
         if !wanted.is_empty() {
-            self.greeting_wait.begin(now_ms);
+            self.hello_wait.begin(now_ms);
         }
         wanted
     }
@@ -146,7 +146,7 @@ impl Group {
     /// Makes `base` the coordinator, or another member with its state if its disk rejects writes. An incomplete state is accepted
     /// only if every configured host is present (`all_here`). Returns whether the state is accepted.
     pub(super) fn elect(&mut self, base: MemberId, all_here: bool, me: MemberId) -> bool {
-        debug_assert_eq!(self.phase, Phase::Greeting, "a view has one election");
+        debug_assert_eq!(self.phase, Phase::AwaitingHellos, "a view has one election");
         debug_assert!(self.missing().is_empty(), "all members rank the same hellos");
         let current = &mut self.current;
         for (member, _) in current.hellos.iter().filter(|(_, hello)| !hello.disk_healthy) {
@@ -198,12 +198,12 @@ impl Group {
     }
 
     /// Keeps a message until the copy has arrived.
-    pub(super) fn queue(&mut self, message: Waiting) {
+    pub(super) fn queue(&mut self, message: DeferredMessage) {
         debug_assert!(self.waiting.last().is_none_or(|last| last.position < message.position));
         self.current.waiting.push(message);
     }
 
-    pub(super) fn take_queued(&mut self) -> Vec<Waiting> {
+    pub(super) fn take_queued(&mut self) -> Vec<DeferredMessage> {
         std::mem::take(&mut self.current.waiting)
     }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use hafen_api::Advice;
 use hafen_cib::{Patchset, Version};
-use hafen_ownership::{Act, Operation};
+use hafen_ownership::{OperationKind, Operation};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Change, Execute, HostChange, Lineage, Message};
 
@@ -61,7 +61,7 @@ impl Node {
     pub(crate) fn unknown_host_forbids(&self, order: &Execute) -> Option<String> {
         let (_, uname) = self.unknown_host()?;
         let is_limited = self.replica.rule_for(order).limit.is_some();
-        (is_limited && matches!(order.act(), Some(Act::Start | Act::Promote)))
+        (is_limited && matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote)))
             .then(|| format!("{} may be running on {uname}", order.resource))
     }
 

@@ -21,7 +21,7 @@ const QUORUM_LOST_PAUSE_MS: u64 = 2_000;
 
 /// The longer pause that applies if nothing starts elsewhere before a device has fenced this host, in milliseconds. It is long
 /// enough for a switch to fail over or to restart quickly.
-const QUORUM_LOST_PATIENCE_MS: u64 = 15_000;
+const QUORUM_LOST_LONG_PAUSE_MS: u64 = 15_000;
 
 /// Wait for missing hosts between the end of an outage and their fencing, in milliseconds.
 const LATECOMERS_MS: u64 = 5_000;
@@ -44,8 +44,8 @@ impl Node {
     /// Returns the end of the pause after the loss or return of quorum, on the monotonic clock. `None` if there is no pause.
     pub(crate) fn quorum_pause_ends(&self) -> Option<u64> {
         // If this host's own Corosync has died, waiting for the network is pointless.
-        let patient = self.replica.properties().patient_without_quorum && self.link.outage().is_none();
-        let pause_ms = if patient { QUORUM_LOST_PATIENCE_MS } else { QUORUM_LOST_PAUSE_MS };
+        let waits_long = self.replica.properties().waits_long_without_quorum && self.link.outage().is_none();
+        let pause_ms = if waits_long { QUORUM_LOST_LONG_PAUSE_MS } else { QUORUM_LOST_PAUSE_MS };
         let counted = self.quorum.votes_counted_at().filter(|_| self.fences_own_partition());
         self.quorum
             .pause_end(pause_ms, || self.wait_for_missing_ms())
@@ -90,7 +90,7 @@ impl Node {
     /// These resources must stop whatever the state of an unreachable host. With that history, the scheduler would not touch a
     /// resource that may also have migrated there, and a migrating group would wait for its later members there. Hiding it is
     /// safe because such a plan only stops resources.
-    pub(crate) fn free_stops(&self, cib: &mut Cib) {
+    pub(crate) fn hide_history_of_lost_hosts(&self, cib: &mut Cib) {
         if self.quorate()
             || !matches!(
                 self.replica.properties().no_quorum_policy.as_deref(),
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Returns the sentence for the status that announces the stop of this host's resources. It is empty if no stop is pending.
-    pub(crate) fn patience_without_quorum(&self) -> String {
+    pub(crate) fn timeout_without_quorum(&self) -> String {
         match self.stops_in_seconds() {
             Some(seconds) => {
                 format!(" Resources on this host are stopped in {seconds} s if quorum does not return.")

@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 use crate::api::Output;
 use crate::events;
 use crate::history;
-use crate::membership::{Phase, Waiting};
+use crate::membership::{Phase, DeferredMessage};
 use crate::node::Node;
 use crate::node::clients::advice::AdviceList;
 use crate::node::log::Cause;
 use crate::node::state::replicated::InOrder;
-use crate::replica::{HostEvent, HostState, Shared};
+use crate::replica::{HostEvent, HostState, SharedState};
 
 /// Timeout for the state copy, whose sender may hang, in milliseconds. The daemon then restarts. The other members wait longer
 /// for it.
@@ -34,7 +34,7 @@ struct CopyPayload {
     cib: String,
     digest: String,
     lineage: Lineage,
-    shared: Shared,
+    shared: SharedState,
 }
 
 impl Node {
@@ -45,7 +45,7 @@ impl Node {
         let names: Vec<String> = view.members.keys().map(|&host| self.replica.uname(host)).collect();
         self.log_view(&names, &format!("{}.{}", view.ring.sequence, view.ring.representative));
         self.note_interruption();
-        self.keep_unheard_orders(in_order);
+        self.keep_undelivered_commands(in_order);
         self.withdraw_unacknowledged();
         self.recall_hosts_off(in_order, &view);
         self.meet_hosts_that_were_off(in_order, &view);
@@ -64,12 +64,12 @@ impl Node {
         self.storage.view_changed();
         self.local.view_changed();
         self.requests.view_changed();
-        self.greet_if_ready();
+        self.send_hello_if_ready();
     }
 
     /// Records the orders that were queued for a state copy which the end of the view has cancelled. Other hosts may have begun
     /// them. A host that stays in the cluster reports its real state in its hello.
-    fn keep_unheard_orders(&mut self, in_order: InOrder) {
+    fn keep_undelivered_commands(&mut self, in_order: InOrder) {
         let me = self.me().host;
         for waiting in self.membership.take_queued() {
             let Message::Execute(order) = waiting.message else { continue };
@@ -102,7 +102,7 @@ impl Node {
     /// Logs which phase the end of the old view has interrupted, if any.
     fn note_interruption(&mut self) {
         let kind = match self.membership.phase {
-            Phase::Greeting => EventKind::ViewChangeDuringJoin,
+            Phase::AwaitingHellos => EventKind::ViewChangeDuringJoin,
             Phase::Copying => EventKind::ViewChangeDuringTransfer,
             Phase::Synchronised if self.membership.term.is_some() && !self.membership.term_open => {
                 EventKind::ViewChangeDuringTerm
@@ -114,12 +114,12 @@ impl Node {
 
     /// Enforces the timeouts of a view change. A member that cannot send its hello leaves, since all others wait for it. So does
     /// one whose state copy does not arrive, since the only other member may be a hung daemon.
-    pub(crate) fn step_greeting(&mut self) {
-        self.step_waiting_for_greetings();
+    pub(crate) fn step_hello(&mut self) {
+        self.step_waiting_for_hellos();
         self.membership.end_needless_copy_wait();
         if self.copy_timeout().is_some_and(|at| self.now.monotonic_ms >= at) {
             let reason =
-                format!("the coordinator's copy did not come within {} s", self.copy_patience_ms() / 1000);
+                format!("the coordinator's copy did not come within {} s", self.copy_timeout_ms() / 1000);
             return self.leave_for(reason);
         }
         if self.membership.is_hello_overdue(self.local.knows_its_host(), self.now.monotonic_ms) {
@@ -131,20 +131,20 @@ impl Node {
         }
     }
 
-    fn copy_patience_ms(&self) -> u64 {
+    fn copy_timeout_ms(&self) -> u64 {
         let must_stop = self.quorum.quorate() == Some(false) && !self.runs_nothing();
         if must_stop { COPY_WITHOUT_QUORUM_MAXIMUM_MS } else { COPY_MAXIMUM_MS }
     }
 
     /// Returns the deadline for the state copy, on the monotonic clock.
     pub(crate) fn copy_timeout(&self) -> Option<u64> {
-        self.membership.copying_since().map(|since| since + self.copy_patience_ms())
+        self.membership.copying_since().map(|since| since + self.copy_timeout_ms())
     }
 
     /// Sends the hello once per view, as soon as the executor has reported what runs here.
-    pub(crate) fn greet_if_ready(&mut self) {
+    pub(crate) fn send_hello_if_ready(&mut self) {
         let me = self.me();
-        if self.membership.phase != Phase::Greeting || !self.local.take_greeting() {
+        if self.membership.phase != Phase::AwaitingHellos || !self.local.take_hello_due() {
             return;
         }
         let mut status =
@@ -160,7 +160,7 @@ impl Node {
             promised_term: self.storage.promised_term(),
             disk_healthy: self.storage.failure().is_none(),
             complete: self.storage.is_complete(),
-            seasoned: self.replica.seasoned,
+            startup_complete: self.replica.startup_complete,
             quorate_ring: self.quorum.last_quorate_ring(),
             coordinated: self.membership.coordinated,
             status,
@@ -172,7 +172,7 @@ impl Node {
             alarms: self.replica.alarms.clone(),
             heard_in: Some(self.replica.all_heard_in()),
             still_off: Some(self.still_off()),
-            closed: Some(self.replica.closed_as_told(self.is_witness())),
+            closed: Some(self.replica.closed_for_hello(self.is_witness())),
             has_ledger: true,
         };
         self.multicast(&Message::Hello(Box::new(hello)));
@@ -188,19 +188,19 @@ impl Node {
         match (self.membership.phase, envelope.message) {
             // Queue it unfiltered. Whether its sender counts as hung is known only after the earlier messages have been applied.
             (Phase::Copying, message) => {
-                self.membership.queue(Waiting { position, from, message });
+                self.membership.queue(DeferredMessage { position, from, message });
             }
             _ if self.membership.silent.contains(&from.host) => self.silent_speaks(from),
-            (Phase::Greeting, Message::GoWithout { members }) => self.go_without(in_order, from, &members),
-            (Phase::Greeting, Message::LastSeen { host, record }) => {
+            (Phase::AwaitingHellos, Message::GoWithout { members }) => self.go_without(in_order, from, &members),
+            (Phase::AwaitingHellos, Message::LastSeen { host, record }) => {
                 self.last_seen(in_order, from, host, &record)
             }
-            (Phase::Greeting, Message::Hello(hello)) => {
+            (Phase::AwaitingHellos, Message::Hello(hello)) => {
                 if !Node::speaks(hello.protocol) {
-                    return self.foreign_greeting(in_order, from, hello.protocol);
+                    return self.incompatible_hello(in_order, from, hello.protocol);
                 }
                 self.membership.hello_delivered(from, *hello);
-                self.greetings_changed(in_order);
+                self.hellos_changed(in_order);
             }
             (_, message) => self.ordered(in_order, from, position, message),
         }
@@ -263,7 +263,7 @@ impl Node {
             return;
         }
         match self.membership.phase {
-            Phase::Greeting => self.membership.keep_early_copy(from, copy),
+            Phase::AwaitingHellos => self.membership.keep_early_copy(from, copy),
             Phase::Copying => self.copy_arrived(in_order, from, copy),
             Phase::Detached | Phase::Synchronised => {}
         }
@@ -282,7 +282,7 @@ impl Node {
         self.storage.install_copy(&cib, payload.lineage, &payload.shared.configured);
         // A host that was in a running cluster keeps applying `no-quorum-policy`, even if the copy is from a daemon that has just
         // started.
-        self.local.remember_season(self.replica.seasoned);
+        self.local.remember_startup_complete(self.replica.startup_complete);
         self.replica.change(in_order).install(cib, payload.lineage, payload.shared);
         self.storage.state_accepted();
         self.membership.copy_installed();
@@ -290,7 +290,7 @@ impl Node {
         self.log(events::copy_taken(&name));
         let late = makes!(self, CountCopyAsSaved);
         self.became_synchronised(in_order, if late { self.membership.position } else { copy.position });
-        for Waiting { position, from, message } in self.membership.take_queued() {
+        for DeferredMessage { position, from, message } in self.membership.take_queued() {
             if position > copy.position && !self.membership.silent.contains(&from.host) {
                 self.ordered(in_order, from, position, message);
             }
@@ -310,13 +310,13 @@ impl Node {
         self.drop_settled_doubts();
         self.resume_waiting();
         self.local.mark_dirty();
-        let said_failed = self.membership.failed_disks.contains_key(&self.me().host);
-        self.storage.synchronised(position, said_failed);
+        let reported_failed = self.membership.failed_disks.contains_key(&self.me().host);
+        self.storage.synchronised(position, reported_failed);
         self.note_quorate_ring();
         if self.majority_is_here() {
             self.quorum.meet_majority();
         }
-        self.look_for_doubles(in_order);
+        self.check_for_doubles(in_order);
         self.planner.request_replan(self.log.view_cause());
         if self.replica.lost_hosts().next().is_some() {
             self.planner.hurry();
@@ -412,6 +412,6 @@ fn read_copy(text: &str) -> Result<(Cib, CopyPayload), String> {
     Ok((cib, payload))
 }
 
-fn shared_digest(shared: &Shared) -> String {
+fn shared_digest(shared: &SharedState) -> String {
     crate::digest::hexadecimal(serde_json::to_string(shared).unwrap_or_default().as_bytes())
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use hafen_api::FailedOperation;
 use hafen_cib::Cib;
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
+use hafen_protocol::handover::{BrokenMigration, Found, RecoveryStep, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, CorrectionEffect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
@@ -103,20 +103,20 @@ impl Node {
 
     /// Returns the recovery step that can be ordered, and its host. Recovery waits for an unresponsive host until it is proven
     /// off.
-    fn step_due(&self, source: HostId, broken: &BrokenMigration) -> Option<(Step, HostId)> {
+    fn step_due(&self, source: HostId, broken: &BrokenMigration) -> Option<(RecoveryStep, HostId)> {
         let order = &broken.failure.order;
         let state = |host: HostId| self.replica.hosts.get(&host).map(|record| record.state());
         let target = self.replica.target_of(order);
         let target = target.filter(|&host| !matches!(state(host), Some(HostState::Down { .. })));
         let (step, host) = match (broken.next?, target) {
-            (Step::Release, None) if broken.ran_on_target => (Step::Release, source),
-            (_, None) => (Step::Resume, source),
+            (RecoveryStep::Release, None) if broken.ran_on_target => (RecoveryStep::Release, source),
+            (_, None) => (RecoveryStep::Resume, source),
             (step, Some(target)) if step.is_on_target() => (step, target),
             (step, Some(_)) => (step, source),
         };
         let is_ready = |host| self.is_ready_for(host, &order.resource);
         // Keep the source's copy if the target has been lost since it answered, unless the VM has already run on the target.
-        let needs_target = step == Step::Release && !broken.ran_on_target;
+        let needs_target = step == RecoveryStep::Release && !broken.ran_on_target;
         (is_ready(source) && is_ready(host) && (!needs_target || target.is_some_and(is_ready)))
             .then_some((step, host))
     }
@@ -124,7 +124,7 @@ impl Node {
     /// Orders the next step of each broken migration. The steps do not wait for plans, because the VM may be paused meanwhile.
     pub(super) fn step_handovers(&mut self) {
         // Without quorum, the stops come first.
-        if self.membership.unheard_orders > 0 || !self.may_hand_over() {
+        if self.membership.undelivered_commands > 0 || !self.may_hand_over() {
             return;
         }
         let now_ms = self.now.monotonic_ms;
@@ -191,7 +191,7 @@ impl Node {
             (FIRST_STEP_NUMBER + self.planner.next_step_number(), self.planner.transition());
         let mut order = Execute {
             task: task.clone(),
-            timeout_ms: u64::from(Step::TIMEOUT_SECONDS) * 1000,
+            timeout_ms: u64::from(RecoveryStep::TIMEOUT_SECONDS) * 1000,
             operation_key: format!("{}_{task}_0", like.resource),
             transition_key: format!("{number}:{transition}:{expected_rc}:{}", self.settings.transition_uuid),
             ordered_at: self.now.epoch_seconds(),

@@ -176,9 +176,9 @@ impl Node {
     }
 
     fn history_of(&self, action: &Action) -> Option<&CopyOnChange<ResourceHistory>> {
-        let place = self.replica.node_entry(self.replica.node_by_name(&action.node.as_ref()?.uname)?)?;
+        let entry = self.replica.node_entry(self.replica.node_by_name(&action.node.as_ref()?.uname)?)?;
         let (resource, _) = subject(action)?;
-        let resources = &place.status.resources;
+        let resources = &entry.status.resources;
         resources.get(resource).or_else(|| resources.get(resource.split(':').next()?))
     }
 

@@ -12,7 +12,7 @@ use hafen_protocol::message::Execute;
 use hafen_scheduler::ActionKind;
 use hafen_operation_name::OperationName;
 
-use crate::driver::{Driver, Others};
+use crate::driver::{Driver, EarlierOperations};
 use crate::history;
 use crate::node::Node;
 use crate::status_xml::Absences;
@@ -128,8 +128,8 @@ impl Node {
 }
 
 /// Returns the slots that these operations use on their hosts.
-pub(super) fn load_of(operations: &[Operation]) -> Others {
-    let mut others = Others::default();
+pub(super) fn load_of(operations: &[Operation]) -> EarlierOperations {
+    let mut others = EarlierOperations::default();
     for operation in operations.iter().filter(|one| one.task != OperationName::Fence) {
         others.add(operation.host, &operation.task, &operation.subject);
         operation.target.iter().for_each(|target| others.add_arrival(target));

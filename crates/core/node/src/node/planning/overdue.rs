@@ -25,7 +25,7 @@ pub(crate) struct Deadlines {
     /// Since when each host's daemon has been missing or joining.
     lost_since: BTreeMap<HostId, u64>,
     /// The members that had sent a hello when `lost_since` and the startup wait began.
-    greeted: BTreeSet<MemberId>,
+    hello_senders: BTreeSet<MemberId>,
     /// The hosts that were declared unclean.
     declared: BTreeSet<HostId>,
     /// Since when each order of an earlier plan is awaited, by transition key.
@@ -35,7 +35,7 @@ pub(crate) struct Deadlines {
 impl Deadlines {
     /// Keeps only the timers for daemons.
     pub(super) fn for_next_view(self) -> Deadlines {
-        Deadlines { lost_since: self.lost_since, greeted: self.greeted, ..Deadlines::default() }
+        Deadlines { lost_since: self.lost_since, hello_senders: self.hello_senders, ..Deadlines::default() }
     }
 
     /// Returns when the awaited orders are checked again.
@@ -47,7 +47,7 @@ impl Deadlines {
 impl Node {
     /// Returns how long a host may stay in its state before it becomes unclean, in milliseconds, and the reason to report then.
     /// `None` means that no timeout applies.
-    fn patience_with(&self, host: HostId, record: &HostRecord) -> Option<(u64, &'static str)> {
+    fn timeout_for(&self, host: HostId, record: &HostRecord) -> Option<(u64, &'static str)> {
         match *record.state() {
             // Its daemon uses another protocol version. It keeps retrying, and the status reports the problem.
             HostState::DaemonLost if self.membership.foreign.contains_key(&host) => None,
@@ -71,7 +71,7 @@ impl Node {
         let is_awaited = |(host, record): &(&HostId, &HostRecord)| {
             record.outdated
                 && *record.state() == HostState::DaemonLost
-                && self.patience_with(**host, record).is_some()
+                && self.timeout_for(**host, record).is_some()
         };
         let (_, record) = self.replica.hosts.iter().find(is_awaited).filter(|_| self.quorate())?;
         Some(&record.uname)
@@ -81,9 +81,9 @@ impl Node {
     /// that block all plans keep running, because a daemon may join and leave for ever without a hello. A new member restarts all
     /// timeouts.
     pub(crate) fn resume_waiting(&mut self) {
-        let greeted = self.membership.hellos.keys().copied().collect();
-        let is_the_same = self.duties.deadlines.greeted == greeted && self.is_coordinator();
-        self.duties.deadlines.greeted = greeted;
+        let hello_senders = self.membership.hellos.keys().copied().collect();
+        let is_the_same = self.duties.deadlines.hello_senders == hello_senders && self.is_coordinator();
+        self.duties.deadlines.hello_senders = hello_senders;
         let is_awaited = |host: &HostId| self.replica.hosts.get(host).is_some_and(|record| record.outdated);
         self.duties.deadlines.lost_since.retain(|host, _| is_the_same && is_awaited(host));
         if !is_the_same {
@@ -97,8 +97,8 @@ impl Node {
             .replica
             .hosts
             .iter()
-            .filter_map(|(&host, record)| Some((host, record, self.patience_with(host, record)?)))
-            .map(|(host, record, patience)| (host, record.incarnation, record.uname.clone(), patience))
+            .filter_map(|(&host, record)| Some((host, record, self.timeout_for(host, record)?)))
+            .map(|(host, record, timeout)| (host, record.incarnation, record.uname.clone(), timeout))
             .collect();
         self.duties.deadlines.lost_since.retain(|host, _| waited.iter().any(|(waited, ..)| waited == host));
         for (host, incarnation, uname, (timeout_ms, what)) in waited {
@@ -134,7 +134,7 @@ impl Node {
         let deadlines = &self.duties.deadlines;
         let lost = deadlines.lost_since.iter().filter(|(host, _)| !deadlines.declared.contains(*host));
         let lost = lost.filter_map(|(host, since)| {
-            let (timeout_ms, _) = self.patience_with(*host, self.replica.hosts.get(host)?)?;
+            let (timeout_ms, _) = self.timeout_for(*host, self.replica.hosts.get(host)?)?;
             Some(since + timeout_ms)
         });
         lost.chain(self.fencer.timeout(&self.replica.fencings)).min()
@@ -175,8 +175,8 @@ impl Node {
             }
         }
         for (host, incarnation, cause) in overdue {
-            let said = self.duties.deadlines.declared.contains(&host);
-            if !said && self.multicast(&Message::DeclareUnclean { host, incarnation, cause }) {
+            let is_declared = self.duties.deadlines.declared.contains(&host);
+            if !is_declared && self.multicast(&Message::DeclareUnclean { host, incarnation, cause }) {
                 self.duties.deadlines.declared.insert(host);
             }
         }

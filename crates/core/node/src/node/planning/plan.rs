@@ -100,8 +100,8 @@ impl Node {
             return None;
         }
         // An order that has not been delivered is not in the state yet, and would be given again.
-        let unheard = self.membership.unheard_orders > 0;
-        if self.step_possible_doubles() || unheard {
+        let has_undelivered = self.membership.undelivered_commands > 0;
+        if self.step_possible_doubles() || has_undelivered {
             return None;
         }
         self.retire_driver();
@@ -116,7 +116,7 @@ impl Node {
         } else {
             self.planning_input_in_flight()
         };
-        self.free_stops(&mut cib);
+        self.hide_history_of_lost_hosts(&mut cib);
         self.stop_if_suicide_fails(&mut cib);
         let mut plan = self.plan_around_failed_migrations(&mut cib, self.now.epoch_seconds());
         self.ask_remotes_first(&mut plan);
@@ -124,7 +124,7 @@ impl Node {
         self.probe_before_leaving(&mut plan);
         let has_held_back = self.hold_back(&mut plan, operations);
         self.planner.note_held_back(has_held_back);
-        self.look_first(&mut plan);
+        self.keep_only_probes(&mut plan);
         #[cfg(feature = "mutants")]
         self.sabotage_plan(&mut plan);
         #[cfg(feature = "mutants")]
@@ -140,7 +140,7 @@ impl Node {
         let Some(operations) = self.plan_is_due() else { return };
         let Some(cause) = self.planner.take_cause() else { return };
         debug_assert_eq!(
-            self.membership.unheard_orders, 0,
+            self.membership.undelivered_commands, 0,
             "a plan would repeat an order that is not in the state"
         );
         debug_assert!(self.awaited_host().is_none(), "nothing is planned while a host may run anything");

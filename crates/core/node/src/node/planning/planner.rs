@@ -10,7 +10,7 @@ use hafen_protocol::message::OperationResult;
 use hafen_scheduler::{Action, Plan};
 
 use super::in_flight::{Operation, load_of};
-use crate::driver::{Driver, Matched, Outcome};
+use crate::driver::{Driver, CompletionMatch, Outcome};
 use crate::node::log::Cause;
 
 /// Base of the pause after a plan that repeats the previous one, in milliseconds. It doubles with each repetition.
@@ -312,15 +312,15 @@ impl Planner {
     }
 
     /// Passes the result of an operation to the drivers. Returns how it matches their plans.
-    pub(crate) fn operation_ended(&mut self, result: &OperationResult) -> Matched {
+    pub(crate) fn operation_ended(&mut self, result: &OperationResult) -> CompletionMatch {
         let ended = |driver: &mut Driver| {
             driver.operation_ended(&result.order.transition_key, result.rc, result.op_status)
         };
         // The current plan does not expect the failure of an earlier plan's operation.
-        if self.earlier.iter_mut().any(|driver| ended(driver) == Matched::AsPlanned) {
-            return Matched::AsPlanned;
+        if self.earlier.iter_mut().any(|driver| ended(driver) == CompletionMatch::AsPlanned) {
+            return CompletionMatch::AsPlanned;
         }
-        self.driver.as_mut().map_or(Matched::Unknown, ended)
+        self.driver.as_mut().map_or(CompletionMatch::Unknown, ended)
     }
 
     /// Requests a plan after a failed action. Unlike an external event, this keeps the pause for repeated plans, since the next
@@ -339,7 +339,7 @@ impl Planner {
 
     /// Passes the outcome of an action that is no operation to the drivers. Returns whether one of them planned it that way.
     pub(crate) fn step_ended(&mut self, transition_key: &str, outcome: Outcome) -> bool {
-        self.drivers().any(|driver| driver.completed(transition_key, outcome.clone()) == Matched::AsPlanned)
+        self.drivers().any(|driver| driver.completed(transition_key, outcome.clone()) == CompletionMatch::AsPlanned)
     }
 
     /// The configuration problems that the last plan found.

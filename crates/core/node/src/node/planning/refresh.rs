@@ -11,12 +11,12 @@ use hafen_operation_name::OperationName;
 use crate::driver::probe_of;
 use crate::history;
 use crate::node::Node;
-use crate::replica::Standing;
+use crate::replica::RemoteState;
 
 impl Node {
     /// Reduces a plan to its probes if one of them belongs to a refresh. The plan stays complete if it fences a host, or if there
     /// is no quorum.
-    pub(super) fn look_first(&mut self, plan: &mut Plan) {
+    pub(super) fn keep_only_probes(&mut self, plan: &mut Plan) {
         let seeks = plan
             .actions
             .iter()
@@ -40,7 +40,7 @@ impl Node {
         }
         let can_be_asked = |action: &Action| {
             let remote = action.node.as_ref().filter(|_| action.router.is_some());
-            remote.is_none_or(|node| matches!(self.replica.standing(&node.uname), Standing::Connected(..)))
+            remote.is_none_or(|node| matches!(self.replica.standing(&node.uname), RemoteState::Connected(..)))
         };
         plan.actions.retain(|action| probe_of(action).is_some() && can_be_asked(action));
         let kept: BTreeSet<u32> = plan.actions.iter().map(|action| action.id).collect();

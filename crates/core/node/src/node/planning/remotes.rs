@@ -21,7 +21,7 @@ use crate::history;
 use crate::node::Node;
 use crate::node::state::replicated::InOrder;
 use crate::properties::Remote;
-use crate::replica::{HostRecord, HostState, Standing};
+use crate::replica::{HostRecord, HostState, RemoteState};
 
 /// Pause before a failed connection attempt is retried, unless the connection has a `reconnect_interval`, in milliseconds.
 const RECONNECT_PAUSE_MS: u64 = 30_000;
@@ -50,9 +50,9 @@ fn starts(plan: &Plan, resource: &str) -> bool {
 
 impl Node {
     /// Whether it is unknown what a remote node runs. A guest node runs nothing while its VM or container is off.
-    pub(crate) fn is_doubted(&self, name: &str) -> bool {
-        matches!(self.replica.standing(name), Standing::Doubted(_))
-            && self.replica.machine_of(name).is_none_or(|machine| self.replica.may_be_active_here(machine))
+    pub(crate) fn is_state_unknown(&self, name: &str) -> bool {
+        matches!(self.replica.standing(name), RemoteState::Unknown(_))
+            && self.replica.vm_of(name).is_none_or(|machine| self.replica.may_be_active_here(machine))
     }
 
     /// Returns the time until the next connection attempt to a remote node, in milliseconds. `None` if there is no pause.
@@ -67,12 +67,12 @@ impl Node {
         let last_ms = failed.iter().min().copied();
         let age_ms = match self.replica.standing(name) {
             _ if connection.machine.is_some() => None,
-            Standing::Connected(..) => None,
-            Standing::Empty(Some(_), wall_ms) if connection.reconnect_ms > 0 => {
+            RemoteState::Connected(..) => None,
+            RemoteState::Empty(Some(_), wall_ms) if connection.reconnect_ms > 0 => {
                 last_ms.into_iter().chain([self.age_ms(HostId::of_remote(name), wall_ms)]).min()
             }
-            Standing::Empty(..) => last_ms,
-            Standing::Doubted(_) => last_ms.filter(|_| failed.len() >= HOSTS_THAT_TRY.min(members().count())),
+            RemoteState::Empty(..) => last_ms,
+            RemoteState::Unknown(_) => last_ms.filter(|_| failed.len() >= HOSTS_THAT_TRY.min(members().count())),
         }?;
         let pause_ms = if connection.reconnect_ms > 0 { connection.reconnect_ms } else { RECONNECT_PAUSE_MS };
         pause_ms.checked_sub(age_ms).filter(|left_ms| *left_ms > 0)
@@ -156,17 +156,17 @@ impl Node {
         let is_healthy = |machine: &str| {
             self.replica
                 .node_entries()
-                .any(|place| place.status.resources.get(machine).is_some_and(history::is_healthy))
+                .any(|entry| entry.status.resources.get(machine).is_some_and(history::is_healthy))
         };
         let is_silent = |name: &str| {
             self.replica
-                .machine_of(name)
+                .vm_of(name)
                 .is_some_and(|machine| self.replica.connection_has_failed(name) || !is_healthy(machine))
         };
         let closings: BTreeMap<u32, String> = (plan.actions.iter())
             .filter_map(|action| match operation(action)? {
                 (name, OperationName::Stop) if is_silent(name) => {
-                    Some((action.id, self.replica.machine_of(name)?.to_owned()))
+                    Some((action.id, self.replica.vm_of(name)?.to_owned()))
                 }
                 _ => None,
             })
@@ -182,7 +182,7 @@ impl Node {
     fn await_guests_off(&self, plan: &mut Plan) {
         let fencings = plan.actions.iter().filter_map(|action| match &action.kind {
             ActionKind::Pseudo { task, .. } if *task == OperationName::Fence => {
-                Some((action.id, self.replica.machine_of(&action.node.as_ref()?.uname)?))
+                Some((action.id, self.replica.vm_of(&action.node.as_ref()?.uname)?))
             }
             _ => None,
         });
@@ -212,14 +212,14 @@ impl Node {
         let Some((resource, task)) = operation(action) else { return false };
         let is_probe = probe_of(action).is_some();
         if let Some(node) = action.node.as_ref().filter(|_| is_probe && action.router.is_some()) {
-            return !matches!(self.replica.standing(&node.uname), Standing::Empty(..));
+            return !matches!(self.replica.standing(&node.uname), RemoteState::Empty(..));
         }
-        let is_unknown = |name: &str| matches!(self.replica.standing(name), Standing::Doubted(_));
+        let is_unknown = |name: &str| matches!(self.replica.standing(name), RemoteState::Unknown(_));
         match (task, self.replica.guest_in(resource)) {
             (OperationName::Start, None) => {
-                self.replica.properties().remotes.contains_key(resource) && self.is_doubted(resource)
+                self.replica.properties().remotes.contains_key(resource) && self.is_state_unknown(resource)
             }
-            (OperationName::Stop, Some(guest)) => self.is_doubted(guest),
+            (OperationName::Stop, Some(guest)) => self.is_state_unknown(guest),
             (_, Some(guest)) => is_probe && is_unknown(guest),
             _ => false,
         }
@@ -232,12 +232,12 @@ impl Node {
         if let Some(inside) = replica.and_then(|replica| replica.inside.as_ref()) {
             order.meta.insert(BUNDLE_NODE.to_owned(), inside.node.clone());
         }
-        if let Some(place) = &order.remote_node {
-            let Standing::Connected(host, _, remote) = self.replica.standing(place) else {
-                return Err(format!("no host is connected to {place}"));
+        if let Some(remote_name) = &order.remote_node {
+            let RemoteState::Connected(host, _, remote) = self.replica.standing(remote_name) else {
+                return Err(format!("no host is connected to {remote_name}"));
             };
             order.host = host;
-            let is_guest = self.replica.machine_of(place).is_some();
+            let is_guest = self.replica.vm_of(remote_name).is_some();
             remote.link.clone().write(order);
             if is_guest && plan.stops_all && !self.may_hand_over() {
                 order.meta.insert(CONNECT_LIMIT.to_owned(), GUEST_CALL_WITHOUT_QUORUM_MS.to_string());
@@ -255,7 +255,7 @@ impl Node {
     fn begin_session(&self, name: &str, order: &mut Execute) -> Result<(), String> {
         let Remote { connection, certificate, primitive } =
             self.replica.properties().remotes.get(name).ok_or_else(|| format!("{name} has not joined"))?;
-        if connection.machine.is_none() && matches!(self.replica.standing(name), Standing::Empty(..)) {
+        if connection.machine.is_none() && matches!(self.replica.standing(name), RemoteState::Empty(..)) {
             order.meta.insert(CONNECT_LIMIT.to_owned(), RECONNECT_TIMEOUT_MS.to_string());
         }
         let link = match connection.machine.as_ref().filter(|_| primitive.is_some()) {
@@ -297,7 +297,7 @@ impl Node {
     }
 
     /// Marks a guest node as empty when the start of its VM or container is ordered.
-    pub(crate) fn machine_ordered(&mut self, in_order: InOrder, order: &Execute) {
+    pub(crate) fn vm_ordered(&mut self, in_order: InOrder, order: &Execute) {
         if order.task == OperationName::Start {
             self.guest_is_off(in_order, order, order.ordered_at * 1000);
         }
@@ -316,7 +316,7 @@ impl Node {
             self.replica.change(in_order).connection_ended(host, result);
             if makes!(self, TrustClosedConnections)
                 && order.task == OperationName::Stop
-                && self.is_doubted(&order.resource)
+                && self.is_state_unknown(&order.resource)
             {
                 self.replica.change(in_order).remote_is_off(&order.resource, None, result.ended_wall_ms);
             }
@@ -342,7 +342,7 @@ impl Node {
     /// running, even if the target is lost.
     fn guest_is_off(&mut self, in_order: InOrder, order: &Execute, wall_ms: u64) {
         let machine = &order.resource;
-        let guest = self.replica.guest_in(machine).filter(|_| self.replica.is_machine_off(machine, order));
+        let guest = self.replica.guest_in(machine).filter(|_| self.replica.is_vm_off(machine, order));
         if let Some(guest) = guest.map(str::to_owned) {
             self.replica.change(in_order).remote_is_off(&guest, None, wall_ms);
             self.local.mark_dirty();

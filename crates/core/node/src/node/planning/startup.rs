@@ -50,7 +50,7 @@ impl Node {
     /// Whether this host has not seen quorum since it booted, has none now or was removed, and runs nothing.
     pub(crate) fn has_not_begun(&self) -> bool {
         let may_not = !self.quorate() || self.local.is_removed();
-        let waits = !self.replica.seasoned && !self.local.was_seasoned() && may_not;
+        let waits = !self.replica.startup_complete && !self.local.was_startup_complete() && may_not;
         waits && self.runs_nothing()
     }
 
@@ -74,21 +74,21 @@ impl Node {
     pub(super) fn startup_timeout(&self) -> Option<u64> {
         let wait = &self.duties.startup;
         let since =
-            wait.since.filter(|_| !wait.is_end_sent && !self.replica.seasoned && !self.awaits_unheard())?;
+            wait.since.filter(|_| !wait.is_end_sent && !self.replica.startup_complete && !self.awaits_unreported_host())?;
         Some(since.saturating_add(self.startup_wait_ms()))
     }
 
     /// Whether the coordinator may plan. A starting cluster first waits for its hosts, so that it does not fence those that are a
     /// little late.
     fn ready_to_plan(&mut self) -> bool {
-        if self.replica.seasoned {
+        if self.replica.startup_complete {
             return true;
         }
         if self.local.is_removed() {
             // Together with other removed hosts it may have the old majority, and would fence the hosts that remain in the
             // cluster.
             self.duties.startup.restart();
-            return self.local.was_seasoned();
+            return self.local.was_startup_complete();
         }
         let without_quorum = self.replica.properties().ignores_quorum();
         if !self.quorate() && !without_quorum {
@@ -97,7 +97,7 @@ impl Node {
             self.duties.startup.restart();
             let mut members =
                 self.replica.hosts.values().filter(|record| *record.state() == HostState::Member);
-            return self.local.was_seasoned()
+            return self.local.was_startup_complete()
                 || members.any(|record| record.status.claims.may_run_something());
         }
         let since = *self.duties.startup.since.get_or_insert(self.now.monotonic_ms);
@@ -108,7 +108,7 @@ impl Node {
         let all_here = self.replica.configured.keys().all(is_here)
             && self.replica.hosts.values().all(|record| *record.state() != HostState::Unseen);
         let waited = self.now.monotonic_ms >= since.saturating_add(self.startup_wait_ms());
-        if (all_here || waited && !self.awaits_unheard()) && !self.duties.startup.is_end_sent {
+        if (all_here || waited && !self.awaits_unreported_host()) && !self.duties.startup.is_end_sent {
             self.duties.startup.is_end_sent = self.multicast(&Message::Started);
             self.log(events::started(all_here));
         }
@@ -117,7 +117,7 @@ impl Node {
 
     /// Whether a host is in the ring whose daemon has not reported its resources. It may run anything, so it has to report, or to
     /// be fenced, before something starts elsewhere.
-    pub(super) fn awaits_unheard(&self) -> bool {
+    pub(super) fn awaits_unreported_host(&self) -> bool {
         self.replica.hosts.iter().any(|(host, record)| {
             let is_foreign = self.membership.foreign.contains_key(host);
             *record.state() == HostState::DaemonLost && record.boot_id.is_empty() && !is_foreign
@@ -129,7 +129,7 @@ impl Node {
         let me = self.me().host;
         let is_member =
             self.replica.hosts.get(&me).is_some_and(|record| *record.state() == HostState::Member);
-        if self.membership.phase != Phase::Synchronised || !self.replica.seasoned || !is_member {
+        if self.membership.phase != Phase::Synchronised || !self.replica.startup_complete || !is_member {
             return;
         }
         let is_leaving = self.drain_age_ms(me).is_some() || self.stops_all();
@@ -146,7 +146,7 @@ impl Node {
     /// Whether a host is missing that was shut down cleanly, and would be fenced when the wait ends.
     fn awaits_clean_host(&self) -> bool {
         let would_fence = self.fencing_enabled() && self.replica.properties().startup_fencing;
-        if !would_fence || self.replica.seasoned || self.local.was_seasoned() {
+        if !would_fence || self.replica.startup_complete || self.local.was_startup_complete() {
             return false;
         }
         let mut records = self.storage.clean_hosts().iter().filter_map(|host| self.replica.hosts.get(host));
@@ -159,7 +159,7 @@ impl Node {
             .replica
             .hosts
             .values()
-            .filter(|record| *record.state() == HostState::Unseen && !self.replica.seasoned);
+            .filter(|record| *record.state() == HostState::Unseen && !self.replica.startup_complete);
         let names: Vec<&str> = missing.map(|record| record.uname.as_str()).collect();
         let (first, limit) = (names.first()?, readable(self.startup_wait_ms()));
         let wait = format!("{} to boot, at most {limit}", names.join(" and "));

@@ -13,7 +13,7 @@ use hafen_operation_name::OperationName;
 
 use crate::driver::{Command, Driver, Outcome};
 use crate::node::Node;
-use crate::replica::{HostState, Standing};
+use crate::replica::{HostState, RemoteState};
 use crate::{events, history};
 
 impl Node {
@@ -112,7 +112,7 @@ impl Node {
             }
             return true;
         }
-        let said = match command {
+        let is_sent = match command {
             Command::Execute(order) if let Some(why) = self.would_strand(&order, driver.plan()) => {
                 driver.given_up(&order.transition_key, why);
                 true
@@ -125,7 +125,7 @@ impl Node {
                 true
             }
             Command::Execute(mut order) => {
-                self.complete_for_machine(&mut order, driver.plan());
+                self.complete_for_vm(&mut order, driver.plan());
                 self.add_waiver(&mut order, driver.plan());
                 match self.complete_for_remote(&mut order, driver.plan()) {
                     Ok(())
@@ -176,18 +176,18 @@ impl Node {
                 self.multicast(&Message::Forget { host, resource, operation, transition_key })
             }
             Command::Shutdown { host, transition_key } => {
-                let (said, outcome) = match self.cannot_leave(host) {
+                let (is_sent, outcome) = match self.cannot_leave(host) {
                     Some(text) => (true, Outcome::Failed(text)),
                     None => (self.multicast(&Message::Shutdown { host }), Outcome::Done),
                 };
                 driver.completed(&transition_key, outcome);
-                said
+                is_sent
             }
         };
-        if !said {
+        if !is_sent {
             driver.abort("the bus has no room");
         }
-        said
+        is_sent
     }
 
     pub(super) fn is_being_fenced(&self, host: HostId) -> bool {
@@ -200,13 +200,13 @@ impl Node {
             || self
                 .replica
                 .remote_name(host)
-                .is_some_and(|name| matches!(self.replica.standing(name), Standing::Empty(..)))
+                .is_some_and(|name| matches!(self.replica.standing(name), RemoteState::Empty(..)))
     }
 
     /// Whether a command must be skipped: it would cancel or erase operations on a host that is joining or has no daemon, or
     /// change the status of a remote node that has none.
     fn is_left_alone(&self, command: &Command) -> bool {
-        let state = |host: &HostId| self.replica.node_entry(*host).map(|place| place.state);
+        let state = |host: &HostId| self.replica.node_entry(*host).map(|entry| entry.state);
         match command {
             Command::Forget { host, .. } => {
                 state(host).is_none_or(|state| matches!(state, HostState::DaemonLost | HostState::Joining))

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use hafen_api::{Alarm, ErrorCode, Reply};
 use hafen_protocol::HostId;
-use hafen_protocol::message::{Acknowledgement, Message, Operator};
+use hafen_protocol::message::{Acknowledgement, Message, OperatorRequest};
 
 use super::replicated::InOrder;
 use crate::events;
@@ -23,16 +23,16 @@ pub(crate) struct DoubleProbes(BTreeSet<(HostId, String)>);
 
 impl Node {
     /// Checks for double runs in the status that the members of a new view have reported.
-    pub(crate) fn look_for_doubles(&mut self, in_order: InOrder) {
+    pub(crate) fn check_for_doubles(&mut self, in_order: InOrder) {
         for alarm in self.replica.change(in_order).find_doubles() {
-            self.tell_alarm(&alarm, "the hosts of the new view say so");
+            self.report_alarm(&alarm, "the hosts of the new view say so");
         }
     }
 
     /// Checks a resource for a double run after a result. `at` is the result's time in seconds since the Unix epoch.
-    pub(super) fn look_for_double(&mut self, in_order: InOrder, host: HostId, resource: &str, at: u64) {
+    pub(super) fn check_for_double(&mut self, in_order: InOrder, host: HostId, resource: &str, at: u64) {
         if let Some(alarm) = self.replica.change(in_order).find_double_after_result(host, resource, at) {
-            self.tell_alarm(&alarm, "a probe or a monitor found it");
+            self.report_alarm(&alarm, "a probe or a monitor found it");
         }
     }
 
@@ -67,7 +67,7 @@ impl Node {
         !possible_doubles.is_empty()
     }
 
-    pub(crate) fn tell_alarm(&mut self, alarm: &Alarm, how: &str) {
+    pub(crate) fn report_alarm(&mut self, alarm: &Alarm, how: &str) {
         let event = if alarm.promoted { events::promoted_too_often } else { events::runs_twice };
         self.log(event(&alarm.resource, &alarm.hosts_in_words(), how));
     }
@@ -125,7 +125,7 @@ impl Node {
         let cause = format!("{origin} has seen to what was told");
         let wall_ms = self.now.wall_ms;
         let acknowledged = Some(Box::new(Acknowledgement { alarms, fencings, origin, wall_ms }));
-        self.broadcast_request(request, ClusterRequest::Operator(Operator::Replan { cause, acknowledged }));
+        self.broadcast_request(request, ClusterRequest::Operator(OperatorRequest::Replan { cause, acknowledged }));
     }
 
     /// Applies an operator's acknowledgement on every member.

@@ -32,7 +32,7 @@ const DAMPING_ROUNDS_MAXIMUM: u64 = 5;
 pub(crate) struct Dampings {
     /// For each attribute: when its values take effect, and when the first of them began to wait.
     due: BTreeMap<String, (u64, u64)>,
-    said: BTreeSet<String>,
+    sent: BTreeSet<String>,
 }
 
 impl Node {
@@ -42,28 +42,28 @@ impl Node {
             return;
         }
         let mut waiting: BTreeMap<String, u64> = BTreeMap::new();
-        for (name, damped) in self.replica.node_entries().flat_map(|place| &place.status.damped) {
+        for (name, damped) in self.replica.node_entries().flat_map(|entry| &entry.status.damped) {
             let wait_ms = waiting.entry(name.clone()).or_default();
             *wait_ms = damped.wait_ms.max(*wait_ms);
         }
         let now_ms = self.now.monotonic_ms;
         let dampings = &mut self.duties.dampings;
         dampings.due.retain(|name, _| waiting.contains_key(name));
-        dampings.said.retain(|name| waiting.contains_key(name));
+        dampings.sent.retain(|name| waiting.contains_key(name));
         for (name, wait_ms) in waiting {
             dampings.due.entry(name).or_insert((now_ms.saturating_add(wait_ms), now_ms));
         }
         let is_due =
-            |(name, (due, _)): &(&String, &(u64, u64))| *due <= now_ms && !dampings.said.contains(*name);
+            |(name, (due, _)): &(&String, &(u64, u64))| *due <= now_ms && !dampings.sent.contains(*name);
         let names: BTreeSet<String> =
             dampings.due.iter().filter(is_due).map(|(name, _)| name.clone()).collect();
         if !names.is_empty() && self.multicast(&Message::Undamp { names: names.clone() }) {
-            self.duties.dampings.said.extend(names);
+            self.duties.dampings.sent.extend(names);
         }
     }
 
     /// Restarts an attribute's delay after another change.
-    fn damp_anew(&mut self, name: &str, wait_ms: u64) {
+    fn restart_damping(&mut self, name: &str, wait_ms: u64) {
         let now_ms = self.now.monotonic_ms;
         if let Some((due, began)) = self.duties.dampings.due.get_mut(name) {
             let last = began.saturating_add(wait_ms.saturating_mul(DAMPING_ROUNDS_MAXIMUM));
@@ -76,7 +76,7 @@ impl Node {
         let waiting = self
             .replica
             .node_entries()
-            .flat_map(|place| place.status.damped.iter().map(move |one| (place.name, one)));
+            .flat_map(|entry| entry.status.damped.iter().map(move |one| (entry.name, one)));
         waiting
             .filter(|(_, (_, damped))| damped.wait_ms > REPORTED_DELAY_MS)
             .take(REPORTED_MAXIMUM)
@@ -92,8 +92,8 @@ impl Node {
     /// Returns when the coordinator's next delay expires.
     pub(crate) fn damping_timeout(&self) -> Option<u64> {
         let dampings = &self.duties.dampings;
-        let unsaid = dampings.due.iter().filter(|(name, _)| !dampings.said.contains(*name));
-        unsaid.map(|(_, (due, _))| *due).min().filter(|_| self.is_coordinator())
+        let unsent = dampings.due.iter().filter(|(name, _)| !dampings.sent.contains(*name));
+        unsent.map(|(_, (due, _))| *due).min().filter(|_| self.is_coordinator())
     }
 
     /// Validates a client's request and builds the update. If it is invalid, replies with an error and returns `None`.
@@ -134,8 +134,8 @@ impl Node {
             return Err((text, "shorten it, or name it"));
         }
         let is_deletion = value.is_none() && dampen_ms.is_none();
-        let Some(place) = self.replica.node_entry(node) else { return Ok(()) };
-        let HostStatus { attributes, damped, dampening, .. } = place.status;
+        let Some(entry) = self.replica.node_entry(node) else { return Ok(()) };
+        let HostStatus { attributes, damped, dampening, .. } = entry.status;
         if is_deletion && (attributes.contains_key(name) || damped.contains_key(name)) {
             return Ok(());
         }
@@ -152,9 +152,9 @@ impl Node {
         let values = attributes.iter().map(|(name, value)| (name, value.len())).chain(waiting);
         let others = values.chain(dampening.keys().map(|name| (name, 0))).filter(|(other, _)| *other != name);
         let total: usize = others.map(|(name, bytes)| name.len() + bytes + ENTRY_BYTES).sum();
-        let limit = if place.id == place.host { HOST_BYTES_MAXIMUM } else { REMOTE_BYTES_MAXIMUM };
+        let limit = if entry.id == entry.host { HOST_BYTES_MAXIMUM } else { REMOTE_BYTES_MAXIMUM };
         if !is_deletion && total + bytes > limit {
-            let text = format!("the attributes of {} would take more than {} KiB", place.name, limit >> 10);
+            let text = format!("the attributes of {} would take more than {} KiB", entry.name, limit >> 10);
             return Err((text, "delete some with `hafen attrd_updater --delete`"));
         }
         Ok(())
@@ -164,8 +164,8 @@ impl Node {
     /// remote node's applies only to that node, and only while no host has one.
     fn dampening(&self, node: HostId, name: &str, given: Option<u64>) -> Option<u64> {
         let longest = |counts: &dyn Fn(HostId, HostId) -> bool| {
-            let places = self.replica.node_entries().filter(|place| counts(place.id, place.host));
-            places.filter_map(|place| place.status.dampening.get(name)).copied().max()
+            let entries = self.replica.node_entries().filter(|entry| counts(entry.id, entry.host));
+            entries.filter_map(|entry| entry.status.dampening.get(name)).copied().max()
         };
         // A release without the ledger shares all delays, and all members must reach the same state.
         if !self.all_have_ledger() {
@@ -187,7 +187,7 @@ impl Node {
     ) {
         let AttributeUpdate { host, name, value, dampen_ms } = update;
         let wait_ms = self.dampening(host, &name, dampen_ms).unwrap_or(0);
-        let Some(record) = self.replica.change(in_order).place_mut(host) else { return };
+        let Some(record) = self.replica.change(in_order).node_entry_mut(host) else { return };
         if let Some(dampen_ms) = dampen_ms {
             record.status.dampening.insert(name.clone(), dampen_ms);
         }
@@ -204,7 +204,7 @@ impl Node {
                 return;
             }
             record.status.damped.insert(name.clone(), Damped { value, wait_ms });
-            self.damp_anew(&name, wait_ms);
+            self.restart_damping(&name, wait_ms);
         }
         if wait_ms == 0 {
             self.waiting_values_count(in_order, &BTreeSet::from([name]), position);
@@ -218,9 +218,9 @@ impl Node {
         names: &BTreeSet<String>,
         position: u64,
     ) {
-        let hosts: Vec<HostId> = self.replica.node_entries().map(|place| place.id).collect();
+        let hosts: Vec<HostId> = self.replica.node_entries().map(|entry| entry.id).collect();
         for host in hosts {
-            let Some(record) = self.replica.change(in_order).place_mut(host) else { continue };
+            let Some(record) = self.replica.change(in_order).node_entry_mut(host) else { continue };
             let waiting = std::mem::take(&mut record.status.damped);
             let (due, left): (BTreeMap<_, _>, BTreeMap<_, _>) =
                 waiting.into_iter().partition(|(name, _)| names.contains(name));
@@ -233,12 +233,12 @@ impl Node {
     /// Returns the latest values of attributes, including delayed ones.
     pub(crate) fn latest_attributes(&self, name: Option<&str>, host: Option<HostId>) -> Vec<AttributeReport> {
         let mut attributes = Vec::new();
-        for place in self.replica.node_entries().filter(|place| host.is_none_or(|host| host == place.id)) {
-            let status = place.status;
+        for entry in self.replica.node_entries().filter(|entry| host.is_none_or(|host| host == entry.id)) {
+            let status = entry.status;
             let names: BTreeSet<&String> = status.attributes.keys().chain(status.damped.keys()).collect();
             for found in names.into_iter().filter(|found| name.is_none_or(|name| name == found.as_str())) {
                 let value = latest(status, found);
-                attributes.push(AttributeReport { host: place.name.to_owned(), name: found.clone(), value });
+                attributes.push(AttributeReport { host: entry.name.to_owned(), name: found.clone(), value });
             }
         }
         attributes

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use hafen_protocol::handover::Step;
-use hafen_protocol::message::{Change, Execute, Message, OperationResult, Operator};
+use hafen_protocol::handover::RecoveryStep;
+use hafen_protocol::message::{Change, Execute, Message, OperationResult, OperatorRequest};
 use hafen_protocol::remote::executor_name;
 use hafen_protocol::{HostId, Incarnation, MemberId};
 use hafen_operation_name::OperationName;
@@ -14,13 +14,13 @@ use hafen_operation_name::OperationName;
 use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};
 use crate::claims;
-use crate::driver::{Matched, Outcome};
+use crate::driver::{CompletionMatch, Outcome};
 use crate::events::{self, Loss};
 use crate::history;
 use crate::node::Node;
-use crate::node::fencing::operator::Word;
+use crate::node::fencing::operator::OffConfirmation;
 use crate::node::log::Cause;
-use crate::replica::{HostEvent, HostState, Refusal};
+use crate::replica::{HostEvent, HostState, ChangeRefusal};
 
 impl Node {
     /// Applies one message of the total order.
@@ -45,7 +45,7 @@ impl Node {
             Message::Persisted { position } => self.membership.disk_reached(from.host, position),
             Message::DiskFailed { reason } => self.member_disk_failed(from, reason),
             Message::DiskHealthy => self.member_disk_healthy(from),
-            Message::Started if by_coordinator => self.replica.change(in_order).seasoned = true,
+            Message::Started if by_coordinator => self.replica.change(in_order).startup_complete = true,
             Message::Settled { position } if by_coordinator => {
                 self.requests.settled(position);
                 self.local.settled();
@@ -136,7 +136,7 @@ impl Node {
         let applied = if in_term || forced {
             self.replica.change(in_order).apply_change(change)
         } else {
-            Err(Refusal::Stale)
+            Err(ChangeRefusal::Stale)
         };
         match applied {
             Ok(()) => {
@@ -154,9 +154,9 @@ impl Node {
                     self.request_replan(position, Cause::of_event(text, event));
                 }
             }
-            Err(Refusal::Stale) if opens && from == self.me() => self.duties.term.reopen(),
-            Err(Refusal::Stale) => {}
-            Err(Refusal::Diverged(text)) => return self.diverged(&text),
+            Err(ChangeRefusal::Stale) if opens && from == self.me() => self.duties.term.reopen(),
+            Err(ChangeRefusal::Stale) => {}
+            Err(ChangeRefusal::Diverged(text)) => return self.diverged(&text),
         }
         if change.answers.is_empty() && !opens {
             self.host_list_change_delivered(position, applied.is_ok());
@@ -255,7 +255,7 @@ impl Node {
             self.remember();
             self.outputs.push_back(Output::AcknowledgeResults { through: result.sequence });
         }
-        if from == self.me() && Step::of(&result.order.task).is_none() {
+        if from == self.me() && RecoveryStep::of(&result.order.task).is_none() {
             self.alert_operation(result);
         }
         let Some(consequence) = consequence else { return };
@@ -274,11 +274,11 @@ impl Node {
         // In a cluster with many remote nodes most results are "not running", and most of those need no check.
         let is_absent = order.remote_node.is_some() && result.rc == history::RC_NOT_RUNNING;
         if !is_absent || self.replica.watches_for_double(&order.resource) {
-            self.look_for_double(in_order, from.host, &order.resource, result.ended_wall_ms / 1000);
+            self.check_for_double(in_order, from.host, &order.resource, result.ended_wall_ms / 1000);
         }
         let event = self.log_result(result, &uname);
         let matched = self.planner.operation_ended(result);
-        if matched == Matched::AsPlanned || consequence.changed {
+        if matched == CompletionMatch::AsPlanned || consequence.changed {
             self.requests.unsettled(position);
         }
         let cause = || {
@@ -286,7 +286,7 @@ impl Node {
             Cause::of_event(text, event)
         };
         match matched {
-            Matched::Unknown if consequence.changed => {
+            CompletionMatch::Unknown if consequence.changed => {
                 self.end_unplanned_migration(result);
                 let was_awaited = self.planner.is_planned_around(&order.transition_key)
                     || was_pending && order.interval_ms > 0;
@@ -295,7 +295,7 @@ impl Node {
                     false => self.request_replan(position, cause()),
                 }
             }
-            Matched::Failed(_) if consequence.changed => self.planner.step_failed(cause()),
+            CompletionMatch::Failed(_) if consequence.changed => self.planner.step_failed(cause()),
             _ => {}
         }
     }
@@ -309,7 +309,7 @@ impl Node {
         transition_key: Option<&str>,
         position: u64,
     ) {
-        let Some(record) = self.replica.change(in_order).place_mut(host) else { return };
+        let Some(record) = self.replica.change(in_order).node_entry_mut(host) else { return };
         let (uname, speaker) = (record.name.to_owned(), record.host);
         if operation.is_none() && *record.state != HostState::Member {
             // A host that cannot be probed again keeps its history, which is the only record of what runs there.
@@ -329,8 +329,8 @@ impl Node {
             }
         }
         if speaker == self.me().host {
-            let place = (speaker != host).then_some(uname.as_str());
-            self.local.forget(&executor_name(resource, place), operation.as_ref(), &mut self.outputs);
+            let remote_node = (speaker != host).then_some(uname.as_str());
+            self.local.forget(&executor_name(resource, remote_node), operation.as_ref(), &mut self.outputs);
         }
         match transition_key {
             Some(key) => {
@@ -351,7 +351,7 @@ impl Node {
         transition_key: Option<&str>,
         position: u64,
     ) {
-        let Some(record) = self.replica.change(in_order).place_mut(host) else { return };
+        let Some(record) = self.replica.change(in_order).node_entry_mut(host) else { return };
         let (uname, speaker) = (record.name.to_owned(), record.host);
         let mut changed = Vec::new();
         for (name, value) in values {
@@ -406,27 +406,27 @@ impl Node {
         self.request_replan(position, Cause::of_event(format!("{uname}: {cause}"), event));
     }
 
-    fn operator_asks(&mut self, in_order: InOrder, from: MemberId, operator: Operator, position: u64) {
+    fn operator_asks(&mut self, in_order: InOrder, from: MemberId, operator: OperatorRequest, position: u64) {
         match operator {
-            Operator::Fence { host, action, origin } => {
+            OperatorRequest::Fence { host, action, origin } => {
                 self.fencer.operator_asks(host, action, origin, self.now.monotonic_ms);
             }
-            Operator::ConfirmOff { host, origin, wall_ms, run } => {
-                self.vouched_off(in_order, from, host, &Word { origin, wall_ms, run }, position);
+            OperatorRequest::ConfirmOff { host, origin, wall_ms, run } => {
+                self.confirmed_as_off(in_order, from, host, &OffConfirmation { origin, wall_ms, run }, position);
             }
-            Operator::ProceedWithout { host, origin, wall_ms, run } => {
+            OperatorRequest::ProceedWithout { host, origin, wall_ms, run } => {
                 self.proceed_without_delivered(
                     in_order,
                     from,
                     host,
-                    &Word { origin, wall_ms, run },
+                    &OffConfirmation { origin, wall_ms, run },
                     position,
                 );
             }
-            Operator::Fail { host, resource, wall_ms } => {
+            OperatorRequest::Fail { host, resource, wall_ms } => {
                 self.failure_asserted(in_order, host, &resource, wall_ms, position)
             }
-            Operator::Replan { cause, acknowledged } => {
+            OperatorRequest::Replan { cause, acknowledged } => {
                 if let Some(what) = acknowledged {
                     self.acknowledgement_delivered(in_order, &what);
                 }
@@ -446,7 +446,7 @@ impl Node {
         wall_ms: u64,
         position: u64,
     ) {
-        let Some(record) = self.replica.change(in_order).place_mut(host) else { return };
+        let Some(record) = self.replica.change(in_order).node_entry_mut(host) else { return };
         let (uname, speaker) = (record.name.to_owned(), record.host);
         if !history::record_asserted_failure(record.status, resource, &uname, wall_ms, "Simulated failure") {
             return;
@@ -454,7 +454,7 @@ impl Node {
         if speaker == self.me().host {
             self.remember();
         }
-        let event = events::said_to_have_failed(resource, &uname);
+        let event = events::failure_reported(resource, &uname);
         let text = event.text.clone();
         let event = self.log(event);
         self.request_replan(position, Cause::of_event(text, event));

@@ -76,7 +76,7 @@ impl Node {
 
     /// Returns the IDs and names of CIB nodes that are not hosts of this cluster, as a configuration from another cluster brings
     /// them.
-    pub(crate) fn strangers(&self) -> Vec<(String, String)> {
+    pub(crate) fn non_member_nodes(&self) -> Vec<(String, String)> {
         let known = |name: &str| self.replica.host_by_name(name).is_some();
         let nodes = self.replica.cib().nodes().into_iter().flat_map(|nodes| nodes.children_named("node"));
         let members = nodes.filter(|node| matches!(node.attribute("type"), None | Some("member" | "normal")));
@@ -120,7 +120,7 @@ impl Node {
             self.replica.hosts.iter().filter(|(_, record)| !matches!(record.state(), HostState::Down { .. }));
         let hosts = records.map(|(&host, record)| (host, record.uname.clone())).collect();
         crate::edits::ensure_nodes(&mut cib, &hosts);
-        self.strangers().iter().for_each(|(id, _)| crate::edits::drop_node(&mut cib, id));
+        self.non_member_nodes().iter().for_each(|(id, _)| crate::edits::drop_node(&mut cib, id));
         cib
     }
 }

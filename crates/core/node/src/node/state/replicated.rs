@@ -76,9 +76,9 @@ impl Node {
             Delivery::Message { from, bytes } => match self.link.receive(from, &bytes) {
                 Ok(Some(envelope)) => self.delivered(in_order, from, envelope),
                 Ok(None) => {}
-                Err(GarbageError::Protocol(version)) => self.foreign_greeting(in_order, from, version),
+                Err(GarbageError::Protocol(version)) => self.incompatible_hello(in_order, from, version),
                 Err(GarbageError::Version(version)) => {
-                    self.foreign_greeting(in_order, from, u32::from(version))
+                    self.incompatible_hello(in_order, from, u32::from(version))
                 }
                 Err(error) => {
                     self.log(events::bad_frame(from.host, error));

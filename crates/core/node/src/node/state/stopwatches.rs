@@ -18,7 +18,7 @@ use hafen_scheduler::FAILED_AT;
 
 use crate::membership::Phase;
 use crate::node::Node;
-use crate::replica::{HostRecord, HostState, Replica, Standing};
+use crate::replica::{HostRecord, HostState, Replica, RemoteState};
 use crate::status_xml;
 
 /// The scheduler gets a failure's recorded time if that is this close to the true one, in seconds.
@@ -98,7 +98,7 @@ fn timestamps(replica: &Replica) -> Vec<Timestamp> {
     let fencings = fencings.filter(|start| matches!(start.reason, Some(FenceReason::FailedStop(_))));
     let remotes = replica.properties().remotes.iter().filter(|(_, one)| one.connection.reconnect_ms > 0);
     let fenced_remotes = remotes.filter_map(|(name, _)| match replica.standing(name) {
-        Standing::Empty(Some(_), wall_ms) => Some((HostId::of_remote(name), wall_ms)),
+        RemoteState::Empty(Some(_), wall_ms) => Some((HostId::of_remote(name), wall_ms)),
         _ => None,
     });
     let mut all: Vec<Timestamp> =

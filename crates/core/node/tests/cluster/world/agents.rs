@@ -108,9 +108,9 @@ impl World {
         if let Some(under_way) = self.agents.under_way.get_mut(&host) {
             *under_way = under_way.saturating_sub(1);
         }
-        let told = (host.0, order.resource.clone(), order.task.to_string());
+        let failure_key = (host.0, order.resource.clone(), order.task.to_string());
         let failure =
-            self.agents.fails.get(&told).copied().or(self.agents.is_unanswered(&order).then_some(1));
+            self.agents.fails.get(&failure_key).copied().or(self.agents.is_unanswered(&order).then_some(1));
         let Some(state) = self.hosts.get_mut(&host) else { return };
         let resource = &order.executor_name();
         let active = if order.remote_node.is_some() { &mut self.agents.on_remotes } else { &mut state.active };

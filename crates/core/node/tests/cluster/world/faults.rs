@@ -29,7 +29,7 @@ impl World {
     }
 
     /// Sends the foreign daemon's hello for a view.
-    pub(super) fn greet_as_foreigner(&mut self, member: MemberId, protocol: u32, view: &View) {
+    pub(super) fn send_incompatible_hello(&mut self, member: MemberId, protocol: u32, view: &View) {
         let hello = Hello {
             protocol,
             uname: format!("host{}", member.host),
@@ -39,7 +39,7 @@ impl World {
             promised_term: 0,
             disk_healthy: true,
             complete: true,
-            seasoned: false,
+            startup_complete: false,
             quorate_ring: 0,
             coordinated: false,
             status: HostStatus::default(),

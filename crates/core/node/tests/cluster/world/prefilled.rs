@@ -59,9 +59,9 @@ impl World {
                 boot_id: format!("boot-{}", state.boot),
                 status,
                 recurring: Vec::new(),
-                seasoned: true,
+                startup_complete: true,
                 seen_quorum: true,
-                doomed: false,
+                self_fencing: false,
                 hosts_off: None,
             }));
         }

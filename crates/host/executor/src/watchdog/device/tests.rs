@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::*;
-use crate::watchdog::{Done, Order};
-use hafen_executor_core::watchdog::Plan;
+use crate::watchdog::{WatchdogOutcome, WatchdogCommand};
+use hafen_executor_core::watchdog::WatchdogPlan;
 
 const UNSUPPORTED: i32 = 95;
 const NO_IOCTL: i32 = 25;
@@ -18,12 +18,12 @@ type Fit = fn(u32) -> Result<u32, i32>;
 struct Habits {
     fit: Fit,
     /// Whether the driver reports its timeout.
-    tells: bool,
+    reports_timeout: bool,
     nowayout: bool,
     magic_close: bool,
 }
 
-const PLAIN: Habits = Habits { fit: Ok, tells: true, nowayout: false, magic_close: true };
+const PLAIN: Habits = Habits { fit: Ok, reports_timeout: true, nowayout: false, magic_close: true };
 
 struct Hardware {
     habits: Habits,
@@ -69,17 +69,17 @@ impl Bench {
     }
 
     /// Carries out the plan's orders for `ms` milliseconds. Panics if the host is reset.
-    fn live(&self, plan: &mut Plan, device: &mut Device, ms: u64, may_feed: bool) {
+    fn live(&self, plan: &mut WatchdogPlan, device: &mut Device, ms: u64, may_feed: bool) {
         let until_ms = self.hardware().now_ms + ms;
         loop {
             let now_ms = self.hardware().now_ms;
             while let Some(order) = plan.next(now_ms, may_feed) {
                 let result = match order {
-                    Order::Arm(wish) => device.arm(wish).map(Done::Armed),
-                    Order::Feed => device.feed().map(|()| Done::Fed),
-                    Order::Disarm => device.disarm().map(|disarmed| match disarmed {
-                        Disarmed::Stopped => Done::Stopped,
-                        Disarmed::GoesOn(timeout_ms) => Done::GoesOn(timeout_ms),
+                    WatchdogCommand::Arm(spec) => device.arm(spec).map(WatchdogOutcome::Armed),
+                    WatchdogCommand::Feed => device.feed().map(|()| WatchdogOutcome::Fed),
+                    WatchdogCommand::Disarm => device.disarm().map(|disarmed| match disarmed {
+                        DisarmOutcome::Stopped => WatchdogOutcome::Stopped,
+                        DisarmOutcome::GoesOn(timeout_ms) => WatchdogOutcome::GoesOn(timeout_ms),
                     }),
                 };
                 plan.done(order, result.map_err(|error| error.to_string()), now_ms);
@@ -109,7 +109,7 @@ impl Driver for Handle {
 
     fn timeout_s(&mut self) -> io::Result<u32> {
         let hardware = self.bench.hardware();
-        if hardware.habits.tells {
+        if hardware.habits.reports_timeout {
             Ok(hardware.timeout_s)
         } else {
             Err(io::Error::from_raw_os_error(NO_IOCTL))
@@ -151,7 +151,7 @@ impl Drop for Handle {
     }
 }
 
-const WISH: Wish = Wish { timeout_ms: 2_000, limit_ms: 9_000 };
+const SPEC: TimeoutSpec = TimeoutSpec { timeout_ms: 2_000, limit_ms: 9_000 };
 
 /// Each driver has a name, its quirks, the effective timeout for a request of 2 s with a limit of 9 s, and whether that is short
 /// enough.
@@ -164,17 +164,17 @@ fn drivers() -> Vec<(&'static str, Habits, Option<u64>, bool)> {
         ("rounds up to minutes", with(|s| Ok(s.next_multiple_of(60))), Some(60), false),
         ("refuses all", with(|_| Err(INVALID)), Some(30), false),
         ("knows only its own", with(|_| Err(UNSUPPORTED)), Some(30), false),
-        ("says nothing", Habits { tells: false, ..with(|_| Err(NO_IOCTL)) }, None, false),
-        ("tells only what it has set", Habits { tells: false, ..with(|s| Ok(s + 1)) }, Some(3), true),
+        ("says nothing", Habits { reports_timeout: false, ..with(|_| Err(NO_IOCTL)) }, None, false),
+        ("tells only what it has set", Habits { reports_timeout: false, ..with(|s| Ok(s + 1)) }, Some(3), true),
     ]
 }
 
 #[test]
 fn whatever_a_driver_makes_of_the_timeout_the_host_lives_and_starts_depend_on_it() {
     for (name, habits, timeout_s, short_enough) in drivers() {
-        let (bench, mut plan) = (Bench::new(habits), Plan::default());
+        let (bench, mut plan) = (Bench::new(habits), WatchdogPlan::default());
         let mut device = bench.device();
-        plan.want(WISH);
+        plan.want(SPEC);
         bench.live(&mut plan, &mut device, 200_000, true);
         assert_eq!(plan.timeout_ms(), timeout_s.map(|timeout_s| timeout_s * 1000), "{name}");
         assert_eq!(plan.refusal(0).is_none(), short_enough, "{name}: {:?}", plan.refusal(0));
@@ -188,11 +188,11 @@ fn whatever_a_driver_makes_of_the_timeout_the_host_lives_and_starts_depend_on_it
 fn it_is_disarmed_or_fed_until_the_host_is_off() {
     for (name, habits, ..) in drivers() {
         for nowayout in [false, true] {
-            let (bench, mut plan) = (Bench::new(Habits { nowayout, ..habits }), Plan::default());
+            let (bench, mut plan) = (Bench::new(Habits { nowayout, ..habits }), WatchdogPlan::default());
             let mut device = bench.device();
-            plan.want(WISH);
+            plan.want(SPEC);
             bench.live(&mut plan, &mut device, 5_000, true);
-            plan.want(Wish::NONE);
+            plan.want(TimeoutSpec::NONE);
             bench.live(&mut plan, &mut device, 200_000, false);
             assert_eq!(
                 (plan.is_idle(), bench.hardware().expires_ms.is_some()),
@@ -206,16 +206,16 @@ fn it_is_disarmed_or_fed_until_the_host_is_off() {
 #[test]
 fn a_next_executor_takes_over_in_time() {
     for (name, habits, ..) in drivers() {
-        let (bench, mut plan) = (Bench::new(Habits { nowayout: true, ..habits }), Plan::default());
+        let (bench, mut plan) = (Bench::new(Habits { nowayout: true, ..habits }), WatchdogPlan::default());
         let mut device = bench.device();
-        for wish in [WISH, Wish::NONE] {
-            plan.want(wish);
+        for spec in [SPEC, TimeoutSpec::NONE] {
+            plan.want(spec);
             bench.live(&mut plan, &mut device, 5_000, true);
             // The executor is killed: the kernel closes the device, without a magic close.
             drop(device);
             bench.hardware().now_ms += 900;
-            let (wish, idle) = plan.to_remember().expect("it runs");
-            (device, plan) = (bench.device(), Plan::left_running(wish, idle));
+            let (spec, idle) = plan.to_remember().expect("it runs");
+            (device, plan) = (bench.device(), WatchdogPlan::left_running(spec, idle));
             bench.live(&mut plan, &mut device, 200_000, !idle);
             assert!(bench.hardware().expires_ms.is_some(), "{name}: it goes on");
         }
@@ -223,10 +223,10 @@ fn a_next_executor_takes_over_in_time() {
 }
 
 #[test]
-fn a_device_that_another_program_holds_is_told_so() {
+fn a_device_that_another_program_holds_is_reported_as_busy() {
     let bench = Bench::new(PLAIN);
     let mut holder = bench.device();
-    holder.arm(WISH).expect("free");
-    let error = bench.device().arm(WISH).expect_err("held").to_string();
+    holder.arm(SPEC).expect("free");
+    let error = bench.device().arm(SPEC).expect_err("held").to_string();
     assert!(error.contains("/dev/watchdog is held by another program"), "{error}");
 }

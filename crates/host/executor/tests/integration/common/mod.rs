@@ -16,7 +16,7 @@ use hafen_sys::{ProcessIdentity, Signal};
 use tempfile::TempDir;
 
 /// Timeout of every wait. Only a failing test reaches it.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 const FOLDER_VARIABLE: &str = "HAFEN_TEST_EXECUTOR_FOLDER";
 /// Environment variable that makes the executor kill a hung daemon quickly. It is unset in most tests, where the test process
 /// itself is the daemon.
@@ -148,7 +148,7 @@ impl Host {
 
     /// Connects a daemon, waiting for the executor to listen.
     pub(crate) async fn connect(&mut self) -> Daemon {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             match connect(&self.path().join("socket")).await {
                 Ok((sender, receiver, welcome)) => {
@@ -193,7 +193,7 @@ impl Drop for Host {
 }
 
 pub(crate) async fn until(mut holds: impl FnMut() -> bool, what: &str) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline, "waited in vain for {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -235,14 +235,14 @@ impl Daemon {
     }
 
     pub(crate) async fn event(&mut self) -> Event {
-        let event = tokio::time::timeout(PATIENCE, self.receiver.receive()).await;
+        let event = tokio::time::timeout(TIMEOUT, self.receiver.receive()).await;
         event.expect("an event comes").expect("the connection holds")
     }
 
     /// Waits for the connection to end, and discards the events before that.
     pub(crate) async fn end(&mut self) -> ClientError {
         loop {
-            match tokio::time::timeout(PATIENCE, self.receiver.receive()).await.expect("the connection ends")
+            match tokio::time::timeout(TIMEOUT, self.receiver.receive()).await.expect("the connection ends")
             {
                 Ok(_) => {}
                 Err(error) => return error,

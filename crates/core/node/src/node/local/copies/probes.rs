@@ -12,7 +12,7 @@ use hafen_vm_config::VmCopy;
 use super::{CopyCommand, Node, Reports};
 use crate::api::Output;
 use crate::replica::HostState;
-use crate::replica::copies::{Expected, Since, is_promoted};
+use crate::replica::copies::{ExpectedState, ActiveSince, is_promoted};
 use crate::{driver, history, properties, status_xml};
 
 /// The bounds of the time between two probes of a round.
@@ -80,7 +80,7 @@ impl Node {
             probes.next_at = now_ms + probes.gap_ms;
             if self.plan_probes() {
                 self.local.copies.probes.round.remove(&resource);
-                if self.replica.expected(self.me().host, &resource) == Expected::Inactive {
+                if self.replica.expected(self.me().host, &resource) == ExpectedState::Inactive {
                     self.begin_probe(resource);
                 }
             }
@@ -194,7 +194,7 @@ impl Node {
         self.copy_checked(
             resource,
             copy,
-            Since { at: self.now.epoch_seconds(), is_exact: false },
+            ActiveSince { at: self.now.epoch_seconds(), is_exact: false },
             false,
             reports,
         );

@@ -20,17 +20,17 @@ const ALIVES_MISSED_MAXIMUM: u32 = 2;
 
 /// The heartbeat state of the current view.
 #[derive(Debug, Default)]
-pub(crate) struct Pulse {
+pub(crate) struct Heartbeat {
     /// The time of this member's next `Alive`, on the monotonic clock.
-    say_at: Option<u64>,
+    send_at: Option<u64>,
     /// For each member, the number of `Alive` messages that each other member has sent since its last message.
     missed: BTreeMap<HostId, BTreeMap<HostId, u32>>,
 }
 
-impl Pulse {
+impl Heartbeat {
     /// Restarts the counts for the members of a new view.
     pub(crate) fn begin(&mut self, members: BTreeSet<HostId>) {
-        self.say_at = None;
+        self.send_at = None;
         self.missed = members.into_iter().map(|host| (host, BTreeMap::new())).collect();
     }
 
@@ -61,20 +61,20 @@ impl Node {
     pub(crate) fn step_pulse(&mut self) {
         let in_view = matches!(self.membership.phase, Phase::Copying | Phase::Synchronised);
         if !in_view || self.link.is_alone() {
-            self.membership.pulse.say_at = None;
+            self.membership.pulse.send_at = None;
             return;
         }
         let now_ms = self.now.monotonic_ms;
-        let due = *self.membership.pulse.say_at.get_or_insert(now_ms + ALIVE_EVERY_MS);
+        let due = *self.membership.pulse.send_at.get_or_insert(now_ms + ALIVE_EVERY_MS);
         let alone = self.membership.view.as_ref().is_none_or(|view| view.members.len() < 2);
         if now_ms >= due && (alone || self.multicast(&Message::Alive)) {
-            self.membership.pulse.say_at = Some(now_ms + ALIVE_EVERY_MS);
+            self.membership.pulse.send_at = Some(now_ms + ALIVE_EVERY_MS);
         }
     }
 
     /// Returns the time of the next `Alive`, on the monotonic clock.
     pub(crate) fn pulse_timeout(&self) -> Option<u64> {
-        self.membership.pulse.say_at
+        self.membership.pulse.send_at
     }
 
     /// Handles a member's `Alive`, and drops the members that it shows to be hung.

@@ -24,7 +24,7 @@ impl Now {
 ///
 /// The shell calls `handle(now, input)`, then `poll_output()` until it returns `None`, then sleeps until `poll_timeout()` or the
 /// next input. When the deadline passes it calls `handle_timeout(now)`, and drains the outputs again.
-pub trait Machine {
+pub trait StateMachine {
     /// An event from outside.
     type Input;
     /// An action for the shell to carry out.

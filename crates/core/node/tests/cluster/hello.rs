@@ -6,7 +6,7 @@ use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
 
 use crate::world::World;
-use crate::{MACHINES, all_synchronised, running_on, settled};
+use crate::{VMS, all_synchronised, running_on, settled};
 
 fn state(world: &World, host: u32, of: u32) -> HostState {
     world.node(host).replica().hosts[&HostId(of)].state().clone()
@@ -14,7 +14,7 @@ fn state(world: &World, host: u32, of: u32) -> HostState {
 
 /// Returns three hosts, where host3's daemon hangs while host2's daemon restarts.
 fn hanging() -> World {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| {
         settled(world, 1) && running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1
     });
@@ -53,7 +53,7 @@ fn the_others_go_on_without_a_daemon_that_hangs_and_take_it_back() {
 
 #[test]
 fn a_ring_that_forms_again_and_again_does_not_wait_for_it_each_time() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     world.hang(3);
     let goes_on = |world: &World| {
@@ -97,7 +97,7 @@ fn the_host_of_a_daemon_that_goes_on_hanging_is_fenced() {
 
 #[test]
 fn a_coordinator_that_hangs_is_succeeded_and_its_host_fenced() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     let both_run = |world: &World| running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1;
     world.until("all run", |world| settled(world, 1) && both_run(world));
     assert!(world.node(1).is_coordinator());
@@ -114,8 +114,8 @@ fn a_coordinator_that_hangs_is_succeeded_and_its_host_fenced() {
 }
 
 #[test]
-fn members_that_say_nothing_for_long_stay_members() {
-    let mut world = World::new(3, MACHINES);
+fn members_that_are_idle_for_long_stay_members() {
+    let mut world = World::new(3, VMS);
     world.until("all run", |world| settled(world, 1));
     world.pass(30 * 60_000);
     assert!(all_synchronised(&world, &[1, 2, 3]), "{}", world.story());
@@ -137,7 +137,7 @@ fn a_change_made_without_the_silent_member_reaches_it_later() {
 
 #[test]
 fn a_daemon_of_another_version_is_named_so_and_not_waited_for() {
-    let mut world = World::new(3, MACHINES);
+    let mut world = World::new(3, VMS);
     world.until("three", |world| settled(world, 1));
     world.kill_daemon(HostId(3));
     world.pass(200);
@@ -160,7 +160,7 @@ fn a_daemon_of_another_version_is_named_so_and_not_waited_for() {
 #[test]
 fn a_fencing_that_went_with_its_daemon_is_tried_again() {
     let switch = r#"<rsc_location id="l1" rsc="switch" node="host3" score="INFINITY"/></constraints>"#;
-    let cib = MACHINES.replace("<constraints/>", &format!("<constraints>{switch}"));
+    let cib = VMS.replace("<constraints/>", &format!("<constraints>{switch}"));
     let mut world = World::new(4, &cib);
     world.until("all run", |world| settled(world, 1));
     world.fencing_hangs = true;
@@ -173,7 +173,7 @@ fn a_fencing_that_went_with_its_daemon_is_tried_again() {
 
 #[test]
 fn a_host_that_met_only_a_daemon_that_hangs_changes_nothing_alone() {
-    let mut world = World::with(2, MACHINES, |settings| settings.two_node = true);
+    let mut world = World::with(2, VMS, |settings| settings.two_node = true);
     world.until("two", |world| settled(world, 1));
     world.power_off(HostId(2));
     world.until("it is fenced", |world| {
@@ -205,7 +205,7 @@ fn a_host_that_met_only_a_daemon_that_hangs_changes_nothing_alone() {
 #[test]
 fn a_fencing_goes_on_when_its_member_was_apart_for_a_while() {
     let switch = r#"<rsc_location id="l1" rsc="switch" node="host3" score="INFINITY"/></constraints>"#;
-    let cib = MACHINES.replace("<constraints/>", &format!("<constraints>{switch}"));
+    let cib = VMS.replace("<constraints/>", &format!("<constraints>{switch}"));
     let mut world = World::new(4, &cib);
     world.until("all run", |world| settled(world, 1));
     world.fencing_hangs = true;
@@ -226,10 +226,10 @@ fn a_fencing_goes_on_when_its_member_was_apart_for_a_while() {
 #[test]
 fn what_a_host_without_its_daemon_may_run_is_not_started_by_a_cluster_that_never_met_it() {
     for hangs in [false, true] {
-        let patient =
+        let waits_long =
             r#"<nvpair id="o2" name="daemon-restart-timeout" value="100s"/></cluster_property_set>"#;
         let there = r#"<rsc_location id="l1" rsc="vm1" node="host3" score="100"/></constraints>"#;
-        let cib = MACHINES.replace("</cluster_property_set>", patient);
+        let cib = VMS.replace("</cluster_property_set>", waits_long);
         let cib = cib.replace("<constraints/>", &format!("<constraints>{there}"));
         let mut world = World::new(3, &cib);
         world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [3]);
@@ -252,7 +252,7 @@ fn what_a_host_without_its_daemon_may_run_is_not_started_by_a_cluster_that_never
 
 #[test]
 fn a_host_whose_copy_never_comes_goes_on_without_the_coordinator_that_hangs() {
-    let mut world = World::with(2, MACHINES, |settings| {
+    let mut world = World::with(2, VMS, |settings| {
         settings.two_node = true;
         settings.stream_delay = Span::exactly(100_000);
     });
@@ -277,7 +277,7 @@ fn a_new_member_that_hangs_keeps_no_part_without_quorum_from_stopping() {
     let member = |id: &str| format!(r#"<primitive id="{id}" class="ocf" provider="test" type="vm"/>"#);
     let group = format!(r#"<group id="g">{}{}</group></resources>"#, member("g1"), member("g2"));
     let there = r#"<constraints><rsc_location id="l1" rsc="g" node="host1" score="100"/></constraints>"#;
-    let cib = MACHINES.replace("</resources>", &group).replace("<constraints/>", there);
+    let cib = VMS.replace("</resources>", &group).replace("<constraints/>", there);
     let mut world = World::new(4, &cib);
     world.until("all run", |world| settled(world, 1) && running_on(world, "g2") == [1]);
     let part = |hosts: [u32; 2]| hosts.map(HostId).into();
@@ -293,14 +293,14 @@ fn a_new_member_that_hangs_keeps_no_part_without_quorum_from_stopping() {
 }
 
 #[test]
-fn nobody_waits_for_what_a_daemon_that_hangs_was_told_to_do() {
+fn nobody_waits_for_the_orders_of_a_hung_daemon() {
     let there = |id: &str, host: u32| {
         format!(r#"<rsc_location id="l-{id}" rsc="{id}" node="host{host}" score="100"/>"#)
     };
     let likes = format!("<constraints>{}{}</constraints>", there("vm1", 3), there("vm2", 2));
     let monitor =
         r#"type="vm"><operations><op id="vm2-m" name="monitor" interval="10s"/></operations></primitive>"#;
-    let cib = MACHINES.replace("<constraints/>", &likes).replace(r#"type="vm"/>"#, monitor);
+    let cib = VMS.replace("<constraints/>", &likes).replace(r#"type="vm"/>"#, monitor);
     let mut world = World::new(3, &cib);
     let both_run = |world: &World| running_on(world, "vm1") == [3] && running_on(world, "vm2") == [2];
     world.until("all run", |world| settled(world, 1) && both_run(world));

@@ -27,7 +27,7 @@ use crate::replica::HostState;
 
 /// The evidence about absent hosts that this daemon has gathered since it started.
 #[derive(Debug, Default)]
-pub(crate) struct Witness {
+pub(crate) struct DownEvidence {
     /// The last time at which it had quorum, on the monotonic clock.
     quorate_at: Option<u64>,
     /// The hosts that an operator has confirmed to be off, and that have not been in a view since.
@@ -38,7 +38,7 @@ pub(crate) struct Witness {
     listed: Option<BTreeMap<HostId, String>>,
 }
 
-impl Witness {
+impl DownEvidence {
     pub(super) fn had_quorum_at(&mut self, monotonic_ms: u64) {
         self.quorate_at = Some(monotonic_ms);
     }
@@ -99,7 +99,7 @@ impl Node {
     pub(super) fn drop_settled_doubts(&mut self) {
         let others = self.membership.hellos.iter().filter(|(member, _)| **member != self.me());
         let minority_acts = self.replica.properties().ignores_quorum();
-        let knows_all = |hello: &Hello| hello.quorate_ring > 0 && (hello.seasoned || !minority_acts);
+        let knows_all = |hello: &Hello| hello.quorate_ring > 0 && (hello.startup_complete || !minority_acts);
         if self.majority_is_here() && others.clone().any(|(_, hello)| knows_all(hello)) {
             self.witness.unknown.clear();
         }

@@ -65,7 +65,7 @@ fn drained(world: &World) -> Vec<&str> {
 }
 
 #[test]
-fn machines_start_by_priority_and_dependencies_and_no_more_at_once_than_the_limit() {
+fn vms_start_by_priority_and_dependencies_and_no_more_at_once_than_the_limit() {
     let mut world = cluster(&[("vm-start-limit", "2"), ("vm-boot-time", "30s")]);
     world.until("the first ones", |world| done(world, "start").len() == 2);
     world.pass(25_000);

@@ -10,7 +10,7 @@ use hafen_executor_core::wire::{End, FenceOperation};
 use hafen_node::fence_devices::{CheckKind, DeviceCheck};
 
 use super::agent::{self, AgentFacts, Kind};
-use super::{STATUS_OFF, STATUS_ON, beginning, said};
+use super::{STATUS_OFF, STATUS_ON, beginning, failure_text};
 
 /// Upper limit for the timeout of each step, so that a check does not keep a device busy.
 const ANSWER_TIMEOUT_MS: u64 = 20_000;
@@ -18,7 +18,7 @@ const ANSWER_TIMEOUT_MS: u64 = 20_000;
 const ID_PREFIX: &str = "look";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Step {
+enum CheckStage {
     Monitor,
     List,
     /// The status of the target with this index.
@@ -36,13 +36,13 @@ pub(crate) enum Purpose {
 
 /// A check of one device in progress.
 #[derive(Debug)]
-pub(crate) struct Look {
+pub(crate) struct RunningCheck {
     pub(crate) number: u64,
     check: DeviceCheck,
     facts: Option<AgentFacts>,
     here: String,
     purpose: Purpose,
-    step: Step,
+    step: CheckStage,
     /// The names that the device listed, in lower case, or `None` without a successful `list`.
     listed: Option<BTreeSet<String>>,
     able: BTreeMap<String, bool>,
@@ -51,7 +51,7 @@ pub(crate) struct Look {
 
 /// The result of a check.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Found {
+pub(crate) struct CheckResult {
     pub(crate) device: String,
     /// Whether the device can fence a host, by host name in lower case. Hosts for which that is unknown are missing.
     pub(crate) targets: BTreeMap<String, bool>,
@@ -60,80 +60,80 @@ pub(crate) struct Found {
 
 /// The next operation of a check, or its result.
 #[derive(Debug)]
-pub(crate) enum Looked {
+pub(crate) enum CheckProgress {
     Run(Box<FenceOperation>),
-    Found(Found),
+    Found(CheckResult),
 }
 
-impl Look {
+impl RunningCheck {
     pub(crate) fn begin(
         number: u64,
         check: DeviceCheck,
         facts: Option<AgentFacts>,
         here: &str,
         purpose: Purpose,
-    ) -> (Self, Looked) {
-        let mut look = Self {
+    ) -> (Self, CheckProgress) {
+        let mut running_check = Self {
             number,
             check,
             facts,
             here: here.to_owned(),
             purpose,
-            step: Step::Monitor,
+            step: CheckStage::Monitor,
             listed: None,
             able: BTreeMap::new(),
             checks: Vec::new(),
         };
-        if !look.check.allowed {
+        if !running_check.check.allowed {
             let why = "a location constraint keeps it off this host";
-            look.note(FenceCheck::NOT_TRIED, None, true, why, 0);
-            let found = look.found();
-            return (look, Looked::Found(found));
+            running_check.note(FenceCheck::NOT_TRIED, None, true, why, 0);
+            let found = running_check.found();
+            return (running_check, CheckProgress::Found(found));
         }
-        let first = match look.purpose {
-            Purpose::Drill(_) => Some(Step::Monitor),
-            Purpose::Learn => look.after(&Step::Monitor),
+        let first = match running_check.purpose {
+            Purpose::Drill(_) => Some(CheckStage::Monitor),
+            Purpose::Learn => running_check.after(&CheckStage::Monitor),
         };
-        let looked = look.go_to(first);
-        (look, looked)
+        let progress = running_check.go_to(first);
+        (running_check, progress)
     }
 
     /// The id of the current step.
     pub(crate) fn operation_id(&self) -> String {
         let step = match self.step {
-            Step::Monitor => "monitor".to_owned(),
-            Step::List => "list".to_owned(),
-            Step::Status(target) => format!("status/{target}"),
+            CheckStage::Monitor => "monitor".to_owned(),
+            CheckStage::List => "list".to_owned(),
+            CheckStage::Status(target) => format!("status/{target}"),
         };
         format!("{ID_PREFIX}/{}/{}/{step}", self.number, self.check.device.id)
     }
 
-    pub(crate) fn step_ended(&mut self, end: &End) -> Looked {
+    pub(crate) fn step_ended(&mut self, end: &End) -> CheckProgress {
         let rc = (end.op_status == OpStatus::Done).then_some(end.rc.0);
         let is_drill = self.purpose != Purpose::Learn;
         match self.step.clone() {
-            Step::Monitor => {
+            CheckStage::Monitor => {
                 // A device for a single host exits with 2 if that host is off.
                 let succeeded = matches!(rc, Some(0 | STATUS_OFF));
                 self.note("monitor", None, succeeded, &self.words(succeeded, end), end.exec_time_ms);
                 if !succeeded {
                     // Further steps would fail in the same way, and take as long.
-                    return Looked::Found(self.found());
+                    return CheckProgress::Found(self.found());
                 }
             }
-            Step::List if rc == Some(0) => self.take_list(end, is_drill),
-            Step::List if self.check.kind != CheckKind::Default && is_drill => {
-                self.note("list", None, false, &said(end), end.exec_time_ms);
+            CheckStage::List if rc == Some(0) => self.take_list(end, is_drill),
+            CheckStage::List if self.check.kind != CheckKind::Default && is_drill => {
+                self.note("list", None, false, &failure_text(end), end.exec_time_ms);
             }
-            Step::List => {}
-            Step::Status(target) => self.take_status(target, rc, end, is_drill),
+            CheckStage::List => {}
+            CheckStage::Status(target) => self.take_status(target, rc, end, is_drill),
         }
         let next = self.after(&self.step.clone());
         self.go_to(next)
     }
 
     /// Ends the check with a failure, because a step could not be run.
-    pub(crate) fn step_lost(&mut self, reason: &str) -> Found {
+    pub(crate) fn step_lost(&mut self, reason: &str) -> CheckResult {
         self.note("monitor", None, false, reason, 0);
         self.found()
     }
@@ -174,7 +174,7 @@ impl Look {
             let answer = match rc {
                 Some(STATUS_ON) => "on".to_owned(),
                 Some(STATUS_OFF) => "off".to_owned(),
-                _ => said(end),
+                _ => failure_text(end),
             };
             self.note("status", Some(&uname), succeeded, &answer, end.exec_time_ms);
         }
@@ -183,7 +183,7 @@ impl Look {
     fn words(&self, succeeded: bool, end: &End) -> String {
         let remark = end.stderr.lines().find(|line| !line.trim().is_empty());
         match (succeeded, remark) {
-            (false, _) => said(end),
+            (false, _) => failure_text(end),
             (true, Some(remark)) if Kind::of(&self.check.device) == Kind::Null => remark.to_owned(),
             (true, _) => "answers".to_owned(),
         }
@@ -209,44 +209,44 @@ impl Look {
     }
 
     /// Returns the next step that the check needs, if any.
-    fn after(&self, step: &Step) -> Option<Step> {
+    fn after(&self, step: &CheckStage) -> Option<CheckStage> {
         let is_drill = self.purpose != Purpose::Learn;
         let reads_back = Kind::of(&self.check.device) == Kind::FenceAgents;
         let wants_list = match self.check.kind {
             CheckKind::List | CheckKind::Default => true,
             _ => is_drill && !reads_back,
         };
-        if *step == Step::Monitor && wants_list && self.has("list") {
-            return Some(Step::List);
+        if *step == CheckStage::Monitor && wants_list && self.has("list") {
+            return Some(CheckStage::List);
         }
-        let from = if let Step::Status(target) = step { target + 1 } else { 0 };
+        let from = if let CheckStage::Status(target) = step { target + 1 } else { 0 };
         let wants_status = is_drill && reads_back && self.has("status") || self.finds_out_by_status();
         let worth = |target: &usize| {
             let (uname, _) = &self.check.targets[*target];
             let is_able = self.able.get(&uname.to_ascii_lowercase()) != Some(&false);
             is_able && (self.is_asked_for(uname) || !is_drill)
         };
-        (from..self.check.targets.len()).filter(|_| wants_status).find(worth).map(Step::Status)
+        (from..self.check.targets.len()).filter(|_| wants_status).find(worth).map(CheckStage::Status)
     }
 
-    fn go_to(&mut self, next: Option<Step>) -> Looked {
+    fn go_to(&mut self, next: Option<CheckStage>) -> CheckProgress {
         match next {
-            None => Looked::Found(self.found()),
+            None => CheckProgress::Found(self.found()),
             Some(step) => {
                 self.step = step;
-                Looked::Run(Box::new(self.operation()))
+                CheckProgress::Run(Box::new(self.operation()))
             }
         }
     }
 
     fn operation(&self) -> FenceOperation {
         let mut device = self.check.device.clone();
-        let (word, target) = match self.step {
-            Step::Monitor => ("monitor", None),
-            Step::List => ("list", None),
-            Step::Status(target) => ("status", self.check.targets.get(target)),
+        let (action_name, target) = match self.step {
+            CheckStage::Monitor => ("monitor", None),
+            CheckStage::List => ("list", None),
+            CheckStage::Status(target) => ("status", self.check.targets.get(target)),
         };
-        let action = device.actions.get(word).cloned();
+        let action = device.actions.get(action_name).cloned();
         if let Some((_, port)) = target {
             device.port.clone_from(port);
         }
@@ -254,7 +254,7 @@ impl Look {
         let target = target.map(|(uname, _)| uname.as_str());
         let timeout_ms = own_ms.clamp(1, ANSWER_TIMEOUT_MS);
         FenceOperation {
-            action: action.map_or(word.to_owned(), |action| action.name),
+            action: action.map_or(action_name.to_owned(), |action| action.name),
             ..agent::operation(&device, self.facts.as_ref(), self.operation_id(), target, timeout_ms)
         }
     }
@@ -271,13 +271,13 @@ impl Look {
         });
     }
 
-    fn found(&mut self) -> Found {
+    fn found(&mut self) -> CheckResult {
         // A device that failed its list and every status is unreachable. That must not exclude it from later fencings.
         let list_failed = self.check.kind == CheckKind::Default && self.has("list") && self.listed.is_none();
         if list_failed && !self.able.values().any(|is_able| *is_able) {
             self.able.clear();
         }
-        Found {
+        CheckResult {
             device: self.check.device.id.clone(),
             targets: std::mem::take(&mut self.able),
             checks: std::mem::take(&mut self.checks),

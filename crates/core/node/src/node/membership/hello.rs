@@ -17,27 +17,27 @@ use crate::node::Node;
 use crate::node::state::replicated::InOrder;
 
 /// Timeout for the hellos of a view's members, in milliseconds.
-pub(super) const GREETINGS_WAIT_MS: u64 = 8_000;
+pub(super) const HELLO_WAIT_MS: u64 = 8_000;
 /// Stagger of the members' timeouts, in milliseconds. Each waits this much longer than the member with the next lower node ID
 /// before it sends `GoWithout`.
-const GREETINGS_TURN_MS: u64 = 1_000;
+const HELLO_TURN_MS: u64 = 1_000;
 /// Minimum wait in each view, in milliseconds, even for a member that was silent in earlier views.
-const GREETINGS_WAIT_MINIMUM_MS: u64 = 1_500;
+const HELLO_WAIT_MINIMUM_MS: u64 = 1_500;
 
 /// This member's timer for the other members' hellos.
 #[derive(Debug, Default)]
-pub(crate) struct GreetingWait {
+pub(crate) struct HelloWait {
     since: Option<u64>,
-    said: bool,
+    is_sent: bool,
     /// Since when each member has been silent, carried over from earlier views. Otherwise a ring that keeps re-forming would
     /// restart the timeout, and a hung member would block the others for ever.
     silent_since: BTreeMap<MemberId, u64>,
 }
 
-impl GreetingWait {
+impl HelloWait {
     /// Restarts the timer for a new round of messages.
     pub(crate) fn begin(&mut self, now_ms: u64) {
-        (self.since, self.said) = (Some(now_ms), false);
+        (self.since, self.is_sent) = (Some(now_ms), false);
     }
 
     /// Restarts the timeout for a new view, except for members that sent no hello in the last one.
@@ -45,7 +45,7 @@ impl GreetingWait {
         let began_ms = self.since.unwrap_or(now_ms);
         let known = std::mem::take(&mut self.silent_since);
         let silent_since = match membership.phase {
-            Phase::Greeting => {
+            Phase::AwaitingHellos => {
                 let missing = membership.missing().into_iter();
                 missing.map(|member| (member, known.get(&member).copied().unwrap_or(began_ms))).collect()
             }
@@ -56,20 +56,20 @@ impl GreetingWait {
                 silent.map(|member| (member, 0)).collect()
             }
         };
-        *self = GreetingWait { since: Some(now_ms), said: false, silent_since };
+        *self = HelloWait { since: Some(now_ms), is_sent: false, silent_since };
     }
 }
 
 impl Node {
     /// Begins the view if all members are accounted for. Called when a hello is delivered or turns out to be unreadable.
-    pub(super) fn greetings_changed(&mut self, in_order: InOrder) {
+    pub(super) fn hellos_changed(&mut self, in_order: InOrder) {
         let foreign = |host| self.membership.foreign.contains_key(host);
         let missing = self.membership.missing();
         if !missing.iter().all(|member| foreign(&member.host)) {
             return;
         }
         if missing.is_empty() {
-            return self.hear_who_was_there(in_order);
+            return self.collect_last_seen(in_order);
         }
         self.meet_other_versions(in_order);
     }
@@ -102,11 +102,11 @@ impl Node {
     }
 
     /// Handles a hello in another protocol version.
-    pub(crate) fn foreign_greeting(&mut self, in_order: InOrder, from: MemberId, version: u32) {
+    pub(crate) fn incompatible_hello(&mut self, in_order: InOrder, from: MemberId, version: u32) {
         let name = self.replica.uname(from.host);
         self.log(events::other_protocol(&name, version, PROTOCOL_VERSION));
         if self.membership.other_protocol_delivered(from, version) {
-            self.greetings_changed(in_order);
+            self.hellos_changed(in_order);
         }
     }
 
@@ -116,41 +116,41 @@ impl Node {
     }
 
     /// Multicasts `GoWithout` when the timeout for the hellos has expired. The member with the lowest ID does so first.
-    pub(super) fn step_waiting_for_greetings(&mut self) {
-        if self.membership.phase != Phase::Greeting {
-            self.membership.greeting_wait = GreetingWait::default();
+    pub(super) fn step_waiting_for_hellos(&mut self) {
+        if self.membership.phase != Phase::AwaitingHellos {
+            self.membership.hello_wait = HelloWait::default();
             return;
         }
-        let since = *self.membership.greeting_wait.since.get_or_insert(self.now.monotonic_ms);
-        let Some(due) = self.greeting_wait_ends(since) else { return };
-        if self.now.monotonic_ms >= due && !self.membership.greeting_wait.said {
+        let since = *self.membership.hello_wait.since.get_or_insert(self.now.monotonic_ms);
+        let Some(due) = self.hello_wait_ends(since) else { return };
+        if self.now.monotonic_ms >= due && !self.membership.hello_wait.is_sent {
             let members = self.membership.missing();
             let names: Vec<String> = members.iter().map(|member| self.replica.uname(member.host)).collect();
-            self.membership.greeting_wait.said = self.multicast(&Message::GoWithout { members });
-            self.log(events::greeting_timeout(&names, GREETINGS_WAIT_MS / 1000));
+            self.membership.hello_wait.is_sent = self.multicast(&Message::GoWithout { members });
+            self.log(events::hello_timeout(&names, HELLO_WAIT_MS / 1000));
         }
     }
 
     /// Returns this member's deadline for the hellos, or `None` until its own hello is delivered.
-    fn greeting_wait_ends(&self, since: u64) -> Option<u64> {
+    fn hello_wait_ends(&self, since: u64) -> Option<u64> {
         if makes!(self, WaitForTheHanging) {
             return None;
         }
         let turn = self.membership.hellos.keys().position(|member| *member == self.me())?;
-        let turns_ms = u64::try_from(turn).unwrap_or(u64::MAX).saturating_mul(GREETINGS_TURN_MS);
+        let turns_ms = u64::try_from(turn).unwrap_or(u64::MAX).saturating_mul(HELLO_TURN_MS);
         let silent_since = |member: &MemberId| {
-            self.membership.greeting_wait.silent_since.get(member).map_or(since, |&at| at.min(since))
+            self.membership.hello_wait.silent_since.get(member).map_or(since, |&at| at.min(since))
         };
         let last = self.membership.missing().iter().map(silent_since).max().unwrap_or(since);
-        Some((last + GREETINGS_WAIT_MS).max(since + GREETINGS_WAIT_MINIMUM_MS) + turns_ms)
+        Some((last + HELLO_WAIT_MS).max(since + HELLO_WAIT_MINIMUM_MS) + turns_ms)
     }
 
     /// Returns when the node must wake up for that deadline.
-    pub(crate) fn greeting_wait_timeout(&self) -> Option<u64> {
-        if self.membership.phase != Phase::Greeting || self.membership.greeting_wait.said {
+    pub(crate) fn hello_wait_timeout(&self) -> Option<u64> {
+        if self.membership.phase != Phase::AwaitingHellos || self.membership.hello_wait.is_sent {
             return None;
         }
-        self.greeting_wait_ends(self.membership.greeting_wait.since?)
+        self.hello_wait_ends(self.membership.hello_wait.since?)
     }
 
     /// Applies a delivered `GoWithout`: the view begins without the members that are still missing at this point in the order.
@@ -170,7 +170,7 @@ impl Node {
     fn begin_without(&mut self, in_order: InOrder, silent: BTreeSet<HostId>) {
         self.fall_silent(in_order, &silent);
         self.membership.go_without(silent);
-        self.hear_who_was_there(in_order);
+        self.collect_last_seen(in_order);
     }
 
     /// Records that the cluster goes on without these daemons, and fails their operations and fencings.
@@ -179,7 +179,7 @@ impl Node {
             let name = self.replica.uname(*host);
             let why = match self.membership.other_protocol(*host) {
                 Some(version) => format!("speaks protocol {version}"),
-                None if self.membership.phase == Phase::Greeting => "did not answer".to_string(),
+                None if self.membership.phase == Phase::AwaitingHellos => "did not answer".to_string(),
                 None => "was not heard any more".to_string(),
             };
             self.log_loss(&name, &Loss::Silent, &format!("it {why}"));

@@ -67,9 +67,9 @@ impl Node {
     /// Returns the action that `hafen shutdown --all` requests of this host, once nothing is left to stop anywhere. Until then
     /// the other hosts need its vote.
     pub fn shutdown_due(&self) -> Option<&str> {
-        let wish = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
+        let preference = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
         let is_idle = self.present_hosts().all(|record| !record.status.claims.may_run_something());
-        (is_idle || self.is_settled()).then_some(wish)
+        (is_idle || self.is_settled()).then_some(preference)
     }
 
     pub(super) fn pacing(&self, plan: &Plan, operations: &[Operation]) -> Pacing {
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Adds the VM's definition, time limits or a drain reason to an order. The scheduler knows none of them.
-    pub(super) fn complete_for_machine(&self, order: &mut Execute, plan: &Plan) {
+    pub(super) fn complete_for_vm(&self, order: &mut Execute, plan: &Plan) {
         let is_own = is_kept_by(order.provider.as_deref(), &order.agent);
         if is_own {
             // An option of the operation must not replace the VM's own definition.
