@@ -21,7 +21,7 @@ pub struct Connection {
     pub server: String,
     pub port: Option<u16>,
     /// For a guest node, the ID of its VM.
-    pub machine: Option<String>,
+    pub vm: Option<String>,
     /// `reconnect_interval` in milliseconds; 0 if not set.
     pub reconnect_ms: u64,
 }
@@ -49,7 +49,7 @@ fn connection(cib: &Cib, primitive: Element<'_>) -> Option<(String, Connection)>
     let id = primitive.id()?;
     let resource = cib.resource(id)?;
     let template = primitive.attribute("template").and_then(|name| cib.document().by_id(name));
-    let (name, server, port, machine) = match crate::input::is_connection(primitive, template) {
+    let (name, server, port, vm) = match crate::input::is_connection(primitive, template) {
         true => (id, resource.instance_attribute("server"), resource.instance_attribute("port"), None),
         false => {
             let name = resource.meta("remote-node").filter(|name| !name.is_empty())?;
@@ -62,7 +62,7 @@ fn connection(cib: &Cib, primitive: Element<'_>) -> Option<(String, Connection)>
         server: server.unwrap_or(name).to_owned(),
         port: port.and_then(|port| port.trim().parse().ok()),
         reconnect_ms: interval.unwrap_or(0),
-        machine,
+        vm,
     };
     Some((name.to_owned(), connection))
 }

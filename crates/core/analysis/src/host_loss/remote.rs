@@ -37,7 +37,7 @@ pub(crate) fn guests_on(cib: &Cib, host: &str) -> Vec<String> {
 fn guest_resource_of(cib: &Cib, name: &str) -> Option<String> {
     let has_it = |replica: &Replica| replica.inside.as_ref().is_some_and(|inside| inside.node == name);
     let container = || replicas(cib).into_iter().find(has_it).map(|replica| replica.container);
-    connections(cib).remove(name).map_or_else(container, |connection| connection.machine)
+    connections(cib).remove(name).map_or_else(container, |connection| connection.vm)
 }
 
 fn with_role(cib: &mut Cib, resource: &str, value: &'static str) {
@@ -57,7 +57,7 @@ fn end_doubt(cib: &mut Cib, name: &str) {
 
 /// Simulates that a node is powered off. A remote node stays off, while a guest node's VM may start again.
 pub(super) fn switch_off(cib: &mut Cib, name: &str) {
-    let machine = guest_resource_of(cib, name);
+    let vm = guest_resource_of(cib, name);
     let mut void: Vec<NodeId> = Vec::new();
     for state in cib.node_states() {
         if state.attribute("uname") == Some(name) {
@@ -66,14 +66,14 @@ pub(super) fn switch_off(cib: &mut Cib, name: &str) {
         }
         let histories = state.descendants().filter(|part| part.name() == "lrm_resource");
         let its =
-            histories.filter(|one| one.id().is_some_and(|id| id == name || Some(id) == machine.as_deref()));
+            histories.filter(|one| one.id().is_some_and(|id| id == name || Some(id) == vm.as_deref()));
         void.extend(its.map(Element::node));
     }
     for part in void {
         cib.document_mut().remove(part);
     }
     end_doubt(cib, name);
-    if machine.is_none() {
+    if vm.is_none() {
         with_role(cib, name, "Stopped");
     }
 }
@@ -96,16 +96,16 @@ pub(crate) fn without_offline_remotes(cib: &Cib) -> Cib {
 
 /// Lets the cluster reconnect to a node: cleans up its connection and VM, and sets `target-role=Started`.
 pub(crate) fn bring_back(cib: &mut Cib, name: &str) {
-    let machine = guest_resource_of(cib, name);
+    let vm = guest_resource_of(cib, name);
     let hosts: BTreeSet<String> =
         cib.node_states().filter_map(|state| Some(state.attribute("uname")?.to_owned())).collect();
-    for resource in std::iter::once(name).chain(machine.as_deref()) {
+    for resource in std::iter::once(name).chain(vm.as_deref()) {
         for host in &hosts {
             crate::explain::cleanup(cib, resource, host);
         }
     }
     end_doubt(cib, name);
-    with_role(cib, machine.as_deref().unwrap_or(name), "Started");
+    with_role(cib, vm.as_deref().unwrap_or(name), "Started");
 }
 
 /// Returns the resources that would run on these remote and guest nodes if they were online, as a map from resource ID to node.

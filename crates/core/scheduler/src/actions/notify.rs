@@ -11,14 +11,14 @@ use crate::score::INFINITY;
 /// The tasks that cause notifications, in the order in which those are created.
 const CHANGES: [Task; 4] = [Task::Start, Task::Stop, Task::Promote, Task::Demote];
 
-/// The pseudo-actions of one pre- or post-notification: `notify` comes before the instances are notified, and `heard` after all of
+/// The pseudo-actions of one pre- or post-notification: `notify` comes before the instances are notified, and `confirmed` after all of
 /// them are.
 #[derive(Clone, Copy)]
 struct NotifyActions {
     phase: &'static str,
     change: Task,
     notify: ActionId,
-    heard: ActionId,
+    confirmed: ActionId,
 }
 
 /// The planned changes and current roles of a clone's instances, each with its node, as notifications report them.
@@ -57,35 +57,35 @@ impl<'a> Cluster<'a> {
             return;
         }
         for (change, begin, end) in changes {
-            let pre = self.announce(clone, "pre", change, begin);
-            self.order_actions(pre.notify, pre.heard, ORDERED);
-            self.order_actions(pre.heard, begin, ORDERED);
+            let pre = self.create_notify_actions(clone, "pre", change, begin);
+            self.order_actions(pre.notify, pre.confirmed, ORDERED);
+            self.order_actions(pre.confirmed, begin, ORDERED);
             let post = self.announce_after(clone, change, end);
-            self.order_actions(pre.heard, post.notify, ORDERED);
+            self.order_actions(pre.confirmed, post.notify, ORDERED);
         }
     }
 
     /// Creates the post-notification pseudo-actions of a change. They are required whenever `end` is.
     fn announce_after(&mut self, resource: ResourceId, change: Task, end: ActionId) -> NotifyActions {
-        let post = self.announce(resource, "post", change, end);
+        let post = self.create_notify_actions(resource, "post", change, end);
         let runnable = self.act(end).runnable;
-        for pseudo_action in [post.notify, post.heard] {
+        for pseudo_action in [post.notify, post.confirmed] {
             self.act_mut(pseudo_action).priority = INFINITY;
             self.set_runnable(pseudo_action, runnable);
         }
         self.order_actions(end, post.notify, FIRST_IMPLIES_THEN);
-        self.order_actions(post.notify, post.heard, FIRST_IMPLIES_THEN);
+        self.order_actions(post.notify, post.confirmed, FIRST_IMPLIES_THEN);
         post
     }
 
-    fn announce(
+    fn create_notify_actions(
         &mut self,
         resource: ResourceId,
         phase: &'static str,
         change: Task,
         about: ActionId,
     ) -> NotifyActions {
-        let confirmed = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
+        let confirmed_phase = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
         let (task, optional) = (self.act(about).task, self.act(about).optional);
         let mut pseudo_action = |kind: Task, key_phase: &'static str| {
             let pseudo_action =
@@ -102,14 +102,14 @@ impl<'a> Cluster<'a> {
             pseudo_action
         };
         let notify = pseudo_action(Task::Notify, phase);
-        let heard = pseudo_action(Task::Notified, confirmed);
-        NotifyActions { phase, change, notify, heard }
+        let confirmed = pseudo_action(Task::Notified, confirmed_phase);
+        NotifyActions { phase, change, notify, confirmed }
     }
 
     /// Finds the existing notification pseudo-actions of a clone for a phase and a change.
     fn notify_actions(&self, clone: ResourceId, phase: &'static str, change: Task) -> Option<NotifyActions> {
         let about = if phase == "pre" { change } else { change.end() };
-        let confirmed = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
+        let confirmed_phase = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
         let find = |kind: Task, phase: &'static str| {
             self.actions_of(clone, kind, 0).find(|action| self.act(*action).key == Key::Notify(phase, about))
         };
@@ -117,7 +117,7 @@ impl<'a> Cluster<'a> {
             phase,
             change,
             notify: find(Task::Notify, phase)?,
-            heard: find(Task::Notified, confirmed)?,
+            confirmed: find(Task::Notified, confirmed_phase)?,
         })
     }
 
@@ -137,7 +137,7 @@ impl<'a> Cluster<'a> {
             let after = self.notify_actions(clone, "post", earlier);
             let before = self.notify_actions(clone, "pre", later);
             if let (Some(after), Some(before)) = (after, before) {
-                self.order_actions(after.heard, before.notify, ORDERED);
+                self.order_actions(after.confirmed, before.notify, ORDERED);
             }
         }
     }
@@ -196,7 +196,7 @@ impl<'a> Cluster<'a> {
             if !notify_data.doing(change).is_empty() {
                 for pseudo_action in pre.iter().chain([&post]) {
                     self.require(pseudo_action.notify);
-                    self.require(pseudo_action.heard);
+                    self.require(pseudo_action.confirmed);
                 }
             }
             let needed =
@@ -377,7 +377,7 @@ impl<'a> Cluster<'a> {
         }
         known.notify = Some(Rc::clone(environment));
         self.order_actions(notify_actions.notify, notify, ORDERED);
-        self.order_actions(notify, notify_actions.heard, ORDERED);
+        self.order_actions(notify, notify_actions.confirmed, ORDERED);
         Some(notify)
     }
 
@@ -396,7 +396,7 @@ impl<'a> Cluster<'a> {
             let action = self.rsc(member).actions[at];
             let known = self.act(action);
             if known.interval_ms > 0 && known.task != Task::Cancel {
-                self.order_actions(notify_actions.heard, action, ORDERED);
+                self.order_actions(notify_actions.confirmed, action, ORDERED);
             }
         }
     }

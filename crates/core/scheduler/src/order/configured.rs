@@ -215,11 +215,11 @@ impl<'a> Cluster<'a> {
         }
         // With an explicit `sequential=true`, only the adjacent member is ordered with the other set. Without the attribute a set
         // is sequential too, but all its members are ordered with the other set.
-        let is_specified = |set: &Set<'a>| {
+        let is_explicitly_sequential = |set: &Set<'a>| {
             set.element.attribute("sequential").and_then(hafen_cib::values::parse_boolean) == Some(true)
         };
         let edge = |set: &Set<'a>, last: bool| -> Vec<ResourceId> {
-            if !is_specified(set) {
+            if !is_explicitly_sequential(set) {
                 return set.members.clone();
             }
             let end = if last { set.members.last() } else { set.members.first() };

@@ -102,7 +102,7 @@ impl Cluster<'_> {
         // since.
         for at in (0..count).rev() {
             self.relations.worklist.push(ActionId(at));
-            self.work_off(0);
+            self.drain_worklist(0);
             if self.relations.worklist.budget == 0 {
                 self.warnings.push("The ordering constraints contradict each other".to_owned());
                 return;
@@ -111,7 +111,7 @@ impl Cluster<'_> {
     }
 
     /// Visits the actions queued since `mark`, and any that those visits queue.
-    fn work_off(&mut self, mark: usize) {
+    fn drain_worklist(&mut self, mark: usize) {
         while self.relations.worklist.budget > 0
             && let Some(visit) = self.relations.worklist.pop(mark)
         {
@@ -121,11 +121,11 @@ impl Cluster<'_> {
         }
     }
 
-    /// Like `work_off`, but from within another visit.
+    /// Like `drain_worklist`, but from within another visit.
     pub(super) fn visit_now(&mut self, mark: usize) {
         if self.relations.worklist.nesting < NESTING_LIMIT {
             self.relations.worklist.nesting += 1;
-            self.work_off(mark);
+            self.drain_worklist(mark);
             self.relations.worklist.nesting -= 1;
         }
     }
