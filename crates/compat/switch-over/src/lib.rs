@@ -128,9 +128,9 @@ pub fn join(host: &Host, options: &join::Options) -> Result<(), HostError> {
         return Err(client.unexpected());
     };
     let mut pending = collect(host, &conf, &Authority::from_pem(ca, ca_key, &host.paths.pki_dir())?)?;
-    let places =
+    let peers =
         addresses.iter().map(|&address| Connecting { id: token.issuer, name: name.clone(), address });
-    match fetch(&pending, places).and_then(|cib| unchanged(cib, own.as_ref())) {
+    match fetch(&pending, peers).and_then(|cib| unchanged(cib, own.as_ref())) {
         Ok(cib) => add_configuration(&mut pending, &cib)?,
         Err(error) => return pending.forget().and(Err(error)),
     }
@@ -239,11 +239,11 @@ fn taken_over(cib: &Cib) -> Cib {
 }
 
 /// Fetches Pacemaker's saved CIB from the host that issued the token.
-fn fetch(pending: &Pending, places: impl Iterator<Item = Connecting>) -> Result<Cib, HostError> {
+fn fetch(pending: &Pending, peers: impl Iterator<Item = Connecting>) -> Result<Cib, HostError> {
     let credentials = Credentials::load(&pending.stored("/etc/hafen/pki"))?;
     let mut client = Err(HostError::input("the host has no address", ""));
-    for place in places {
-        client = client.or_else(|_| PeerClient::connect(&credentials, &place));
+    for peer in peers {
+        client = client.or_else(|_| PeerClient::connect(&credentials, &peer));
     }
     let mut client = client?;
     match client.ask(&PeerRequest::PacemakerCib, TIMEOUT)? {

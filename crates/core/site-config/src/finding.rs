@@ -27,8 +27,8 @@ impl Finding {
     /// Formats the line, the hosts and the problem, without the hint.
     pub fn text(&self) -> String {
         let line = self.line.map(|line| format!("line {line}"));
-        let place: Vec<String> = line.into_iter().chain(self.hosts.clone()).collect();
-        if place.is_empty() { self.what.clone() } else { format!("{}: {}", place.join(", "), self.what) }
+        let location: Vec<String> = line.into_iter().chain(self.hosts.clone()).collect();
+        if location.is_empty() { self.what.clone() } else { format!("{}: {}", location.join(", "), self.what) }
     }
 }
 

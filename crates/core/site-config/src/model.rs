@@ -52,7 +52,7 @@ pub struct Lun {
     /// The WWID, as `multipath -ll` shows it.
     pub wwid: Option<String>,
     /// The name of an [`Iscsi`], and the LUN's number there.
-    pub place: Option<(String, u64)>,
+    pub san_address: Option<(String, u64)>,
     /// How many paths each host must have.
     pub paths: usize,
     /// Set if the site's own hosts provide the LUN.

@@ -15,11 +15,11 @@ pub const OWN_FILE: &str = "/etc/multipath/conf.d/hafen.conf";
 /// Returns the host's disks that match a LUN's section, with their WWIDs.
 pub(crate) fn found<'a>(site: &Site, name: &str, facts: &'a Facts) -> Vec<(&'a String, &'a Disk)> {
     let lun = &site.luns[name];
-    let place = lun
-        .place
+    let san_address = lun
+        .san_address
         .as_ref()
         .and_then(|(san, number)| Some((iscsi::targets(site.iscsi.get(san)?, facts), *number)));
-    let is_it = |(wwid, disk): &(&String, &Disk)| match (&lun.wwid, &place) {
+    let is_it = |(wwid, disk): &(&String, &Disk)| match (&lun.wwid, &san_address) {
         (Some(wanted), _) => wanted.eq_ignore_ascii_case(wwid),
         (None, Some((targets, number))) => {
             disk.number == *number && disk.target.as_ref().is_some_and(|one| targets.contains(one))

@@ -268,6 +268,6 @@ impl Change<'_> {
         let gateways = self.wanted.values().flat_map(|one| &one.gateways).copied().map(ReachabilityCheck::Gateway);
         let portals =
             self.site.iscsi.values().flat_map(|san| &san.portals).map(|portal| ReachabilityCheck::Portal(portal.0));
-        (work.witnesses, work.restarts) = (gateways.chain(portals).collect(), names);
+        (work.reachability_checks, work.restarts) = (gateways.chain(portals).collect(), names);
     }
 }

@@ -51,14 +51,14 @@ impl Site {
     /// Returns the LUNs that the site's own hosts provide, each with its name, number and settings.
     pub fn served(&self) -> impl Iterator<Item = (&String, u16, &ServedLun)> + Clone {
         self.luns.iter().filter_map(|(name, lun)| {
-            Some((name, u16::try_from(lun.place.as_ref()?.1).ok()?, lun.served.as_ref()?))
+            Some((name, u16::try_from(lun.san_address.as_ref()?.1).ok()?, lun.served.as_ref()?))
         })
     }
 
     /// Returns the `[iscsi]` section of the site's own SAN, with its name.
     pub(crate) fn own_san(&self) -> Option<(&String, &Iscsi)> {
         let lun = self.luns.values().find(|lun| lun.served.is_some())?;
-        self.iscsi.get_key_value(&lun.place.as_ref()?.0)
+        self.iscsi.get_key_value(&lun.san_address.as_ref()?.0)
     }
 }
 

@@ -127,7 +127,7 @@ pub struct Work {
     /// The interfaces that go down. If there are any, the host leaves the cluster first.
     pub restarts: Vec<String>,
     /// The endpoints that must stay reachable, in addition to the other hosts.
-    pub witnesses: Vec<ReachabilityCheck>,
+    #[serde(rename = "witnesses")] pub reachability_checks: Vec<ReachabilityCheck>,
     /// Whether some steps are known only after other hosts have made progress.
     #[serde(default)]
     pub waits: bool,

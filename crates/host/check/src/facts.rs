@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watchdog_is_looked_at_without_opening_it() {
+    fn a_watchdog_is_inspected_without_opening_it() {
         let folder = tempfile::tempdir().expect("a folder");
         let own = folder.path().join("watchdog0");
         fs::create_dir_all(&own).expect("made");

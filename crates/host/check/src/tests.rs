@@ -440,7 +440,7 @@ fn a_host_that_joins_does_not_count_yet() {
 }
 
 #[test]
-fn before_there_is_a_cluster_it_says_how_to_begin_one() {
+fn without_a_cluster_the_hint_is_to_create_one() {
     let mut facts = facts("host1", 1);
     facts.check.links.clear();
     let lines = judge(&CheckInput { own: "host1".into(), facts, ..CheckInput::default() });

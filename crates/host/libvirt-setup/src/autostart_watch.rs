@@ -10,7 +10,7 @@ use hafen_system::{Host, HostError, Paths};
 
 use crate::{guests, here, libvirtd, xen_autostart, xendomains};
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Unchanged folders are compared with the cluster's VMs again after this time.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -64,7 +64,7 @@ impl AutostartWatch {
 pub fn keep_autostart_off(paths: &Paths, tell: impl Fn(&str)) -> ! {
     let mut watch = AutostartWatch::default();
     loop {
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
         if !xendomains::is_installed(paths) && !libvirtd::is_installed(paths) {
             continue;
         }

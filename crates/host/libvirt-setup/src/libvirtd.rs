@@ -12,7 +12,7 @@ use crate::settings::LIBVIRTD_CONF;
 
 const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(90);
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const TLS_SOCKET: &str = "libvirtd-tls.socket";
 /// Marker of a pending restart. It is created before a file is changed, and removed once libvirtd has restarted.
 const RESTART_DUE: &str = "/run/hafen/libvirt-restart-due";
@@ -127,7 +127,7 @@ pub(super) fn restart(host: &Host) -> Result<(), HostError> {
         if Instant::now() >= end {
             return Err(HostError::state("libvirtd did not come back after its restart", "Look at its log"));
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
     disk::remove(&host.paths.at(RESTART_DUE))
 }

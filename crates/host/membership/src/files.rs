@@ -47,7 +47,7 @@ pub enum SyncStatus {
 
 impl FileSurvey {
     /// Compares a file across the hosts.
-    pub fn standing(&self, path: &str) -> SyncStatus {
+    pub fn sync_status(&self, path: &str) -> SyncStatus {
         let empty = BTreeMap::new();
         let states = self.files.get(path).unwrap_or(&empty);
         let mut versions: BTreeMap<Option<String>, BTreeSet<String>> = BTreeMap::new();
@@ -72,7 +72,7 @@ impl FileSurvey {
 
     /// Returns the files that differ between hosts.
     pub fn differing(&self) -> Vec<&str> {
-        self.files.keys().map(String::as_str).filter(|path| self.standing(path) != SyncStatus::Same).collect()
+        self.files.keys().map(String::as_str).filter(|path| self.sync_status(path) != SyncStatus::Same).collect()
     }
 }
 
@@ -248,7 +248,7 @@ pub fn push(host: &Host, how: &PushOptions) -> Result<Vec<PushResult>, HostError
     let mut moved = BTreeSet::new();
     // A killed push may have copied the file to all hosts without reloading Corosync.
     let is_late = is_meant(how, change::PATH) && corosync::is_late(host, &survey)?;
-    if is_late || is_meant(how, change::PATH) && survey.standing(change::PATH) != SyncStatus::Same {
+    if is_late || is_meant(how, change::PATH) && survey.sync_status(change::PATH) != SyncStatus::Same {
         must_be_sound(host)?;
         change::must_be_one_corosync(host, &running::off(host))?;
         moved = corosync::check_addresses(host)?;
@@ -291,7 +291,7 @@ pub fn push(host: &Host, how: &PushOptions) -> Result<Vec<PushResult>, HostError
 
 /// Returns the files to push. The list of patterns comes first, because a host refuses files that its own list does not match.
 fn meant<'a>(how: &PushOptions, survey: &'a FileSurvey) -> Vec<&'a String> {
-    let list_is_newer = matches!(survey.standing(LIST), SyncStatus::Newer { .. });
+    let list_is_newer = matches!(survey.sync_status(LIST), SyncStatus::Newer { .. });
     let goes = |path: &&String| is_meant(how, path) || (*path == LIST && list_is_newer);
     let mut paths: Vec<&String> = survey.files.keys().filter(goes).collect();
     paths.sort_by_key(|path| *path != LIST);
@@ -421,21 +421,21 @@ mod tests {
     #[test]
     fn one_change_is_newer_and_two_are_a_conflict() {
         let same = survey_of(&[("a", Some("1"), None), ("b", Some("1"), Some("1"))]);
-        assert_eq!(same.standing("/f"), SyncStatus::Same);
+        assert_eq!(same.sync_status("/f"), SyncStatus::Same);
         let newer = survey_of(&[
             ("a", Some("2"), Some("1")),
             ("b", Some("1"), Some("1")),
             ("c", Some("2"), Some("1")),
         ]);
-        assert_eq!(newer.standing("/f"), SyncStatus::Newer { on: ["a".to_owned(), "c".to_owned()].into() });
+        assert_eq!(newer.sync_status("/f"), SyncStatus::Newer { on: ["a".to_owned(), "c".to_owned()].into() });
         let fresh = survey_of(&[("a", Some("2"), None), ("b", None, None)]);
-        assert_eq!(fresh.standing("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
+        assert_eq!(fresh.sync_status("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
         let both = survey_of(&[("a", Some("2"), Some("1")), ("b", Some("3"), Some("1"))]);
-        assert!(matches!(both.standing("/f"), SyncStatus::Conflict { .. }));
+        assert!(matches!(both.sync_status("/f"), SyncStatus::Conflict { .. }));
         let unknown = survey_of(&[("a", Some("2"), None), ("b", Some("3"), None)]);
-        assert!(matches!(unknown.standing("/f"), SyncStatus::Conflict { .. }));
+        assert!(matches!(unknown.sync_status("/f"), SyncStatus::Conflict { .. }));
         let deleted = survey_of(&[("a", None, Some("1")), ("b", Some("1"), Some("1"))]);
-        assert_eq!(deleted.standing("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
+        assert_eq!(deleted.sync_status("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
         assert_eq!(both.differing(), ["/f"]);
     }
 }

@@ -476,12 +476,12 @@ fn join_line(host: &Host, conf: &CorosyncConf, token: &Token) -> String {
         conf.node(&host.name).and_then(|node| node.addresses.into_values().next()).unwrap_or_default();
     let leads_here = resolve(&host.name, host.peer_port)
         .is_ok_and(|found| found.iter().all(|one| host.addresses.iter().any(|own| own.address == one.ip())));
-    let place = if leads_here { host.name.clone() } else { address };
-    let place = match (host.peer_port, place.contains(':')) {
-        (hafen_system::PEER_PORT_DEFAULT, _) => place,
-        (port, false) => format!("{place}:{port}"),
-        (port, true) => format!("[{place}]:{port}"),
+    let target = if leads_here { host.name.clone() } else { address };
+    let target = match (host.peer_port, target.contains(':')) {
+        (hafen_system::PEER_PORT_DEFAULT, _) => target,
+        (port, false) => format!("{target}:{port}"),
+        (port, true) => format!("[{target}]:{port}"),
     };
     let join = if crate::switch_over_state::is_unfinished(host) { "switch-over join" } else { "join" };
-    format!("echo {token} | hafen {join} {place} --token-file -")
+    format!("echo {token} | hafen {join} {target} --token-file -")
 }

@@ -37,7 +37,7 @@ const FORGET_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of a query to another host or to the local daemon.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Polling interval.
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Removes hosts that are off from the cluster. A repeated call completes an interrupted one.
 ///

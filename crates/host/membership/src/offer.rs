@@ -261,12 +261,12 @@ impl Outdated {
 }
 
 /// Checks the host list of a daemon's status against corosync.conf and the offers of other hosts.
-pub fn outdated(paths: &Paths, place: MembershipStatus, status: &StatusReport) -> Option<Outdated> {
-    if place == MembershipStatus::Removed {
+pub fn outdated(paths: &Paths, membership: MembershipStatus, status: &StatusReport) -> Option<Outdated> {
+    if membership == MembershipStatus::Removed {
         return Some(Outdated::Removed);
     }
     // With quorum, an offer or a new host may be part of a change that is in progress.
-    if place == MembershipStatus::Outdated || !status.quorate && pending(paths).is_some() {
+    if membership == MembershipStatus::Outdated || !status.quorate && pending(paths).is_some() {
         return Some(Outdated::File);
     }
     if status.quorate || status.hosts.is_empty() {

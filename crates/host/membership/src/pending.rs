@@ -140,23 +140,23 @@ impl Pending {
     pub fn install(&self) -> Result<(), HostError> {
         let old = self.old();
         for entry in &self.manifest.files {
-            let place = self.paths.at(&entry.path);
+            let full_path = self.paths.at(&entry.path);
             let bytes = disk::read(&self.stored(&entry.path))?;
             let kept = stored(&old, &entry.path);
-            let before = disk::read_optional(&place)?;
-            if before.as_deref() == Some(&bytes) && mode_of(&place) == Some(entry.mode) {
+            let before = disk::read_optional(&full_path)?;
+            if before.as_deref() == Some(&bytes) && mode_of(&full_path) == Some(entry.mode) {
                 continue;
             }
             if let Some(before) = before
                 && !kept.exists()
                 && before != bytes
             {
-                disk::write_whole(&kept, &before, mode_of(&place).unwrap_or(0o600))?;
+                disk::write_whole(&kept, &before, mode_of(&full_path).unwrap_or(0o600))?;
             }
             if entry.path.starts_with("/etc/hafen/pki/") {
                 disk::create_folder(&self.paths.pki_dir(), 0o700)?;
             }
-            disk::write_whole(&place, &bytes, entry.mode)?;
+            disk::write_whole(&full_path, &bytes, entry.mode)?;
         }
         Ok(())
     }
@@ -164,12 +164,12 @@ impl Pending {
     /// Restores the replaced files, deletes the other installed ones, and discards the change.
     pub fn roll_back(self) -> Result<(), HostError> {
         for entry in &self.manifest.files {
-            let place = self.paths.at(&entry.path);
+            let full_path = self.paths.at(&entry.path);
             let kept = stored(&self.old(), &entry.path);
-            let ours = disk::read_optional(&place)? == Some(disk::read(&self.stored(&entry.path))?);
+            let ours = disk::read_optional(&full_path)? == Some(disk::read(&self.stored(&entry.path))?);
             match disk::read_optional(&kept)? {
-                Some(before) => disk::write_whole(&place, &before, mode_of(&kept).unwrap_or(0o600))?,
-                None if ours => disk::remove(&place)?,
+                Some(before) => disk::write_whole(&full_path, &before, mode_of(&kept).unwrap_or(0o600))?,
+                None if ours => disk::remove(&full_path)?,
                 None => {}
             }
         }

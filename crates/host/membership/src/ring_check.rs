@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the ring must be unstable before a host stops its Corosync.
 const STEADY: Duration = Duration::from_secs(3);
 /// Interval for polling whether Corosync has exited.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The hint that follows the message about a host that stays out.
 pub const HINT: &str = "Repair the network between them: it then joins by itself";
@@ -116,7 +116,7 @@ pub fn leave_unstable_ring(host: &Host) -> Result<bool, HostError> {
             disk::remove(&host.paths.kept_out())?;
             return Ok(false);
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(true)
 }

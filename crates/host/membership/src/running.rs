@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for a host's reply.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Polling interval.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval for repeating the reload while some Corosync has missed the change.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -176,7 +176,7 @@ pub fn until_member(host: &Host) -> Result<(), HostError> {
                 "Look at 'hafen status' and 'hafen quorum', then run the same command again",
             ));
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(())
 }
@@ -211,7 +211,7 @@ pub(crate) fn until(
             refused = host.services.reload_corosync().err();
             reload = Instant::now() + RELOAD_INTERVAL;
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 

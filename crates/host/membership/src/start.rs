@@ -15,7 +15,7 @@ const RING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for the daemon to answer after its start.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Polling interval.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts Corosync with the installed configuration. Waits until the ring has this host and, unless `others` is empty, one of
 /// those.
@@ -49,7 +49,7 @@ pub(crate) fn corosync(host: &Host, own_id: u32, others: &[u32]) -> Result<(), H
         if Instant::now() >= end {
             return Err(alone(&members, own_id, others));
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -84,7 +84,7 @@ pub fn daemon(host: &Host) -> Result<(), HostError> {
                     "Look at its log (journalctl -u hafen), and run the same command again",
                 ));
             }
-            Err(_) => thread::sleep(LOOK_INTERVAL),
+            Err(_) => thread::sleep(POLL_INTERVAL),
         }
     }
 }

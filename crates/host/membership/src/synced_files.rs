@@ -48,8 +48,8 @@ const SECRETS: [&str; 2] = ["/etc/corosync/authkey", "/etc/hafen/pki/ca-key.pem"
 
 /// Whether the content of a file must not be shown.
 pub fn is_secret(host: &Host, path: &str) -> bool {
-    let place = ResolvedPath::of(&host.paths.at(path));
-    SECRETS.iter().any(|secret| place.may_be(&ResolvedPath::of(&host.paths.at(secret))))
+    let resolved = ResolvedPath::of(&host.paths.at(path));
+    SECRETS.iter().any(|secret| resolved.may_be(&ResolvedPath::of(&host.paths.at(secret))))
 }
 
 /// Validates a pattern and returns its stored form: an absolute path without `//` and `/./`, whose last component may contain
@@ -117,14 +117,14 @@ impl ResolvedPath {
 /// Rejects a path or pattern that resolves to a host-specific file or directory, so that a symbolic or hard link cannot bypass
 /// the exclusions.
 fn must_not_lead_to_own(host: &Host, path: &str) -> Result<(), HostError> {
-    let place = ResolvedPath::of(&host.paths.at(path));
-    if NOWHERE.iter().any(|folder| place.path.starts_with(ResolvedPath::of(&host.paths.at(folder)).path)) {
+    let resolved = ResolvedPath::of(&host.paths.at(path));
+    if NOWHERE.iter().any(|folder| resolved.path.starts_with(ResolvedPath::of(&host.paths.at(folder)).path)) {
         return Err(wrong(path, OF_ONE_HOST));
     }
     let pki = host.pki_dir()?;
     let keys = [pki::HOST_FILE, pki::HOST_KEY_FILE, pki::RENEWAL_FILE].map(|name| pki.join(name));
     let mut own = OWN.iter().map(|own| host.paths.at(own)).chain(keys);
-    if own.any(|own| place.may_be(&ResolvedPath::of(&own))) {
+    if own.any(|own| resolved.may_be(&ResolvedPath::of(&own))) {
         return Err(wrong(path, BY_NATURE));
     }
     Ok(())
@@ -257,11 +257,11 @@ fn existing(host: &Host, pattern: &str) -> Result<Vec<String>, HostError> {
     if !last.contains('*') {
         return Ok(if host.paths.at(pattern).is_file() { vec![pattern.to_owned()] } else { Vec::new() });
     }
-    let place = host.paths.at(folder);
-    let entries = match fs::read_dir(&place) {
+    let full_path = host.paths.at(folder);
+    let entries = match fs::read_dir(&full_path) {
         Ok(entries) => entries,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(HostError::system("list", &place)(error)),
+        Err(error) => return Err(HostError::system("list", &full_path)(error)),
     };
     let mut found = Vec::new();
     for entry in entries.flatten() {
@@ -299,9 +299,9 @@ fn must_be_agreed(host: &Host, path: &str) -> Result<(), HostError> {
 /// If the file is not synchronised, or cannot be read.
 pub fn fetch(host: &Host, path: &str) -> Result<Option<FileContent>, HostError> {
     must_be_agreed(host, path)?;
-    let place = host.paths.at(path);
-    let Some(bytes) = disk::read_optional(&place)? else { return Ok(None) };
-    let metadata = fs::metadata(&place).map_err(HostError::system("look at", &place))?;
+    let full_path = host.paths.at(path);
+    let Some(bytes) = disk::read_optional(&full_path)? else { return Ok(None) };
+    let metadata = fs::metadata(&full_path).map_err(HostError::system("look at", &full_path))?;
     Ok(Some(FileContent::new(&bytes, metadata.permissions().mode() & 0o7777)))
 }
 
@@ -317,8 +317,8 @@ pub fn put(
     expected: Option<&str>,
 ) -> Result<(), HostError> {
     must_be_agreed(host, path)?;
-    let place = host.paths.at(path);
-    let before = disk::read_optional(&place)?;
+    let full_path = host.paths.at(path);
+    let before = disk::read_optional(&full_path)?;
     let digest = before.as_deref().map(disk::sha256_hex);
     if digest.as_deref() != expected {
         let wanted = content.and_then(FileContent::bytes).map(|bytes| disk::sha256_hex(&bytes));
@@ -339,12 +339,12 @@ pub fn put(
         disk::write_whole(&kept, &before, 0o600)?;
     }
     match content {
-        None => disk::remove(&place),
+        None => disk::remove(&full_path),
         Some(content) => {
             let bytes = content.bytes().ok_or_else(|| {
                 HostError::unreachable(format!("{path} was damaged on its way"), "Try again")
             })?;
-            disk::write_whole(&place, &bytes, content.mode & 0o777)
+            disk::write_whole(&full_path, &bytes, content.mode & 0o777)
         }
     }
 }

@@ -10,7 +10,7 @@ use hafen_api::{NodeState, StatusReport};
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_membership::running;
-use hafen_operations::{Failure, HostMode, Transient};
+use hafen_operations::{Failure, HostMode, TransientChange};
 use hafen_peer::request::site::{SiteReply, WorkRequest, Phase, SiteRequest};
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
 use hafen_system::local_daemon::cluster;
@@ -26,7 +26,7 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(600);
 const APPEAR_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for the SAN, or a host that has rejoined, to become ready. Attributes such as `pingd` are set late.
 const READY_TIMEOUT: Duration = Duration::from_secs(90);
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 fn refused(failure: Failure) -> HostError {
     HostError::state(failure.to_string(), "")
@@ -52,7 +52,7 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
             ));
         }
         waiting.is_for(format!("{name} to {doing}"));
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -171,7 +171,7 @@ impl Apply<'_> {
 
     /// Sets or clears the attribute that makes all hosts log why a host is about to leave. Errors are ignored.
     fn announce(&self, name: &str, origin: Option<&str>) {
-        let attribute = Transient { host: Some(name), name: CHANGING, value: origin, ..Transient::default() };
+        let attribute = TransientChange { host: Some(name), name: CHANGING, value: origin, ..TransientChange::default() };
         let _ = cluster(self.host).map(|mut cluster| cluster.set_transient(&attribute));
     }
 
@@ -186,7 +186,7 @@ impl Apply<'_> {
                     fix,
                 ));
             }
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(POLL_INTERVAL);
             was_last = Instant::now() > end;
             plan = self.plan()?;
         }
@@ -224,7 +224,7 @@ impl Apply<'_> {
             let left = plan.works.iter().find(|(of, ..)| *of <= stage);
             match left {
                 _ if (left.is_some() || plan.findings.has_errors()) && !is_last => {
-                    thread::sleep(LOOK_INTERVAL)
+                    thread::sleep(POLL_INTERVAL)
                 }
                 _ if plan.findings.has_errors() => {
                     return Err(HostError::input(
@@ -280,7 +280,7 @@ impl Apply<'_> {
                         "See `hafen status`",
                     ));
                 }
-                _ => thread::sleep(LOOK_INTERVAL / 2),
+                _ => thread::sleep(POLL_INTERVAL / 2),
             }
         }
     }
@@ -335,7 +335,7 @@ impl Apply<'_> {
                     format!("See `hafen explain {resource}`, then run `hafen site apply` again"),
                 ));
             }
-            thread::sleep(2 * LOOK_INTERVAL);
+            thread::sleep(2 * POLL_INTERVAL);
         }
     }
 

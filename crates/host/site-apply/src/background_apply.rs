@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use hafen_operations::{Mend, PlanSummary, Printed, SiteOrder, SitePlan};
+use hafen_operations::{HostFix, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
 use hafen_sys::{Capture, CommandHooks, Runner};
 use hafen_system::services::{self, Manager};
 use hafen_system::{Host, HostError, disk};
@@ -21,7 +21,7 @@ const START_LOOKS: u32 = 300;
 
 #[derive(Serialize, Deserialize)]
 struct Record {
-    order: SiteOrder,
+    order: SiteRequest,
     succeeded: Option<bool>,
 }
 
@@ -50,23 +50,23 @@ fn hafen() -> Command {
 }
 
 /// Runs a command with `input`, and returns its output. Standard error is included only if it fails.
-fn printed(command: &mut Command, input: &str) -> Result<Printed, HostError> {
+fn printed(command: &mut Command, input: &str) -> Result<PrintedOutput, HostError> {
     let all = Capture::Pipe(usize::MAX);
     let runner = Runner { input: Some(input.as_bytes()), stdout: all, stderr: all, ..Runner::default() };
     let ended = runner.run(command).and_then(|ended| ended.ok_or(ErrorKind::TimedOut.into()));
     let ended = ended.map_err(HostError::system("run", "hafen site"))?;
     let succeeded = ended.status.success();
     let text = if succeeded { ended.stdout.text } else { ended.stdout.text + &ended.stderr.text };
-    Ok(Printed { text, succeeded: Some(succeeded) })
+    Ok(PrintedOutput { text, succeeded: Some(succeeded) })
 }
 
 /// Generates a site file from the hosts' current state.
-pub fn init() -> Result<Printed, HostError> {
+pub fn init() -> Result<PrintedOutput, HostError> {
     printed(hafen().args(["site", "init", "-"]), "")
 }
 
 /// Returns the plan for applying a site file.
-pub fn plan(order: &SiteOrder) -> Result<SitePlan, HostError> {
+pub fn plan(order: &SiteRequest) -> Result<SitePlan, HostError> {
     let printed = printed(
         hafen().args(["site", "worker", "--plan"]),
         &serde_json::to_string(order).unwrap_or_default(),
@@ -77,14 +77,14 @@ pub fn plan(order: &SiteOrder) -> Result<SitePlan, HostError> {
 }
 
 /// Returns a preview of a fix.
-pub fn plan_fix(host_fix: &Mend) -> Result<Printed, HostError> {
-    let (text, look) = host_fix.plan();
-    let details = if look.is_empty() { String::new() } else { printed(hafen().args(look), "")?.text };
-    Ok(Printed { text: format!("{text}\n{details}"), succeeded: Some(true) })
+pub fn plan_fix(host_fix: &HostFix) -> Result<PrintedOutput, HostError> {
+    let (text, preview_arguments) = host_fix.plan();
+    let details = if preview_arguments.is_empty() { String::new() } else { printed(hafen().args(preview_arguments), "")?.text };
+    Ok(PrintedOutput { text: format!("{text}\n{details}"), succeeded: Some(true) })
 }
 
 /// Applies a fix.
-pub fn apply_fix(host_fix: &Mend) -> Result<Printed, HostError> {
+pub fn apply_fix(host_fix: &HostFix) -> Result<PrintedOutput, HostError> {
     printed(hafen().args(host_fix.words()), "")
 }
 
@@ -93,7 +93,7 @@ fn is_running(host: &Host) -> Result<bool, HostError> {
 }
 
 /// Starts an apply in the background, unless one is in progress.
-pub fn begin(host: &Host, order: SiteOrder) -> Result<(), HostError> {
+pub fn begin(host: &Host, order: SiteRequest) -> Result<(), HostError> {
     let starting = lock(host, "starting")?;
     if starting.try_lock().is_err() || is_running(host)? {
         return Err(HostError::state("an apply is under way", "Wait for its end"));
@@ -125,7 +125,7 @@ pub fn begin(host: &Host, order: SiteOrder) -> Result<(), HostError> {
 }
 
 /// `hafen site worker --order`: passes the stored request to `apply`, which returns whether it succeeded, and records the result.
-pub fn run(host: &Host, apply: impl FnOnce(&SiteOrder) -> bool) -> Result<(), HostError> {
+pub fn run(host: &Host, apply: impl FnOnce(&SiteRequest) -> bool) -> Result<(), HostError> {
     let running = lock(host, "running")?;
     running.lock().map_err(HostError::system("lock", file(host, "running")))?;
     let Some(mut record) = Record::load(host)?.filter(|record| record.succeeded.is_none()) else {
@@ -136,15 +136,15 @@ pub fn run(host: &Host, apply: impl FnOnce(&SiteOrder) -> bool) -> Result<(), Ho
 }
 
 /// Returns the output of the current or last apply, if there was one.
-pub fn progress(host: &Host) -> Result<Option<Printed>, HostError> {
+pub fn progress(host: &Host) -> Result<Option<PrintedOutput>, HostError> {
     let is_running = is_running(host)? || lock(host, "starting")?.try_lock_shared().is_err();
     let Some(record) = Record::load(host)? else { return Ok(None) };
     let text = fs::read_to_string(file(host, "log")).unwrap_or_default();
     Ok(Some(match record.succeeded {
-        None if !is_running => Printed {
+        None if !is_running => PrintedOutput {
             text: text + "It was interrupted. Apply again to do what is left.\n",
             succeeded: Some(false),
         },
-        succeeded => Printed { text, succeeded },
+        succeeded => PrintedOutput { text, succeeded },
     }))
 }

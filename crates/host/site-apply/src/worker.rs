@@ -29,7 +29,7 @@ use crate::{ask_all, steps, understood};
 
 /// Timeout for the new network to carry the cluster's traffic.
 const TRIAL: Duration = Duration::from_secs(60);
-const LOOK_INTERVAL: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// Timeout of a whole change, including the drain.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 
@@ -204,8 +204,8 @@ fn reattach(host: &Host, record: &Record) {
     let _ = steps::undo(host, &record.work.afterwards);
 }
 
-fn answers(witness: ReachabilityCheck) -> bool {
-    match witness {
+fn answers(reachability: ReachabilityCheck) -> bool {
+    match reachability {
         ReachabilityCheck::Gateway(address) => output(&format!("ping -c 1 -W 2 {address}")).is_some(),
         ReachabilityCheck::Portal(address) => TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok(),
     }
@@ -222,7 +222,7 @@ fn until(end: Instant, mut wrong: impl FnMut() -> Option<String>) -> Result<(), 
                     "",
                 ));
             }
-            Some(_) => thread::sleep(LOOK_INTERVAL),
+            Some(_) => thread::sleep(POLL_INTERVAL),
         }
     }
 }
@@ -236,7 +236,7 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
     for node in host.others(&host.corosync_conf()?) {
         peers.extend(host.targets(&node)?.into_iter().filter(reaches));
     }
-    let witnesses: Vec<ReachabilityCheck> = record.work.witnesses.iter().copied().filter(|one| answers(*one)).collect();
+    let reachability_checks: Vec<ReachabilityCheck> = record.work.reachability_checks.iter().copied().filter(|one| answers(*one)).collect();
     let ways: Vec<LinkState> = links(host).into_iter().filter(|way| way.connected).collect();
     leave(host, record)?;
     record.work.remember(&quick_facts(&host.name)?.links);
@@ -258,13 +258,13 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
                 .find(|target| !reaches(target))
                 .map(|one| format!("{} does not answer on link {}", one.name, one.link))
         };
-        let witness = || {
-            witnesses.iter().find(|one| !answers(**one)).map(|one| match one {
+        let reachability = || {
+            reachability_checks.iter().find(|one| !answers(**one)).map(|one| match one {
                 ReachabilityCheck::Gateway(address) => format!("the gateway {address} does not answer"),
                 ReachabilityCheck::Portal(address) => format!("the portal {address} does not answer"),
             })
         };
-        unmet.or_else(peer).or_else(witness)
+        unmet.or_else(peer).or_else(reachability)
     })?;
     reattach(host, record);
     host.services.start(Service::Corosync)?;

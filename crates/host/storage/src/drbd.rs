@@ -28,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 const RATE_TIME: Duration = Duration::from_secs(1);
 /// Timeout for two listening hosts to connect.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(40);
-const LOOK_INTERVAL: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// Contains a marker file for each resource with a split brain. It survives a reboot.
 const SPLIT_DIR: &str = "/var/lib/hafen/split-brain";
 
@@ -93,7 +93,7 @@ fn awaited(name: &str, holds: impl Fn(&Replica) -> bool) -> Result<Replica, Host
         if holds(&now) || Instant::now() > end {
             return Ok(now);
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -140,11 +140,11 @@ impl Host {
     }
 }
 
-/// Parses a corosync.conf. `place` names its origin in the error.
-pub fn parse_conf(text: &str, place: &str) -> Result<CorosyncConf, HostError> {
+/// Parses a corosync.conf. `source` names its origin in the error.
+pub fn parse_conf(text: &str, source: &str) -> Result<CorosyncConf, HostError> {
     text.parse().map_err(|error| {
         HostError::state(
-            format!("{place}, {error}"),
+            format!("{source}, {error}"),
             "Mend that line, or take the file of another host: 'hafen files pull /etc/corosync/corosync.conf --from HOST'",
         )
     })

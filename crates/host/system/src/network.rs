@@ -202,7 +202,7 @@ pub fn choose_for_link(
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Resolves a name. Returns no addresses on a timeout, and leaves the resolver thread to end by itself.
-fn looked_up(name: String, port: u16) -> Vec<SocketAddr> {
+fn resolve_with_timeout(name: String, port: u16) -> Vec<SocketAddr> {
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {
         let found = (name.as_str(), port).to_socket_addrs();
@@ -220,7 +220,7 @@ pub fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, HostError> {
     let plain = host.trim_start_matches('[').trim_end_matches(']');
     let addresses = match plain.parse::<IpAddr>() {
         Ok(address) => vec![SocketAddr::new(address, port)],
-        Err(_) => looked_up(plain.to_owned(), port),
+        Err(_) => resolve_with_timeout(plain.to_owned(), port),
     };
     if addresses.is_empty() {
         return Err(HostError::input(

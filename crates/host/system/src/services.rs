@@ -211,13 +211,13 @@ impl Services {
         if output.status.success() {
             return Ok(());
         }
-        let look = match self.manager {
+        let log_hint = match self.manager {
             Manager::Systemd => format!("Look at 'systemctl status {}' and its log", service.name()),
             _ => format!("Look at the log of {}", service.name()),
         };
         Err(HostError::state(
             format!("{} {}: {}", program.display(), arguments.join(" "), summary(&output)),
-            look,
+            log_hint,
         ))
     }
 

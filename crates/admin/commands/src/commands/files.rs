@@ -51,7 +51,7 @@ fn list(host: &Host) -> anyhow::Result<ExitCode> {
     let survey = files::survey(host)?;
     let mut out = std::io::stdout().lock();
     for path in survey.files.keys() {
-        match survey.standing(path) {
+        match survey.sync_status(path) {
             SyncStatus::Same => writeln!(out, "same      {path}")?,
             SyncStatus::Newer { on } => writeln!(out, "newer     {path}: on {}", joined(on.iter()))?,
             SyncStatus::Conflict { versions } => {

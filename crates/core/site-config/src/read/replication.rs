@@ -133,7 +133,7 @@ pub(super) fn complete(site: &mut Site, findings: &mut Findings) {
         return;
     };
     for (lun, one) in &site.luns {
-        if one.served.is_some() != one.place.as_ref().is_some_and(|(san, _)| *san == name) {
+        if one.served.is_some() != one.san_address.as_ref().is_some_and(|(san, _)| *san == name) {
             let what =
                 format!("the hosts with the role san provide all LUNs of [iscsi.{name}], and no others");
             findings.error(

@@ -62,7 +62,7 @@ pub(super) fn read(
                             .map(|(host, disk)| format!("{disk} of {host}")),
                     );
                     claims.extend(lun.wwid.iter().map(|wwid| format!("the WWID {wwid}")));
-                    claims.extend(lun.place.iter().map(|(san, number)| format!("LUN {number} of {san}")));
+                    claims.extend(lun.san_address.iter().map(|(san, number)| format!("LUN {number} of {san}")));
                     site.luns.insert(name, lun);
                 }
                 _ => {
@@ -155,7 +155,7 @@ fn lun(section: &mut Section<'_>, name: &str, site: &Site, numbers: &BTreeMap<St
     let portals = san.as_ref().and_then(|san| site.iscsi.get(san)).map(|san| san.portals.len());
     let paths = section.number("paths", 1..=64).map(|paths| paths as usize).or(portals).unwrap_or(2);
     let served = replication::served(section, name, number.filter(|_| san.is_some()), site, numbers);
-    Lun { wwid, place: san.zip(number), paths, served }
+    Lun { wwid, san_address: san.zip(number), paths, served }
 }
 
 fn device(section: &mut Section<'_>) -> Vec<(String, String)> {

@@ -19,7 +19,7 @@ fn text(site: &Site, cib: &Cib) -> String {
     let hosts = |operator: &str, joiner: &str| {
         site.san_hosts.iter().map(|host| format!("#uname {operator} {host}")).collect::<Vec<_>>().join(joiner)
     };
-    let place = |id: &str| {
+    let placement = |id: &str| {
         let allowed = (!cib.property_boolean("symmetric-cluster"))
             .then(|| format!("location san-may-{id} {id} rule 0: {}\n", hosts("eq", " or ")));
         format!(
@@ -36,7 +36,7 @@ fn text(site: &Site, cib: &Cib) -> String {
              op notify timeout=90s op stop timeout=100s op monitor interval=29s timeout=60s role=Promoted op monitor interval=31s timeout=60s role=Unpromoted\n\
              clone {clone} {id} meta promotable=true promoted-max=1 clone-max=2 notify=true\n\
              order san-after-{name} Mandatory: {clone}:promote {GROUP}:start\ncolocation san-with-{name} inf: {GROUP} {clone}:Promoted\n{}",
-            place(&clone)
+            placement(&clone)
         );
         if let Some(first) = &first {
             text += &format!("colocation san-together-{name} inf: {clone}:Promoted {first}:Promoted\n");
@@ -67,7 +67,7 @@ fn text(site: &Site, cib: &Cib) -> String {
         );
         members += &format!(" san-portal-{number}");
     }
-    text += &place(GROUP);
+    text += &placement(GROUP);
     let digest = checksum(&text);
     text + &format!(
         "group {GROUP} {members} description=\"{MARK}, {}\" meta resource-stickiness=1000\n",

@@ -56,7 +56,7 @@ fn networkd_hosts() -> Vec<Facts> {
 }
 
 #[test]
-fn both_managers_get_what_the_site_file_says_and_only_once() {
+fn both_managers_get_the_site_files_settings_exactly_once() {
     let site = site(BOOK);
     for mut hosts in [plain_hosts(), networkd_hosts()] {
         let (before, first) = (hosts[1].clone(), plan(&site, &hosts));

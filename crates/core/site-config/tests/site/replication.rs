@@ -331,7 +331,7 @@ fn only_a_new_san_gets_a_password_and_keeps_it() {
 }
 
 #[test]
-fn lvm_is_kept_off_the_disks_of_guests() {
+fn lvm_is_kept_off_the_disks_of_vms() {
     let (site, mut hosts) = (read(SAN).expect("sound"), with_disks(&Content::Empty));
     hosts[0].stable_names.insert("/dev/disk/by-id/wwn-1".into());
     hosts[0].files.insert(

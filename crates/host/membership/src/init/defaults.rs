@@ -33,7 +33,7 @@ mod tests {
     const NOW: u64 = 1_700_000_000;
 
     /// The host of each running resource.
-    type Places = BTreeMap<String, String>;
+    type Placement = BTreeMap<String, String>;
 
     /// Returns the CIB that `hafen init` writes.
     fn written() -> String {
@@ -48,10 +48,10 @@ mod tests {
     }
 
     /// Extends that CIB to three hosts, a fence device and 30 equal resources. The hosts in `up` are online.
-    fn cluster(written: &str, up: &[&str], places: &Places) -> Cib {
+    fn cluster(written: &str, up: &[&str], placement: &Placement) -> Cib {
         let record = |id: &str, host: &str| {
             let (operation, rc) =
-                if places.get(id).is_some_and(|at| at == host) { ("start", 0) } else { ("monitor", 7) };
+                if placement.get(id).is_some_and(|at| at == host) { ("start", 0) } else { ("monitor", 7) };
             format!(
                 r#"<lrm_resource id="{id}" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="{id}_last_0" operation="{operation}" call-id="1" rc-code="{rc}" op-status="0" interval="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8" transition-key="1:1:{rc}:0a0a0a0a-0000-4000-8000-000000000000"/></lrm_resource>"#
             )
@@ -87,8 +87,8 @@ mod tests {
     }
 
     /// Returns the resources that the plan stops, and those that it starts, with their hosts.
-    fn planned(cib: &Cib) -> (Vec<String>, Places) {
-        let (mut stopped, mut started) = (Vec::new(), Places::new());
+    fn planned(cib: &Cib) -> (Vec<String>, Placement) {
+        let (mut stopped, mut started) = (Vec::new(), Placement::new());
         for action in schedule(cib, NOW).actions {
             let (ActionKind::Resource { resource, task, .. }, Some(node)) = (action.kind, action.node) else {
                 continue;
@@ -107,13 +107,13 @@ mod tests {
     #[test]
     fn the_loss_of_a_host_moves_nothing_on_the_healthy_ones() {
         let written = written();
-        let (stopped, places) = planned(&cluster(&written, &HOSTS, &Places::new()));
-        assert_eq!((stopped.len(), places.len()), (0, RESOURCES));
+        let (stopped, placement) = planned(&cluster(&written, &HOSTS, &Placement::new()));
+        assert_eq!((stopped.len(), placement.len()), (0, RESOURCES));
         for lost in HOSTS {
             let left: Vec<&str> = HOSTS.into_iter().filter(|host| *host != lost).collect();
-            let mut running = places.clone();
+            let mut running = placement.clone();
             running.retain(|_, host| host != lost);
-            assert!(running.len() < RESOURCES, "{lost} ran something: {places:?}");
+            assert!(running.len() < RESOURCES, "{lost} ran something: {placement:?}");
             let (stopped, started) = planned(&cluster(&written, &left, &running));
             assert_eq!(stopped, Vec::<String>::new(), "{lost} is lost");
             assert_eq!(started.len(), RESOURCES - running.len(), "all of it runs again");
@@ -121,16 +121,16 @@ mod tests {
             // Nor does anything move when it is back.
             assert_eq!(
                 planned(&cluster(&written, &HOSTS, &running)),
-                (Vec::new(), Places::new()),
+                (Vec::new(), Placement::new()),
                 "{lost} is back"
             );
         }
         // Without the default something would move.
         let plain = written
             .replace("name=\"resource-stickiness\" value=\"1\"", "name=\"resource-stickiness\" value=\"0\"");
-        let mut running = places.clone();
+        let mut running = placement.clone();
         running.retain(|_, host| host != "host3");
         let (stopped, _) = planned(&cluster(&plain, &HOSTS[..2], &running));
-        assert!(!stopped.is_empty(), "{places:?}");
+        assert!(!stopped.is_empty(), "{placement:?}");
     }
 }

@@ -14,7 +14,7 @@ use hafen_peer::{Credentials, PeerAccess};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::{Code, Host, HostError};
 
-use super::{ASK_TIMEOUT, FORGET_TIMEOUT, LOOK_INTERVAL, TIMEOUT, is_unknown_there, staying};
+use super::{ASK_TIMEOUT, FORGET_TIMEOUT, POLL_INTERVAL, TIMEOUT, is_unknown_there, staying};
 
 /// Asks the other hosts in turn to remove this one. Returns false if none of them accepts its certificate.
 pub(super) fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result<bool, HostError> {
@@ -62,6 +62,6 @@ fn forgotten(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Re
                 format!("Run 'hafen remove {}' on {name}, then 'hafen leave' here again", host.name),
             ));
         }
-        thread::sleep(LOOK_INTERVAL);
+        thread::sleep(POLL_INTERVAL);
     }
 }

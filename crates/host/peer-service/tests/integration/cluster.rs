@@ -131,7 +131,7 @@ fn agreed_files_travel_and_conflicts_are_shown() {
     // A file that changed on one host is pushed from that host to all others.
     stage.write(2, web, "memory = 1024\n");
     let survey = files::survey(stage.host(1)).unwrap();
-    assert_eq!(survey.standing(web), SyncStatus::Newer { on: ["host2".to_owned()].into() });
+    assert_eq!(survey.sync_status(web), SyncStatus::Newer { on: ["host2".to_owned()].into() });
     let stale = files::push(stage.host(1), &PushOptions::default()).unwrap();
     assert!(stale.iter().any(|one| one.host == "host2" && one.outcome == PushOutcome::Conflict), "{stale:?}");
     files::push(stage.host(2), &PushOptions::default()).unwrap();

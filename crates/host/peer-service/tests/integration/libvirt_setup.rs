@@ -214,7 +214,7 @@ fn the_check_finds_what_libvirt_lacks() {
 }
 
 #[test]
-fn the_check_tells_of_certificates_that_expire() {
+fn the_check_reports_certificates_that_expire() {
     let found = |days: i64| {
         let libvirt =
             Some(LibvirtFacts { expiry: Some((days * 86_400, "a.pem".into())), ..LibvirtFacts::default() });
@@ -232,7 +232,7 @@ fn the_check_tells_of_certificates_that_expire() {
 }
 
 #[test]
-fn the_check_warns_of_pv_guests_that_cannot_migrate() {
+fn the_check_warns_of_pv_vms_that_cannot_migrate() {
     let stage = Stage::new(1);
     let restart = r#"<operations><op id="o" name="migrate_to" interval="0" on-fail="restart"/></operations>"#;
     for (caps, file, (provider, kind), more, warns) in [
@@ -254,7 +254,7 @@ fn the_check_warns_of_pv_guests_that_cannot_migrate() {
 }
 
 #[test]
-fn xendomains_no_longer_saves_or_restores_guests() {
+fn xendomains_no_longer_saves_or_restores_vms() {
     const XENDOMAINS: &str = "/etc/default/xendomains";
     const DEBIANS: &str = "XENDOMAINS_MIGRATE=\nXENDOMAINS_SAVE=/var/lib/xen/save\nXENDOMAINS_RESTORE=true\n";
     let stage = Stage::new(1);
@@ -291,7 +291,7 @@ fn a_host_that_leaves_still_skips_the_files_of_the_clusters_vms() {
 }
 
 #[test]
-fn a_guest_that_libvirt_starts_at_boot_is_an_error() {
+fn a_vm_that_libvirt_starts_at_boot_is_an_error() {
     let stage = with_libvirt(1);
     stage.write(1, "/vm", "<domain><name>web</name></domain>");
     let folder = stage.host(1).paths.at("/etc/libvirt/qemu/autostart");
@@ -302,7 +302,7 @@ fn a_guest_that_libvirt_starts_at_boot_is_an_error() {
 }
 
 #[test]
-fn a_guest_that_xendomains_starts_at_boot_is_an_error() {
+fn a_vm_that_xendomains_starts_at_boot_is_an_error() {
     for (setting, file, name, is_found) in [
         ("", "/etc/xen/auto/10-web.bak", "web", true),
         ("", "/etc/xen/auto/web", "other", false),

@@ -247,7 +247,7 @@ fn a_removed_host_leaves_without_asking_anybody() {
 
 /// As in the previous test, but the remaining host has renewed its certificates, so no host can prove the removal.
 #[test]
-fn where_nobody_can_tell_the_user_says_that_a_host_was_removed() {
+fn the_user_confirms_a_removal_that_no_host_can_prove() {
     let mut stage = without_two();
     renewal::renew(stage.host(1), &BTreeSet::new()).unwrap();
     stage.close(1);

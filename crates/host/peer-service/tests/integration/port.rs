@@ -238,7 +238,7 @@ fn a_member_with_many_connections_leaves_room_for_others() {
 }
 
 #[test]
-fn who_does_not_say_what_it_wants_is_cut_off_however_slowly_it_speaks() {
+fn a_client_without_a_complete_request_is_cut_off_however_slowly_it_sends() {
     use std::io::{Read, Write};
     let mut stage = Stage::new();
     stage.port = None;

@@ -14,7 +14,7 @@ use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError, Paths, disk, services};
 use serde::{Deserialize, Serialize};
 
-use super::{LOOK_INTERVAL, awaited, order, outdated, peer, run, split_mark, state, states};
+use super::{POLL_INTERVAL, awaited, order, outdated, peer, run, split_mark, state, states};
 use crate::volumes::{Lock, POOLS_DIR, extend, is_name, lvm, zero};
 
 /// Contains a file for each volume in a live migration, with this host's role: `source` or `target`.
@@ -242,7 +242,7 @@ impl Volume {
         let mut demoted = run(&["secondary", &name]);
         for _ in 1..DEMOTE_ATTEMPTS {
             demoted = demoted.or_else(|_| {
-                thread::sleep(LOOK_INTERVAL);
+                thread::sleep(POLL_INTERVAL);
                 run(&["secondary", &name])
             });
         }

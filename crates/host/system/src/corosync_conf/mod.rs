@@ -60,12 +60,12 @@ impl Section {
     /// Updates the last occurrence of a key, or adds the key after the section's last pair.
     pub fn set(&mut self, key: &str, value: impl Into<String>) {
         let value = value.into();
-        let mut places = self.items.iter_mut().filter_map(|item| match item {
+        let mut values = self.items.iter_mut().filter_map(|item| match item {
             Item::Pair { key: own, value } if own == key => Some(value),
             _ => None,
         });
-        if let Some(place) = places.next_back() {
-            *place = value;
+        if let Some(existing) = values.next_back() {
+            *existing = value;
             return;
         }
         let pair = |item: &Item| matches!(item, Item::Pair { .. });
@@ -103,8 +103,8 @@ impl Section {
 
     /// Returns the first section of that name, appending it if it is missing.
     pub fn section_mut(&mut self, name: &str) -> &mut Section {
-        let place = |item: &Item| matches!(item, Item::Section(section) if section.name == name);
-        let index = self.items.iter().position(place).unwrap_or_else(|| {
+        let is_section = |item: &Item| matches!(item, Item::Section(section) if section.name == name);
+        let index = self.items.iter().position(is_section).unwrap_or_else(|| {
             self.items.push(Item::Section(Section::new(name)));
             self.items.len() - 1
         });
