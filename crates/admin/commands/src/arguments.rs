@@ -3,6 +3,7 @@
 mod alert;
 mod configuration;
 mod console;
+mod help;
 mod safety;
 mod setup;
 mod site;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use clap::{ArgGroup, Args, Parser, Subcommand};
 
 use crate::target::Daemons;
+use help::GroupedHelp;
 
 pub(crate) use alert::{AlertCommand, AlertMail, AlertTarget};
 pub(crate) use configuration::{AssumeYes, ConfigCommand, NodeCommand};
@@ -31,9 +33,10 @@ pub(crate) use site::{SiteChange, SiteCommand, StorageCommand};
 pub(crate) use user::{RoleName, UserCommand, UserGrant};
 pub(crate) use vm::{NewDisks, PreviewOptions, VmCommand, VmCreate, VmSetup};
 
-/// Keeps virtual machines running when the hosts under them fail.
+/// The parsed command line.
 #[derive(Debug, Parser)]
-#[command(name = "hafen", version, about, after_help = crate::exit::TABLE, arg_required_else_help = true)]
+#[command(name = "hafen", version, after_help = crate::exit::TABLE, arg_required_else_help = true)]
+#[command(about = "Keeps virtual machines running when the hosts under them fail", grouped_help())]
 pub struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -41,7 +44,7 @@ pub struct Arguments {
     pub connection: Connection,
 }
 
-/// Which daemon is meant, and how long it may take.
+/// The options that select a daemon and limit the wait for it.
 #[derive(Debug, Clone, Args)]
 pub struct Connection {
     /// Lab only: the lab host to query (default: the daemon of this host, then any lab host)
@@ -53,7 +56,7 @@ pub struct Connection {
     /// Timeout for an answer, in seconds
     #[arg(long = "timeout", global = true, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=86_400))]
     pub timeout_seconds: u32,
-    /// The daemons that the program puts in the place of this host's.
+    /// The daemons that the program uses instead of this host's.
     #[arg(skip)]
     pub daemons: Option<Arc<dyn Daemons>>,
 }
@@ -263,6 +266,7 @@ pub(crate) enum Command {
     /// Run the web console (started by systemd)
     Console(ConsoleOptions),
     /// Run the cluster daemon (started by systemd or by a lab)
+    #[command(hide = true)]
     Daemon {
         /// Configuration file (JSON)
         #[arg(long, value_name = "FILE", default_value = "/etc/hafen/daemon.json")]
@@ -272,10 +276,12 @@ pub(crate) enum Command {
     ///
     /// Fails while this host cannot reach a host that is in the cluster and others can: it would only disturb them. The daemon starts
     /// Corosync as soon as the network works.
+    #[command(hide = true)]
     RingCheck,
     /// Run the daemon of a remote node or guest node (started by systemd)
     ///
     /// After SIGTERM it ends when the cluster has stopped what runs here. After SIGHUP it ends at once, and resources keep running.
+    #[command(hide = true)]
     Remote {
         /// The TCP port that hosts connect to
         #[arg(long, default_value_t = hafen_protocol::remote::PORT_DEFAULT)]
@@ -285,6 +291,7 @@ pub(crate) enum Command {
         bundle: bool,
     },
     /// Run the process that executes agents (started by the daemon)
+    #[command(hide = true)]
     Executor(ExecutorOptions),
     /// Answer questions about this host's hypervisor (started by the daemon)
     #[command(hide = true)]
@@ -313,7 +320,7 @@ pub(crate) enum Command {
         folder: PathBuf,
     },
     /// Run one of the agents that are part of hafen
-    #[command(after_help = "Examples:\n  hafen ocf qemu meta-data\n  hafen ocf fence_hafen_lab metadata")]
+    #[command(hide = true, after_help = "Examples:\n  hafen ocf qemu meta-data\n  hafen ocf fence_hafen_lab metadata")]
     Ocf {
         /// Name of the agent
         name: String,

@@ -27,6 +27,18 @@ fn help_is_no_error_and_names_the_exit_statuses() {
 }
 
 #[test]
+fn internal_commands_work_but_are_not_offered() {
+    let text = |words: &[&str]| String::from_utf8_lossy(&hafen(words).stdout).into_owned();
+    let (help, completion) = (text(&["--help"]), text(&["completion", "bash"]));
+    for name in ["daemon", "ring-check", "remote", "executor", "hypervisor", "ocf", "man-pages"] {
+        assert!(!help.contains(&format!("\n  {name} ")), "{name} in {help}");
+        assert!(!completion.contains(&format!("hafen,{name})")), "{name}");
+        assert!(text(&[name, "--help"]).contains(&format!("Usage: hafen {name}")), "{name}");
+    }
+    assert!(help.contains("\n  status ") && completion.contains("hafen,status)"));
+}
+
+#[test]
 fn a_wrong_command_line_is_64() {
     for words in
         [&["nonsense"][..], &["vm", "migrate", "vm1"], &["status", "--wach"], &["--timeout", "0", "status"]]

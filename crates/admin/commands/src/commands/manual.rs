@@ -9,7 +9,11 @@ use clap::Command;
 use clap_complete::Shell;
 use clap_mangen::Man;
 
-pub(super) fn completion(shell: Shell, mut command: Command) -> anyhow::Result<ExitCode> {
+pub(super) fn completion(shell: Shell, all: &Command) -> anyhow::Result<ExitCode> {
+    // clap_complete would also offer the hidden commands.
+    let visible = all.get_subcommands().filter(|below| !below.is_hide_set()).cloned();
+    let root = Command::new("hafen").version(env!("CARGO_PKG_VERSION"));
+    let mut command = root.args(all.get_arguments().cloned()).subcommands(visible);
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut command, "hafen", &mut script);
     std::io::stdout().write_all(&script)?;

@@ -91,7 +91,7 @@ pub fn run(
         Command::Executor(options) => services.executor(options),
         Command::Hypervisor => services.hypervisor(),
         Command::InstallApplets { folder, with_crm } => services.install_applets(&folder, with_crm),
-        Command::Completion { shell } => manual::completion(shell, command_line()),
+        Command::Completion { shell } => manual::completion(shell, &command_line()),
         Command::ManPages { folder } => manual::man_pages(&folder, command_line()),
         Command::Ocf { name, action } => Ok(services.agent(&name, &action)),
     }
