@@ -18,14 +18,14 @@ const CLASSES: [AgentClass; 5] =
 
 /// The state of a metadata request. `Known(None)` means that it failed.
 enum Said {
-    Asked,
+    Pending,
     Known(Option<Arc<AgentMetadata>>),
 }
 
 #[derive(Default)]
 struct Known {
     agents: Option<Vec<AgentName>>,
-    said: BTreeMap<String, Said>,
+    requests: BTreeMap<String, Said>,
 }
 
 #[derive(Default)]
@@ -60,17 +60,17 @@ impl Installed {
     /// run.
     pub fn ask(&self, agent: &str) {
         let mut known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let asked = known.said.values().filter(|said| matches!(said, Said::Asked)).count();
-        if known.said.contains_key(agent) || asked >= ASKED_AT_ONCE_MAXIMUM {
+        let asked = known.requests.values().filter(|request| matches!(request, Said::Pending)).count();
+        if known.requests.contains_key(agent) || asked >= ASKED_AT_ONCE_MAXIMUM {
             return;
         }
         let Ok(name) = agent.parse::<AgentName>() else { return };
-        known.said.insert(agent.to_owned(), Said::Asked);
+        known.requests.insert(agent.to_owned(), Said::Pending);
         drop(known);
         let (shared, agent) = (Arc::clone(&self.0), agent.to_owned());
         std::thread::spawn(move || {
-            let said = block_on(Agents::default().describe(&name)).ok().and_then(Result::ok);
-            shared.learn(|known| _ = known.said.insert(agent, Said::Known(said.map(Arc::new))));
+            let metadata = block_on(Agents::default().describe(&name)).ok().and_then(Result::ok);
+            shared.learn(|known| _ = known.requests.insert(agent, Said::Known(metadata.map(Arc::new))));
         });
     }
 }
@@ -93,7 +93,7 @@ impl hafen_crm_language::Catalogue for Installed {
     fn agents(&self) -> Vec<(String, String)> {
         let names = self.names();
         let known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let about = |name: &str| match known.said.get(name) {
+        let about = |name: &str| match known.requests.get(name) {
             Some(Said::Known(Some(metadata))) => metadata.short_description.clone(),
             _ => String::new(),
         };
@@ -102,9 +102,9 @@ impl hafen_crm_language::Catalogue for Installed {
 
     fn metadata(&self, agent: &str) -> Option<Arc<AgentMetadata>> {
         self.ask(agent);
-        let said = self.0.wait(|known| match known.said.get(agent) {
-            Some(Said::Known(said)) => Some(said.clone()),
-            Some(Said::Asked) => None,
+        let said = self.0.wait(|known| match known.requests.get(agent) {
+            Some(Said::Known(metadata)) => Some(metadata.clone()),
+            Some(Said::Pending) => None,
             // Not requested: too many requests were running, or the name is invalid.
             None => Some(None),
         });
