@@ -67,7 +67,7 @@ class Steps(unittest.TestCase):
             with self.assertRaisesRegex(LabError, fault):
                 step.check(status, output)
 
-    def test_a_mistake_is_told_with_its_line(self):
+    def test_a_mistake_is_reported_with_its_line(self):
         for text in ["mark\n= x", "host1# true\n= (", "host1# true\n? x"]:
             with self.assertRaisesRegex(LabError, "line 2"):
                 scenario.parse(text)

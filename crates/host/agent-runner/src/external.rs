@@ -160,10 +160,10 @@ fn questions() -> String {
 pub(crate) fn metadata(kind: &str, answers: &str) -> Result<String, String> {
     let answers: Vec<&str> = answers.split(SEPARATOR).map(str::trim).collect();
     let [id, name, description, url, parameters, names, _] = answers[..] else {
-        return Err("it did not answer all questions about itself".to_owned());
+        return Err("its metadata is incomplete".to_owned());
     };
     if names.is_empty() && id.is_empty() && parameters.is_empty() {
-        return Err("it says nothing about itself".to_owned());
+        return Err("its metadata is empty".to_owned());
     }
     let parameters = parameters.strip_prefix("<?xml version=\"1.0\"?>").unwrap_or(parameters).trim();
     let parameters = match parameters.starts_with("<parameters") {

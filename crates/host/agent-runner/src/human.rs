@@ -34,7 +34,7 @@ const LOG_PRIORITY: u8 = 3 << 3 | 2;
 
 /// The warning that `null` prints on every action that succeeds, except `metadata`.
 pub(crate) const NULL_WARNING: &str =
-    "stonith:null fences nothing and says that it did: a host that still runs destroys shared data";
+    "stonith:null fences nothing and reports success: a host that still runs destroys shared data";
 
 /// Error of [`meatclient_confirm`].
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +50,7 @@ pub enum ConfirmError {
         waiting: Vec<String>,
     },
     /// The confirmation was written, but not accepted in time.
-    #[error("the confirmation for {0} was not taken: look into the log, and try again")]
+    #[error("the confirmation for {0} was not accepted: check the log, and try again")]
     NotSeen(String),
     #[error("cannot confirm {host}: {source}")]
     Io { host: String, source: io::Error },

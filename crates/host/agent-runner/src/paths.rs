@@ -72,7 +72,7 @@ pub enum FindError {
     #[error("{} is not an executable file", .0.display())]
     NotExecutable(PathBuf),
     /// The folder cannot be searched.
-    #[error("cannot look at {}: {message}", .path.display())]
+    #[error("cannot inspect {}: {message}", .path.display())]
     Unreadable {
         path: PathBuf,
         /// The error message of the operating system.

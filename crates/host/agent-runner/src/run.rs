@@ -206,7 +206,7 @@ impl Agents {
             BuiltIn::Human(host) => host,
         };
         let waiting = PendingConfirmation::begin(&self.paths.meatware, &host).map_err(|error| {
-            let reason = format!("cannot wait for a human: {error}");
+            let reason = format!("cannot wait for a manual confirmation: {error}");
             Outcome::not_run(OcfExitCode::ERROR, OpStatus::Error, reason)
         })?;
         let nothing = || Stream { pipe: None, capture: Capture::new(STDOUT_LIMIT_BYTES, 0) };
@@ -402,7 +402,7 @@ impl RunningAgent {
                 (OcfExitCode::ERROR, OpStatus::Error, Some(reason))
             }
             Err(error) => {
-                (OcfExitCode::ERROR, OpStatus::Error, Some(format!("the agent's end was lost: {error}")))
+                (OcfExitCode::ERROR, OpStatus::Error, Some(format!("cannot get the agent's exit status: {error}")))
             }
         };
         let note = self.note.clone();

@@ -97,7 +97,7 @@ pub(crate) fn prepare(
 fn secret(folder: &Path, resource: &str, name: &str) -> Result<String, String> {
     let plain = |word: &str| !word.is_empty() && !word.contains('/') && !word.starts_with('.');
     if !plain(resource) || !plain(name) {
-        return Err(format!("the secret {name} of {resource} is in no file that could be"));
+        return Err(format!("the secret {name} of {resource} has no valid file name"));
     }
     let path = folder.join(resource).join(name);
     let sign = folder.join(resource).join(format!("{name}.sign"));
@@ -109,7 +109,7 @@ fn secret(folder: &Path, resource: &str, name: &str) -> Result<String, String> {
     let found: String = Md5::digest(value.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect();
     if wanted.split_ascii_whitespace().next() != Some(found.as_str()) {
         return Err(format!(
-            "the secret {name} of {resource} is not the one that its MD5 is of: run cibsecret sync"
+            "the secret {name} of {resource} does not match its MD5 checksum: run cibsecret sync"
         ));
     }
     Ok(value)

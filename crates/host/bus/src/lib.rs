@@ -44,7 +44,7 @@ pub struct BusReceiver {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BusError {
     /// The queue is full. Holds the transmission, for a later retry.
-    #[error("{OUTGOING_MAXIMUM} transmissions wait for the bus already")]
+    #[error("{OUTGOING_MAXIMUM} transmissions are already queued for the bus")]
     Full(Transmission),
     /// This member has left the group.
     #[error("the bus has ended")]

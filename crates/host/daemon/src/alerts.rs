@@ -44,7 +44,7 @@ impl Alerts {
         self.sequence += 1;
         let alert = call.alert.clone();
         let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {
-            tracing::warn!("alert {alert} is left out: {WAITING_MAXIMUM} wait already");
+            tracing::warn!("alert {alert} is dropped: {WAITING_MAXIMUM} calls are already queued");
             return;
         };
         let mut command = Command::new(&call.path);

@@ -114,7 +114,7 @@ mod corosync {
             let name = |id: HostId| list.hosts.get(&id).map_or("", |host| host.name.as_str());
             return Err(format!(
                 "this host is named '{uname}', which is host {own} in Corosync's node list, but by its addresses it is \
-                 host {actual} ('{}'): mend the host's name or the node list",
+                 host {actual} ('{}'): fix the host's name or the node list",
                 name(actual)
             ));
         }
@@ -122,7 +122,7 @@ mod corosync {
             let names: Vec<&str> = list.hosts.values().map(|host| host.name.as_str()).collect();
             format!(
                 "this host is named '{uname}' (uname -n), and Corosync's node list has no such host (it has {}): set the \
-                 host's name, or mend the nodelist in /etc/corosync/corosync.conf",
+                 host's name, or fix the nodelist in /etc/corosync/corosync.conf",
                 names.join(", ")
             )
         })

@@ -292,7 +292,7 @@ fn no_input(transition: u64, error: &io::Error) -> Reply {
     Reply::Failed(Failure {
         kind: ErrorCode::NotFound,
         message: format!("this host has no input of a transition {transition} ({error})"),
-        hint: "Ask the host that was coordinator then, by the number that its event `plan` has".to_owned(),
+        hint: "Ask the host that was coordinator at the time, with the number from its `plan` event".to_owned(),
     })
 }
 

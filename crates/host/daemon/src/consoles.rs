@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use hafen_api::{ConsoleKind, ErrorCode, Failure, Request};
 use hafen_bus::streams::{BoxStream, ByteStream};
-use hafen_operations::hypervisor::Question;
+use hafen_operations::hypervisor::HypervisorRequest;
 use hafen_peer::{PeerAccess, StreamConnector};
 use hafen_system::{Host, HostError, Paths};
 use serde::{Deserialize, Serialize};
@@ -160,7 +160,7 @@ pub(crate) fn hypervisor() -> io::Result<UnixStream> {
 /// Connects to the console of a libvirt or xl VM. The inner error is the reason why it has none.
 async fn of_guest(resource: &str, kind: ConsoleKind) -> io::Result<Result<UnixStream, String>> {
     let mut stream = hypervisor()?;
-    send(&mut stream, &Question::Console(resource.to_owned(), kind)).await?;
+    send(&mut stream, &HypervisorRequest::Console(resource.to_owned(), kind)).await?;
     Ok(receive::<Result<(), String>>(&mut stream).await?.map(|()| stream))
 }
 
@@ -168,7 +168,7 @@ fn unreachable(host: &str, why: &str) -> Failure {
     Failure {
         kind: ErrorCode::Unreachable,
         message: format!("{host} cannot be reached: {why}"),
-        hint: "Look whether that host's daemon runs, in the same version as here".to_owned(),
+        hint: "Check that the daemon of that host is running, and has the same version as this one".to_owned(),
     }
 }
 

@@ -269,7 +269,7 @@ fn describe(found: &Result<MembershipStatus, HostError>) -> String {
             "corosync.conf was changed while this host was off: it has the new one now".to_owned()
         }
         Err(error) => {
-            format!("the other hosts cannot be asked whether this one is still of the cluster: {error}")
+            format!("cannot ask the other hosts whether this host is still a member: {error}")
         }
     }
 }

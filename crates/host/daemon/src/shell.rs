@@ -194,7 +194,7 @@ impl Shell {
             dispatcher: Dispatcher::new(config.host.clone(), clock::now()),
             check_due: Instant::now(),
             usage: usage::watch()
-                .map_err(DaemonError::system("start", "the thread that looks at the host"))?,
+                .map_err(DaemonError::system("start", "the thread that measures the host's usage"))?,
             load_due: Instant::now(),
             confirmations: BTreeMap::new(),
             deferred: Vec::new(),

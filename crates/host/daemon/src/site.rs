@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use hafen_analysis::SITE_TROUBLES;
 use hafen_client::Client;
 use hafen_node::Node;
-use hafen_operations::{Cluster, Failure, Transient};
+use hafen_operations::{Cluster, Failure, TransientChange};
 use hafen_site_config::{CHANGING, PROPERTY, Site, Space};
 use hafen_storage::inventory::quick_facts;
 use hafen_storage::space;
@@ -29,7 +29,7 @@ pub(crate) struct SiteWatch {
     socket: PathBuf,
     /// The cluster property's value, and the site parsed from it.
     site: (String, Arc<Site>),
-    /// What each host reported last, and whether it is a problem, whose end is an event too.
+    /// The last findings of each host, each with a flag for problems. The end of a problem is an event too.
     known: BTreeMap<String, BTreeSet<(String, bool)>>,
     checker: Option<JoinHandle<()>>,
     spaces: Arc<Mutex<Option<Spaces>>>,
@@ -134,16 +134,16 @@ impl SiteWatch {
                 [(SITE_TROUBLES, troubles.collect::<Vec<_>>().join("\n")), (Space::ATTRIBUTE, spaces)];
             values.iter().zip(&reported).filter(|((_, value), reported)| value != *reported).try_for_each(
                 |((name, value), _)| {
-                    let attribute = Transient {
+                    let attribute = TransientChange {
                         name,
                         value: Some(value.as_str()).filter(|value| !value.is_empty()),
-                        ..Transient::default()
+                        ..TransientChange::default()
                     };
                     Cluster::of_daemon(Client::connect(&socket, TIMEOUT)?).set_transient(&attribute)
                 },
             )
         };
-        let checker = move || work().unwrap_or_else(|error| tracing::debug!("cannot look at the site: {error}"));
+        let checker = move || work().unwrap_or_else(|error| tracing::debug!("cannot check the site: {error}"));
         self.checker = thread::Builder::new().name("site".to_owned()).spawn(checker).ok();
     }
 

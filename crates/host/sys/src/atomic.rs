@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::files::folder_of;
 
-/// What is synced to the disk before a write returns.
+/// The extent to which a write is synced to the disk before it returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fsync {
     /// The write is atomic if the process dies, but not if the host loses power.

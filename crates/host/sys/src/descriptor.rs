@@ -52,7 +52,7 @@ mod tests {
         let watched = ReadableDescriptor::watch(reader.as_raw_fd()).expect("a watch");
         for _ in 0..2 {
             writer.write_all(b"x").expect("it writes");
-            watched.readable().await.expect("it is told");
+            watched.readable().await.expect("readable");
         }
         let again = tokio::time::timeout(std::time::Duration::from_millis(50), watched.readable()).await;
         assert!(again.is_err(), "nothing new came");

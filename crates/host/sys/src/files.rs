@@ -64,7 +64,7 @@ pub fn lock_file(path: &Path) -> io::Result<File> {
             Ok(file) => {
                 let found = file.metadata()?;
                 if !found.is_file() {
-                    return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is there and is no file"));
+                    return Err(io::Error::new(io::ErrorKind::InvalidInput, "it exists and is not a regular file"));
                 }
                 let was_open = found.permissions().mode() & OTHERS != 0;
                 if was_open && is_own(&found) {
@@ -252,7 +252,7 @@ mod tests {
             std::thread::sleep(std::time::Duration::from_millis(10));
             File::open(&path).expect("it is there").try_lock().is_err()
         });
-        let lock = lock_file(&path).expect("made anew");
+        let lock = lock_file(&path).expect("created again");
         let free = lock.try_lock();
         other.kill().and_then(|()| other.wait()).expect("ended");
         assert!(held);
@@ -269,7 +269,7 @@ mod tests {
         closed_folder(&own).expect("made");
         assert_eq!(mode(&own) & OTHERS_WRITE, 0);
         set_mode(&own, 0o777);
-        closed_folder(&own).expect("mended");
+        closed_folder(&own).expect("repaired");
         assert_eq!(mode(&own), 0o755);
         set_mode(&own, 0o1777);
         closed_folder(&own).expect("left alone");

@@ -23,7 +23,7 @@ const KILL_WAIT: Duration = Duration::from_millis(200);
 /// The size of one read: the largest pipe that an unprivileged program can ask for, so that one read empties it.
 const READ_BYTES: u64 = 1 << 20;
 
-/// Where one of a program's two outputs goes. The number limits the bytes that are returned.
+/// The destination of a program's stdout or stderr. The number limits the bytes that are returned.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Capture {
     /// Wherever the command sends it.

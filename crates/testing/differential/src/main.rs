@@ -42,7 +42,7 @@ struct Arguments {
     /// Print the CIB of the first seed, and nothing else.
     #[arg(long)]
     print: bool,
-    /// Look at this CIB instead of random ones, and shrink it when there is a difference; or at all in this folder.
+    /// Compare this CIB, or all in this folder, instead of random ones. A CIB with a difference is shrunk.
     #[arg(long)]
     cib: Option<PathBuf>,
     /// Write the shrunk CIBs to this folder.
@@ -52,7 +52,7 @@ struct Arguments {
     /// answer, below this folder.
     #[arg(long)]
     cases: Option<PathBuf>,
-    /// Print a digest of our own answer to each seed; needs no oracle. Says whether a change of the scheduler is seen.
+    /// Print a digest of our own answer to each seed; needs no oracle. Shows whether a change of the scheduler has an effect.
     #[arg(long)]
     digests: bool,
     /// Count themes only; needs no oracle.

@@ -54,7 +54,7 @@ fn once(words: &[String], rounds: u32) -> io::Result<Cost> {
     let line = stderr.lines().find_map(|line| line.strip_prefix("cost ")).unwrap_or("");
     let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
     let [user, system, kilobytes] = numbers[..] else {
-        return Err(io::Error::other(format!("`time` says: {}", stderr.trim())));
+        return Err(io::Error::other(format!("unexpected output of `time`: {}", stderr.trim())));
     };
     let memory_mb = (kilobytes / 1024.0).round() as u64;
     Ok(Cost { seconds: (user + system) / f64::from(rounds), memory_mb })
@@ -64,7 +64,7 @@ fn once(words: &[String], rounds: u32) -> io::Result<Cost> {
 fn spent_s() -> Result<f64, String> {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").map_err(|error| error.to_string())?;
     let nanoseconds = text.split_whitespace().next().and_then(|word| word.parse::<u64>().ok());
-    nanoseconds.map(|spent| spent as f64 / 1e9).ok_or_else(|| format!("schedstat says: {text}"))
+    nanoseconds.map(|spent| spent as f64 / 1e9).ok_or_else(|| format!("unexpected content of schedstat: {text}"))
 }
 
 /// Returns the CPU seconds needed to compute the plan of a parsed CIB.

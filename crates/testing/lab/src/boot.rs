@@ -30,7 +30,7 @@ pub(crate) fn wait(layout: &Layout, host: &str) -> Result<(), LabError> {
             let last = &console[console.len().saturating_sub(CONSOLE_BYTES)..];
             let last_line = String::from_utf8_lossy(last);
             return Err(LabError::State(format!(
-                "{host} does not come up; its console says: {}",
+                "{host} does not come up; last console output: {}",
                 last_line.trim()
             )));
         }

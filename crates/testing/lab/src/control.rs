@@ -203,7 +203,7 @@ fn await_switch(layout: &Layout, child: &mut Child) -> Result<(), LabError> {
 fn keep_logs_of_failure(layout: &Layout) {
     let switch_log = fs::read_to_string(layout.log(SWITCH_PROCESS)).unwrap_or_default();
     if !switch_log.trim().is_empty() {
-        eprintln!("the power switch said:\n{}", switch_log.trim());
+        eprintln!("output of the power switch:\n{}", switch_log.trim());
     }
 }
 

@@ -121,7 +121,7 @@ impl Switch {
         let about = host.map_or_else(|| request.to_owned(), |host| format!("{request} {host}"));
         match self.client.exchange(&message, self.limit) {
             Ok(answer) if answer.result == "error" => {
-                let detail = answer.detail.unwrap_or_else(|| "the switch does not say why".into());
+                let detail = answer.detail.unwrap_or_else(|| "the switch gave no reason".into());
                 Err(format!("{about}: {detail}"))
             }
             Ok(answer) => Ok(answer),
@@ -133,7 +133,7 @@ impl Switch {
         match self.ask("status", Some(host))?.result.as_str() {
             "on" => Ok(true),
             "off" => Ok(false),
-            other => Err(format!("status {host}: the switch says '{other}', neither on nor off")),
+            other => Err(format!("status {host}: the switch reports '{other}', neither on nor off")),
         }
     }
 

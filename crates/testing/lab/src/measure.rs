@@ -53,7 +53,7 @@ pub fn failover(lab: &Lab, kills: u32, progress: &mut dyn FnMut(&str)) -> Result
         world::settle(lab, SETTLE_LIMIT).map_err(state)?;
         let events = world::events_since(lab, since);
         let took = recovery_ms(&events, &victim).ok_or_else(|| {
-            LabError::State(format!("the event log does not tell how {victim} was recovered from"))
+            LabError::State(format!("the event log does not show the recovery after the loss of {victim}"))
         })?;
         progress(&format!("kill {number}: {victim} with {} virtual machines: {took} ms", load(&victim)));
         milliseconds.push(took);

@@ -147,7 +147,7 @@ impl FromStr for Cut {
         for part in text.split(',').filter(|part| !part.is_empty()) {
             let wrong = || {
                 format!(
-                    "'{part}': faults=0+3, hosts=2, parts=vm1+order-0, clients=none, pause=60 and chance=1 can be said"
+                    "'{part}': valid forms are faults=0+3, hosts=2, parts=vm1+order-0, clients=none, pause=60 and chance=1"
                 )
             };
             let (name, value) = part.split_once('=').ok_or_else(wrong)?;
@@ -184,7 +184,7 @@ mod tests {
         }
         for text in ["faults", "faults=x", "hosts=-1", "clients=two", "vm1=none"] {
             let error = text.parse::<Cut>().expect_err("it says nothing");
-            assert!(error.contains("can be said"), "{error}");
+            assert!(error.contains("valid forms are"), "{error}");
         }
     }
 

@@ -38,7 +38,7 @@ pub struct Story {
 impl Story {
     /// Creates a story, which records sentences only if `is_recorded` is true.
     pub fn new(is_recorded: bool) -> Story {
-        Story { is_recorded: is_recorded.then(Vec::new) }
+        Story { sentences: is_recorded.then(Vec::new) }
     }
 
     /// Whether the story is recorded.
@@ -130,7 +130,7 @@ pub fn fault(fault: &Fault, victim: HostId) -> Option<String> {
         FaultKind::FailingProbes => "probes, promotes and demotes begin to fail".to_owned(),
         FaultKind::Refresh | FaultKind::ClockStep => return None,
         FaultKind::DaemonAndExecutorKilled => format!("daemon and executor of {host} are killed"),
-        FaultKind::DaemonLeaves => format!("{host} is told to leave the cluster"),
+        FaultKind::DaemonLeaves => format!("{host} is asked to leave the cluster"),
         FaultKind::Maintenance => format!("the cluster is in maintenance mode, and {host} is stopped in it,"),
         FaultKind::Isolation => format!("{host} is cut off from the network"),
         FaultKind::BusLost => format!("the daemon of {host} loses its connection to Corosync"),
@@ -146,7 +146,7 @@ pub fn fault(fault: &Fault, victim: HostId) -> Option<String> {
         FaultKind::FullDisk => format!("the disk of {host} is full"),
         FaultKind::FailingAgents => format!("agents fail now and then, on {host} at least"),
         FaultKind::HangingAgents => format!("agents hang now and then, on {host} at least"),
-        FaultKind::LyingAgents => format!("agents say the wrong thing now and then, on {host} at least"),
+        FaultKind::LyingAgents => format!("agents report wrong results now and then, on {host} at least"),
         FaultKind::FailingDevice => "fence devices fail now and then".to_owned(),
         FaultKind::HangingDevice => "fence devices hang now and then".to_owned(),
         FaultKind::LateDevice => "fence devices answer late now and then".to_owned(),
@@ -176,9 +176,9 @@ pub fn promise(invariant: Invariant) -> &'static str {
         Invariant::InputsReplay => "a saved input gives the same plan",
         Invariant::NoPingPong => "a host that has just booted fences nobody before it has seen its cluster",
         Invariant::OneSurvives => "of two hosts that shoot each other one survives",
-        Invariant::OffIsOff => "a host that is said to be off is off",
-        Invariant::AdviceIsSafe => "who does what the status advises starts nothing twice",
-        Invariant::AlarmsAreTrue => "what is told to have run twice did",
+        Invariant::OffIsOff => "a host that is reported as off is off",
+        Invariant::AdviceIsSafe => "following the advice of the status starts nothing twice",
+        Invariant::AlarmsAreTrue => "a resource that is reported to have run twice did so",
         Invariant::PlansAreAdmitted => "no plan asks for a second copy of a resource",
         Invariant::Sound => "the program does not fail by itself",
     }

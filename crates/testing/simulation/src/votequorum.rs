@@ -330,7 +330,7 @@ mod tests {
         cluster.quorum.ended(HostId(2));
         cluster.start(&[2]);
         cluster.ring(&[2]);
-        assert!(!cluster.quorate(2), "a new start waits anew");
+        assert!(!cluster.quorate(2), "a new start waits again");
         cluster.ring(&[1, 2]);
         assert!(cluster.quorate(2), "one that has quorum releases it");
     }

@@ -223,7 +223,7 @@ impl Handles {
         if events.iter().any(|event| matches!(event, Event::ShutdownAsked)) {
             self.stopping = true;
             if let Err(error) = cfg::reply_to_shutdown(&self.cfg, cfg::ShutdownReply::Yes) {
-                tracing::warn!("Corosync's question whether it may stop cannot be answered: {error}");
+                tracing::warn!("cannot reply to Corosync's shutdown request: {error}");
             }
         }
         Ok((events, more))

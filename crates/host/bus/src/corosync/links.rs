@@ -224,7 +224,7 @@ impl Links {
         });
         let waiting = link.waiting.fetch_add(bytes.len(), Ordering::Relaxed) + bytes.len();
         if bytes.len() > MESSAGE_BYTES_MAXIMUM || waiting > STREAM_BYTES_MAXIMUM {
-            tracing::error!(host = %to.host, waiting, "too much waits on a stream: the view is given up");
+            tracing::error!(host = %to.host, waiting, "the send queue of a stream is full, so the view is dropped");
             self.pulse.give_up();
             return;
         }
@@ -401,12 +401,12 @@ async fn receive(
     } else if hello.cluster != cluster {
         Some(format!("it belongs to cluster '{}', this is '{cluster}'", hello.cluster))
     } else if hello.from.host != host {
-        Some(format!("it says that it is host {}, but is host {host}", hello.from.host))
+        Some(format!("it claims to be host {}, but is host {host}", hello.from.host))
     } else if hello.to != me {
-        Some("it wants another run of this daemon".to_owned())
+        Some("it expects another incarnation of this daemon".to_owned())
     } else {
         let arrival = timeout(VIEW_TIMEOUT, arrive(gate, hello.view)).await;
-        (arrival != Ok(true)).then(|| "that view is over here, or never came".to_owned())
+        (arrival != Ok(true)).then(|| "that view has ended on this host, or was never installed".to_owned())
     };
     let through = match refusal {
         None => gate.last(hello.view, hello.from).await,

@@ -57,12 +57,12 @@ pub enum CorosyncError {
     #[error("Corosync on this host was stopped")]
     Stopped,
     /// Corosync exited, and a new one is already running.
-    #[error("Corosync on this host was started anew")]
+    #[error("Corosync on this host was restarted")]
     Restarted,
     #[error("Corosync on this host does not answer")]
     Hangs,
     /// A stream's backlog has exceeded its limit.
-    #[error("too much waits on a stream to another host: see whether its port can be reached")]
+    #[error("the send queue to another host is full: check that its port is reachable")]
     StreamStuck,
     #[error(
         "Corosync on this host refuses this daemon: run it as root, or allow its user in /etc/corosync/uidgid.d"
@@ -73,7 +73,7 @@ pub enum CorosyncError {
     )]
     Version(String),
     #[error(
-        "Corosync on this host counts no votes: its configuration needs quorum {{ provider: corosync_votequorum }}"
+        "Corosync on this host has no quorum provider: its configuration needs quorum {{ provider: corosync_votequorum }}"
     )]
     NoQuorumProvider,
     #[error("Corosync on this host has no node list: its configuration needs a nodelist with nodeids")]

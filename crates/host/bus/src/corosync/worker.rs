@@ -447,7 +447,7 @@ impl Thread {
     /// dropped.
     fn heed_reset(&mut self) {
         if self.pulse.was_reset() {
-            tracing::warn!("the engine begins anew");
+            tracing::warn!("the bus engine restarts");
             self.outbox.retain(|report| matches!(report, Report::ConfiguredHosts(_)));
             self.outbox_bytes = 0;
             let now = self.now();

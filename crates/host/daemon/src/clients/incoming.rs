@@ -72,7 +72,7 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
                 return Err(ReadError::Refused(Failure {
                     kind: ErrorCode::Invalid,
                     message: format!("the request is longer than {mebibytes} MiB"),
-                    hint: "Ask for less at a time".to_owned(),
+                    hint: "Split it into smaller requests".to_owned(),
                 }));
             }
             self.memory.take(used).map_err(ReadError::Refused)?;

@@ -45,17 +45,17 @@ impl Quotas {
         let all = taken.connections;
         let Some(user) = user else {
             if all >= CONNECTIONS_MAXIMUM {
-                return Err(busy(format!("the daemon has {all} connections, and takes no more")));
+                return Err(busy(format!("the daemon has {all} connections, which is its limit")));
             }
             taken.connections += 1;
             return Ok(ConnectionSlot { quotas: self.clone(), user: None });
         };
         let own = taken.users.get(&user).map_or(0, |share| share.connections);
         if own >= CONNECTIONS_PER_USER_MAXIMUM {
-            return Err(busy(format!("you have {own} connections to the daemon, and get no more")));
+            return Err(busy(format!("you have {own} connections to the daemon, which is the limit per user")));
         }
         if all >= CONNECTIONS_MAXIMUM - CONNECTIONS_FOR_ROOT {
-            return Err(busy(format!("the daemon has {all} connections; what is left is for root")));
+            return Err(busy(format!("the daemon has {all} connections, and the rest are reserved for root")));
         }
         taken.connections += 1;
         taken.users.entry(user).or_default().connections += 1;
@@ -72,7 +72,7 @@ impl Quotas {
 
 /// Builds the failure for a client that exceeds a limit.
 pub(super) fn busy(message: String) -> Failure {
-    let hint = "End programs of yours that you do not need, or try again later".to_owned();
+    let hint = "Close clients that you do not need, or try again later".to_owned();
     Failure { kind: ErrorCode::Busy, message, hint }
 }
 

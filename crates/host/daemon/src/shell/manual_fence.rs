@@ -38,7 +38,7 @@ fn contradicted(host: &str, checks: &[FenceCheck]) -> Option<Failure> {
         kind: ErrorCode::HostOn,
         message: format!("{host} is on: the fence device {} reads it. Nothing was changed", check.device),
         hint: format!(
-            "cut its power with `hafen fence now {host}`; where this host is cut off from the others, mend its network"
+            "cut its power with `hafen fence now {host}`; if this host is cut off from the others, repair its network"
         ),
     })
 }
@@ -79,7 +79,7 @@ impl Shell {
         let host = confirmed_host(&confirmation.body).unwrap_or_default();
         match contradicted(host, &checks) {
             Some(failure) => {
-                let text = format!("the word that {host} is off was refused");
+                let text = format!("the confirmation that {host} is off was refused");
                 let (host, cause) = (host.to_owned(), failure.message.clone());
                 self.event(EventKind::Refused, &host, text, &cause);
                 self.reply(request, Reply::Failed(failure));

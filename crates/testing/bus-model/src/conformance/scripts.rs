@@ -14,7 +14,7 @@ pub type Script = fn(&mut dyn Cluster) -> Result<(), String>;
 pub const SCRIPTS: &[(&str, Script)] = &[
     ("one_after_the_other", one_after_the_other),
     ("messages_of_all_in_one_order", messages_of_all_in_one_order),
-    ("a_process_lost_and_a_host_lost_are_told_apart", a_lost_process_and_a_lost_host_are_distinguished),
+    ("a_lost_process_and_a_lost_host_are_distinguished", a_lost_process_and_a_lost_host_are_distinguished),
     ("leaving_in_good_order", leaving_in_good_order),
     ("partition_and_merge", partition_and_merge),
     ("a_reboot_is_never_hidden", a_reboot_is_never_hidden),

@@ -26,13 +26,13 @@ enum Task {
     Scheduler(Scheduler),
     /// Processor seconds of one decision for 32 hosts with 200 remote nodes.
     Remote,
-    /// Write the CIB of so many hosts and machines.
+    /// Write a CIB with the given numbers of hosts and VMs.
     Cib {
         /// How many hosts.
         hosts: usize,
-        /// How many virtual machines.
+        /// Number of VMs.
         vms: usize,
-        /// What the cluster is doing: stopped, running, failed, changed.
+        /// State of the cluster: stopped, running, failed, changed.
         #[arg(value_parser = state)]
         state: State,
     },
@@ -47,7 +47,7 @@ enum Task {
 
 #[derive(Debug, clap::Args)]
 struct Scheduler {
-    /// 32 hosts with 10,000 machines, too; the oracle is not asked about them.
+    /// 32 hosts with 10,000 VMs, too; crm_simulate is not run for them.
     #[arg(long)]
     large: bool,
     /// Do not ask the oracle: it takes minutes.
@@ -56,7 +56,7 @@ struct Scheduler {
     /// This size alone, such as 16x200.
     #[arg(long, value_parser = size)]
     size: Option<(usize, usize)>,
-    /// The program that has crm_simulate; this one, when nothing is said.
+    /// The program that has crm_simulate; by default this one.
     #[arg(long)]
     program: Option<PathBuf>,
 }
@@ -67,7 +67,7 @@ fn state(word: &str) -> Result<State, String> {
 
 fn size(word: &str) -> Result<(usize, usize), String> {
     let parse = |text: &str| text.parse().map_err(|_| format!("`{text}` is no number"));
-    let (hosts, vms) = word.split_once('x').ok_or_else(|| "HOSTSxMACHINES is wanted".to_owned())?;
+    let (hosts, vms) = word.split_once('x').ok_or_else(|| "expected HOSTSxVMS".to_owned())?;
     Ok((parse(hosts)?, parse(vms)?))
 }
 
@@ -255,7 +255,7 @@ fn growth(rows: &[Row]) {
     let of = |vms: usize| rows.iter().filter(move |row| row.size == (32, vms));
     for (small, large) in of(1000).zip(of(10_000)) {
         println!(
-            "{}: ten times the machines take {:.1} times the whole and {:.1} times the plan",
+            "{}: ten times the VMs take {:.1} times the whole and {:.1} times the plan",
             small.state.name(),
             large.ours.seconds / small.ours.seconds.max(1e-6),
             large.plan_s / small.plan_s.max(1e-6)

@@ -107,8 +107,8 @@ fn planning_takes_no_more_instructions_than_it_did() {
     let worse = over_budget(&text, &compiler, &counts);
     assert!(
         worse.is_empty(),
-        "planning for 16 hosts and 200 machines has become slower:\n{worse}where that is worth it, write the counts \
-         down anew: ./dev bench instructions"
+        "planning for 16 hosts and 200 VMs has become slower:\n{worse}where that is worth it, record the counts \
+         again: ./dev bench instructions"
     );
 }
 
@@ -121,7 +121,7 @@ fn planning_does_not_grow_with_the_square_of_the_vms() {
     for state in [State::Stopped, State::Changed] {
         let [once, twice] = [100, 200].map(|vms| count(16, vms, state));
         let times = twice / once;
-        println!("{}: twice the machines take {times:.2} times the instructions", state.name());
-        assert!(times < TWICE, "{}: twice the machines take {times:.2} times the instructions", state.name());
+        println!("{}: twice the VMs take {times:.2} times the instructions", state.name());
+        assert!(times < TWICE, "{}: twice the VMs take {times:.2} times the instructions", state.name());
     }
 }

@@ -82,9 +82,9 @@ async fn serve(id: ConnectionId, stream: UnixStream, events: mpsc::Sender<Event>
         let opened = match first {
             Ok(Ok(ToHub::Ring(host))) => Event::RingOpened { id, host, writer },
             Ok(Ok(ToHub::Process(member))) => Event::ProcessOpened { id, member, writer },
-            Ok(Ok(ToHub::Transmit(_))) => return refuse(&writer, "it did not say who it is"),
+            Ok(Ok(ToHub::Transmit(_))) => return refuse(&writer, "it did not identify itself"),
             Ok(Err(error)) => return refuse(&writer, &error.to_string()),
-            Err(_) => return refuse(&writer, "it did not say who it is in time"),
+            Err(_) => return refuse(&writer, "it did not identify itself in time"),
         };
         let member = match &opened {
             Event::ProcessOpened { member, .. } => Some(*member),

@@ -32,10 +32,10 @@ static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 /// Commands to try while the demo runs.
 const HINTS: &str = "\
 Try, in another terminal (as root):
-  hafen lab kill host2             cut the power of a host: its machines start elsewhere
-  hafen vm migrate vm1 host3       move a machine, live
+  hafen lab kill host2             cut the power of a host: its VMs start elsewhere
+  hafen vm migrate vm1 host3       move a VM, live
   hafen node standby host1         empty a host; back with: hafen node online host1
-  hafen lab cut host3              cut a host off; mend it with: hafen lab heal
+  hafen lab cut host3              cut a host off; undo it with: hafen lab heal
   hafen events --follow            what happens, and why
 Ctrl-C ends the lab and removes everything of it.
 ";

@@ -63,7 +63,7 @@ pub fn run(layout: &Layout, lease: bool) -> Result<(), LabError> {
     let read = std::io::stdin().read_line(&mut word).map_err(LabError::system("read", "standard input"))?;
     if read == 0 {
         return Err(LabError::State(
-            "whoever started this power switch is gone: start a lab with `hafen lab up`".into(),
+            "the process that started this power switch is gone: start a lab with `hafen lab up`".into(),
         ));
     }
     let spec = LabSpec::load(layout)?;
@@ -134,7 +134,7 @@ fn start_network(layout: &Layout, network: &str) -> Result<Child, LabError> {
 fn end_with_lease() {
     let mut rest = Vec::new();
     let _ = std::io::stdin().take(1 << 20).read_to_end(&mut rest);
-    eprintln!("whoever started this lab is gone: it ends");
+    eprintln!("the process that started this lab is gone, so the lab ends");
     std::process::exit(0);
 }
 

@@ -97,7 +97,7 @@ mod tests {
         watchdogs.arm("host2", 200).expect("armed");
         std::thread::sleep(Duration::from_millis(150));
         watchdogs.feed("host2").expect("armed");
-        watchdogs.arm("host1", 100).expect("armed anew");
+        watchdogs.arm("host1", 100).expect("armed again");
         assert_eq!(watchdogs.next_expired(), "host1");
         assert_eq!(watchdogs.next_expired(), "host2");
     }

@@ -44,7 +44,7 @@ impl Fixture {
                 let (name, value) = pair.split_once('=').ok_or("NAME=VALUE is wanted")?;
                 self.net.properties.push((name.to_owned(), value.to_owned()));
             }
-            _ => return Err("this is no option of a stand".to_owned()),
+            _ => return Err("unknown option".to_owned()),
         }
         Ok(())
     }

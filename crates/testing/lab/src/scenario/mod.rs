@@ -19,7 +19,7 @@
 //! refused WORD...              such a command, which must be refused with a reason and an exit status of its own
 //! fill HOST | free HOST        the disk of a host
 //! wait-event KIND SUBJECT      wait for such an event after the note
-//! same-boot VM                 since the note (`all`: each)       other-boot VM    it was started anew
+//! same-boot VM                 since the note (`all`: each)       other-boot VM    it was restarted
 //! runs-on VM HOST              where it runs                      leaves HOST      nothing of the note's runs there
 //! fenced HOST N                so many fencings of HOST succeeded since the note
 //! oracle                       Pacemaker's tools find the live CIB valid and settled
@@ -49,7 +49,7 @@
 //! `fence-delay SECONDS`, `power-delay MS`, `property NAME=VALUE`, `needs-lan` (all runs only where the gateway answers a ping),
 //! `detection MS`, `seed N`.
 //!
-//! At the end of each scenario it is proved that no guest ever ran twice at once, and the story is compared.
+//! At the end of each scenario it is proved that no VM ever ran twice at once, and the story is compared.
 
 mod net;
 mod play;

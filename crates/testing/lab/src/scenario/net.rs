@@ -47,7 +47,7 @@ impl Player<'_> {
                 switch.cut(host, None, Some(Link::Lan0)).map_err(system)?;
             }
             ["wait-power", host, what] => {
-                self.wait(&format!("the switch did not say '{what}' of {host}"), |player| {
+                self.wait(&format!("the switch did not report '{what}' for {host}"), |player| {
                     Ok(player
                         .power_since_note()?
                         .iter()
@@ -57,7 +57,7 @@ impl Player<'_> {
             ["no-power", host, what] => {
                 let events = self.power_since_note()?;
                 if let Some(event) = events.iter().find(|event| event.host == *host && event.what == *what) {
-                    return Err(format!("the switch said so at {}", event.wall_ms));
+                    return Err(format!("the switch reported it at {}", event.wall_ms));
                 }
             }
             ["wait-status", host, text @ ..] if !text.is_empty() => {
@@ -65,7 +65,7 @@ impl Player<'_> {
             }
             ["wait-quorum", host, wanted @ ("yes" | "no")] => {
                 let wanted = if *wanted == "yes" { "Yes" } else { "No" };
-                self.wait(&format!("Corosync on {host} does not say 'Quorate: {wanted}'"), |player| {
+                self.wait(&format!("Corosync on {host} does not report 'Quorate: {wanted}'"), |player| {
                     let said = player.output_in(host, &["corosync-quorumtool", "-s"])?;
                     let line = said.lines().find_map(|line| line.strip_prefix("Quorate:"));
                     Ok(line.is_some_and(|line| line.trim() == wanted))
@@ -102,7 +102,7 @@ impl Player<'_> {
                 ("jitter", milliseconds) => change.jitter_ms = Some(number(milliseconds)?),
                 ("cut", answer) => change.cut = Some(answer == "yes"),
                 ("both", "") => both = true,
-                _ => return Err(format!("'{word}' is no word of shape")),
+                _ => return Err(format!("'{word}' is not an option of shape")),
             }
         }
         let switch = self.lab.frame_switch().map_err(|error| error.to_string())?;

@@ -114,20 +114,20 @@ impl Player<'_> {
     fn last_checks(&mut self, scenario: &Scenario) -> Result<(), String> {
         let doubles = world::doubles(self.lab);
         if !doubles.is_empty() {
-            return Err(format!("a guest ran twice at once: {}", doubles.join("; ")));
+            return Err(format!("a VM ran twice at once: {}", doubles.join("; ")));
         }
-        self.found("no guest ever ran twice at once".to_owned());
+        self.found("no VM ever ran twice at once".to_owned());
         let parts = scenario.story.iter().map(|(kind, subject)| (kind.clone(), self.resolved(subject)));
         let parts: Vec<(String, String)> = parts.collect();
         let events = world::events_since(self.lab, self.noted_ms);
         if let Some(index) = story::missing(&parts, &events) {
             let (kind, subject) = &parts[index];
             return Err(format!(
-                "the event log does not tell, at its place, '{kind} {subject}' (part {})",
+                "the event log lacks, in the expected order, '{kind} {subject}' (part {})",
                 index + 1
             ));
         }
-        self.found("the event log tells the story in order".to_owned());
+        self.found("the event log has the expected events in order".to_owned());
         Ok(())
     }
 
@@ -369,7 +369,7 @@ impl Player<'_> {
             if !stays && (place == before || present == boot) {
                 return Err(format!("{vm} should run elsewhere as another boot; it runs on {place}"));
             }
-            let what = if stays { "has not noticed" } else { "was started anew" };
+            let what = if stays { "has not noticed" } else { "was restarted" };
             self.found(format!("{vm} {what}, on {place}"));
         }
         Ok(())

@@ -48,7 +48,7 @@ struct Arguments {
     /// Play the seeds that failed once, too: crates/testing/simulation/failed-seeds.
     #[arg(long)]
     failed_before: bool,
-    /// Lines of a failed seed's log to print; none where a story is told instead.
+    /// Lines of a failed seed's log to print; none if a story is printed instead.
     #[arg(long)]
     tail: Option<usize>,
     /// Do not look for a smaller run that fails in the same way.

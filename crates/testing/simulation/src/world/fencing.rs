@@ -115,7 +115,7 @@ impl World {
         let outcome =
             result.outcome.as_ref().map_or_else(|why| format!("failed: {why}"), |_| "done".to_owned());
         let text =
-            format!("{} is told: {} of {} {outcome}", uname(by.host.0), start.action, start.target_uname);
+            format!("{} is notified: {} of {} {outcome}", uname(by.host.0), start.action, start.target_uname);
         self.note(None, &text);
         self.narrate(text);
         if result.tried.iter().any(|one| one.level > 1) {
@@ -240,7 +240,7 @@ impl World {
             }
         }
         let runs = if running.is_empty() { "nothing".to_owned() } else { running.join(", ") };
-        let text = format!("host{target} is said to be off and is not; it runs {runs}");
+        let text = format!("host{target} is reported as off and is not; it runs {runs}");
         self.violate(Invariant::OffIsOff, text);
     }
 }

@@ -1,7 +1,7 @@
 //! Two simulated operators. One follows the advice in the status exactly, as soon as its precondition is true. The other wrongly
 //! confirms that a running host is off.
 //!
-//! A confirmation ("word" in the identifiers) is handled as on real hosts: the fence devices are queried first, and it is refused
+//! A confirmation is handled as on real hosts: the fence devices are queried first, and it is refused
 //! if one reports "on". The wrong operator does not act if the device that could refuse him does not reply, because nothing would
 //! then protect the cluster from his mistake.
 
@@ -118,7 +118,7 @@ impl World {
     fn verify_with_devices(&mut self, at: MemberId, host: HostId, advice: Advice, checks: &[FenceCheck]) {
         let name = uname(host.0);
         if FenceCheck::contradicting(&name, checks).is_some() && self.mutant != Some(Mutant::BelieveHumans) {
-            self.note(Some(at.host), format_args!("the word that {name} is off is refused"));
+            self.note(Some(at.host), format_args!("the confirmation that {name} is off is refused"));
             return self.reach(Situation::WordRefused);
         }
         let ms = self.operator_rng.within(ASKED_MS);
@@ -256,7 +256,7 @@ impl World {
             return;
         }
         if let Some(alarm) = report.alarms.iter().find(untrue) {
-            let text = format!("{} is told to have run on {}", alarm.resource, alarm.hosts_in_words());
+            let text = format!("{} is reported to have run on {}", alarm.resource, alarm.hosts_in_words());
             self.violate(Invariant::AlarmsAreTrue, text);
         }
     }

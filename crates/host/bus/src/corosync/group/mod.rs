@@ -441,7 +441,7 @@ impl Group {
                     self.outputs.push_back(Output::Deliver(Delivery::View(between)));
                 }
                 ViewTransition::Broken => {
-                    self.lose("the ring changed faster than its members could tell each other")
+                    self.lose("the ring changed faster than its members could agree on a view")
                 }
             }
         }

@@ -135,10 +135,10 @@ fn a_corosync_that_dies_or_is_stopped_is_named_and_comes_back() {
     // Corosync is back before the other hosts miss it. The interruption is still reported.
     observed.peers.net.end_corosync(HostId(2), Signal::KILL);
     observed.peers.net.start_corosync(HostId(2));
-    observed.wait("its end is told", |observed| {
+    observed.wait("its end is reported", |observed| {
         let words = observed.last_loss(two);
         words.contains("has died")
-            || words.contains("was started anew")
+            || words.contains("was restarted")
             || words.contains("busy or still starting")
     });
     observed.wait_together(&[one, two, three]);

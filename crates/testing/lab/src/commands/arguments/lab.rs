@@ -77,7 +77,7 @@ pub(crate) enum LabCommand {
     /// The power switch's process
     #[command(hide = true)]
     PowerSwitch {
-        /// End with whoever holds standard input
+        /// Exit when standard input is closed
         #[arg(long)]
         lease: bool,
     },
@@ -93,7 +93,7 @@ pub(crate) enum LabCommand {
     /// The paths at which an installation has links to this executable
     #[command(hide = true)]
     Links,
-    /// Start, stop or look at a service of the host that this runs in
+    /// Start, stop or query a service of the host that this runs in
     #[command(hide = true)]
     Service {
         /// start, stop, restart or status
@@ -126,7 +126,7 @@ pub(crate) struct LabDemo {
 
 #[derive(Debug, Args)]
 pub(crate) struct LabMeasure {
-    /// What to measure: failover (from the loss of a host to the last start elsewhere, without the time of fence agents)
+    /// The measurement: failover (from the loss of a host to the last start elsewhere, without the time of fence agents)
     #[arg(value_parser = ["failover"])]
     pub(crate) what: String,
     /// Number of hosts to kill
