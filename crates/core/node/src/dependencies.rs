@@ -89,7 +89,7 @@ impl<'a> Dependencies<'a> {
         'a: 'n,
     {
         let name = name.split(':').next().unwrap_or(name);
-        let machine = self.properties.remotes.get(name).and_then(|one| one.connection.machine.as_deref());
+        let machine = self.properties.remotes.get(name).and_then(|one| one.connection.vm.as_deref());
         let name = machine.unwrap_or(name);
         if let Some(outermost) = std::iter::successors(self.cib.resource(name), |one| one.parent()).last() {
             return outermost.id();

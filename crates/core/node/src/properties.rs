@@ -129,7 +129,7 @@ fn remotes(cib: &Cib, replicas: &[Replica]) -> BTreeMap<String, Remote> {
     };
     let inside = |replica: &Replica| {
         let ContainerContents { node, primitive } = replica.inside.clone()?;
-        let connection = Connection { machine: Some(replica.container.clone()), ..Connection::default() };
+        let connection = Connection { vm: Some(replica.container.clone()), ..Connection::default() };
         Some((node, Remote { connection, certificate: String::new(), primitive: Some(primitive) }))
     };
     certificates.into_iter().filter_map(both).chain(replicas.iter().filter_map(inside)).collect()

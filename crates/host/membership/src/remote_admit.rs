@@ -39,7 +39,7 @@ pub fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<JoinReply, 
             ca: Authority::load(&host.pki_dir()?)?.certificate_pem().to_owned(),
         });
     }
-    let (is_new, is_guest) = (known.is_none(), known.as_ref().is_some_and(|known| known.machine.is_some()));
+    let (is_new, is_guest) = (known.is_none(), known.as_ref().is_some_and(|known| known.vm.is_some()));
     let server = joiner.chosen.values().next().unwrap_or(name).clone();
     let connection = known.unwrap_or(Connection { server, ..Connection::default() });
     let certificate =
@@ -175,7 +175,7 @@ pub fn remove(host: &Host, name: &str) -> Result<bool, HostError> {
             .filter_map(|one| one.id())
             .map(delete),
     );
-    edits.extend(joined::connections(&cib).remove(name).map(|connection| match connection.machine {
+    edits.extend(joined::connections(&cib).remove(name).map(|connection| match connection.vm {
         Some(resource) => Edit::ResourceMeta { resource, name: "remote-node".to_owned(), value: None },
         None => delete(name),
     }));

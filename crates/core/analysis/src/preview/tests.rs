@@ -93,7 +93,7 @@ fn a_change_that_disables_protection_is_reported() {
     maintenance.set_property("maintenance-mode", "true");
     assert!(preview(&before, &maintenance, NOW).gaps[0].what.contains("maintenance mode is on"));
     // A resource that was already unmanaged is not a new gap when maintenance mode ends.
-    let vm1 = maintenance.document().by_id("vm1").expect("a machine").node();
+    let vm1 = maintenance.document().by_id("vm1").expect("a VM").node();
     maintenance.set_pair(vm1, "meta_attributes", "vm1-m", "is-managed", "false");
     let mut ended = maintenance.clone();
     ended.set_property("maintenance-mode", "false");

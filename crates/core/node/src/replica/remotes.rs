@@ -95,7 +95,7 @@ impl Replica {
     /// Returns the VM or container resource of a guest node.
     pub(crate) fn vm_of(&self, name: &str) -> Option<&str> {
         match self.properties().remotes.get(name) {
-            Some(remote) => remote.connection.machine.as_deref(),
+            Some(remote) => remote.connection.vm.as_deref(),
             None => self.last_container(name),
         }
     }
@@ -104,7 +104,7 @@ impl Replica {
     pub(crate) fn guest_in(&self, machine: &str) -> Option<&str> {
         let mut remotes = self.properties().remotes.iter();
         remotes
-            .find(|(_, remote)| remote.connection.machine.as_deref() == Some(machine))
+            .find(|(_, remote)| remote.connection.vm.as_deref() == Some(machine))
             .map(|(name, _)| name.as_str())
     }
 

@@ -72,7 +72,7 @@ impl Node {
                 .replica
                 .remote_name(stop.node)
                 .and_then(|name| self.replica.properties().remotes.get(name));
-            remote.is_some_and(|remote| remote.connection.machine.is_some())
+            remote.is_some_and(|remote| remote.connection.vm.is_some())
         };
         blocked.retain(|id| {
             self.replica.guest_in(id).is_none()

@@ -66,7 +66,7 @@ impl Node {
         let failed: Vec<u64> = members().filter_map(failure_age_ms).collect();
         let last_ms = failed.iter().min().copied();
         let age_ms = match self.replica.standing(name) {
-            _ if connection.machine.is_some() => None,
+            _ if connection.vm.is_some() => None,
             RemoteState::Connected(..) => None,
             RemoteState::Empty(Some(_), wall_ms) if connection.reconnect_ms > 0 => {
                 last_ms.into_iter().chain([self.age_ms(HostId::of_remote(name), wall_ms)]).min()
@@ -255,10 +255,10 @@ impl Node {
     fn begin_session(&self, name: &str, order: &mut Execute) -> Result<(), String> {
         let Remote { connection, certificate, primitive } =
             self.replica.properties().remotes.get(name).ok_or_else(|| format!("{name} has not joined"))?;
-        if connection.machine.is_none() && matches!(self.replica.standing(name), RemoteState::Empty(..)) {
+        if connection.vm.is_none() && matches!(self.replica.standing(name), RemoteState::Empty(..)) {
             order.meta.insert(CONNECT_LIMIT.to_owned(), RECONNECT_TIMEOUT_MS.to_string());
         }
-        let link = match connection.machine.as_ref().filter(|_| primitive.is_some()) {
+        let link = match connection.vm.as_ref().filter(|_| primitive.is_some()) {
             Some(container) => Link { container: Some(container.clone()), ..self.link_to_runner(container) },
             None => {
                 let (server, port) = (connection.server.clone(), connection.port.unwrap_or(PORT_DEFAULT));
