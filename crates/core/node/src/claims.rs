@@ -4,7 +4,7 @@
 //! second copy start, so every status that is not listed here clears nothing.
 
 use hafen_ownership::{Claims, Evidence};
-use hafen_protocol::handover::{Found, RecoveryStep};
+use hafen_protocol::handover::{VmCopyState, RecoveryStep};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 use hafen_operation_name::OperationName;
 
@@ -21,11 +21,11 @@ const STATUS_NOT_INSTALLED: i32 = 7;
 fn evidence(task: &OperationName, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evidence> {
     let status = (op_status == STATUS_DONE).then_some(rc);
     if let Some(step) = RecoveryStep::of(task) {
-        return match Found::of_status(status?)? {
-            Found::Running => Some(Evidence::Present),
-            Found::Held => (!step.is_on_target()).then_some(Evidence::Present),
+        return match VmCopyState::of_status(status?)? {
+            VmCopyState::Running => Some(Evidence::Present),
+            VmCopyState::Held => (!step.is_on_target()).then_some(Evidence::Present),
             // An inspection also reports `Absent` for a copy that is still arriving.
-            Found::Absent | Found::Left => (step != RecoveryStep::Inspect).then_some(Evidence::Stopped),
+            VmCopyState::Absent | VmCopyState::Left => (step != RecoveryStep::Inspect).then_some(Evidence::Stopped),
         };
     }
     match (task, status) {
@@ -50,12 +50,12 @@ fn evidence(task: &OperationName, interval_ms: u64, rc: i32, op_status: i32) -> 
 /// plan probes again.
 pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Option<Execute> {
     let order = &result.order;
-    let is_probe_result = order.task == OperationName::Monitor
+    let reveals_state = order.task == OperationName::Monitor
         || (&order.task, result.rc, result.op_status) == (&OperationName::Stop, 0, STATUS_DONE);
     status
         .arriving
         .get(&order.resource)
-        .filter(|_| is_probe_result && order.remote_node.is_none() && status.claims.is_stale(order))
+        .filter(|_| reveals_state && order.remote_node.is_none() && status.claims.is_stale(order))
         .cloned()
 }
 

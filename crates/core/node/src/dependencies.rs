@@ -89,8 +89,8 @@ impl<'a> Dependencies<'a> {
         'a: 'n,
     {
         let name = name.split(':').next().unwrap_or(name);
-        let machine = self.properties.remotes.get(name).and_then(|one| one.connection.vm.as_deref());
-        let name = machine.unwrap_or(name);
+        let vm = self.properties.remotes.get(name).and_then(|one| one.connection.vm.as_deref());
+        let name = vm.unwrap_or(name);
         if let Some(outermost) = std::iter::successors(self.cib.resource(name), |one| one.parent()).last() {
             return outermost.id();
         }

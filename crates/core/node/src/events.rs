@@ -5,7 +5,7 @@ mod transition;
 
 use hafen_api::{Event, EventKind, EventResult, ProofLevel};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{Found, RecoveryStep};
+use hafen_protocol::handover::{VmCopyState, RecoveryStep};
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult};
 
 pub(crate) use transition::Transition;
@@ -283,10 +283,10 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
 fn found(result: &OperationResult) -> Option<&'static str> {
     RecoveryStep::of(&result.order.task)?;
     Some(match crate::replica::found_by(result)? {
-        Found::Running => "it runs there",
-        Found::Absent => "no copy there",
-        Found::Held => "a paused copy there",
-        Found::Left => "it has left",
+        VmCopyState::Running => "it runs there",
+        VmCopyState::Absent => "no copy there",
+        VmCopyState::Held => "a paused copy there",
+        VmCopyState::Left => "it has left",
     })
 }
 

@@ -77,7 +77,7 @@ pub struct Node {
     link: Link,
     membership: Group,
     quorum: Quorum,
-    witness: DownEvidence,
+    down_evidence: DownEvidence,
 
     replica: Replicated,
     storage: Storage,
@@ -131,7 +131,7 @@ impl Node {
             link: Link::new(me),
             membership: Group::default(),
             quorum: Quorum::new(),
-            witness: DownEvidence::default(),
+            down_evidence: DownEvidence::default(),
             replica: Replicated::new(replica),
             storage: Storage::new(store, recovered.damaged),
             stopwatches: Stopwatches::default(),

@@ -25,7 +25,7 @@ pub struct Site<'a, Id> {
     pub id: Id,
     pub claims: &'a Claims,
     /// How far the claims can be trusted.
-    pub standing: SiteState,
+    pub state: SiteState,
     /// Whether the resource is probed on this site. If the user has turned that off, [`Claim::Unknown`] is no obstacle.
     pub is_probed: bool,
 }
@@ -120,7 +120,7 @@ pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
     };
     let resource = operation.resource();
     let mut obstacles = Vec::new();
-    for site in sites.into_iter().filter(|site| site.standing != SiteState::Off) {
+    for site in sites.into_iter().filter(|site| site.state != SiteState::Off) {
         if site.id == at && act == OperationKind::Resume && site.claims.claim(resource, Role::Started) == Claim::Clear {
             // The site has no copy to resume.
             return Ok(Permit(operation));
@@ -147,7 +147,7 @@ fn obstacles_on<Id: Copy>(
     let obstacle = |name: &str, claim| Obstacle { site: site.id, resource: name.to_owned(), claim };
     // A migration or a resume continues an ownership that was checked at the start. Waiting for an unrelated site would keep the VM paused.
     let is_new = matches!(act, OperationKind::Start | OperationKind::Promote);
-    if site.standing == SiteState::Lost && !is_own {
+    if site.state == SiteState::Lost && !is_own {
         match rule.lost {
             LostSites::Ignored => return Vec::new(),
             LostSites::MayHaveAll if is_new => return vec![obstacle(resource, None)],

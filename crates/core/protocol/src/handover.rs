@@ -3,7 +3,7 @@
 //!
 //! `migrate_to` leaves the VM paused on the target, and succeeds only when the source's copy is gone. Only `migrate_from` resumes
 //! the target's copy. After a failed `migrate_to` the cluster orders [`RecoveryStep`]s, one at a time. Each acts only on its own host,
-//! can be repeated, and reports what is [`Found`] there afterwards.
+//! can be repeated, and reports what is [`VmCopyState`] there afterwards.
 //!
 //! The other actions treat the leftovers of a migration as follows. `stop` destroys every copy. `start` never resumes a copy that
 //! arrived: it destroys it and boots the VM. `monitor` reports the source's copy as running, an incomplete copy as stopped, and a
@@ -44,13 +44,13 @@ pub struct BrokenMigration {
 pub enum RecoveryStep {
     /// On the source: end the transfer, and wait until the copy's state is stable.
     Abort,
-    /// On the target: check whether the copy is complete, without changing it. An incomplete copy is [`Found::Absent`].
+    /// On the target: check whether the copy is complete, without changing it. An incomplete copy is [`VmCopyState::Absent`].
     Inspect,
-    /// On the source: as [`RecoveryStep::Abort`], then destroy a [`Found::Held`] copy, which makes it [`Found::Left`].
+    /// On the source: as [`RecoveryStep::Abort`], then destroy a [`VmCopyState::Held`] copy, which makes it [`VmCopyState::Left`].
     Release,
     /// On the target: destroy the copy that arrived, complete or not. A running VM is left alone.
     Discard,
-    /// On the source: as [`RecoveryStep::Abort`], then resume a [`Found::Held`] copy. The migration is over.
+    /// On the source: as [`RecoveryStep::Abort`], then resume a [`VmCopyState::Held`] copy. The migration is over.
     Resume,
 }
 
@@ -104,7 +104,7 @@ impl RecoveryStep {
 
 /// The state of a host's copy of the VM. The number is the agent's exit status. Any other status means "unknown".
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Found {
+pub enum VmCopyState {
     /// The VM runs here, or a user has paused it.
     Running = 0,
     /// No copy that could ever run.
@@ -115,7 +115,7 @@ pub enum Found {
     Left = 201,
 }
 
-impl Found {
+impl VmCopyState {
     /// Parses an agent's exit status.
     #[must_use]
     pub fn of_status(status: i32) -> Option<Self> {

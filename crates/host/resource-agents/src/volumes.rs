@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use hafen_hypervisor::files::definition;
 use hafen_hypervisor::outcome::AgentError;
-use hafen_protocol::handover::{Found, RecoveryStep};
+use hafen_protocol::handover::{VmCopyState, RecoveryStep};
 use hafen_storage::volumes::{self, POOLS_DIR};
 use hafen_sys::Deadline;
 use hafen_system::HostError;
@@ -64,9 +64,9 @@ pub(crate) fn with_volumes(
         _ => {}
     }
     let status = act(action)?;
-    let afterwards = match (action, step, Found::of_status(status)) {
-        ("stop", ..) | (_, Some(RecoveryStep::Discard), Some(Found::Absent)) => volumes::release,
-        ("migrate_from", ..) | (_, Some(RecoveryStep::Resume), Some(Found::Running)) => volumes::own,
+    let afterwards = match (action, step, VmCopyState::of_status(status)) {
+        ("stop", ..) | (_, Some(RecoveryStep::Discard), Some(VmCopyState::Absent)) => volumes::release,
+        ("migrate_from", ..) | (_, Some(RecoveryStep::Resume), Some(VmCopyState::Running)) => volumes::own,
         _ => return Ok(status),
     };
     let (all, (done, outcome)) = (of(&resource, file_parameter), mpsc::channel());

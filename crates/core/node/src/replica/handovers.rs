@@ -3,11 +3,11 @@
 //!
 //! A failed `migrate_to` does not enter the history, because the scheduler would then stop the resource on both hosts. For plans,
 //! the resource still runs on its source. The migration enters the history as a success once the source's copy has
-//! [`Found::Left`].
+//! [`VmCopyState::Left`].
 
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{self, BrokenMigration, Found, RecoveryStep};
+use hafen_protocol::handover::{self, BrokenMigration, VmCopyState, RecoveryStep};
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_operation_name::OperationName;
 
@@ -26,24 +26,24 @@ pub(crate) enum Progress {
 }
 
 /// Returns the state that a recovery step found, or `None` if it is unknown.
-pub(crate) fn found_by(result: &OperationResult) -> Option<Found> {
-    Found::of_status(result.rc).filter(|_| result.op_status == 0)
+pub(crate) fn found_by(result: &OperationResult) -> Option<VmCopyState> {
+    VmCopyState::of_status(result.rc).filter(|_| result.op_status == 0)
 }
 
 /// Returns the next step, or the final outcome as `Err`. A step that destroys or resumes a copy is repeated while its finding is
 /// unknown.
-fn after(step: RecoveryStep, found: Option<Found>) -> Result<RecoveryStep, Progress> {
+fn after(step: RecoveryStep, found: Option<VmCopyState>) -> Result<RecoveryStep, Progress> {
     match (step, found) {
-        (RecoveryStep::Abort | RecoveryStep::Release, Some(Found::Left)) => Err(Progress::Moved),
+        (RecoveryStep::Abort | RecoveryStep::Release, Some(VmCopyState::Left)) => Err(Progress::Moved),
         // If the VM kept running on its source, the target's copy is outdated.
-        (RecoveryStep::Abort | RecoveryStep::Release, Some(Found::Running | Found::Absent)) => Ok(RecoveryStep::Discard),
-        (RecoveryStep::Abort, Some(Found::Held) | None) => Ok(RecoveryStep::Inspect),
-        (RecoveryStep::Inspect, Some(Found::Held | Found::Running)) => Ok(RecoveryStep::Release),
+        (RecoveryStep::Abort | RecoveryStep::Release, Some(VmCopyState::Running | VmCopyState::Absent)) => Ok(RecoveryStep::Discard),
+        (RecoveryStep::Abort, Some(VmCopyState::Held) | None) => Ok(RecoveryStep::Inspect),
+        (RecoveryStep::Inspect, Some(VmCopyState::Held | VmCopyState::Running)) => Ok(RecoveryStep::Release),
         (RecoveryStep::Inspect, _) => Ok(RecoveryStep::Discard),
-        (RecoveryStep::Discard, Some(Found::Absent | Found::Left)) => Ok(RecoveryStep::Resume),
+        (RecoveryStep::Discard, Some(VmCopyState::Absent | VmCopyState::Left)) => Ok(RecoveryStep::Resume),
         // Do not resume the source beside a running copy. The target is probed next, and a double run raises the alarm.
-        (RecoveryStep::Discard, Some(Found::Running)) => Err(Progress::Stayed),
-        (RecoveryStep::Release | RecoveryStep::Discard | RecoveryStep::Resume, Some(Found::Held) | None) => Ok(step),
+        (RecoveryStep::Discard, Some(VmCopyState::Running)) => Err(Progress::Stayed),
+        (RecoveryStep::Release | RecoveryStep::Discard | RecoveryStep::Resume, Some(VmCopyState::Held) | None) => Ok(step),
         (RecoveryStep::Resume, Some(_)) => Err(Progress::Stayed),
     }
 }
@@ -123,7 +123,7 @@ impl Replica {
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
         }
-        if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) || found_by(result) == Some(Found::Absent) {
+        if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) || found_by(result) == Some(VmCopyState::Absent) {
             match &mut status.broken_migrations.get_mut(&order.resource)?.next {
                 None => drop(status.broken_migrations.remove(&order.resource)),
                 Some(RecoveryStep::Resume) => {}
@@ -140,15 +140,15 @@ impl Replica {
         let mut next = after(step, found_by(result));
         let again = match (step, found_by(result)) {
             // The transfer ended only after the target was inspected.
-            (RecoveryStep::Resume, Some(Found::Left)) => Some(RecoveryStep::Discard),
+            (RecoveryStep::Resume, Some(VmCopyState::Left)) => Some(RecoveryStep::Discard),
             // The VM was started on the target meanwhile, so a copy that the source still holds is outdated.
-            (RecoveryStep::Discard, Some(Found::Running)) => Some(RecoveryStep::Release),
+            (RecoveryStep::Discard, Some(VmCopyState::Running)) => Some(RecoveryStep::Release),
             _ => None,
         };
         if let Some(again) = again.filter(|_| !broken.went_back) {
             (next, broken.went_back) = (Ok(again), true);
         }
-        broken.ran_on_target |= step.is_on_target() && found_by(result) == Some(Found::Running);
+        broken.ran_on_target |= step.is_on_target() && found_by(result) == Some(VmCopyState::Running);
         broken.next = next.ok();
         broken.trouble = (next == Ok(step)).then(|| result.exit_reason.clone());
         let failure = broken.failure.clone();

@@ -189,7 +189,7 @@ impl Replica {
             Site {
                 id,
                 claims: &record.status.claims,
-                standing: if is_assumed_off { Trust::Off } else { record.trust() },
+                state: if is_assumed_off { Trust::Off } else { record.trust() },
                 is_probed: is_probed && properties.startup_probes && !is_in_bundle && is_awaited,
             }
         });
@@ -206,14 +206,14 @@ impl Replica {
 
     /// Whether the VM or container of a guest node runs nowhere, as far as `order` needs to know. A host keeps its claims across a
     /// restart of its daemon. Those of a remote node can be lost with the host that was connected to it, so it must have been probed.
-    pub(crate) fn is_vm_off(&self, machine: &str, order: &Execute) -> bool {
-        if self.may_be_active(machine) {
+    pub(crate) fn is_vm_off(&self, vm: &str, order: &Execute) -> bool {
+        if self.may_be_active(vm) {
             return false;
         }
-        let (subject, no_claims) = (self.subject(machine, order), Claims::default());
+        let (subject, no_claims) = (self.subject(vm, order), Claims::default());
         let remotes = self.managed_remotes().into_iter().filter(|name| self.vm_of(name).is_none());
         let mut sites = remotes.filter_map(|name| self.remote_site(name, subject, &no_claims));
-        !sites.any(|site| site.is_probed && site.claims.claim(machine, Role::Started) == Claim::Unknown)
+        !sites.any(|site| site.is_probed && site.claims.claim(vm, Role::Started) == Claim::Unknown)
     }
 
     /// A remote node or guest node. It acts only on a host's call, so its claims stay complete while it is out of reach.
@@ -223,30 +223,30 @@ impl Replica {
         Subject { resource, is_probed, is_in_bundle, order }: Subject<'_>,
         no_claims: &'a Claims,
     ) -> Option<Site<'a, HostId>> {
-        let (claims, is_connected) = match self.standing(name) {
+        let (claims, is_connected) = match self.remote_state(name) {
             RemoteState::Empty(..) => return None,
             RemoteState::Connected(_, _, remote) => (&remote.status.claims, true),
             RemoteState::Unknown(last) => (last.map_or(no_claims, |last| &last.status.claims), false),
         };
-        let machine = self.vm_of(name);
-        let is_off = match machine {
-            Some(machine) => self.is_vm_off(machine, order),
+        let vm = self.vm_of(name);
+        let is_off = match vm {
+            Some(vm) => self.is_vm_off(vm, order),
             None => !self.properties().fencing_enabled && self.connection_has_failed(name),
         };
         let inside = self.properties().remotes.get(name).and_then(|remote| remote.primitive.as_deref());
         let can_run_there = match inside {
             Some(primitive) => primitive == base_name(resource),
             None if is_in_bundle || self.last_container(name).is_some() => false,
-            None => machine.is_none() || self.guest_in(resource).is_none(),
+            None => vm.is_none() || self.guest_in(resource).is_none(),
         };
         let is_awaited = match is_connected {
             true => is_probed,
-            false => machine.is_some() || Waiver::of(order) != Some(Waiver::BeforeConnection),
+            false => vm.is_some() || Waiver::of(order) != Some(Waiver::BeforeConnection),
         };
         let site = Site {
             id: HostId::of_remote(name),
             claims,
-            standing: Trust::Known,
+            state: Trust::Known,
             is_probed: can_run_there && is_awaited,
         };
         (!is_off).then_some(site)

@@ -86,7 +86,7 @@ impl Replica {
     }
 
     fn last_link(&self, name: &str) -> Option<&Link> {
-        match self.standing(name) {
+        match self.remote_state(name) {
             RemoteState::Connected(_, _, remote) | RemoteState::Unknown(Some(remote)) => Some(&remote.link),
             RemoteState::Empty(..) | RemoteState::Unknown(None) => None,
         }
@@ -101,10 +101,10 @@ impl Replica {
     }
 
     /// Returns the guest node that runs in a VM or container resource.
-    pub(crate) fn guest_in(&self, machine: &str) -> Option<&str> {
+    pub(crate) fn guest_in(&self, vm: &str) -> Option<&str> {
         let mut remotes = self.properties().remotes.iter();
         remotes
-            .find(|(_, remote)| remote.connection.vm.as_deref() == Some(machine))
+            .find(|(_, remote)| remote.connection.vm.as_deref() == Some(vm))
             .map(|(name, _)| name.as_str())
     }
 
@@ -123,7 +123,7 @@ impl Replica {
         self.host_by_name(name).or_else(remote)
     }
 
-    pub(crate) fn standing(&self, name: &str) -> RemoteState<'_> {
+    pub(crate) fn remote_state(&self, name: &str) -> RemoteState<'_> {
         let held = self
             .hosts
             .iter()
@@ -140,7 +140,7 @@ impl Replica {
 
     /// Whether a node has failed to answer in its current session. Also true if it is not connected.
     pub(crate) fn connection_has_failed(&self, name: &str) -> bool {
-        let RemoteState::Connected(_, record, remote) = self.standing(name) else { return true };
+        let RemoteState::Connected(_, record, remote) = self.remote_state(name) else { return true };
         let records =
             || record.status.resources.get(name).into_iter().flat_map(|history| history.operations.values());
         let began = records()

@@ -15,7 +15,7 @@ pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
     let nothing = HostStatus::default();
     for &name in &managed {
         let mut state_attributes = vec![("in_ccm", "false".to_owned()), (MANAGED, "true".to_owned())];
-        match replica.standing(name) {
+        match replica.remote_state(name) {
             RemoteState::Connected(_, record, remote) => {
                 state_attributes[0].1 = "true".to_owned();
                 write_state(cib, name, &state_attributes, &remote.status, *record.state() != HostState::Member);

@@ -2,14 +2,14 @@
 
 use hafen_api::{Edit, Request};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::Found;
+use hafen_protocol::handover::VmCopyState;
 
 use crate::world::World;
 use crate::{VMS, running_on, settled};
 
 const UNKNOWN: i32 = 1;
-const HELD: i32 = Found::Held as i32;
-const LEFT: i32 = Found::Left as i32;
+const HELD: i32 = VmCopyState::Held as i32;
+const LEFT: i32 = VmCopyState::Left as i32;
 const ROLLED_BACK: &str = "1 to, 1 abort, 2 discard, 1 resume";
 
 fn change(world: &mut World, edit: Edit) {
@@ -36,7 +36,7 @@ fn broken(operation: &str, answers: &[(u32, &str, i32)]) -> World {
         .replace("<constraints/>", likes);
     let mut world = World::new(3, &cib);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [1]);
-    for (host, step, rc) in [(1, "to", 1), (2, "discard", Found::Absent as i32)].iter().chain(answers) {
+    for (host, step, rc) in [(1, "to", 1), (2, "discard", VmCopyState::Absent as i32)].iter().chain(answers) {
         world.agents.fail(*host, "vm1", &format!("migrate_{step}"), *rc);
     }
     world.ran.clear();
@@ -148,7 +148,7 @@ fn a_complete_copy_is_resumed_after_the_source_has_destroyed_its_own() {
 #[test]
 fn a_copy_that_arrives_after_it_was_looked_for_is_destroyed_too() {
     let mut world =
-        broken("", &[(1, "abort", UNKNOWN), (2, "inspect", Found::Absent as i32), (1, "resume", LEFT)]);
+        broken("", &[(1, "abort", UNKNOWN), (2, "inspect", VmCopyState::Absent as i32), (1, "resume", LEFT)]);
     assert_eq!(
         done_after(&mut world, 15),
         "1 to, 1 abort, 2 inspect, 2 discard, 1 resume, 2 discard, 1 resume"
@@ -227,20 +227,20 @@ fn what_a_target_without_a_daemon_may_have_resumed_starts_nowhere_else() {
 
 #[test]
 fn a_paused_copy_is_destroyed_where_the_guest_was_started_on_the_target_meanwhile() {
-    let answers = [(1, "abort", HELD), (2, "inspect", UNKNOWN), (2, "discard", Found::Running as i32)];
+    let answers = [(1, "abort", HELD), (2, "inspect", UNKNOWN), (2, "discard", VmCopyState::Running as i32)];
     let mut world = broken("", &[&answers[..], &[(1, "release", LEFT)]].concat());
     let done = done_after(&mut world, 15);
     assert!(done.starts_with("1 to, 1 abort, 2 inspect, 2 discard, 1 release"), "{done}");
 
     // If the VM really runs on both hosts, the steps are repeated only once.
-    let mut world = broken("", &[(2, "discard", Found::Running as i32)]);
+    let mut world = broken("", &[(2, "discard", VmCopyState::Running as i32)]);
     assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 discard, 1 release, 2 discard");
 }
 
 #[test]
 fn an_outdated_copy_is_not_resumed_when_the_target_dies_before_its_release() {
     let mut world =
-        broken("", &[(1, "abort", HELD), (2, "inspect", Found::Running as i32), (1, "release", UNKNOWN)]);
+        broken("", &[(1, "abort", HELD), (2, "inspect", VmCopyState::Running as i32), (1, "release", UNKNOWN)]);
     assert!(done_after(&mut world, 5).starts_with("1 to, 1 abort, 2 inspect, 1 release"));
     world.power_off(HostId(2));
     world.agents.fail(1, "vm1", "migrate_release", LEFT);

@@ -120,8 +120,8 @@ fn every_host_knows_what_the_others_use() {
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1").len() == 1);
     let host = running_on(&world, "vm1")[0];
     world.input(HostId(host), Input::Load { load_hundredths: 10, cores: 2 });
-    let machine = VmUsage { up_seconds: 60, cpu_percent: 150, memory_mib: 512 };
-    let machines = [("vm1".to_owned(), machine)].into();
+    let vm = VmUsage { up_seconds: 60, cpu_percent: 150, memory_mib: 512 };
+    let machines = [("vm1".to_owned(), vm)].into();
     let usage =
         HostUsage { up_seconds: 99, cpu_percent: 80, memory_mib: 4096, available_mib: 1024, machines };
     world.input(HostId(host), Input::Usage(Box::new(usage)));

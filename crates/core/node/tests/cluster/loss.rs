@@ -339,9 +339,9 @@ fn a_part_without_quorum_stops_what_it_runs_although_its_disk_is_full() {
 #[test]
 fn vms_run_where_only_watchdogs_fence() {
     let device = VMS.find("<primitive id=\"switch\"").expect("a device");
-    let machine = VMS.find("<primitive id=\"vm1\"").expect("a machine");
+    let vm = VMS.find("<primitive id=\"vm1\"").expect("a machine");
     let options = option("stonith-watchdog-timeout", "60s");
-    let cib = [&VMS[..device], &VMS[machine..]].concat();
+    let cib = [&VMS[..device], &VMS[vm..]].concat();
     let cib = cib.replace("</cluster_property_set>", &format!("{options}</cluster_property_set>"));
     let mut world = World::new(3, &cib);
     world

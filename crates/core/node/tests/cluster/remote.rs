@@ -30,7 +30,7 @@ fn with_remote_nodes() -> String {
 fn what_belongs_to_a_remote_node_is_never_run_on_a_host() {
     let mut world = World::new(3, &with_remote_nodes());
     let machines = ["vm1", "vm2", "vm3"];
-    let all_run = |world: &World| machines.iter().all(|machine| running_on(world, machine).len() == 1);
+    let all_run = |world: &World| machines.iter().all(|vm| running_on(world, vm).len() == 1);
     world.until("all machines run", |world| settled(world, 1) && all_run(world));
     // The VM of a guest node is recovered like any other VM.
     let lost = running_on(&world, "vm3")[0];

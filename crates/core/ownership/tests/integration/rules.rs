@@ -31,8 +31,8 @@ fn after(evidence: &[Evidence]) -> Claims {
 }
 
 /// Whether the ledger admits `op` on site 0, given one other site.
-fn passes(op: Op, rule: &Rule, claims: &Claims, standing: SiteState, is_probed: bool) -> bool {
-    admit(op, 0, rule, [Site { id: 1, claims, standing, is_probed }]).is_ok()
+fn passes(op: Op, rule: &Rule, claims: &Claims, state: SiteState, is_probed: bool) -> bool {
+    admit(op, 0, rule, [Site { id: 1, claims, state, is_probed }]).is_ok()
 }
 
 #[test]

@@ -15,7 +15,7 @@ use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, qemu};
 use hafen_hypervisor::outcome::AgentError;
-use hafen_protocol::handover::{Found, RecoveryStep};
+use hafen_protocol::handover::{VmCopyState, RecoveryStep};
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_vm_definition::{Disk, Requirement};
@@ -203,7 +203,7 @@ fn end_job(guest: &VmContext) -> Result<VmStatus, AgentError> {
     Ok(guest.ask(guest.soon())?)
 }
 
-pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<Found, AgentError> {
+pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     if step.is_on_target() {
         return on_target(guest, step);
     }
@@ -212,10 +212,10 @@ pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<Found, Agent
         (Presence::Absent, _)
             if guest.parameters.driver == Driver::Qemu && qemu::has_migrated(&guest.identity) =>
         {
-            Ok(Found::Left)
+            Ok(VmCopyState::Left)
         }
-        (Presence::Absent | Presence::Incoming | Presence::Arrived, _) => Ok(Found::Absent),
-        (Presence::Outgoing, RecoveryStep::Release) => guest.destroy(&mut status).map(|()| Found::Left),
+        (Presence::Absent | Presence::Incoming | Presence::Arrived, _) => Ok(VmCopyState::Absent),
+        (Presence::Outgoing, RecoveryStep::Release) => guest.destroy(&mut status).map(|()| VmCopyState::Left),
         (presence, RecoveryStep::Resume) => {
             let (client, domain) = status.domain()?;
             reclaim_disks(guest);
@@ -223,27 +223,27 @@ pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<Found, Agent
                 client.resume(domain)?;
             }
             client.set_metadata(domain, None)?;
-            Ok(Found::Running)
+            Ok(VmCopyState::Running)
         }
-        (Presence::Outgoing, _) => Ok(Found::Held),
-        (Presence::Owned, _) => Ok(Found::Running),
+        (Presence::Outgoing, _) => Ok(VmCopyState::Held),
+        (Presence::Owned, _) => Ok(VmCopyState::Running),
     }
 }
 
-fn on_target(guest: &VmContext, step: RecoveryStep) -> Result<Found, AgentError> {
+fn on_target(guest: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     let mut status = guest.probe()?;
     match (status.presence(), step) {
         // Only libvirtd knows whether the VM runs, and only it could resume the VM. Fail without it.
-        (Presence::Owned | Presence::Outgoing, _) => status.domain().map(|_| Found::Running),
-        (Presence::Arrived, RecoveryStep::Inspect) => status.domain().map(|_| Found::Held),
-        (Presence::Absent, _) | (Presence::Incoming, RecoveryStep::Inspect) => Ok(Found::Absent),
+        (Presence::Owned | Presence::Outgoing, _) => status.domain().map(|_| VmCopyState::Running),
+        (Presence::Arrived, RecoveryStep::Inspect) => status.domain().map(|_| VmCopyState::Held),
+        (Presence::Absent, _) | (Presence::Incoming, RecoveryStep::Inspect) => Ok(VmCopyState::Absent),
         (Presence::Incoming | Presence::Arrived, _) => {
             guest.destroy(&mut status)?;
             if status.libvirt.is_err() {
                 // The migration is over, so this check may restart libvirtd.
                 guest.probe()?;
             }
-            Ok(Found::Absent)
+            Ok(VmCopyState::Absent)
         }
     }
 }

@@ -18,7 +18,7 @@ use hafen_hypervisor::program;
 use hafen_hypervisor::xen::notes::Note;
 use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::xl::Domain;
-use hafen_protocol::handover::{Found, RecoveryStep};
+use hafen_protocol::handover::{VmCopyState, RecoveryStep};
 use hafen_sys::Deadline;
 
 use super::vm::VmContext;
@@ -68,7 +68,7 @@ pub(super) fn migrate_to(guest: &VmContext<'_>, operation: &Operation) -> Result
         )));
     }
     match settle(guest, RecoveryStep::Release)? {
-        Found::Left => Ok(()),
+        VmCopyState::Left => Ok(()),
         _ => Err(guest.error("is still here after xl migrate")),
     }
 }
@@ -93,7 +93,7 @@ pub(super) fn migrate_from(guest: &VmContext<'_>) -> Result<(), AgentError> {
     }
 }
 
-pub(super) fn settle(guest: &VmContext<'_>, step: RecoveryStep) -> Result<Found, AgentError> {
+pub(super) fn settle(guest: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     if step.is_on_target() {
         return on_target(guest, step);
     }
@@ -101,39 +101,39 @@ pub(super) fn settle(guest: &VmContext<'_>, step: RecoveryStep) -> Result<Found,
     let is_ours =
         |domain: &Domain| Transfer::noted(guest.notes).is_some_and(|ours| ours.domain_id == domain.id);
     match (guest.probe_past_reboot()?, step) {
-        (Some((CopyState::Running, _)), _) => guest.notes.forget_migration().map(|()| Found::Running),
+        (Some((CopyState::Running, _)), _) => guest.notes.forget_migration().map(|()| VmCopyState::Running),
         (Some((CopyState::Suspended, domain)), _) if !is_ours(&domain) => {
             Err(guest.error("was suspended outside the cluster, and may run elsewhere"))
         }
         (Some((CopyState::Suspended, _)), RecoveryStep::Release) => {
             guest.notes.write(Note::Left, "")?;
-            guest.destroy_all().map(|()| Found::Left)
+            guest.destroy_all().map(|()| VmCopyState::Left)
         }
         (Some((CopyState::Suspended, domain)), RecoveryStep::Resume) => resume(guest, &domain),
-        (Some((CopyState::Suspended, _)), _) => Ok(Found::Held),
+        (Some((CopyState::Suspended, _)), _) => Ok(VmCopyState::Held),
         (Some((CopyState::Arrived | CopyState::Ended, _)), _) => {
             Err(guest.error("has a domain here that neither runs nor is suspended"))
         }
-        _ if guest.notes.read(Note::Left).is_some() => Ok(Found::Left),
-        _ => Ok(Found::Absent),
+        _ if guest.notes.read(Note::Left).is_some() => Ok(VmCopyState::Left),
+        _ => Ok(VmCopyState::Absent),
     }
 }
 
-fn on_target(guest: &VmContext<'_>, step: RecoveryStep) -> Result<Found, AgentError> {
+fn on_target(guest: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     if step == RecoveryStep::Discard {
         guest.destroy(|state| state != CopyState::Running)?;
     }
     match guest.probe()? {
-        Some((CopyState::Running, _)) => Ok(Found::Running),
-        Some((CopyState::Arrived, _)) => Ok(Found::Held),
-        None | Some((CopyState::Incoming, _)) => Ok(Found::Absent),
+        Some((CopyState::Running, _)) => Ok(VmCopyState::Running),
+        Some((CopyState::Arrived, _)) => Ok(VmCopyState::Held),
+        None | Some((CopyState::Incoming, _)) => Ok(VmCopyState::Absent),
         Some((CopyState::Suspended | CopyState::Ended, _)) => {
             Err(guest.error("has a domain here that did not just arrive"))
         }
     }
 }
 
-fn resume(guest: &VmContext<'_>, domain: &Domain) -> Result<Found, AgentError> {
+fn resume(guest: &VmContext<'_>, domain: &Domain) -> Result<VmCopyState, AgentError> {
     guest.notes.remove(Note::Left)?;
     if domain.name != guest.name {
         guest.xl.run("rename", &["--", &domain.id.to_string(), &guest.name])?;
@@ -141,7 +141,7 @@ fn resume(guest: &VmContext<'_>, domain: &Domain) -> Result<Found, AgentError> {
     // Xen 4.17's xl has no command to resume a suspended domain. But it resumes one after a failed transfer, so cause one.
     let outcome = guest.xl.run("migrate", &["-s", "", &domain.id.to_string(), FAILING_RECEIVER]);
     match guest.probe()? {
-        Some((CopyState::Running, _)) => guest.notes.forget_migration().map(|()| Found::Running),
+        Some((CopyState::Running, _)) => guest.notes.forget_migration().map(|()| VmCopyState::Running),
         _ => {
             Err(guest
                 .error(&format!("could not be resumed: {}", outcome.unwrap_or_else(|error| error.reason))))

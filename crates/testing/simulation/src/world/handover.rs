@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{self, Found, RecoveryStep};
+use hafen_protocol::handover::{self, VmCopyState, RecoveryStep};
 use hafen_protocol::message::Execute;
 use hafen_operation_name::OperationName;
 
@@ -223,10 +223,10 @@ impl World {
             (OperationName::MigrateTo, Some(LeftoverCopy::Left)) | (OperationName::Monitor, Some(LeftoverCopy::Outgoing)) => RC_OK,
             (OperationName::MigrateTo, _) | (OperationName::Monitor, Some(LeftoverCopy::Arrived)) => RC_ERROR,
             (task, _) if RecoveryStep::of(task).is_none() => return self.agents.end(order, course),
-            (_, Some(LeftoverCopy::Left)) => Found::Left as i32,
-            (_, Some(_)) => Found::Held as i32,
-            _ if self.agents.is_active(order.host, &order.resource) => Found::Running as i32,
-            _ => Found::Absent as i32,
+            (_, Some(LeftoverCopy::Left)) => VmCopyState::Left as i32,
+            (_, Some(_)) => VmCopyState::Held as i32,
+            _ if self.agents.is_active(order.host, &order.resource) => VmCopyState::Running as i32,
+            _ => VmCopyState::Absent as i32,
         };
         (rc, STATUS_DONE)
     }

@@ -1,11 +1,11 @@
 //! Migrations that complete, are refused or are interrupted.
 
-use hafen_protocol::handover::Found;
+use hafen_protocol::handover::VmCopyState;
 
 use super::host::{Host, hosts};
 
-const HELD: i32 = Found::Held as i32;
-const LEFT: i32 = Found::Left as i32;
+const HELD: i32 = VmCopyState::Held as i32;
+const LEFT: i32 = VmCopyState::Left as i32;
 const ARRIVED: &str = "--p--- 0.0 web";
 const INCOMING: &str = "--p--- 0.0 web--incoming";
 

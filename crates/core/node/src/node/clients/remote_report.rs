@@ -16,9 +16,9 @@ impl Node {
         let permanent = self.node_attributes(name);
         let has =
             |name: &str| permanent.get(name).is_some_and(|value| hafen_scheduler::score::is_true(value));
-        let machine = self.replica.vm_of(name);
+        let vm = self.replica.vm_of(name);
         let mut host = None;
-        let (state, reason) = match self.replica.standing(name) {
+        let (state, reason) = match self.replica.remote_state(name) {
             RemoteState::Connected(_, record, _) => {
                 host = Some(record.uname.clone());
                 match () {
@@ -44,20 +44,20 @@ impl Node {
             }
             _ => (NodeState::Offline, "its connection is stopped".to_owned()),
         };
-        RemoteReport { name: name.to_owned(), state, reason, host, machine: machine.map(str::to_owned) }
+        RemoteReport { name: name.to_owned(), state, reason, host, vm: vm.map(str::to_owned) }
     }
 
     /// Returns the remote node on which a resource was last seen, if that node's current state is unknown.
     pub(super) fn last_seen_on_remote(&self, resource: &str) -> Option<&str> {
         self.replica.managed_remotes().into_iter().find(|name| {
-            let RemoteState::Unknown(Some(last)) = self.replica.standing(name) else { return false };
+            let RemoteState::Unknown(Some(last)) = self.replica.remote_state(name) else { return false };
             last.status.claims.may_run(resource) && self.is_state_unknown(name)
         })
     }
 
     /// The remote nodes that do not answer, and may run something.
     pub(super) fn lost_remotes(&self) -> Vec<&str> {
-        let is_lost = |name: &&str| match self.replica.standing(name) {
+        let is_lost = |name: &&str| match self.replica.remote_state(name) {
             _ if self.replica.vm_of(name).is_some() => false,
             RemoteState::Empty(..) => false,
             RemoteState::Connected(..) | RemoteState::Unknown(_) => self.replica.connection_has_failed(name),

@@ -97,7 +97,7 @@ impl Node {
             self.fencer.release(host);
         } else if self.replica.change(in_order).proven_off(host, meant, ProofLevel::Human) {
             self.local.seen_quorum_with_others();
-            self.witness.confirm_off(host);
+            self.down_evidence.confirm_off(host);
             self.fencer.release_all();
         } else {
             return false;

@@ -48,14 +48,14 @@ impl Node {
 
     /// Records that a remote node has a session in the current view.
     pub(crate) fn note_connected(&mut self, name: &str) {
-        if matches!(self.replica.standing(name), RemoteState::Connected(_, record, _) if *record.state() == HostState::Member)
+        if matches!(self.replica.remote_state(name), RemoteState::Connected(_, record, _) if *record.state() == HostState::Member)
         {
             self.fencer.remote_connected(name);
         }
     }
 
     pub(crate) fn complete_claims_of_remote(&self, name: &str) -> Option<&Claims> {
-        let (RemoteState::Connected(_, _, last) | RemoteState::Unknown(Some(last))) = self.replica.standing(name)
+        let (RemoteState::Connected(_, _, last) | RemoteState::Unknown(Some(last))) = self.replica.remote_state(name)
         else {
             return None;
         };

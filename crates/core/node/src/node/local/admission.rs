@@ -269,7 +269,7 @@ impl Node {
         }
         let mut probe = Execute { host: site.host, remote_node: None, ..refused.clone() };
         probe.meta.retain(|name, _| name.starts_with("clone") || name == "globally_unique");
-        if let RemoteState::Connected(_, _, remote) = self.replica.standing(site.name) {
+        if let RemoteState::Connected(_, _, remote) = self.replica.remote_state(site.name) {
             probe.remote_node = Some(site.name.to_owned());
             remote.link.clone().write(&mut probe);
         }

@@ -65,7 +65,7 @@ impl Node {
     /// Records the current time if this daemon has quorum as a witness. Called before anything that may end quorum.
     pub(crate) fn note_quorum_until_now(&mut self) {
         if self.witnesses_now() {
-            self.witness.had_quorum_at(self.now.monotonic_ms);
+            self.down_evidence.had_quorum_at(self.now.monotonic_ms);
         }
     }
 
@@ -82,7 +82,7 @@ impl Node {
         let off =
             self.replica.hosts.iter().filter(|(_, record)| matches!(record.state(), HostState::Down { .. }));
         off.map(|(&host, _)| host)
-            .filter(|host| is_witness || self.witness.confirmed_off.contains(host))
+            .filter(|host| is_witness || self.down_evidence.confirmed_off.contains(host))
             .collect()
     }
 
@@ -90,7 +90,7 @@ impl Node {
     /// had the list earlier.
     pub(super) fn doubt_new_hosts(&mut self, listed: BTreeMap<HostId, String>) {
         let knows_all = !self.replica.properties().fencing_enabled || self.has_had_quorum();
-        self.witness.list_changed(listed, |host| knows_all || self.replica.hosts.contains_key(host));
+        self.down_evidence.list_changed(listed, |host| knows_all || self.replica.hosts.contains_key(host));
     }
 
     /// Clears the unknown hosts that a new view accounts for. A majority with a member that has had quorum knows every host that
@@ -101,9 +101,9 @@ impl Node {
         let minority_acts = self.replica.properties().ignores_quorum();
         let knows_all = |hello: &Hello| hello.quorate_ring > 0 && (hello.startup_complete || !minority_acts);
         if self.majority_is_here() && others.clone().any(|(_, hello)| knows_all(hello)) {
-            self.witness.unknown.clear();
+            self.down_evidence.unknown.clear();
         }
-        self.witness.unknown.retain(|host, _| !self.replica.hosts.contains_key(host));
+        self.down_evidence.unknown.retain(|host, _| !self.replica.hosts.contains_key(host));
     }
 
     /// A listed host that may be running anything, and that has not been announced yet.
@@ -112,7 +112,7 @@ impl Node {
     }
 
     pub(super) fn unknown_hosts(&self) -> impl Iterator<Item = (HostId, &str)> {
-        let unknown = self.witness.unknown.iter().filter(|(host, _)| !self.replica.hosts.contains_key(host));
+        let unknown = self.down_evidence.unknown.iter().filter(|(host, _)| !self.replica.hosts.contains_key(host));
         unknown.map(|(&host, uname)| (host, uname.as_str()))
     }
 
@@ -124,7 +124,7 @@ impl Node {
             self.replica.change(in_order).hosts.iter_mut().filter(|(host, _)| view.members.contains_key(host))
         {
             record.outdated |= matches!(record.state(), HostState::Down { .. }) && !still_off.contains(host);
-            self.witness.confirmed_off.remove(host);
+            self.down_evidence.confirmed_off.remove(host);
         }
     }
 
@@ -140,7 +140,7 @@ impl Node {
         // runs. Half of the timeout allows for noticing the loss later than they do.
         let by_watchdog = u64::try_from(properties.watchdog_timeout_ms).ok().filter(|ms| *ms > 0);
         let is_recent = |at: u64| by_watchdog.is_none_or(|ms| self.now.monotonic_ms < at + ms / 2);
-        self.witness.quorate_at.is_some_and(is_recent)
+        self.down_evidence.quorate_at.is_some_and(is_recent)
     }
 
     /// Marks each host that was off as unseen, unless a member of the new view knows that it is still off. Such a host is fenced

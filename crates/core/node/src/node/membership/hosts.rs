@@ -36,7 +36,7 @@ pub(crate) struct Hosts {
 impl Node {
     /// Handles the node list that the bus reports.
     pub(crate) fn hosts_configured(&mut self, hosts: BTreeMap<HostId, String>) {
-        if self.witness.listed_hosts() == Some(&hosts) {
+        if self.down_evidence.listed_hosts() == Some(&hosts) {
             return;
         }
         let names: Vec<&str> = hosts.values().map(String::as_str).collect();
@@ -94,7 +94,7 @@ impl Node {
 
     /// Returns the target of the host list: the bus's node list, or the settings' list if the bus has none.
     fn hosts_wanted(&self) -> &BTreeMap<HostId, String> {
-        self.witness.listed_hosts().unwrap_or(&self.settings.hosts)
+        self.down_evidence.listed_hosts().unwrap_or(&self.settings.hosts)
     }
 
     /// On the coordinator, makes the next change of the host list once the previous one is committed. It also updates the

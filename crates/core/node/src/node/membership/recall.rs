@@ -1,6 +1,6 @@
 //! Keeps the knowledge that a host is off across a restart of the daemon.
 //!
-//! Only a running daemon can witness that such a host has started nothing ([`super::witness`]), so a restart of the only witness
+//! Only a running daemon can witness that such a host has started nothing ([`super::down_evidence`]), so a restart of the only witness
 //! would otherwise cause another fencing. The knowledge is restored only if Corosync's ring is still the same. Then this host has
 //! had quorum all the time, and the other host has not joined.
 
@@ -65,7 +65,7 @@ impl Node {
             }
         }
         self.quorum.give_up(known.gone_for_good);
-        self.witness.had_quorum_at(self.now.monotonic_ms);
+        self.down_evidence.had_quorum_at(self.now.monotonic_ms);
         // Another daemon of this ring may have acknowledged a change meanwhile.
         if known.met_majority && view.hosts.len() == 1 && self.replica.version() >= known.version {
             self.quorum.meet_majority();

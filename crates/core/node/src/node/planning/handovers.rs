@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use hafen_api::FailedOperation;
 use hafen_cib::Cib;
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{BrokenMigration, Found, RecoveryStep, is_kept_by};
+use hafen_protocol::handover::{BrokenMigration, VmCopyState, RecoveryStep, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, CorrectionEffect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
@@ -64,8 +64,8 @@ impl Node {
         position: u64,
         result: &OperationResult,
     ) -> bool {
-        let hurries = makes!(self, ResumeTooEarly) && result.rc == Found::Held as i32;
-        let wrong = hurries.then(|| OperationResult { rc: Found::Left as i32, ..result.clone() });
+        let hurries = makes!(self, ResumeTooEarly) && result.rc == VmCopyState::Held as i32;
+        let wrong = hurries.then(|| OperationResult { rc: VmCopyState::Left as i32, ..result.clone() });
         let Some(progress) = self.replica.change(in_order).handover_result(wrong.as_ref().unwrap_or(result))
         else {
             return false;

@@ -40,7 +40,7 @@ impl Node {
         }
         let can_be_asked = |action: &Action| {
             let remote = action.node.as_ref().filter(|_| action.router.is_some());
-            remote.is_none_or(|node| matches!(self.replica.standing(&node.uname), RemoteState::Connected(..)))
+            remote.is_none_or(|node| matches!(self.replica.remote_state(&node.uname), RemoteState::Connected(..)))
         };
         plan.actions.retain(|action| probe_of(action).is_some() && can_be_asked(action));
         let kept: BTreeSet<u32> = plan.actions.iter().map(|action| action.id).collect();

@@ -51,8 +51,8 @@ fn starts(plan: &Plan, resource: &str) -> bool {
 impl Node {
     /// Whether it is unknown what a remote node runs. A guest node runs nothing while its VM or container is off.
     pub(crate) fn is_state_unknown(&self, name: &str) -> bool {
-        matches!(self.replica.standing(name), RemoteState::Unknown(_))
-            && self.replica.vm_of(name).is_none_or(|machine| self.replica.may_be_active_here(machine))
+        matches!(self.replica.remote_state(name), RemoteState::Unknown(_))
+            && self.replica.vm_of(name).is_none_or(|vm| self.replica.may_be_active_here(vm))
     }
 
     /// Returns the time until the next connection attempt to a remote node, in milliseconds. `None` if there is no pause.
@@ -65,7 +65,7 @@ impl Node {
         };
         let failed: Vec<u64> = members().filter_map(failure_age_ms).collect();
         let last_ms = failed.iter().min().copied();
-        let age_ms = match self.replica.standing(name) {
+        let age_ms = match self.replica.remote_state(name) {
             _ if connection.vm.is_some() => None,
             RemoteState::Connected(..) => None,
             RemoteState::Empty(Some(_), wall_ms) if connection.reconnect_ms > 0 => {
@@ -153,15 +153,15 @@ impl Node {
 
     /// The VM of a guest node that has failed or does not answer stops without waiting for the connection's stop, which a hanging monitor holds up.
     fn stop_silent_guests_at_once(&self, plan: &mut Plan) {
-        let is_healthy = |machine: &str| {
+        let is_healthy = |vm: &str| {
             self.replica
                 .node_entries()
-                .any(|entry| entry.status.resources.get(machine).is_some_and(history::is_healthy))
+                .any(|entry| entry.status.resources.get(vm).is_some_and(history::is_healthy))
         };
         let is_silent = |name: &str| {
             self.replica
                 .vm_of(name)
-                .is_some_and(|machine| self.replica.connection_has_failed(name) || !is_healthy(machine))
+                .is_some_and(|vm| self.replica.connection_has_failed(name) || !is_healthy(vm))
         };
         let closings: BTreeMap<u32, String> = (plan.actions.iter())
             .filter_map(|action| match operation(action)? {
@@ -186,14 +186,14 @@ impl Node {
             }
             _ => None,
         });
-        for (fencing, machine) in fencings.collect::<Vec<_>>() {
-            let key = format!("{machine}_stop_0");
+        for (fencing, vm) in fencings.collect::<Vec<_>>() {
+            let key = format!("{vm}_stop_0");
             let is_stop = |action: &&Action| {
-                operation(action) == Some((machine, &OperationName::Stop))
+                operation(action) == Some((vm, &OperationName::Stop))
                     || matches!(&action.kind, ActionKind::Pseudo { operation_key, .. } if *operation_key == key)
             };
             let is_remote_probe = |action: &Action| {
-                action.router.is_some() && probe_of(action).is_some_and(|(_, probed)| probed == machine)
+                action.router.is_some() && probe_of(action).is_some_and(|(_, probed)| probed == vm)
             };
             let is_awaited =
                 |action: &&Action| is_stop(action) || self.may_hand_over() && is_remote_probe(action);
@@ -212,9 +212,9 @@ impl Node {
         let Some((resource, task)) = operation(action) else { return false };
         let is_probe = probe_of(action).is_some();
         if let Some(node) = action.node.as_ref().filter(|_| is_probe && action.router.is_some()) {
-            return !matches!(self.replica.standing(&node.uname), RemoteState::Empty(..));
+            return !matches!(self.replica.remote_state(&node.uname), RemoteState::Empty(..));
         }
-        let is_unknown = |name: &str| matches!(self.replica.standing(name), RemoteState::Unknown(_));
+        let is_unknown = |name: &str| matches!(self.replica.remote_state(name), RemoteState::Unknown(_));
         match (task, self.replica.guest_in(resource)) {
             (OperationName::Start, None) => {
                 self.replica.properties().remotes.contains_key(resource) && self.is_state_unknown(resource)
@@ -233,7 +233,7 @@ impl Node {
             order.meta.insert(BUNDLE_NODE.to_owned(), inside.node.clone());
         }
         if let Some(remote_name) = &order.remote_node {
-            let RemoteState::Connected(host, _, remote) = self.replica.standing(remote_name) else {
+            let RemoteState::Connected(host, _, remote) = self.replica.remote_state(remote_name) else {
                 return Err(format!("no host is connected to {remote_name}"));
             };
             order.host = host;
@@ -255,7 +255,7 @@ impl Node {
     fn begin_session(&self, name: &str, order: &mut Execute) -> Result<(), String> {
         let Remote { connection, certificate, primitive } =
             self.replica.properties().remotes.get(name).ok_or_else(|| format!("{name} has not joined"))?;
-        if connection.vm.is_none() && matches!(self.replica.standing(name), RemoteState::Empty(..)) {
+        if connection.vm.is_none() && matches!(self.replica.remote_state(name), RemoteState::Empty(..)) {
             order.meta.insert(CONNECT_LIMIT.to_owned(), RECONNECT_TIMEOUT_MS.to_string());
         }
         let link = match connection.vm.as_ref().filter(|_| primitive.is_some()) {
@@ -341,8 +341,8 @@ impl Node {
     /// Marks a guest node as empty if its VM or container runs nowhere. The stop that ends a live migration leaves the guest
     /// running, even if the target is lost.
     fn guest_is_off(&mut self, in_order: InOrder, order: &Execute, wall_ms: u64) {
-        let machine = &order.resource;
-        let guest = self.replica.guest_in(machine).filter(|_| self.replica.is_vm_off(machine, order));
+        let vm = &order.resource;
+        let guest = self.replica.guest_in(vm).filter(|_| self.replica.is_vm_off(vm, order));
         if let Some(guest) = guest.map(str::to_owned) {
             self.replica.change(in_order).remote_is_off(&guest, None, wall_ms);
             self.local.mark_dirty();

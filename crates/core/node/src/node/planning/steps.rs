@@ -200,7 +200,7 @@ impl Node {
             || self
                 .replica
                 .remote_name(host)
-                .is_some_and(|name| matches!(self.replica.standing(name), RemoteState::Empty(..)))
+                .is_some_and(|name| matches!(self.replica.remote_state(name), RemoteState::Empty(..)))
     }
 
     /// Whether a command must be skipped: it would cancel or erase operations on a host that is joining or has no daemon, or

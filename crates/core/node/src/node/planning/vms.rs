@@ -67,9 +67,9 @@ impl Node {
     /// Returns the action that `hafen shutdown --all` requests of this host, once nothing is left to stop anywhere. Until then
     /// the other hosts need its vote.
     pub fn shutdown_due(&self) -> Option<&str> {
-        let preference = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
+        let requested_action = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
         let is_idle = self.present_hosts().all(|record| !record.status.claims.may_run_something());
-        (is_idle || self.is_settled()).then_some(preference)
+        (is_idle || self.is_settled()).then_some(requested_action)
     }
 
     pub(super) fn pacing(&self, plan: &Plan, operations: &[Operation]) -> Pacing {
@@ -84,12 +84,12 @@ impl Node {
             .chain(operations.iter().map(|one| &one.subject))
             .chain(self.planner.booting().keys())
             .collect();
-        let machines = ids
+        let vms = ids
             .into_iter()
             .filter_map(|id| virtual_machine(cib, id))
             .map(|vm| (priority(&vm.id).unwrap_or(0), vm.id));
         Pacing {
-            priorities: machines.map(|(priority, id)| (id, priority)).collect(),
+            priorities: vms.map(|(priority, id)| (id, priority)).collect(),
             start_limit: cib.property("vm-start-limit").and_then(|limit| limit.parse().ok()).unwrap_or(0),
             boot_ms: cib.property_duration_ms("vm-boot-time"),
             booting: self.planner.booting().clone(),
@@ -161,7 +161,7 @@ impl Node {
 
     fn why_not_live(&self, stop: &Execute, plan: &Plan, left_ms: u64) -> Option<String> {
         let (vm, status) = (&stop.resource, &self.replica.hosts.get(&stop.host)?.status);
-        let machine = virtual_machine(self.replica.cib(), vm).filter(|machine| machine.should_run)?;
+        let config = virtual_machine(self.replica.cib(), vm).filter(|config| config.should_run)?;
         if planned_target(plan, vm).is_some() || !status.resources.get(vm).is_some_and(history::is_active) {
             return None;
         }
@@ -170,7 +170,7 @@ impl Node {
             _ if !plan.actions.iter().any(|action| starts(&action.kind)) => {
                 format!("no other host can take it (`hafen explain {vm}`)")
             }
-            _ if !machine.allow_migrate => "allow-migrate is not set".to_owned(),
+            _ if !config.allow_migrate => "allow-migrate is not set".to_owned(),
             _ if left_ms == 0 => "drain-timeout has passed".to_owned(),
             Some(broken) => format!("its migration failed ({})", broken.failure.exit_reason),
             None => "it must restart, or something that it depends on must".to_owned(),

@@ -97,7 +97,7 @@ fn timestamps(replica: &Replica) -> Vec<Timestamp> {
     let fencings = replica.fence_history.iter().map(|entry| &entry.start);
     let fencings = fencings.filter(|start| matches!(start.reason, Some(FenceReason::FailedStop(_))));
     let remotes = replica.properties().remotes.iter().filter(|(_, one)| one.connection.reconnect_ms > 0);
-    let fenced_remotes = remotes.filter_map(|(name, _)| match replica.standing(name) {
+    let fenced_remotes = remotes.filter_map(|(name, _)| match replica.remote_state(name) {
         RemoteState::Empty(Some(_), wall_ms) => Some((HostId::of_remote(name), wall_ms)),
         _ => None,
     });
