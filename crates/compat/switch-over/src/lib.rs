@@ -2,7 +2,7 @@
 //!
 //! Meanwhile neither manager sees the other's hosts, so either could start a resource twice or fence a healthy host. Both
 //! therefore stay in maintenance mode from the first host to the last, and Corosync keeps running unchanged. Every host starts
-//! with the same CIB, and probes to find its running resources.
+//! with the same CIB, so that no majority can form around an empty one, and probes to find its running resources.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod attributes;

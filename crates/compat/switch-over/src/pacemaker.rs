@@ -43,7 +43,7 @@ pub(super) fn enter_maintenance(host: &Host) -> Result<Cib, HostError> {
     tool(host, "crm_resource", &["--wait", "--timeout", "60s"]).map_err(|error| {
         HostError::state(
             format!("Pacemaker is still busy, and nothing was changed ({error})"),
-            "Look at crm_mon. Repair or stop resources that keep failing, then run this command again",
+            "Check crm_mon. Repair or stop resources that keep failing, then run this command again",
         )
     })?;
     tool(host, "crm_attribute", &["--type", "crm_config", "--name", MAINTENANCE, "--update", "true"])?;

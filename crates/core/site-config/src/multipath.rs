@@ -85,7 +85,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Fin
                     "Use a LUN of iSCSI, Fibre Channel or SAS",
                 );
             }
-            [] if logs_in => work.reasons.push(format!("the LUN {name} is looked for after the log-in")),
+            [] if logs_in => work.reasons.push(format!("the LUN {name} is detected after the iSCSI login")),
             [] => {
                 let seen = listed(facts.disks.iter().map(|(wwid, disk)| {
                     format!("{wwid} (number {}, {})", disk.number, hafen_vm_config::format_mib(disk.mib))

@@ -1,4 +1,7 @@
 //! Builds the whole plan: each host's work in each stage, and the checks that compare hosts with each other.
+//!
+//! The plan is computed from the hosts' current state, never from a record of earlier runs. So one code path handles drift,
+//! existing setups and interrupted runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 

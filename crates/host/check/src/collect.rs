@@ -124,7 +124,7 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
     drop(sender);
     for node in others {
         let what = format!("{} did not answer within {} s", node.name, TOTAL_TIMEOUT.as_secs());
-        let hint = "Look whether that host is on and its daemon runs".to_owned();
+        let hint = "Check that the host is on and its daemon runs".to_owned();
         situation.others.insert(node.name, HostResponse::Silent { code: Code::NoResponse, what, hint });
     }
     let deadline = Instant::now() + TOTAL_TIMEOUT;
@@ -168,7 +168,7 @@ fn ask(
     }
     let Some(mut client) = client else {
         let none =
-            HostError::state(format!("{} has no address in the nodelist", node.name), "Mend corosync.conf");
+            HostError::state(format!("{} has no address in the nodelist", node.name), "Fix corosync.conf");
         // Report an unreachable host once, not again for each link.
         return (silent(&first_error.unwrap_or(none)), Vec::new());
     };

@@ -20,7 +20,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
             lines.advice(
                 Topic::Fencing,
                 "not checked: the daemon gave no configuration",
-                "Mend what is said about the cluster and its daemon first",
+                "Fix the problems with the cluster and its daemon first",
             );
         }
         return;
@@ -47,7 +47,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
             Topic::Fencing,
             format!("{host} is lost, and not known to be off: what ran there starts nowhere else ({reason})"),
             Fix::ShowFencings { host: host.clone() }
-                .hint(|command| format!("Mend its fence device; {command} tells what was tried")),
+                .hint(|command| format!("Fix its fence device; {command} shows what was tried")),
         );
     }
     let failed = situation.daemon.iter().flat_map(|daemon| &daemon.failed_devices);
@@ -160,7 +160,7 @@ fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Chec
             Topic::Fencing,
             format!("{} at {}: {}{target} failed: {reply}", answer.device, answer.by, answer.action),
             Hint::new(
-                format!("Mend the device {}, then look with {}", answer.device, Fix::Drill),
+                format!("Fix the device {}, then test it with {}", answer.device, Fix::Drill),
                 Fix::Edit { id: answer.device.clone() },
             ),
         );
@@ -178,7 +178,7 @@ fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Chec
             Topic::Fencing,
             format!("nobody asked the device {}", device.id()),
             Fix::ShowConfiguration
-                .hint(|command| format!("Look where it may run: {command}, and which hosts are there")),
+                .hint(|command| format!("Check where it may run with {command}, and which hosts are online")),
         );
     }
 }

@@ -355,14 +355,14 @@ fn cluster(situation: &CheckInput, lines: &mut CheckResults) {
             lines.error(
                 Topic::Cluster,
                 format!("this host's daemon does not answer: {why}"),
-                "Start it with `systemctl start hafen` and look at its log",
+                "Start it with `systemctl start hafen` and check its log",
             );
         }
         Some(DaemonView { quorate: false, .. }) => {
             lines.error(
                 Topic::Cluster,
                 format!("cluster {name}: this part has no quorum"),
-                Fix::ShowQuorum.hint(|command| format!("{command} tells who is missing")),
+                Fix::ShowQuorum.hint(|command| format!("{command} shows which hosts are missing")),
             );
         }
         Some(DaemonView { failed, .. }) if !failed.is_empty() => {

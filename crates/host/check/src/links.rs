@@ -98,7 +98,7 @@ fn tcp(situation: &CheckInput, lines: &mut CheckResults) {
                 measure.from, measure.to, measure.link, situation.peer_port
             ),
             format!(
-                "Open TCP port {} of {} to {} in the firewall, and look whether hafen runs there",
+                "Open TCP port {} of {} to {} in the firewall, and check that hafen runs there",
                 situation.peer_port, measure.to, measure.from
             ),
         );
@@ -133,7 +133,7 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
             let port = udp_port(conf, link.link);
             let to = name(link.to);
             let hint = format!(
-                "Open UDP port {port} between {} and {to} in both firewalls; look at cable and switch of link {}",
+                "Open UDP port {port} between {} and {to} in both firewalls; check the cable and switch of link {}",
                 facts.name, link.link
             );
             lines.error(
@@ -153,7 +153,7 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
         lines.error(
             Topic::Ports,
             format!("Corosync on {} does not answer", situation.own),
-            "Start it with `systemctl start corosync` and look at its log",
+            "Start it with `systemctl start corosync` and check its log",
         );
     }
 }

@@ -307,7 +307,7 @@ fn every_problem_is_reported_with_a_hint() {
         (|s| s.daemon = Some(DaemonView::default()), Topic::Cluster, Level::Error, "no quorum"),
         (
             |s| {
-                let (what, hint) = ("st failed when it was needed last".into(), "Mend it".into());
+                let (what, hint) = ("st failed when it was needed last".into(), "Fix it".into());
                 let failed = FailedDevice { device: "st".into(), what, hint };
                 daemon(s).failed_devices = vec![failed];
             },

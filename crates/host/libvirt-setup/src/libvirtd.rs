@@ -125,7 +125,7 @@ pub(super) fn restart(host: &Host) -> Result<(), HostError> {
     let end = Instant::now() + READY_TIMEOUT;
     while waits && UnixStream::connect(&socket).is_err() {
         if Instant::now() >= end {
-            return Err(HostError::state("libvirtd did not come back after its restart", "Look at its log"));
+            return Err(HostError::state("libvirtd did not come back after its restart", "Check its log"));
         }
         thread::sleep(POLL_INTERVAL);
     }

@@ -129,7 +129,7 @@ impl Device {
         let cib = Cib::parse(&text).map_err(|error| {
             HostError::input(
                 format!("the fence device {} cannot be read: {error}", self.id),
-                "Look at its parameters",
+                "Check its parameters",
             )
         })?;
         let Some(outlet) = cib.fencing_devices().next().and_then(FencingDevice::fixed_outlet) else {

@@ -445,7 +445,7 @@ fn own_entry(host: &Host, conf: &CorosyncConf) -> Result<NodeEntry, HostError> {
     conf.node(&host.name).ok_or_else(|| {
         HostError::state(
             format!("this host is {}, and no such host is in its corosync.conf", host.name),
-            "A host's name must stay as it was when it joined: set it back, or mend the nodelist on all hosts",
+            "A host's name must stay as it was when it joined: set it back, or fix the nodelist on all hosts",
         )
     })
 }

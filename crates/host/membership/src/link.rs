@@ -121,7 +121,7 @@ pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result
                     .address
                     .to_string()
             }
-            (None, Ok(_)) => return Err(unknown(&name, "it did not tell its addresses".to_owned())),
+            (None, Ok(_)) => return Err(unknown(&name, "it did not report its addresses".to_owned())),
             (None, Err(error)) => return Err(unknown(&name, error.to_string())),
         };
         addresses.insert(name, address);

@@ -3,6 +3,9 @@
 //! Corosync needs every host to reach every other one. If two hosts cannot reach each other and a third reaches both, no ring is
 //! stable: quorum comes and goes, and hosts are fenced in turn for as long as the network is broken. So a host does not join a
 //! ring while it cannot reach one of its members. It stays out, runs nothing, and joins automatically once it reaches them all.
+//!
+//! If no ring is stable, one host stops its Corosync so that the others regain quorum. Of two, that is the one with the higher
+//! node ID. Without fencing, it waits until it runs nothing.
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};

@@ -173,7 +173,7 @@ pub fn until_member(host: &Host) -> Result<(), HostError> {
                     "the daemon of this host is no member of a cluster with quorum after {} s",
                     TIMEOUT.as_secs()
                 ),
-                "Look at 'hafen status' and 'hafen quorum', then run the same command again",
+                "Check 'hafen status' and 'hafen quorum', then run the same command again",
             ));
         }
         thread::sleep(POLL_INTERVAL);
@@ -236,7 +236,7 @@ fn too_late(host: &Host, late: &[LaggingService]) -> HostError {
     HostError::unreachable(
         format!("the files are changed, but after {} s {what}", TIMEOUT.as_secs()),
         format!(
-            "{why}Look at 'hafen status' and 'hafen check', then run the same command again: it completes the change"
+            "{why}Check 'hafen status' and 'hafen check', then run the same command again: it completes the change"
         ),
     )
 }

@@ -58,12 +58,12 @@ fn alone(members: &[u32], own_id: u32, others: &[u32]) -> HostError {
     if !members.contains(&own_id) {
         return HostError::state(
             format!("Corosync does not come up within {seconds} s"),
-            "Look at its log (journalctl -u corosync), mend what it names, and run the same command again",
+            "Check its log (journalctl -u corosync), fix the cause, and run the same command again",
         );
     }
     HostError::unreachable(
         format!("Corosync runs here, but sees none of the other hosts ({others:?}) after {seconds} s"),
-        "Look whether UDP port 5405 is open both ways between the hosts on every link, and run the same command again",
+        "Check that UDP port 5405 is open both ways between the hosts on every link, and run the same command again",
     )
 }
 
@@ -81,7 +81,7 @@ pub fn daemon(host: &Host) -> Result<(), HostError> {
             Err(error) if Instant::now() >= end => {
                 return Err(HostError::unreachable(
                     format!("the daemon was started, and does not answer: {error}"),
-                    "Look at its log (journalctl -u hafen), and run the same command again",
+                    "Check its log (journalctl -u hafen), and run the same command again",
                 ));
             }
             Err(_) => thread::sleep(POLL_INTERVAL),

@@ -301,7 +301,7 @@ pub fn fetch(host: &Host, path: &str) -> Result<Option<FileContent>, HostError> 
     must_be_agreed(host, path)?;
     let full_path = host.paths.at(path);
     let Some(bytes) = disk::read_optional(&full_path)? else { return Ok(None) };
-    let metadata = fs::metadata(&full_path).map_err(HostError::system("look at", &full_path))?;
+    let metadata = fs::metadata(&full_path).map_err(HostError::system("inspect", &full_path))?;
     Ok(Some(FileContent::new(&bytes, metadata.permissions().mode() & 0o7777)))
 }
 

@@ -206,7 +206,7 @@ fn returning(host: &Host, conf: &CorosyncConf, joiner: &Joiner) -> Result<u32, H
         Some(node) if joiner.name != host.name && node.addresses.values().any(own) => Ok(node.id),
         _ => Err(HostError::conflict(
             format!("no host {} with one of these addresses is in this cluster", joiner.name),
-            "Look whether the token is of that host's cluster",
+            "Check that the token belongs to that host's cluster",
         )),
     }
 }
@@ -322,7 +322,7 @@ fn new_node(
         return Err(HostError::input(
             format!("a host named {} is in the cluster already (host {})", joiner.name, known.id),
             format!(
-                "Give the new host another name (hostnamectl set-hostname NAME), or, if it is that host set up anew, run \
+                "Give the new host another name (hostnamectl set-hostname NAME), or, if it is that host after a reinstall, run \
                  'hafen remove {}' on another host first",
                 joiner.name
             ),
@@ -336,7 +336,7 @@ fn new_node(
         ));
     }
     let own = conf.node(&host.name).ok_or_else(|| {
-        HostError::state(format!("{} is not in its own nodelist", host.name), "Mend its corosync.conf")
+        HostError::state(format!("{} is not in its own nodelist", host.name), "Fix its corosync.conf")
     })?;
     let mut addresses = BTreeMap::new();
     for link in conf.links() {

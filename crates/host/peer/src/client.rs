@@ -189,13 +189,13 @@ fn failed(label: &str, error: &io::Error) -> HostError {
             "Nothing listens there: start the daemon on that host ('systemctl start hafen')"
         }
         io::ErrorKind::TimedOut => {
-            "Look whether that host is on, and whether a firewall keeps its port closed"
+            "Check that the host is on, and that no firewall blocks its port"
         }
         io::ErrorKind::InvalidData => "Use the same version of hafen on all hosts",
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
-            "It ended the connection: look at the events and the log of the daemon there"
+            "It closed the connection: check the events and the daemon's log there"
         }
-        _ => "Look at the network between the hosts, and whether that host's daemon runs",
+        _ => "Check the network between the hosts, and that the host's daemon runs",
     };
     let code = match error.kind() {
         io::ErrorKind::ConnectionRefused => Code::PortClosed,
@@ -219,7 +219,7 @@ fn untrusted(label: &str, error: &rustls::Error) -> HostError {
         ).with_code(Code::OtherAuthority),
         rustls::Error::InvalidCertificate(_) => HostError::input(
             format!("{label} is not the host that is meant ({error})"),
-            "Look whether name and address are right; a token is good only at the host that made it",
+            "Check the name and address; a token is valid only at the host that issued it",
         ),
         rustls::Error::AlertReceived(_) => HostError::state(
             format!("{label} {REFUSED_CERTIFICATE} ({error})"),
@@ -228,7 +228,7 @@ fn untrusted(label: &str, error: &rustls::Error) -> HostError {
         ).with_code(Code::OtherAuthority),
         _ => HostError::unreachable(
             format!("{label} does not speak as a host of Hafen does ({error})"),
-            "Look whether the port is that of Hafen's daemon, and the versions are the same",
+            "Check that the port belongs to Hafen's daemon, and that the versions match",
         ),
     }
 }

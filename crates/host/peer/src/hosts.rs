@@ -64,7 +64,7 @@ impl PeerAccess for Host {
             }
         }
         Err(first.unwrap_or_else(|| {
-            HostError::state(format!("{} has no address in the nodelist", node.name), "Mend corosync.conf")
+            HostError::state(format!("{} has no address in the nodelist", node.name), "Fix corosync.conf")
         }))
     }
 }

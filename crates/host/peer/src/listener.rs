@@ -281,7 +281,7 @@ pub fn not_a_member(id: u32, outside: NonMemberStatus) -> PeerReply {
             return PeerReply::Refused(HostError::state(what, hint).into());
         }
     };
-    let hint = "It was removed, or corosync.conf differs between the hosts: look with 'hafen files'";
+    let hint = "It was removed, or corosync.conf differs between the hosts: check with 'hafen files'";
     PeerReply::Refused(
         HostError::state(format!("host {id} {NOT_LISTED}{how_far}"), hint).with_code(code).into(),
     )

@@ -2,7 +2,7 @@
 //!
 //! Every host has the CA's key, readable only by root. So any host can admit another, and the key survives the loss of any host.
 //! Certificates do not expire, so that a host with a wrong clock stays reachable. The node list decides which hosts are
-//! authorised.
+//! authorised. Every member is root on all others. A removed host keeps the CA's key until `hafen pki renew` replaces the CA.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -119,7 +119,7 @@ fn done(answer: CallReply) -> Result<(), HostError> {
 }
 
 fn silent(node: &str, error: &io::Error) -> HostError {
-    HostError::unreachable(container::silence(node, error), "Look at the container's log")
+    HostError::unreachable(container::silence(node, error), "Check the container's log")
 }
 
 /// Replaces an error's hint, which is written for hosts, with one for a remote node.

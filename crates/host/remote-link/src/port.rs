@@ -64,7 +64,7 @@ impl RemotePort {
     pub async fn open(paths: &Paths, port: u16) -> Result<Self, HostError> {
         if !hafen_system::host::is_remote_node(paths) {
             let hint = "Run `hafen token --remote` on a host, and type its line here";
-            return Err(HostError::state("this machine is no remote node of a cluster", hint));
+            return Err(HostError::state("this machine is not a remote node of a cluster", hint));
         }
         let folder = hafen_system::host::remote_folder(paths);
         server(&folder)?;

@@ -48,7 +48,7 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
         if heard.elapsed() > SILENCE_TIMEOUT || began.elapsed() > CHANGE_TIMEOUT {
             return Err(HostError::unreachable(
                 format!("{name} did not {doing} in time"),
-                "Look at `journalctl -u hafen-site` on its console",
+                "Check `journalctl -u hafen-site` on its console",
             ));
         }
         waiting.is_for(format!("{name} to {doing}"));

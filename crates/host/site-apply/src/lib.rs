@@ -98,7 +98,7 @@ pub struct SiteSurvey {
 impl SiteSurvey {
     /// Asks all hosts for the facts that a site needs, or with `None` for all facts.
     pub fn take(host: &Host, site: Option<&Site>) -> Result<Self, HostError> {
-        let _waiting = hafen_client::Waiting::new("the hosts to tell their networks and storage");
+        let _waiting = hafen_client::Waiting::new("the hosts to report their networks and storage");
         let mut survey = Self::default();
         for (name, answer) in ask_all(host, &SiteRequest::Facts(site.map(|site| site.text.clone())))? {
             match answer {

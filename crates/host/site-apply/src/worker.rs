@@ -2,7 +2,7 @@
 //! runs it.
 //!
 //! Each phase is written to disk before it begins. A worker that systemd has restarted continues from that record. After a reset,
-//! [`restore_at_boot`] does, before the network comes up.
+//! [`restore_at_boot`] does, before the network comes up. The worker starts Corosync only when the other hosts answer.
 
 use std::fs::File;
 use std::net::TcpStream;

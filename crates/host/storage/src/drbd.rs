@@ -208,7 +208,7 @@ pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, HostError>
         outdated::decide(host, name, keep, loser)?;
         order(host, keep, name, DrbdAction::Force)?;
         return Ok(format!(
-            "The copy on {keep} is in use again. If {loser} comes back with other data, that is told as a split brain."
+            "The copy on {keep} is in use again. If {loser} comes back with other data, that is reported as a split brain."
         ));
     }
     let send = |to: &str, act| order(host, to, name, act).map(drop);

@@ -3,6 +3,8 @@
 //! A volume is active only on the host of its VM, and lvmlockd or DRBD refuses all other hosts. Without that, two hosts could
 //! write to one disk. A live migration converts the lock to a shared one, and activates the volume on the target too. Afterwards
 //! the lock is exclusive again.
+//!
+//! Volumes are not resources, because a resource runs on one host or on all, and a migration needs exactly two.
 
 mod extension;
 

@@ -85,7 +85,7 @@ pub fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, HostError> {
     if bytes.len() as u64 > FILE_BYTES_MAXIMUM {
         return Err(HostError::input(
             format!("{} is longer than {FILE_BYTES_MAXIMUM} bytes", path.display()),
-            "Nothing of that size belongs there: look what it is",
+            "No file of that size is expected there. Check what it contains",
         ));
     }
     Ok(Some(bytes))
@@ -100,7 +100,7 @@ pub fn read(path: &Path) -> Result<Vec<u8>, HostError> {
 pub fn read_text_optional(path: &Path) -> Result<Option<String>, HostError> {
     let Some(bytes) = read_optional(path)? else { return Ok(None) };
     String::from_utf8(bytes).map(Some).map_err(|_| {
-        HostError::input(format!("{} is not text (UTF-8)", path.display()), "Mend or restore it")
+        HostError::input(format!("{} is not text (UTF-8)", path.display()), "Fix or restore the file")
     })
 }
 
@@ -134,7 +134,7 @@ pub fn sha256_hex(bytes: &[u8]) -> String {
 pub fn random<const N: usize>() -> Result<[u8; N], HostError> {
     let mut bytes = [0; N];
     ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut bytes).map_err(|_| {
-        HostError::state("the system gives no random numbers", "Look whether /dev/urandom is there")
+        HostError::state("the system provides no random numbers", "Check that /dev/urandom exists")
     })?;
     Ok(bytes)
 }

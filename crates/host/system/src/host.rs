@@ -67,7 +67,7 @@ impl Host {
         serde_json::from_slice(&bytes).map(Some).map_err(|error| {
             HostError::state(
                 format!("{} cannot be read: {error}", path.display()),
-                "Mend it, or restore it from another host",
+                "Fix the file, or restore it from another host",
             )
         })
     }
@@ -145,7 +145,7 @@ pub fn parse_conf(text: &str, source: &str) -> Result<CorosyncConf, HostError> {
     text.parse().map_err(|error| {
         HostError::state(
             format!("{source}, {error}"),
-            "Mend that line, or take the file of another host: 'hafen files pull /etc/corosync/corosync.conf --from HOST'",
+            "Fix that line, or copy the file from another host: 'hafen files pull /etc/corosync/corosync.conf --from HOST'",
         )
     })
 }

@@ -225,7 +225,7 @@ pub fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, HostError> {
     if addresses.is_empty() {
         return Err(HostError::input(
             format!("the name '{host}' does not resolve"),
-            "Look whether it is spelled right. Else put it into /etc/hosts or the DNS, or give the host's address",
+            "Check the spelling. Otherwise add the name to /etc/hosts or the DNS, or give the host's address",
         ));
     }
     Ok(addresses)

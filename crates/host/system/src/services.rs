@@ -183,7 +183,7 @@ impl Services {
         let output = match &self.manager {
             Manager::Systemd => run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?,
             Manager::Program(program) => run(program, &["status", service.name()], SERVICE_TIMEOUT)?,
-            Manager::Nobody => return Err(nobody("look after", service)),
+            Manager::Nobody => return Err(nobody("check", service)),
         };
         Ok(output.status.success())
     }
@@ -212,8 +212,8 @@ impl Services {
             return Ok(());
         }
         let log_hint = match self.manager {
-            Manager::Systemd => format!("Look at 'systemctl status {}' and its log", service.name()),
-            _ => format!("Look at the log of {}", service.name()),
+            Manager::Systemd => format!("Check 'systemctl status {}' and its log", service.name()),
+            _ => format!("Check the log of {}", service.name()),
         };
         Err(HostError::state(
             format!("{} {}: {}", program.display(), arguments.join(" "), summary(&output)),
@@ -408,7 +408,7 @@ fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Res
     else {
         return Err(HostError::unreachable(
             format!("{} {} did not end within {} s", path.display(), arguments.join(" "), timeout.as_secs()),
-            "Look whether it hangs, then try again",
+            "Check whether it hangs, then try again",
         ));
     };
     Ok(ToolOutput { status, output_bytes: stdout.text.len(), text: stdout.text + &stderr.text })

@@ -116,7 +116,7 @@ fn a_lun_is_overwritten_only_by_its_name() {
     assert_eq!(
         erasing(&logged_in(&Content::Group("san".into(), true))).groups,
         [],
-        "a pool is never made anew"
+        "a pool is never recreated"
     );
     has(
         plan(&site(SAN), &logged_in(&Content::Group("san".into(), false))).findings,

@@ -67,7 +67,7 @@ fn without_a_readable_configuration_the_last_good_list_of_hosts_counts() {
     leave::remove(stage.host(1), &["host3"]).unwrap();
     for broken in ["totem {\n version 2\n}\n", "", "totem {\n version: 2\n}\n"] {
         stage.write(1, CONF, broken);
-        assert!(hello(&stage, 2, 1).is_ok(), "a member can mend it from elsewhere");
+        assert!(hello(&stage, 2, 1).is_ok(), "a member can repair it from elsewhere");
         assert!(hello(&stage, 3, 1).is_err(), "host3 was removed");
         // Restart the daemon.
         stage.close(1);

@@ -3,6 +3,9 @@
 //! A host that loses its peer suspends I/O until the peer's copy is marked. The mark is a node attribute of the outdated host,
 //! plus a constraint that bans the VM from it. Both hosts may try to mark each other at once, and the cluster's total order picks
 //! one winner. Without the mark, the VM could start on stale data, or both copies could diverge.
+//!
+//! Only the winner removes the mark, since only its DRBD would call again. A host that has not met its peer since boot cannot
+//! know of a mark, so it waits.
 
 use std::thread;
 use std::time::{Duration, Instant};

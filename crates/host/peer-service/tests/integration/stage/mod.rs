@@ -126,7 +126,7 @@ impl Stage {
                 _ => String::new(),
             };
             let text =
-                format!("echo {tool} $* >> {here}/said; test ! -e {here}/fail-{tool} || exit 1\n{does}");
+                format!("echo {tool} $* >> {here}/calls; test ! -e {here}/fail-{tool} || exit 1\n{does}");
             script(tools.join(tool), &text);
         }
         let services = Services::find(&paths).unwrap().with_tools(tools);
@@ -202,7 +202,7 @@ impl Stage {
     }
 
     pub fn reloads(&self, id: u32) -> usize {
-        self.text(id, "/said").unwrap_or_default().matches("corosync-cfgtool -R").count()
+        self.text(id, "/calls").unwrap_or_default().matches("corosync-cfgtool -R").count()
     }
 
     /// Returns the running configuration of a host's Corosync.
