@@ -17,7 +17,7 @@ const CLASSES: [AgentClass; 5] =
     [AgentClass::Ocf, AgentClass::Stonith, AgentClass::Systemd, AgentClass::Service, AgentClass::Lsb];
 
 /// The state of a metadata request. `Known(None)` means that it failed.
-enum Said {
+enum MetadataRequest {
     Pending,
     Known(Option<Arc<AgentMetadata>>),
 }
@@ -25,7 +25,7 @@ enum Said {
 #[derive(Default)]
 struct Known {
     agents: Option<Vec<AgentName>>,
-    requests: BTreeMap<String, Said>,
+    requests: BTreeMap<String, MetadataRequest>,
 }
 
 #[derive(Default)]
@@ -60,17 +60,17 @@ impl Installed {
     /// run.
     pub fn ask(&self, agent: &str) {
         let mut known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let asked = known.requests.values().filter(|request| matches!(request, Said::Pending)).count();
+        let asked = known.requests.values().filter(|request| matches!(request, MetadataRequest::Pending)).count();
         if known.requests.contains_key(agent) || asked >= ASKED_AT_ONCE_MAXIMUM {
             return;
         }
         let Ok(name) = agent.parse::<AgentName>() else { return };
-        known.requests.insert(agent.to_owned(), Said::Pending);
+        known.requests.insert(agent.to_owned(), MetadataRequest::Pending);
         drop(known);
         let (shared, agent) = (Arc::clone(&self.0), agent.to_owned());
         std::thread::spawn(move || {
             let metadata = block_on(Agents::default().describe(&name)).ok().and_then(Result::ok);
-            shared.learn(|known| _ = known.requests.insert(agent, Said::Known(metadata.map(Arc::new))));
+            shared.learn(|known| _ = known.requests.insert(agent, MetadataRequest::Known(metadata.map(Arc::new))));
         });
     }
 }
@@ -94,7 +94,7 @@ impl hafen_crm_language::Catalogue for Installed {
         let names = self.names();
         let known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
         let about = |name: &str| match known.requests.get(name) {
-            Some(Said::Known(Some(metadata))) => metadata.short_description.clone(),
+            Some(MetadataRequest::Known(Some(metadata))) => metadata.short_description.clone(),
             _ => String::new(),
         };
         names.iter().map(ToString::to_string).map(|name| (name.clone(), about(&name))).collect()
@@ -103,8 +103,8 @@ impl hafen_crm_language::Catalogue for Installed {
     fn metadata(&self, agent: &str) -> Option<Arc<AgentMetadata>> {
         self.ask(agent);
         let said = self.0.wait(|known| match known.requests.get(agent) {
-            Some(Said::Known(metadata)) => Some(metadata.clone()),
-            Some(Said::Pending) => None,
+            Some(MetadataRequest::Known(metadata)) => Some(metadata.clone()),
+            Some(MetadataRequest::Pending) => None,
             // Not requested: too many requests were running, or the name is invalid.
             None => Some(None),
         });
@@ -118,7 +118,7 @@ mod tests {
     use hafen_crm_language::Catalogue;
 
     #[test]
-    fn an_agent_that_is_not_there_says_nothing() {
+    fn a_missing_agent_has_no_metadata() {
         let installed = Installed::look();
         assert!(installed.metadata("ocf:nobody:has-this").is_none());
         assert!(installed.metadata("no agent's name").is_none());
