@@ -153,7 +153,7 @@ pub(crate) enum Command {
     /// Show the pools that hold the disks of virtual machines, and resolve a split brain
     #[command(subcommand)]
     Storage(StorageCommand),
-    /// Check that all virtual machines still have a place when hosts fail
+    /// Check that all virtual machines can still run when hosts fail
     #[command(
         after_help = "Plans the loss of every set of hosts, with all constraints. Nothing is changed.\n\n\
         Examples:\n  hafen capacity\n  hafen capacity --hosts-lost 2 --json\n\nExit status 1: some would not run."
@@ -166,7 +166,7 @@ pub(crate) enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Propose live migrations that even out the memory and CPUs that the hosts have given out
+    /// Propose live migrations that even out the allocated memory and CPUs of the hosts
     #[command(after_help = "Examples:\n  hafen balance\n  hafen balance --apply")]
     Balance {
         /// Make the moves, one after the other. They leave no constraints
@@ -188,10 +188,10 @@ pub(crate) enum Command {
         /// Leave the hosts on. `systemctl start hafen` on each starts the cluster again
         #[arg(long, conflicts_with = "cancel")]
         keep_on: bool,
-        /// Have all guests off within this time, such as 5m. Those that are too slow are powered off
+        /// Have all VMs off within this time, such as 5m. Those that are too slow are powered off
         #[arg(long, value_name = "TIME", conflicts_with = "cancel", value_parser = duration_ms)]
         within: Option<u64>,
-        /// Take a shutdown back while machines are still stopping
+        /// Cancel a shutdown while VMs are still stopping
         #[arg(long, group = "what")]
         cancel: bool,
         #[command(flatten)]
@@ -208,7 +208,7 @@ pub(crate) enum Command {
         /// Only events after this number (see --verbose)
         #[arg(long, value_name = "NUMBER")]
         after: Option<u64>,
-        /// Only the last events, so many
+        /// Only this number of the latest events
         #[arg(long, short = 'n', value_name = "COUNT")]
         last: Option<usize>,
         /// Also show the number, kind and cause of each event
@@ -232,10 +232,10 @@ pub(crate) enum Command {
     /// Give users roles: viewer, operator or administrator
     #[command(subcommand)]
     User(UserCommand),
-    /// Fencing: its record, doing it, vouching for a host, trying the devices out, adding one
+    /// Fence a host, confirm that it is off, show the fencing history, and manage fence devices
     #[command(subcommand)]
     Fence(FenceCommand),
-    /// Votes: how many are here, how many are needed, who is missing
+    /// Show the present and required votes, and the missing hosts
     #[command(
         after_help = "Examples:\n  hafen quorum\n  hafen quorum --json\n  hafen quorum proceed-without host3\n\n\
         Exit status 1: there is no quorum."
@@ -293,7 +293,7 @@ pub(crate) enum Command {
     /// Run the process that executes agents (started by the daemon)
     #[command(hide = true)]
     Executor(ExecutorOptions),
-    /// Answer questions about this host's hypervisor (started by the daemon)
+    /// Serve requests for this host's hypervisor (started by the daemon)
     #[command(hide = true)]
     Hypervisor,
     /// Install links to hafen under the names of Pacemaker's tools (crm_mon, cibadmin, …)
@@ -340,31 +340,31 @@ pub(crate) struct LabArguments {
 
 #[derive(Debug, Args)]
 pub struct ExecutorOptions {
-    /// Where it listens for the daemon
+    /// Socket on which the executor listens for the daemon
     #[arg(long, value_name = "PATH")]
     pub socket: PathBuf,
-    /// Its journal: best on a file system that a boot empties
+    /// Journal file, preferably on a file system that is cleared at boot
     #[arg(long, value_name = "PATH")]
     pub journal: PathBuf,
-    /// Search OCF agents (PROVIDER/NAME) in this folder first; may be given several times
+    /// Search OCF agents (PROVIDER/NAME) in this folder first. Repeatable
     #[arg(long, value_name = "FOLDER")]
     pub agents: Vec<PathBuf>,
-    /// Search fence agents in this folder first; may be given several times
+    /// Search fence agents in this folder first. Repeatable
     #[arg(long, value_name = "FOLDER")]
     pub fence_agents: Vec<PathBuf>,
-    /// The folder of links to the tools that agents call: made, and first in their PATH (default: tools, beside the socket)
+    /// Folder to create for links to the tools that agents call. It comes first in their PATH (default: tools, beside the socket)
     #[arg(long, value_name = "FOLDER")]
     pub tools: Option<PathBuf>,
     /// The kernel's watchdog device
     #[arg(long, value_name = "PATH", conflicts_with = "watchdog_socket")]
     pub watchdog_device: Option<PathBuf>,
-    /// A power switch's socket that stands for a watchdog
+    /// Socket of a power switch that acts as the watchdog
     #[arg(long, value_name = "PATH", requires = "watchdog_host")]
     pub watchdog_socket: Option<PathBuf>,
     /// This host's name at that switch
     #[arg(long, value_name = "NAME")]
     pub watchdog_host: Option<String>,
-    /// How long the watchdog is fed without a word of the daemon, in milliseconds
+    /// How long the watchdog is fed while the daemon is silent, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 20_000)]
     pub daemon_restart_timeout: u64,
 }

@@ -76,7 +76,7 @@ fn interrupted() {
     } else if activity != Activity::Sending as u8 {
         "interrupted"
     } else if again {
-        "left without an answer: `hafen crm configure show` tells whether the changes count"
+        "left without an answer: `hafen crm configure show` shows whether the changes were applied"
     } else {
         eprintln!(
             "\ncrm: the changes are on their way, all of them or none: this waits for the answer (Ctrl-C again does not)"

@@ -9,7 +9,7 @@ use hafen_analysis::preview;
 use hafen_api::{FailedOperation, FailuresOf};
 use hafen_cib::Cib;
 use hafen_client::Client;
-use hafen_operations::{Cluster, Failure, Forget, Named, Picture, Wish, failure_words, forgotten};
+use hafen_operations::{Cluster, Failure, CleanupScope, ResourceLookup, ClusterSnapshot, MoveOptions, failure_words, forgotten};
 use hafen_tui::{Events, Feed};
 
 use super::guard;
@@ -20,7 +20,7 @@ pub use hafen_tui::View;
 /// Client name of the terminal UI in the change history.
 const APPLET: &str = "crm_mon";
 /// Message after alarms are acknowledged or fencings are cleared on all hosts.
-const ALL_NOTIFIED: &str = "All hosts have been told.";
+const ALL_NOTIFIED: &str = "All hosts have been notified.";
 /// Value of `TERM` for a terminal without capabilities.
 const DUMB: &str = "dumb";
 
@@ -44,7 +44,7 @@ pub fn run(
     view: View,
     interval: Duration,
 ) -> io::Result<()> {
-    hafen_client::tell_waits(false);
+    hafen_client::report_waits(false);
     let feed = Daemon { connect: Box::new(connect), failure_text, cluster: None, seen: None };
     let view = View { offset_seconds: jiff::Zoned::now().offset().seconds(), ..view };
     // The UI previews and confirms its actions itself, so the guard must not ask.
@@ -81,11 +81,11 @@ impl Daemon {
         self.seen.as_ref().ok_or_else(|| "nothing has been seen of the cluster yet".to_owned())
     }
 
-    fn try_snapshot(&mut self) -> Result<Picture, String> {
-        let (picture, cib) = self.cluster()?.look().map_err(self.failure_text)?;
-        let failed = picture.status.failed_operations.clone();
+    fn try_snapshot(&mut self) -> Result<ClusterSnapshot, String> {
+        let (snapshot, cib) = self.cluster()?.snapshot().map_err(self.failure_text)?;
+        let failed = snapshot.status.failed_operations.clone();
         self.seen = Some(LastState { cib, failed });
-        Ok(picture)
+        Ok(snapshot)
     }
 }
 
@@ -101,7 +101,7 @@ fn consequences(before: &Cib, after: &Cib, nothing: &str) -> Vec<String> {
 }
 
 impl Feed for Daemon {
-    fn look(&mut self) -> Result<Picture, String> {
+    fn snapshot(&mut self) -> Result<ClusterSnapshot, String> {
         let seen = self.try_snapshot();
         if seen.is_err() {
             self.cluster = None;
@@ -122,7 +122,7 @@ impl Feed for Daemon {
     fn preview_move(&mut self, resource: &str, host: &str) -> Result<Vec<String>, String> {
         let before = &self.seen()?.cib;
         let mut draft = Cluster::of_draft(before.clone());
-        draft.move_to(resource, host, &Wish::default()).map_err(self.failure_text)?;
+        draft.move_to(resource, host, &MoveOptions::default()).map_err(self.failure_text)?;
         let after = draft.cib(true).map_err(self.failure_text)?;
         let nothing = format!("This has no effect: {resource} stays where it is (press e to see why).");
         let mut lines = consequences(before, &after, &nothing);
@@ -135,7 +135,7 @@ impl Feed for Daemon {
     }
 
     fn make_move(&mut self, resource: &str, host: &str) -> Result<String, String> {
-        self.cluster()?.move_to(resource, host, &Wish::default()).map_err(self.failure_text)?;
+        self.cluster()?.move_to(resource, host, &MoveOptions::default()).map_err(self.failure_text)?;
         Ok(format!(
             "{resource} moves to {host}.\nRemove its constraint with `hafen crm resource clear {resource}`."
         ))
@@ -143,7 +143,7 @@ impl Feed for Daemon {
 
     fn preview_clean_up(&mut self, resource: &str) -> Result<Vec<String>, String> {
         let seen = self.seen()?;
-        let named = Named::find(&seen.cib, now(), resource, false);
+        let named = ResourceLookup::find(&seen.cib, now(), resource, false);
         named.resource().map_err(self.failure_text)?;
         let (histories, after) = forgotten(&named, &seen.cib);
         let its = seen.failed.iter().filter(|failure| histories.contains(&failure.resource));
@@ -159,7 +159,7 @@ impl Feed for Daemon {
     }
 
     fn clean_up(&mut self, resource: &str) -> Result<String, String> {
-        let failures = Forget { failures: Some(FailuresOf::All), ..Forget::default() };
+        let failures = CleanupScope { failures: Some(FailuresOf::All), ..CleanupScope::default() };
         self.cluster()?.forget(Some(resource), &failures).map_err(self.failure_text)?;
         Ok("The cluster checks it again now.".to_owned())
     }
@@ -246,7 +246,7 @@ mod tests {
         assert!(refused.starts_with("AlreadyThere"), "{refused}");
         let unknown = daemon.preview_move("vm", "host9").expect_err("there is none");
         assert!(unknown.contains("host9"), "{unknown}");
-        assert!(daemon.look().is_err_and(|why| why == "nobody"), "and nothing was asked of a daemon");
+        assert!(daemon.snapshot().is_err_and(|why| why == "nobody"), "and nothing was asked of a daemon");
     }
 
     #[test]

@@ -1,4 +1,7 @@
-//! A VM of libvirt or xl whose definition is stored in the cluster's configuration.
+//! The definition of a libvirt or xl VM, as stored in the cluster's configuration.
+//!
+//! It is a meta attribute of the VM's resource. So it shares the configuration's replication, history and undo, and changing it
+//! restarts nothing. The node adds it to each `start`.
 
 use std::collections::BTreeSet;
 use std::io::Read;

@@ -1,4 +1,6 @@
 //! The files that a helper session creates: disks, and marker files by which hosts detect that they share a folder.
+//!
+//! They are removed when the session ends, unless the client has asked to keep them. So a change that fails leaves no files.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};

@@ -2,7 +2,7 @@
 //!
 //! As for libvirt, a baseline separates them from edits that wait for the next start. Xen cannot store one with the domain, so it
 //! is a state file on the host, valid for one domain id. It is recorded at an import, or at the domain's first comparison with
-//! its definition.
+//! its definition. `xl` has no events, so changes are found only by the periodic comparison.
 
 use hafen_hypervisor::xen::notes::{Note, Notes};
 use hafen_hypervisor::xen::xl::Domain;

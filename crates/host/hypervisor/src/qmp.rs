@@ -96,7 +96,7 @@ impl Qmp {
         let mut qmp = Self { stream, received: Vec::new(), events: VecDeque::new() };
         let hello = qmp.receive(deadline)?;
         if hello.get("QMP").is_none() {
-            return Err(QmpError::Protocol(format!("the greeting is {hello}")));
+            return Err(QmpError::Protocol(format!("the first message is {hello}")));
         }
         qmp.execute("qmp_capabilities", Value::Null, deadline)?;
         Ok(qmp)

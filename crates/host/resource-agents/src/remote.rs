@@ -33,7 +33,7 @@ pub(crate) fn main() -> i32 {
         (None, Some(link)) => connection(&link, &order).map_or_else(|error| error.report(), |()| 0),
         (None, None) if order.task == OperationName::Monitor => OcfCode::NotRunning.exit_status(),
         (None, None) if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) => 0,
-        _ => AgentError::generic("the order does not say how its node is reached").report(),
+        _ => AgentError::generic("the request has no address for its node").report(),
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// The answer to a question, given beforehand.
+/// The option that skips a confirmation.
 #[derive(Debug, Args)]
 pub(crate) struct AssumeYes {
     /// Do not ask for confirmation
@@ -16,7 +16,7 @@ pub(crate) struct AssumeYes {
 pub(crate) enum NodeCommand {
     /// Move everything away from a host and keep it free
     ///
-    /// Tells first what stops or moves; at a terminal it asks where something that runs is interrupted.
+    /// Shows first what stops or moves. At a terminal, it asks for confirmation if running resources are interrupted.
     Standby {
         /// Name
         node: String,
@@ -26,14 +26,14 @@ pub(crate) enum NodeCommand {
         #[command(flatten)]
         assume_yes: AssumeYes,
     },
-    /// Let a host carry resources again
+    /// Let a host run resources again
     Online {
         /// Name
         node: String,
         #[command(flatten)]
         assume_yes: AssumeYes,
     },
-    /// Leave alone what runs on a host: it is neither monitored nor recovered
+    /// Put a host in maintenance: its resources are neither monitored nor recovered
     ///
     /// The host itself is still fenced when it is lost, as when its Corosync stops. Stopping `hafen` alone is safe. To update or stop
     /// Corosync, use `hafen node standby` first: that empties the host. Where the resources have to go on running there, set

@@ -2,27 +2,27 @@
 
 use clap::{Args, Subcommand};
 
-/// The word for scripts, where a person would be asked.
+/// The option with which a script confirms a host's name.
 #[derive(Debug, Args)]
 pub(crate) struct HostConfirmation {
-    /// For scripts: vouch for this host instead of typing its name
+    /// For scripts: confirm this host instead of typing its name
     #[arg(long, value_name = "HOST")]
     pub(crate) yes_host: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum FenceCommand {
-    /// Every fencing on record, a line each, with its time (UTC)
+    /// List all recorded fencings with their times (UTC)
     #[command(
         after_help = "Examples:\n  hafen fence history\n  hafen fence history host2 --verbose\n  hafen fence history --json"
     )]
     History {
-        /// Only of this host
+        /// Only fencings of this host
         target: Option<String>,
-        /// Who asked, why, which device, its answer, and the proof, too
+        /// Also show the requester, the reason, the device, its answer and the proof
         #[arg(long, short, conflicts_with = "json")]
         verbose: bool,
-        /// As JSON, for programs
+        /// Print JSON
         #[arg(long)]
         json: bool,
     },
@@ -31,7 +31,7 @@ pub(crate) enum FenceCommand {
         after_help = "Examples:\n  hafen fence now host2\n  hafen fence now host2 --off --yes-host host2"
     )]
     Now {
-        /// Its name
+        /// Name of the host
         target: String,
         /// Leave it off instead of starting it again
         #[arg(long)]
@@ -39,62 +39,62 @@ pub(crate) enum FenceCommand {
         #[command(flatten)]
         confirmation: HostConfirmation,
     },
-    /// Vouch that a host is off, when no device could prove it (asks twice)
-    #[command(after_help = "Go and look first: pull its plugs, or see that it has no power.\n\n\
+    /// Confirm that a host is off, when no device could prove it (asks twice)
+    #[command(after_help = "Check the host first: pull its plugs, or verify that it has no power.\n\n\
         Examples:\n  hafen fence confirm host2\n  hafen fence confirm host2 --yes-host host2")]
     Confirm {
-        /// Its name
+        /// Name of the host
         target: String,
         #[command(flatten)]
         confirmation: HostConfirmation,
     },
-    /// Look whether the fence devices would do their work, without harm; --real fences the host to see it
+    /// Test the fence devices without switching anything. --real fences the host
     #[command(
         after_help = "Examples:\n  hafen fence drill\n  hafen fence drill host2\n  hafen fence drill host2 --real\n\n\
         Exit status 1: a device failed."
     )]
     Drill {
-        /// Only what fences this host
+        /// Only the devices that fence this host
         target: Option<String>,
-        /// Fence it: tells first what becomes of everything that runs there, then asks for its name
+        /// Fence the host. Shows first what happens to its resources, then asks for its name
         #[arg(long, requires = "target")]
         real: bool,
-        /// As JSON, for programs
+        /// Print JSON
         #[arg(long)]
         json: bool,
         #[command(flatten)]
         confirmation: HostConfirmation,
     },
-    /// Add a fence device once it answers, with the rule that keeps it off its host and the delay that lets one of two win
+    /// Test and add a fence device, with a constraint that keeps it off its target and a delay against fence races
     #[command(
         after_help = "Examples:\n  hafen fence add fence_ipmilan --target host1 ip=10.0.0.101 username=admin password\n  \
         hafen fence add fence_ipmilan --target host2 ip=10.0.0.102 username=admin --from-file password=/root/ipmi\n  \
         hafen fence add external/rackpdu --id pdu pduip=10.0.0.9 hostlist=AUTO\n  \
         hafen fence add meatware hostlist='host1 host2'\n\n\
-        A password of which only the name is given is asked for; without a terminal it is a line of the standard input.\n\
-        Other users of this host can read what stands on the command line."
+        A password parameter without a value is read from a prompt or standard input.\n\
+        Other users of this host can read the command line."
     )]
     Add(FenceAdd),
-    /// Change parameters of a fence device: they are tried before they are stored
+    /// Change parameters of a fence device. They are tested before they are stored
     #[command(after_help = "Examples:\n  hafen fence change fence-ipmilan-host2 ip=10.0.0.112\n  \
         hafen fence change fence-ipmilan-host2 password\n  hafen fence change pdu --unset pcmk_delay_base")]
     Change(FenceChange),
-    /// Take a fence device out of the cluster, with its rules
+    /// Remove a fence device and its constraints
     #[command(after_help = "Example:\n  hafen fence remove fence-ipmilan-host2")]
     Remove {
         /// The device's id
         device: String,
-        /// Although no other device fences its hosts
+        /// Remove it even if no other device fences its hosts
         #[arg(long)]
         force: bool,
     },
-    /// Forget the fencings on record of a host, once you have seen to what failed
+    /// Clear the fencing history of a host, after you have fixed what failed
     #[command(after_help = "Examples:\n  hafen fence forget host3\n  hafen fence forget --all")]
     Forget {
         /// The host
         #[arg(required_unless_present = "all", conflicts_with = "all")]
         target: Option<String>,
-        /// Those of all hosts
+        /// Clear the history of all hosts
         #[arg(long)]
         all: bool,
     },
@@ -104,18 +104,18 @@ pub(crate) enum FenceCommand {
 pub(crate) struct FenceAdd {
     /// The agent: fence_ipmilan, external/rackpdu, meatware
     pub(crate) agent: String,
-    /// Its parameters, name=value; of a password only the name
+    /// Parameters as name=value. For a password, give only the name
     pub(crate) parameters: Vec<String>,
-    /// A parameter whose value is in a file (-: the standard input); may be given several times
+    /// A parameter whose value is in a file (-: the standard input). Repeatable
     #[arg(long, value_name = "NAME=FILE")]
     pub(crate) from_file: Vec<String>,
-    /// A host that it fences; may be given several times (default: what its parameters say)
+    /// A host that it fences. Repeatable (default: the hosts in its parameters)
     #[arg(long = "target", value_name = "HOST")]
     pub(crate) targets: Vec<String>,
     /// The device's id (default: made of the agent and the host)
     #[arg(long)]
     pub(crate) id: Option<String>,
-    /// How long the shot at the host with the lowest number waits, in seconds
+    /// Delay before the host with the lowest node ID is fenced, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = hafen_membership::fencing::DELAY_SECONDS_DEFAULT)]
     pub(crate) delay: u32,
     /// Add it although the agent does not know a parameter, misses one, or its device does not answer
@@ -127,12 +127,12 @@ pub(crate) struct FenceAdd {
 pub(crate) struct FenceChange {
     /// The device's id
     pub(crate) device: String,
-    /// What changes, name=value; of a password only the name
+    /// Parameters to change, as name=value. For a password, give only the name
     pub(crate) parameters: Vec<String>,
-    /// A parameter whose value is in a file (-: the standard input); may be given several times
+    /// A parameter whose value is in a file (-: the standard input). Repeatable
     #[arg(long, value_name = "NAME=FILE")]
     pub(crate) from_file: Vec<String>,
-    /// A parameter that goes; may be given several times
+    /// A parameter to remove. Repeatable
     #[arg(long, value_name = "NAME")]
     pub(crate) unset: Vec<String>,
     /// Store it although the agent does not know a parameter, misses one, or its device does not answer
@@ -144,7 +144,7 @@ pub(crate) struct FenceChange {
 pub(crate) struct AlarmArguments {
     #[command(subcommand)]
     pub(crate) command: Option<AlarmCommand>,
-    /// As JSON, for programs
+    /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -153,7 +153,7 @@ pub(crate) struct AlarmArguments {
 pub(crate) enum AlarmCommand {
     /// Acknowledge an alarm after you have checked the disks
     #[command(
-        after_help = "Two hosts that ran the same machine may both have written to its disks. Before you acknowledge it:\n  \
+        after_help = "Two hosts that ran the same VM may both have written to its disks. Before you acknowledge it:\n  \
         1. See that it runs on one host at most: `hafen status`.\n  \
         2. Stop it, and check its file systems (fsck, xfs_repair -n) and its databases.\n  \
         3. Where they are damaged, restore a backup from before the time that the alarm names.\n\n\
@@ -173,7 +173,7 @@ pub(crate) enum AlarmCommand {
 pub(crate) struct QuorumArguments {
     #[command(subcommand)]
     pub(crate) command: Option<QuorumCommand>,
-    /// As JSON, for programs
+    /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -183,14 +183,14 @@ pub(crate) enum QuorumCommand {
     /// Measure all links between the hosts, and propose timings that fit them
     #[command(after_help = "Examples:\n  hafen quorum tune\n  hafen quorum tune --detection 1500 --apply")]
     Tune(super::TuneArguments),
-    /// Go on without a host that is off and stays off (asks for its name; recorded as a human's proof)
+    /// Proceed without a host that is off and stays off (asks for its name, and records a manual confirmation)
     ///
-    /// For the morning when power is back and one host is not: the others wait for it, because it could be running
-    /// somewhere out of their sight.
+    /// Use this if one host does not return after a power cut. The others wait for it, because it could be running
+    /// where they cannot reach it.
     #[command(after_help = "Examples:\n  hafen quorum proceed-without host3\n  \
         hafen quorum proceed-without host3 --yes-host host3")]
     ProceedWithout {
-        /// Its name
+        /// Name of the host
         target: String,
         #[command(flatten)]
         confirmation: HostConfirmation,
@@ -199,7 +199,7 @@ pub(crate) enum QuorumCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArguments {
-    /// As JSON, for programs
+    /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
     /// Do not contact the fence devices
@@ -223,7 +223,7 @@ pub(crate) struct ExplainArguments {
     /// Read the CIB and its status from a file. - reads standard input (default: CIB_file from the environment)
     #[arg(long, short = 'x', value_name = "CIB")]
     pub(crate) file: Option<std::path::PathBuf>,
-    /// As JSON, for programs
+    /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -232,7 +232,7 @@ pub(crate) struct ExplainArguments {
 pub(crate) struct BudgetArguments {
     /// Host, remote node or guest node that fails (default: each host in turn)
     pub(crate) target: Option<String>,
-    /// As JSON, for programs
+    /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// Begin a cluster on this host
+/// Create a cluster on this host
 ///
-/// Writes corosync.conf and the keys, starts Corosync and the daemon, and prints the line that brings the next host in. Run
+/// Writes corosync.conf and the keys, starts Corosync and the daemon, and prints the command that adds the next host. Run
 /// again, it completes what was interrupted, or prints a new line.
 #[derive(Debug, Args)]
 #[command(
@@ -23,22 +23,22 @@ pub(crate) struct InitArguments {
     /// The network that the hosts talk over: 10.0.0.0/24, an address of this host, or an interface (default: the only one)
     #[arg(long, value_name = "NETWORK")]
     pub(crate) bind: Option<String>,
-    /// The network of a redundant link; may be given several times
+    /// The network of a redundant link. Repeatable
     #[arg(long = "link", value_name = "NETWORK")]
     pub(crate) links: Vec<String>,
-    /// Notice a lost host within this time, in milliseconds (default: 2500)
+    /// Detect a lost host within this time, in milliseconds (default: 2500)
     #[arg(long = "detection", value_name = "MS")]
     pub(crate) detection_ms: Option<u64>,
-    /// Use udp multicast with this address instead of knet: one link, and in the clear
+    /// Use udp multicast with this address instead of knet: one link, unencrypted
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) mcast: Option<IpAddr>,
     /// Whether Corosync encrypts and authenticates (default: yes; multicast cannot)
     #[arg(long, value_name = "yes|no", value_parser = yes_or_no)]
     pub(crate) encryption: Option<bool>,
-    /// A fence device, AGENT:name=value,...; may be given several times (a password without =value is asked for)
+    /// A fence device, AGENT:name=value,.... Repeatable (a password without =value is asked for)
     #[arg(long, value_name = "DEVICE")]
     pub(crate) fence: Vec<String>,
-    /// How long the shot at the host with the lowest number waits, in seconds, so that of two hosts one survives (default: 5)
+    /// Delay before the host with the lowest node ID is fenced, in seconds, so that of two hosts one survives (default: 5)
     #[arg(long, value_name = "SECONDS")]
     pub(crate) fence_delay: Option<u32>,
 }
@@ -62,7 +62,7 @@ pub(crate) struct JoinArguments {
     /// A file with the token (-: the standard input); without it and --token, it is asked for
     #[arg(long, value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
-    /// This host's address on a link, where the networks do not tell it; may be given several times
+    /// This host's address on a link, if it cannot be derived from the networks. Repeatable
     #[arg(long = "address", value_name = "LINK=ADDRESS", value_parser = link_address)]
     pub(crate) addresses: Vec<(u8, String)>,
     /// Join as a remote node or guest node: this machine runs resources, but no Corosync
@@ -92,12 +92,12 @@ pub(crate) enum SwitchOverCommand {
     },
     /// End maintenance mode, once Hafen runs on all hosts and has found all resources
     ///
-    /// Guests of ocf:heartbeat:VirtualDomain change to ocf:hafen:libvirt while they run, as with `hafen vm adopt`.
+    /// VMs of ocf:heartbeat:VirtualDomain change to ocf:hafen:libvirt while they run, as with `hafen vm adopt`.
     Finish {
         /// Finish although resources would be started, stopped or moved
         #[arg(long)]
         force: bool,
-        /// Keep ocf:heartbeat:VirtualDomain, with which a broken migration can run a guest twice
+        /// Keep ocf:heartbeat:VirtualDomain, with which a broken migration can run a VM twice
         #[arg(long)]
         keep_agents: bool,
     },
@@ -118,7 +118,7 @@ pub(crate) enum PkiCommand {
     /// Corosync's key is replaced only while all hosts are online. `hafen remove` does all this by itself.
     #[command(after_help = "Examples:\n  hafen pki renew\n  hafen pki renew --without host3")]
     Renew {
-        /// Go on without a host that is off; it needs a new token when it comes back. May be given several times
+        /// Go on without a host that is off; it needs a new token when it comes back. Repeatable
         #[arg(long, value_name = "HOST")]
         without: Vec<String>,
     },
@@ -135,7 +135,7 @@ pub(crate) enum LinkCommand {
     Add {
         /// The network: 10.0.1.0/24, an address of this host, or an interface
         network: String,
-        /// The address of another host there, where the network does not tell it; may be given several times
+        /// The address of another host there, if it cannot be derived from the network. Repeatable
         #[arg(long = "address", value_name = "HOST=ADDRESS", value_parser = host_address)]
         addresses: Vec<(String, String)>,
     },
@@ -184,10 +184,10 @@ pub(crate) enum FilesCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct TuneArguments {
-    /// Notice a lost host within this time, in milliseconds (default: 2500, or as long as the links need)
+    /// Detect a lost host within this time, in milliseconds (default: 2500, or as long as the links need)
     #[arg(long = "detection", value_name = "MS")]
     pub(crate) detection_ms: Option<u64>,
-    /// Put the timings in place on all hosts, by a reload
+    /// Apply the timings on all hosts, with a reload
     #[arg(long)]
     pub(crate) apply: bool,
     /// How often each link is measured

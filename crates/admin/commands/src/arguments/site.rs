@@ -32,7 +32,7 @@ pub(crate) enum SiteCommand {
         #[command(flatten)]
         assume_yes: AssumeYes,
     },
-    /// Compare the hosts with the stored site file, and look for lost cables and paths
+    /// Compare the hosts with the stored site file, and check for lost links and paths
     #[command(after_help = "Exit status 1: a host differs from the site file.")]
     Check {
         /// Compare with this file instead
@@ -47,7 +47,7 @@ pub(crate) enum SiteCommand {
         #[arg(long)]
         history: bool,
     },
-    /// Change this host's network as it was ordered (started by systemd)
+    /// Apply the requested change to this host's network (started by systemd)
     #[command(hide = true)]
     Worker {
         /// Only restore the files of a change that a reset has interrupted

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
-use hafen_operations::DiskWish;
+use hafen_operations::DiskSpec;
 use hafen_vm_config::parse_mib;
 
 use super::AssumeYes;
@@ -12,10 +12,10 @@ use super::AssumeYes;
 pub(crate) enum VmCommand {
     /// Create a virtual machine and start it
     ///
-    /// Makes the disks, the definition, the resource and its constraints in one change, after a preview. It is a guest of
+    /// Makes the disks, the definition, the resource and its constraints in one change, after a preview. The VM runs in
     /// libvirt or Xen, whichever the hosts have.
     ///
-    /// With nothing but memory, CPUs, existing disks, a kernel and a serial port, it is a plain QEMU machine without a
+    /// With nothing but memory, CPUs, existing disks, a kernel and a serial port, it is a plain QEMU VM without a
     /// network. Add --kvm or --xen to prevent that.
     #[command(after_help = "Examples:\n  \
         hafen vm create web --memory 4G --cpus 2 --disk 20G --folder /srv/vms --iso /srv/vms/debian.iso --bridge br0\n  \
@@ -23,7 +23,7 @@ pub(crate) enum VmCommand {
         hafen vm create db --kvm --memory 4G --max-memory 8G --disk /dev/san/db --priority 10\n  \
         hafen vm create vm5 --memory 96 --lab-guest")]
     Create(Box<VmCreate>),
-    /// Take over guests of libvirt or /etc/xen. Those that run keep running, the others stay off
+    /// Take over VMs from libvirt or /etc/xen. Those that run keep running, the others stay off
     ///
     /// The cluster keeps their definitions from then on. libvirt's own definitions and links in /etc/xen/auto are removed.
     #[command(
@@ -33,7 +33,7 @@ pub(crate) enum VmCommand {
         /// A domain's name, or a file with libvirt's XML or xl's configuration. - reads standard input
         #[arg(value_name = "NAME|FILE", required_unless_present = "all")]
         guests: Vec<String>,
-        /// All guests of all hosts that the cluster does not have yet
+        /// All VMs of all hosts that the cluster does not have yet
         #[arg(long, conflicts_with = "guests")]
         all: bool,
         #[command(flatten)]
@@ -47,7 +47,7 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         history: bool,
     },
-    /// Edit the definition of a virtual machine in $EDITOR. The change counts from its next start
+    /// Edit the definition of a virtual machine in $EDITOR. The change applies at its next start
     Edit {
         /// Name
         vm: String,
@@ -59,7 +59,7 @@ pub(crate) enum VmCommand {
     },
     /// Change the memory or the CPUs of a virtual machine, or enlarge a disk
     ///
-    /// A disk grows at once, and so does the memory, up to the maximum that the machine was started with. The rest counts from its next start.
+    /// A disk grows at once, and so does the memory, up to the maximum that the VM was started with. The rest applies at its next start.
     #[command(group = ArgGroup::new("size").required(true).multiple(true), after_help = "Examples:\n  hafen vm resize web --memory 6G\n  hafen vm resize web --disk vda=30G")]
     Resize {
         /// Name
@@ -73,7 +73,7 @@ pub(crate) enum VmCommand {
         /// Number of virtual CPUs
         #[arg(long, group = "size")]
         cpus: Option<u64>,
-        /// The new size of a disk. A machine's only disk needs no name
+        /// The new size of a disk. A VM's only disk needs no name
         #[arg(long, group = "size", value_name = "[NAME=]SIZE", value_parser = growth, conflicts_with_all = ["memory", "max_memory", "cpus"])]
         disk: Option<(Option<String>, u64)>,
         #[command(flatten)]
@@ -81,7 +81,7 @@ pub(crate) enum VmCommand {
     },
     /// Take the hardware that a virtual machine runs with into its definition, such as a hot-plugged network card
     ///
-    /// Edits that wait for the next start are kept. The disks of libvirt's guests are taken over without this command.
+    /// Edits that wait for the next start are kept. The disks of libvirt's VMs are taken over without this command.
     Accept {
         /// Name
         vm: String,
@@ -90,7 +90,7 @@ pub(crate) enum VmCommand {
     },
     /// Choose the file that a virtual machine starts from, after a failure during a snapshot or the move of a disk
     ///
-    /// The cluster refuses to start a machine whose disk may be outdated. `hafen status` names both files. No file is deleted.
+    /// The cluster refuses to start a VM whose disk may be outdated. `hafen status` names both files. No file is deleted.
     #[command(after_help = "Example:\n  hafen vm resolve db --keep /srv/fast/db.qcow2")]
     Resolve {
         /// Name
@@ -118,7 +118,7 @@ pub(crate) enum VmCommand {
     Delete {
         /// Name
         vm: String,
-        /// Delete the files and pool volumes that only this machine uses. Other devices and CD images are never deleted
+        /// Delete the files and pool volumes that only this VM uses. Other devices and CD images are never deleted
         #[arg(long)]
         delete_disks: bool,
         /// Keep its disks
@@ -148,12 +148,12 @@ pub(crate) enum VmCommand {
     /// Set up libvirt on all hosts for live migration
     ///
     /// `hafen init` and `hafen join` do this where libvirt is installed. Run it after you install libvirt later, upgrade
-    /// Hafen or switch over from Pacemaker. It restarts libvirtd where something changed. Guests keep running.
+    /// Hafen or switch over from Pacemaker. It restarts libvirtd where something changed. VMs keep running.
     #[command(after_help = "Examples:\n  hafen vm setup\n  hafen vm setup --leases /srv/shared/leases")]
     Setup(VmSetup),
     /// Change a virtual machine to Hafen's own agent while it runs
     ///
-    /// ocf:heartbeat:VirtualDomain becomes ocf:hafen:libvirt, and ocf:heartbeat:Xen becomes ocf:hafen:xen. All machines
+    /// ocf:heartbeat:VirtualDomain becomes ocf:hafen:libvirt, and ocf:heartbeat:Xen becomes ocf:hafen:xen. All VMs
     /// of a template change together. They and what depends on them are in maintenance meanwhile. If the command is
     /// interrupted, run it again.
     #[command(after_help = "Example:\n  hafen vm adopt vm1")]
@@ -192,7 +192,7 @@ pub(crate) enum VmCommand {
     },
     /// Migrate a virtual machine to another host, live if its agent supports that
     ///
-    /// Adds the constraint cli-prefer-VM, like `crm_resource --move`. It keeps the machine on that host until you remove
+    /// Adds the constraint cli-prefer-VM, like `crm_resource --move`. It keeps the VM on that host until you remove
     /// it with --clear, or until the time given with --until.
     #[command(
         after_help = "Examples:\n  hafen vm migrate vm1 host2\n  hafen vm migrate vm1 host2 --until 2h\n  \
@@ -218,7 +218,7 @@ pub(crate) enum VmCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct VmSetup {
-    /// Let virtlockd refuse a second start of a guest. All hosts must share the folder and its locks
+    /// Let virtlockd refuse a second start of a VM. All hosts must share the folder and its locks
     #[arg(long, value_name = "FOLDER")]
     pub(crate) leases: Option<String>,
     /// Turn leases off
@@ -229,13 +229,13 @@ pub(crate) struct VmSetup {
     pub(crate) replace_tls: bool,
 }
 
-/// Of a change that is shown first.
+/// The options of a change that has a preview.
 #[derive(Debug, Args)]
 pub(crate) struct PreviewOptions {
     /// Only show what would be done
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Keep the machine off the hosts that lack something for it, instead of refusing
+    /// Keep the VM off the hosts that lack something for it, instead of refusing
     #[arg(long)]
     pub(crate) restrict: bool,
     #[command(flatten)]
@@ -270,21 +270,21 @@ fn growth(text: &str) -> Result<(Option<String>, u64), String> {
 }
 
 /// `POOL:SIZE`; a size if it begins with a digit; otherwise a path.
-fn disk(text: &str) -> Result<DiskWish, String> {
+fn disk(text: &str) -> Result<DiskSpec, String> {
     // If a file of that name exists, the text is a path and not `POOL:SIZE`.
     if let Some((pool, size)) =
         text.split_once(':').filter(|_| !text.contains('/') && !std::path::Path::new(text).exists())
     {
-        return Ok(DiskWish::InPool(pool.to_owned(), disk_size(size)?));
+        return Ok(DiskSpec::InPool(pool.to_owned(), disk_size(size)?));
     }
     match parse_mib(text) {
-        Ok(_) => disk_size(text).map(DiskWish::New),
+        Ok(_) => disk_size(text).map(DiskSpec::New),
         Err(why) if text.starts_with(|first: char| first.is_ascii_digit()) && !text.contains('/') => Err(why),
-        Err(_) => DiskWish::existing(text),
+        Err(_) => DiskSpec::existing(text),
     }
 }
 
-/// The options that only guests of libvirt and Xen have.
+/// The options that only VMs of libvirt and Xen have.
 const OF_GUESTS: [&str; 9] =
     ["kvm", "xen", "max_memory", "iso", "bridges", "priority", "stopped", "folder", "thin"];
 
@@ -303,7 +303,7 @@ pub(crate) struct VmCreate {
     pub(crate) cpus: u32,
     /// A new disk, such as san:20G or 20G, or a file or device that all hosts share. PATH,format=raw or PATH,format=qcow2 gives its format. Repeatable
     #[arg(long = "disk", value_name = "[POOL:]SIZE|PATH", value_parser = disk)]
-    pub(crate) disks: Vec<DiskWish>,
+    pub(crate) disks: Vec<DiskSpec>,
     #[command(flatten)]
     pub(crate) storage: NewDisks,
     /// CD image. It is booted while the first disk is empty
@@ -312,13 +312,13 @@ pub(crate) struct VmCreate {
     /// Add a network card on this bridge. Repeatable
     #[arg(long = "bridge", value_name = "NAME")]
     pub(crate) bridges: Vec<String>,
-    /// Make a KVM guest in libvirt
+    /// Create a KVM VM in libvirt
     #[arg(long)]
     pub(crate) kvm: bool,
-    /// Make a Xen guest for xl
+    /// Create a Xen VM for xl
     #[arg(long, conflicts_with = "kvm")]
     pub(crate) xen: bool,
-    /// Machines with a higher one start first, and get a place first (default: 0)
+    /// VMs with a higher priority are placed and started first (default: 0)
     #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
     pub(crate) priority: Option<i32>,
     /// Do not start it
@@ -336,7 +336,7 @@ pub(crate) struct VmCreate {
     /// File that logs the serial port. Plain QEMU: a Unix socket if the path ends in .sock
     #[arg(long, value_name = "PATH")]
     pub(crate) serial: Option<PathBuf>,
-    /// Plain QEMU: shared directory for live migration. Without it, the machine is restarted instead of migrated
+    /// Plain QEMU: shared directory for live migration. Without it, the VM is restarted instead of migrated
     #[arg(long, value_name = "FOLDER", conflicts_with_all = OF_GUESTS)]
     pub(crate) migrate_dir: Option<PathBuf>,
     /// Plain QEMU: use the kernel, disk, serial port and migration directory of the lab
@@ -359,7 +359,7 @@ impl VmCreate {
             self.priority.is_some(),
             self.storage.folder.is_some(),
         ];
-        let has_plain_disks = self.disks.iter().all(|disk| matches!(disk, DiskWish::Existing(_, None)));
+        let has_plain_disks = self.disks.iter().all(|disk| matches!(disk, DiskSpec::Existing(_, None)));
         !flags.contains(&true) && !values.contains(&true) && has_plain_disks && self.bridges.is_empty()
     }
 }

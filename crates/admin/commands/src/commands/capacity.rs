@@ -74,7 +74,7 @@ fn print_report(report: &CapacityReport) {
         format!("any {} hosts", report.hosts_lost)
     };
     if report.holds() {
-        outln!("All virtual machines have a place after the loss of {loss}.");
+        outln!("All virtual machines can run after the loss of {loss}.");
     }
     if !report.keeps_quorum() {
         outln!("After the loss of {loss}, the rest has no quorum and runs nothing. See `hafen quorum`.");

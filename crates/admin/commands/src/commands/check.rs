@@ -46,7 +46,7 @@ fn summary(worst: Level) -> &'static str {
     match worst {
         Level::Ok | Level::Advice => "Everything that must work does.",
         Level::Warning => "The cluster works. The warnings name failures that it may not survive.",
-        Level::Error => "There are errors: mend them from the top, then check again.",
+        Level::Error => "There are errors. Fix them from the top, then check again.",
     }
 }
 

@@ -89,7 +89,7 @@ pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<
     let checks = match target::connect(connection)?.fence_drill(Some(host)) {
         Err(ClientError::TimedOut { after, .. }) => {
             return Ok(format!(
-                "No fence device told within {} s whether {host} has power.",
+                "No fence device reported within {} s whether {host} has power.",
                 after.as_secs()
             ));
         }
@@ -99,8 +99,8 @@ pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<
     if let Some(check) = FenceCheck::contradicting(host, &checks) {
         let device = &check.device;
         anyhow::bail!(WrongInput(format!(
-            "{host} has power: the fence device {device} reads it. Nothing was changed. If this host sees no other one, mend \
-             its own network first: what runs on {host} may be well. If {host} itself hangs, say so on a host that has \
+            "{host} has power: the fence device {device} reads it. Nothing was changed. If this host sees no other one, repair \
+             its network first, since the resources on {host} may be healthy. If {host} itself hangs, fence it from a host that has \
              quorum: `hafen fence now {host}`"
         )));
     }
@@ -117,7 +117,7 @@ fn readings_of_off(host: &str, checks: &[FenceCheck]) -> String {
         .collect();
     let silent = checks.iter().find(|check| !off.contains(check.device.as_str()));
     match (off.first(), silent) {
-        (None, _) => format!("No fence device tells whether {host} has power."),
+        (None, _) => format!("No fence device reports whether {host} has power."),
         (Some(device), None) => format!("The fence device {device} reads that {host} is off."),
         (Some(device), Some(silent)) => format!(
             "The fence device {device} reads off, but {} gives no answer: {host} may still have power from another outlet.",
@@ -150,7 +150,7 @@ fn tell_end(cluster: &mut Cluster, host: &str, record: Option<FenceRecord>) -> a
         None => {
             let after = FENCING_TIMEOUT.as_secs();
             let text =
-                format!("{host} is not fenced after {after} s. Look on with `hafen fence history {host}`.");
+                format!("{host} is not fenced after {after} s. Check the progress with `hafen fence history {host}`.");
             out!("{}", wrapped("", &text));
             Ok(ExitCode::FAILURE)
         }
@@ -176,7 +176,7 @@ fn confirm_off(host: &str, confirmation: &HostConfirmation, connection: &Connect
     let status = client.status()?;
     check_host(&status, host)?;
     let question = format!(
-        "{} {} The cluster then starts that elsewhere. If {host} still has power, its machines run twice, and destroy their disks.",
+        "{} {} The cluster then starts that elsewhere. If {host} still has power, its VMs run twice, and destroy their disks.",
         read_power(connection, host)?,
         what_runs(&status, host)
     );

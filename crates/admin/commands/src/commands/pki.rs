@@ -39,7 +39,7 @@ pub(super) fn renew(host: &Host, without: Vec<String>) -> anyhow::Result<()> {
     }
     match renew_key(host) {
         Ok(KeyOutcome::Renewed) => outln!("Corosync has a new key on all hosts."),
-        Ok(KeyOutcome::Unused) => outln!("Corosync uses no key, so keep strangers off its networks."),
+        Ok(KeyOutcome::Unused) => outln!("Corosync uses no key, so keep untrusted hosts off its networks."),
         Ok(KeyOutcome::Custom) => {
             outln!("Corosync's key stays, because corosync.conf names one of your own.")
         }

@@ -173,7 +173,7 @@ fn proceed_without(host: &str, confirmation: &HostConfirmation, connection: &Con
     let status = client.status()?;
     check_host(&status, host)?;
     let question = format!(
-        "{} {} If {host} still has power, its machines run twice, and destroy their disks. Go on only if you have seen that it \
+        "{} {} If {host} still has power, its VMs run twice, and destroy their disks. Go on only if you have seen that it \
          is off, and it stays off.",
         read_power(connection, host)?,
         what_runs(&status, host)

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use hafen_api::{GapExtent, HostReport, ProtectionGap, RemoteReport, ResourceReport, StatusReport};
-use hafen_operations::{Cluster, Overview, Picture, Problem, Urgency, problems};
+use hafen_operations::{Cluster, Overview, ClusterSnapshot, Problem, Urgency, problems};
 use hafen_terminal::screen::{self, FailureText, View};
 
 use super::alarm::utc;
@@ -38,8 +38,8 @@ pub(super) fn run(
     loop {
         let seen = target::connect(connection).and_then(|client| Ok(Cluster::of_daemon(client).snapshot()?.0));
         let shown = match seen {
-            Ok(picture) if json => serde_json::to_string(&Overview::of(&picture, &utc))? + "\n",
-            Ok(picture) => render(&picture),
+            Ok(snapshot) if json => serde_json::to_string(&Overview::of(&snapshot, &utc))? + "\n",
+            Ok(snapshot) => render(&snapshot),
             // While watching, the daemon may be unreachable for a moment.
             Err(error) if watch && !json => exit::error_text(&error) + "\n",
             Err(error) => return Err(error),
@@ -96,18 +96,18 @@ fn step(problem: &Problem) -> String {
 }
 
 /// Formats the status in 80 columns: first the urgent problems with their hints, then the state of hosts and resources.
-pub fn render(picture: &Picture) -> String {
-    let report = &picture.status;
-    let mut text = match picture.machines() {
+pub fn render(snapshot: &ClusterSnapshot) -> String {
+    let report = &snapshot.status;
+    let mut text = match snapshot.machines() {
         (_, 0) => String::new(),
-        _ => picture.headline().unwrap_or_default() + "\n",
+        _ => snapshot.headline().unwrap_or_default() + "\n",
     };
-    let problems = problems(picture, &utc);
+    let problems = problems(snapshot, &utc);
     if report.advice.contains(&hafen_api::Advice::Leave) {
         return problems.iter().map(problem_lines).collect();
     }
     let (now, later): (Vec<&Problem>, Vec<&Problem>) =
-        problems.iter().partition(|problem| problem.urgency <= Urgency::Mending);
+        problems.iter().partition(|problem| problem.urgency <= Urgency::Recovering);
     text.extend(now.into_iter().map(problem_lines));
     let mut lines = Vec::new();
     let quorum = if report.quorate { "quorate" } else { "WITHOUT QUORUM" };
@@ -133,7 +133,7 @@ pub fn render(picture: &Picture) -> String {
         if !resources.is_empty() {
             lines.push(String::new());
             lines.push(title.to_owned());
-            lines.extend(resources.iter().map(|resource| resource_line(picture, resource, width)));
+            lines.extend(resources.iter().map(|resource| resource_line(snapshot, resource, width)));
         }
     }
     for (at, (name, space)) in hafen_operations::pool_spaces(report).iter().enumerate() {
@@ -173,13 +173,13 @@ fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
     [String::new(), "Remote nodes".to_owned()].into_iter().chain(nodes.iter().map(line)).collect()
 }
 
-fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> String {
+fn resource_line(snapshot: &ClusterSnapshot, resource: &ResourceReport, width: usize) -> String {
     let state = resource.resource_state();
     let mut line = format!("  {}  {}", Left(width).pad(&resource.id), Left(10).pad(state));
     if !resource.hosts.is_empty() {
         line += &format!(" {}", resource.hosts.join(", "));
     }
-    let instances = picture.resources.iter().filter(|one| one.promoted && one.history == resource.id);
+    let instances = snapshot.resources.iter().filter(|one| one.promoted && one.history == resource.id);
     let promoted: Vec<&str> = instances.flat_map(|one| &one.hosts).map(String::as_str).collect();
     if !promoted.is_empty() {
         line += &format!("  (promoted on {})", promoted.join(", "));
@@ -242,7 +242,7 @@ mod tests {
         }
     }
 
-    fn picture(report: StatusReport) -> Picture {
+    fn snapshot(report: StatusReport) -> ClusterSnapshot {
         let operation = r#"<lrm_rsc_op id="vm1_last_0" operation="start" call-id="1" rc-code="0" op-status="0" interval="0" transition-key="1:1:0:0a0a0a0a-0000-4000-8000-000000000000"/>"#;
         let xml = format!(
             r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1"><configuration>
@@ -252,7 +252,7 @@ mod tests {
             <lrm id="1"><lrm_resources><lrm_resource id="vm1" class="ocf" provider="hafen" type="qemu">{operation}</lrm_resource>
             </lrm_resources></lrm></node_state></status></cib>"#
         );
-        Picture::of(report, &hafen_cib::Cib::parse(&xml).expect("a CIB"), Vec::new(), 1)
+        ClusterSnapshot::of(report, &hafen_cib::Cib::parse(&xml).expect("a CIB"), Vec::new(), 1)
     }
 
     #[test]
@@ -260,7 +260,7 @@ mod tests {
         let reason = "a very long reason ".repeat(8);
         let mut report = report();
         report.hosts[1].reason.clone_from(&reason);
-        let text = render(&picture(report));
+        let text = render(&snapshot(report));
         for wanted in [
             "quorate",
             "coordinator host1",
@@ -281,7 +281,7 @@ mod tests {
         let gap = |extent, what: &str| ProtectionGap {
             extent,
             what: what.into(),
-            fix: "mend it".into(),
+            fix: "fix it".into(),
             remedy: None,
             host: None,
         };
@@ -296,26 +296,26 @@ mod tests {
         report.hosts.swap(0, 1);
         report.hosts[0].name = "host1".into();
         report.hosts.truncate(1);
-        let text = render(&picture(report));
-        let head = "The machine is on a lost host, and may still run\nNOT PROTECTED: maintenance mode is on\n  -> mend it\n! host1 is lost. Affected: vm1\nCluster ";
+        let text = render(&snapshot(report));
+        let head = "The machine is on a lost host, and may still run\nNOT PROTECTED: maintenance mode is on\n  -> fix it\n! host1 is lost. Affected: vm1\nCluster ";
         assert!(text.starts_with(head), "{text}");
-        for wanted in ["maintenance mode is on", "vm1 is not managed. mend it", "WARNING: a full disk"] {
+        for wanted in ["maintenance mode is on", "vm1 is not managed. fix it", "WARNING: a full disk"] {
             assert_eq!(text.matches(wanted).count(), 1, "{wanted}: {text}");
         }
     }
 
     #[test]
     fn the_promoted_instance_is_named() {
-        let mut picture = picture(report());
-        assert!(!render(&picture).contains("promoted"));
-        picture.resources[0].promoted = true;
-        assert!(render(&picture).contains("host1  (promoted on host1)"), "{}", render(&picture));
+        let mut snapshot = snapshot(report());
+        assert!(!render(&snapshot).contains("promoted"));
+        snapshot.resources[0].promoted = true;
+        assert!(render(&snapshot).contains("host1  (promoted on host1)"), "{}", render(&snapshot));
     }
 
     #[test]
     fn lost_quorum_is_shouted() {
         let report = StatusReport { quorate: false, waiting_for: Some("host3".into()), ..report() };
-        let text = render(&picture(report));
+        let text = render(&snapshot(report));
         assert!(text.contains("WITHOUT QUORUM") && text.contains("Waiting for host3"), "{text}");
     }
 
@@ -327,7 +327,7 @@ mod tests {
         report.hosts[0].name = "host1".into();
         report.hosts[1].name = "host2".into();
         report.host = "host2".into();
-        let text = render(&picture(report));
+        let text = render(&snapshot(report));
         let words: Vec<&str> = text.split_whitespace().collect();
         let head = "host2 cannot tell how the machines on other hosts are ! host2 has no quorum: it does not see host1; what \
                     runs there is unknown; what runs on host2 is stopped in 11 s";
@@ -339,7 +339,7 @@ mod tests {
     fn the_last_host_that_may_run_anything_is_named() {
         let mut report = report();
         report.hosts[1].state = "standby".into();
-        let text = render(&picture(report));
+        let text = render(&snapshot(report));
         let words: Vec<&str> = text.split_whitespace().collect();
         for wanted in ["host1 is the only host that may run resources", "`hafen node online host2`"] {
             assert!(words.join(" ").contains(wanted), "{text}");
@@ -348,7 +348,7 @@ mod tests {
 
     #[test]
     fn programs_get_the_problems_too() {
-        let json = serde_json::to_value(Overview::of(&picture(report()), &utc)).expect("JSON");
+        let json = serde_json::to_value(Overview::of(&snapshot(report()), &utc)).expect("JSON");
         assert_eq!(json["host"], "host1");
         assert_eq!(json["headline"], "The machine runs");
         assert_eq!(json["problems"][0]["kind"], "host-lost");

@@ -1,15 +1,15 @@
 //! One virtual machine on this host: its folder, its lock, its process, and what is known about them.
 //!
 //! ```text
-//! STATE_DIR/NAME/lock            held by whoever changes something
+//! STATE_DIR/NAME/lock            held during a change
 //!                process         QEMU's process id and start time, written by QEMU's process itself before it becomes QEMU
 //!                launch.json     how it was started
-//!                control.sock    QMP for whoever acts         monitor.sock   QMP for whoever only looks
+//!                control.sock    QMP for actions              monitor.sock   QMP for monitors
 //!                serial.sock, screen.sock   the guest's consoles
 //!                arrival.json    the last live migration to here, and how it ended
 //!                outgoing.json   a live migration from here that has not been settled
 //!                foreign.json    the cluster paused this copy, which it did not start
-//!                qemu.log        what QEMU said
+//!                qemu.log        QEMU's output
 //! ```
 //! An agent may be killed at any point. Whatever it was doing, the next one finds the process by its record, or, without
 //! one, by the command line, and decides by what QEMU says.
@@ -280,7 +280,7 @@ impl Instance {
         match (answer, last) {
             (Some(answer), _) => answer,
             (None, Some((process, error))) => Ok(InstanceStatus::Unreachable(process, error)),
-            (None, None) => Err(AgentError::generic(format!("{}: no time to look", self.name))),
+            (None, None) => Err(AgentError::generic(format!("{}: no time left to check its state", self.name))),
         }
     }
 
@@ -291,7 +291,7 @@ impl Instance {
         let text = String::from_utf8_lossy(tail);
         let words =
             text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("; ");
-        if words.is_empty() { "it said nothing".into() } else { words }
+        if words.is_empty() { "its log is empty".into() } else { words }
     }
 
     /// Kills QEMU, and removes its files once it has exited.

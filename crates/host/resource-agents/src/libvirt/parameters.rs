@@ -91,7 +91,7 @@ const DESCRIPTIONS: [Description; 12] = [
         Some("false"),
         false,
         "Skip libvirt's check of the disks",
-        "Migrate although libvirt cannot tell that all hosts share the disks. If they do not, the guest's data is corrupted."
+        "Migrate although libvirt cannot verify that all hosts share the disks. If they do not, the guest's data is corrupted."
     ),
     parameter!(
         "monitor_scripts",

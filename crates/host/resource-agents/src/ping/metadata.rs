@@ -6,7 +6,7 @@ pub const XML: &str = r#"<?xml version="1.0"?>
   <version>1.1</version>
   <longdesc lang="en">Tells how many of some addresses this host reaches, as an attribute of the host (pingd) that location rules can ask for. Run it as a clone, and let what needs the network avoid hosts where the attribute is missing or below 1.
 
-All addresses, IPv4 and IPv6, are asked at the same time, by this agent itself: a monitor takes no longer than attempts times timeout, however many addresses there are, and no program is started. A host that cannot tell its value because its daemon is being restarted keeps the value that it has.</longdesc>
+All addresses, IPv4 and IPv6, are asked at the same time, by this agent itself: a monitor takes no longer than attempts times timeout, however many addresses there are, and no program is started. A host that cannot report its value because its daemon is being restarted keeps the value that it has.</longdesc>
   <shortdesc lang="en">Which addresses this host reaches</shortdesc>
   <parameters>
     <parameter name="host_list" required="1">

@@ -203,7 +203,7 @@ fn start_over(
 
 /// Waits until QEMU runs the VM. Kills QEMU if that fails.
 fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> Result<(), AgentError> {
-    let mut last = String::from("it said nothing yet");
+    let mut last = String::from("no reply yet");
     let running = deadline.poll(|| {
         if let Ok(Some(status)) = child.try_wait() {
             return Some(Err(AgentError::generic(format!(

@@ -203,7 +203,7 @@ fn transfer(qmp: &mut Qmp, uri: &str, parameters: &Parameters, deadline: Deadlin
             Some("completed") => return Ok(()),
             Some("failed" | "cancelled") => {
                 let detail =
-                    answer.get("error-desc").and_then(Value::as_str).unwrap_or("QEMU does not say why");
+                    answer.get("error-desc").and_then(Value::as_str).unwrap_or("QEMU reports no reason");
                 return Err(AgentError::generic(format!("the transfer failed: {detail}")));
             }
             _ if deadline.has_passed() => {
@@ -306,7 +306,7 @@ fn go_on(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
         Err(error) => Some(Err(refused("QEMU")(error))),
     });
     resumed.unwrap_or_else(|| {
-        Err(AgentError::generic("the guest does not go on here, and QEMU does not say why"))
+        Err(AgentError::generic("the VM does not resume here, and QEMU reports no reason"))
     })
 }
 

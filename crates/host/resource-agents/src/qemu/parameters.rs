@@ -140,7 +140,7 @@ pub const DESCRIPTIONS: [Description; 22] = [
         false,
         "folder of the receivers",
         "The shared folder where each host's receiver listens as NODE.sock. Without it there is no live migration. \
-         Whoever can write there can start programs on the hosts: it must belong to root."
+         It must belong to root, since write access allows starting programs on the hosts."
     ),
     parameter!(
         "migrate_downtime",

@@ -44,7 +44,7 @@ pub(super) fn run(options: &FenceAdd, connection: &Connection) -> anyhow::Result
     let mut edits = vec![create("resources", xml.resource)];
     edits.extend(xml.constraints.into_iter().map(|xml| create("constraints", xml)));
     change(client, edits, &format!("fence add {}", device.id))?;
-    outln!("The device {} is part of the cluster. Look with `hafen fence drill`.", device.id);
+    outln!("The device {} is part of the cluster. Test it with `hafen fence drill`.", device.id);
     if !cib.property_boolean("stonith-enabled") {
         outln!("Fencing is switched off (stonith-enabled=false): nothing uses it yet.");
     }

@@ -57,7 +57,7 @@ pub(super) fn change(options: &FenceChange, connection: &Connection) -> anyhow::
     }
     let edits = vec![Edit::Patch { xml: Patchset::diff(&before, &after).to_xml() }];
     make(client, edits, &format!("fence change {}", options.device))?;
-    outln!("{} is changed. Look with `hafen fence drill`.", options.device);
+    outln!("{} is changed. Test it with `hafen fence drill`.", options.device);
     Ok(())
 }
 

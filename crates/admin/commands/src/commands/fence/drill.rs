@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use hafen_analysis::{ForecastOutcome, Forecast, ResourceForecast, forecast};
 use hafen_api::FenceCheck;
 use hafen_cib::Cib;
-use hafen_operations::Drilled;
+use hafen_operations::DrillResult;
 
 use super::super::text::{confirm_to, span, wrapped};
 use super::{FENCING_TIMEOUT, cluster_of, check_host, connect_for_fencing, tell_end};
@@ -33,8 +33,8 @@ pub(super) fn run(
         confirm_to("cut its power", confirmation, host, "Nothing has happened yet.", host)?;
         let mut cluster = cluster_of(client, &format!("fence drill {host}"));
         return match cluster.drill(host, FENCING_TIMEOUT)? {
-            Drilled::Fenced(record) => tell_end(&mut cluster, host, record),
-            Drilled::Refused(checks) => {
+            DrillResult::Fenced(record) => tell_end(&mut cluster, host, record),
+            DrillResult::Refused(checks) => {
                 out!("{}", render(&checks, true));
                 Ok(exit(&checks))
             }
@@ -94,7 +94,7 @@ pub(super) fn render(checks: &[FenceCheck], real: bool) -> String {
         }
         0 => text += "The devices that were tried answer as they must. Nothing was switched.\n",
         failed => {
-            let hint = "Mend that before it is needed: a host whose device fails keeps what it ran blocked.";
+            let hint = "Fix that now. If a host cannot be fenced, its resources stay blocked.";
             text += &wrapped("", &format!("{failed} failed. {hint}"));
         }
     }

@@ -50,7 +50,7 @@ fn list(records: &[FenceRecord], unclean: &BTreeSet<String>) -> String {
             text += &wrapped("", &format!("{}: {hint}", record.target));
         }
     }
-    text + "`hafen fence history --verbose` shows who asked, and what each device said.\n"
+    text + "`hafen fence history --verbose` shows the requester and each device's answer.\n"
 }
 
 /// Formats a fencing, or a series of identical failed attempts, as one line. The error or cause is added if it fits.
@@ -109,7 +109,7 @@ fn proof(level: ProofLevel) -> &'static str {
     match level {
         ProofLevel::None => "nothing is proven",
         ProofLevel::Human => "by a human's word",
-        ProofLevel::AgentReported => "the device said so",
+        ProofLevel::AgentReported => "reported by the device",
         ProofLevel::OffVerified => "off, read back",
     }
 }
@@ -147,7 +147,7 @@ pub(super) fn render(record: &FenceRecord, unclean: &BTreeSet<String>) -> String
         text += &wrapped("  error     ", error);
     }
     if let Some(hint) = hint(record, unclean) {
-        text += &wrapped("  mend      ", &hint);
+        text += &wrapped("  hint      ", &hint);
     }
     text
 }
@@ -193,14 +193,14 @@ mod tests {
         ] {
             assert!(text.contains(wanted), "{wanted} in\n{text}");
         }
-        assert!(!text.contains("mend"), "{text}");
+        assert!(!text.contains("hint"), "{text}");
         let failed = FenceRecord {
             outcome: FenceOutcome::Failed,
             proof: None,
             error: Some("all failed".into()),
             ..record
         };
-        assert!(!render(&failed, &BTreeSet::new()).contains("mend"), "it has come back since");
+        assert!(!render(&failed, &BTreeSet::new()).contains("hint"), "it has come back since");
         let text = render(&failed, &unclean);
         let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(words.contains("FAILED") && words.contains("hafen fence confirm host2"), "{text}");

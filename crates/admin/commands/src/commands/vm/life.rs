@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context;
-use hafen_operations::{Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Storage, VmKind};
+use hafen_operations::{Cluster, DiskSpec, Failure, Import, VmSpec, PreparedChange, Storage, VmKind};
 use hafen_terminal::guard::{self, ask_yes_no, at_terminal};
 use hafen_vm_definition::{VmDefinition, Hypervisor, DefinitionSpec, Sizes};
 
@@ -20,7 +20,7 @@ use crate::target;
 
 /// Previews a change, and applies it unless the user declines. Parts that were refused are returned as an error after the rest is
 /// done.
-fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &PreviewOptions) -> anyhow::Result<()> {
+fn carry_out(cluster: &mut Cluster, mut change: PreparedChange, how: &PreviewOptions) -> anyhow::Result<()> {
     let refused: Vec<String> = change.refused.drain(..).map(|why| why.text).collect();
     if change.is_empty() {
         if refused.is_empty() {
@@ -35,7 +35,7 @@ fn carry_out(cluster: &mut Cluster, mut change: Prepared, how: &PreviewOptions) 
             outln!("Nothing was changed (--dry-run).");
         } else {
             confirm_or_decline(how.assume_yes.yes, "Go on?")?;
-            for warning in cluster.carry_out_prepared(change)? {
+            for warning in cluster.apply_prepared(change)? {
                 eprintln!("warning: {warning}");
             }
             editing::print_note(cluster);
@@ -50,7 +50,7 @@ pub(super) fn change(
     verb: &str,
     how: &PreviewOptions,
     connection: &Connection,
-    prepare: impl FnOnce(&mut Cluster) -> Result<Prepared, Failure>,
+    prepare: impl FnOnce(&mut Cluster) -> Result<PreparedChange, Failure>,
 ) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm {verb} {vm}"))?;
     let change = prepare(&mut cluster)?;
@@ -80,7 +80,7 @@ fn storage(disks: &NewDisks) -> anyhow::Result<Storage> {
 }
 
 /// Builds the spec of a new VM from the options.
-fn spec(options: &VmCreate) -> anyhow::Result<NewGuest> {
+fn spec(options: &VmCreate) -> anyhow::Result<VmSpec> {
     let is_plain = options.is_plain();
     let as_given = |path: &Path| path.display().to_string();
     let kind = match &options.template {
@@ -93,14 +93,14 @@ fn spec(options: &VmCreate) -> anyhow::Result<NewGuest> {
     // The parameters of a plain QEMU machine are stored as they were typed.
     let resolved = |path: &Path| if is_plain { Ok(as_given(path)) } else { absolute(path) };
     let path = |path: &Option<PathBuf>| path.as_deref().map(resolved).transpose();
-    let disk = |wish: &DiskWish| match wish {
-        DiskWish::Existing(path, format) => {
-            resolved(Path::new(path)).map(|path| DiskWish::Existing(path, *format))
+    let disk = |wish: &DiskSpec| match wish {
+        DiskSpec::Existing(path, format) => {
+            resolved(Path::new(path)).map(|path| DiskSpec::Existing(path, *format))
         }
         new => Ok(new.clone()),
     };
     let max_memory_mib = options.max_memory.unwrap_or(options.memory);
-    Ok(NewGuest {
+    Ok(VmSpec {
         disks: options.disks.iter().map(disk).collect::<Result<_, _>>()?,
         storage: storage(&options.storage)?,
         kind,
@@ -125,7 +125,7 @@ pub(super) fn create(options: &VmCreate, connection: &Connection) -> anyhow::Res
     spec.check()?;
     if spec.is_plain() && options.how.dry_run {
         outln!(
-            "Create {name} as a plain QEMU machine without a network. For libvirt or Xen, add --kvm or --xen."
+            "Create {name} as a plain QEMU VM without a network. For libvirt or Xen, add --kvm or --xen."
         );
         return Ok(());
     }
@@ -135,12 +135,12 @@ pub(super) fn create(options: &VmCreate, connection: &Connection) -> anyhow::Res
     if !spec.is_plain() {
         return carry_out(&mut cluster, change, &options.how);
     }
-    cluster.carry_out_prepared(change)?;
+    cluster.apply_prepared(change)?;
     editing::print_note(&mut cluster);
-    outln!("{name} is part of the cluster; the cluster starts it: look with `hafen status`");
+    outln!("{name} is part of the cluster; the cluster starts it: see `hafen status`");
     if options.template.is_none() {
         eprintln!(
-            "It is a plain QEMU machine without a network. --kvm or --xen makes a guest of libvirt or Xen."
+            "It is a plain QEMU VM without a network. For libvirt or Xen, use --kvm or --xen."
         );
     }
     Ok(())
@@ -285,7 +285,7 @@ pub(super) fn delete(
         format!("Shut {vm} down and delete it?")
     };
     confirm_or_decline(yes, &what)?;
-    cluster.delete_machine(vm, if deletes { &files } else { &[] })?;
+    cluster.delete_vm(vm, if deletes { &files } else { &[] })?;
     match (files.is_empty(), deletes) {
         (true, _) => outln!("{vm} is deleted. Its disks are kept."),
         (false, true) => outln!("{vm} is deleted, and so are:{list}"),

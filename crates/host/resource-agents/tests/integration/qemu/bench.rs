@@ -244,7 +244,7 @@ impl Bench {
     pub(crate) fn assert_one_unbroken_boot(&self, boot: &str) {
         let heartbeats = self.heartbeats();
         for pair in heartbeats.windows(2) {
-            assert_eq!(pair[1].count, pair[0].count + 1, "no count is lost or told twice");
+            assert_eq!(pair[1].count, pair[0].count + 1, "no count is lost or repeated");
         }
         assert!(heartbeats.iter().all(|one| one.boot == boot), "it is the same boot throughout");
         let conflicts: Vec<_> =
