@@ -10,7 +10,7 @@ use std::time::Instant;
 use clap::Parser;
 use hafen_differential::graph::Level;
 use hafen_differential::oracle::Oracle;
-use hafen_differential::shrink::{Found, judge, shrink};
+use hafen_differential::shrink::{DifferingCase, judge, shrink};
 use hafen_differential::tree::Tree;
 use hafen_differential::{case, generate, play};
 
@@ -192,14 +192,14 @@ fn many(oracle: &Oracle, arguments: &Arguments) -> std::io::Result<bool> {
 }
 
 /// Returns a short label for the kind of a difference, used to group differences.
-fn kind(found: &Found) -> String {
+fn kind(found: &DifferingCase) -> String {
     let signature = &found.difference.signature;
     let rest = if signature.len() > 3 { format!(" +{}", signature.len() - 3) } else { String::new() };
     let words: Vec<&str> = signature.iter().take(3).map(String::as_str).collect();
     format!("{}: {}{rest}", found.difference.level.name(), words.join(", "))
 }
 
-fn show(name: &str, found: &Found, arguments: &Arguments) -> std::io::Result<()> {
+fn show(name: &str, found: &DifferingCase, arguments: &Arguments) -> std::io::Result<()> {
     println!("--- {name}: differs at {}", found.difference.level.name());
     println!("{}", found.cib.to_xml());
     println!("the oracle:\n{}", found.oracle.graph.describe());

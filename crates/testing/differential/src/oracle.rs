@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::graph::Answer;
+use crate::graph::SchedulerResult;
 use crate::measure::{self, Cost};
 
 /// Environment variable with the path of the Debian 13 chroot that has Pacemaker's tools.
@@ -87,7 +87,7 @@ impl Oracle {
     }
 
     /// Returns the oracle's result or error message for each CIB. Fails if the oracle cannot be run.
-    pub fn ask(&self, cibs: &[String]) -> io::Result<Vec<Result<Answer, String>>> {
+    pub fn ask(&self, cibs: &[String]) -> io::Result<Vec<Result<SchedulerResult, String>>> {
         let folder = Folder::create(&self.root)?;
         for (number, cib) in cibs.iter().enumerate() {
             let cib = if self.validate { cib.clone() } else { without_schema(cib) };
@@ -114,7 +114,7 @@ impl Oracle {
                 let words = read(number, "err");
                 return Err(format!("exit status {}: {}", read(number, "status").trim(), words.trim()));
             }
-            Answer::read(&read(number, "graph"), &read(number, "out"))
+            SchedulerResult::read(&read(number, "graph"), &read(number, "out"))
         });
         Ok(answers.collect())
     }

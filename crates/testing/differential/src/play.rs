@@ -10,7 +10,7 @@ use crate::generate::generate;
 use crate::graph::Level;
 use crate::oracle::Oracle;
 use crate::ours;
-use crate::shrink::{self, Found};
+use crate::shrink::{self, DifferingCase};
 use crate::themes::{THEMES, Theme, areas, occurring};
 use crate::tree::Tree;
 
@@ -29,7 +29,7 @@ pub struct Summary {
     /// A sample error message from a rejection or, if there was none, from a crash.
     pub refusal: String,
     /// The differences by seed.
-    pub differences: BTreeMap<u64, Found>,
+    pub differences: BTreeMap<u64, DifferingCase>,
     /// Number of CIBs with each theme.
     pub themes: BTreeMap<Theme, u64>,
     /// Number of CIBs with each theme that showed a difference.
@@ -152,7 +152,7 @@ fn batch(
             Ok(oracle) => {
                 let difference = shrink::difference(&oracle, ours::ask(source), level);
                 found.extend(
-                    difference.map(|difference| (seed, Found { cib: cib.clone(), difference, oracle })),
+                    difference.map(|difference| (seed, DifferingCase { cib: cib.clone(), difference, oracle })),
                 );
             }
         }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::graph::{Answer, Difference, Level, compare};
+use crate::graph::{SchedulerResult, Difference, Level, compare};
 use crate::oracle::Oracle;
 use crate::ours;
 use crate::tree::Tree;
@@ -17,7 +17,7 @@ const TRIES: usize = 6000;
 pub struct DifferingCase {
     pub cib: Tree,
     pub difference: Difference,
-    pub oracle: Answer,
+    pub oracle: SchedulerResult,
 }
 
 /// One way to shrink a CIB. Several cuts must be applied in descending order.
@@ -47,7 +47,7 @@ fn alike(first: &Difference, second: &Difference) -> bool {
 
 /// Compares our result with the oracle's. An error on our side counts as a difference.
 #[must_use]
-pub fn difference(oracle: &Answer, ours: Result<Answer, String>, level: Level) -> Option<Difference> {
+pub fn difference(oracle: &SchedulerResult, ours: Result<SchedulerResult, String>, level: Level) -> Option<Difference> {
     match ours {
         Ok(ours) => compare(oracle, &ours, level),
         Err(text) => {

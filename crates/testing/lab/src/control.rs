@@ -464,8 +464,8 @@ mod tests {
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-c", script]).arg(folder.path());
         let mut other = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("unshare runs");
-        let mut said = [0; 5];
-        other.stdout.take().expect("its output").read_exact(&mut said).expect("mounted");
+        let mut output = [0; 5];
+        other.stdout.take().expect("its output").read_exact(&mut output).expect("mounted");
         assert!(is_mounted_on(folder.path()));
         drop(other.stdin.take());
         other.wait().expect("it ends");

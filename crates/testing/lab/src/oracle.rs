@@ -32,13 +32,13 @@ pub fn ask(cib: &str) -> Result<Verdict, LabError> {
     }
     let files = Files::create(&root, cib)?;
     let verified = run(&root, &["crm_verify", "--verbose", "--xml-file", &files.input])?;
-    if let Err(said) = verified {
-        return Ok(Verdict::Wrong(format!("crm_verify: {said}")));
+    if let Err(output) = verified {
+        return Ok(Verdict::Wrong(format!("crm_verify: {output}")));
     }
     let arguments = ["crm_simulate", "-x", &files.input, "-S", "-G", &files.graph];
-    let said = match run(&root, &arguments)? {
-        Ok(said) => said,
-        Err(said) => return Ok(Verdict::Wrong(format!("crm_simulate: {said}"))),
+    let output = match run(&root, &arguments)? {
+        Ok(output) => output,
+        Err(output) => return Ok(Verdict::Wrong(format!("crm_simulate: {output}"))),
     };
     let graph = root.join(files.graph.trim_start_matches('/'));
     let graph = fs::read_to_string(&graph).map_err(LabError::system("read", &graph))?;
@@ -46,7 +46,7 @@ pub fn ask(cib: &str) -> Result<Verdict, LabError> {
     if steps == 0 && graph.contains("<transition_graph") {
         return Ok(Verdict::Settled);
     }
-    let summary = said.split("Transition Summary:").nth(1).unwrap_or(&said);
+    let summary = output.split("Transition Summary:").nth(1).unwrap_or(&output);
     Ok(Verdict::Wrong(format!("Pacemaker would take {steps} steps: {}", summary.trim())))
 }
 

@@ -141,7 +141,7 @@ impl World {
         };
         self.write_state(&mut writer, entry);
         if entry.promotable
-            && matches!(entry.state, State::Active | State::Found | State::Promoted | State::Demoted)
+            && matches!(entry.state, State::Active | State::DifferingCase | State::Promoted | State::Demoted)
         {
             self.promotion_score(entry);
         }
@@ -214,7 +214,7 @@ impl World {
                     writer.monitors(false);
                 }
             }
-            State::Found => {
+            State::DifferingCase => {
                 writer.probe(0);
                 if self.rng.chance(700) {
                     writer.monitors(false);

@@ -13,7 +13,7 @@ mod spelling;
 
 use std::collections::BTreeSet;
 
-use crate::rng::Dice;
+use crate::rng::SeededRng;
 use crate::themes::{THEMES, Theme};
 use crate::tree::Tree;
 
@@ -106,7 +106,7 @@ struct TopResource {
 
 /// The generator's state for one CIB. `favoured` are the themes that this CIB favours.
 struct World {
-    rng: Dice,
+    rng: SeededRng,
     favoured: BTreeSet<Theme>,
     next_id: usize,
     nodes: Vec<Node>,
@@ -124,11 +124,11 @@ struct World {
 /// Generates the CIB of a seed.
 #[must_use]
 pub fn generate(seed: u64) -> Tree {
-    let mut rng = Dice::new(seed);
+    let mut rng = SeededRng::new(seed);
     let (remote, plain): (Vec<Theme>, Vec<Theme>) = THEMES.iter().partition(|theme| theme.area() == "remote");
     let mut favoured: BTreeSet<Theme> = (0..rng.within(2, 7)).map(|_| rng.pick(&plain)).collect();
     // The remote themes occur only when they are selected, so they get their own share.
-    let mut other = Dice::new(!seed);
+    let mut other = SeededRng::new(!seed);
     favoured.extend(remote.into_iter().filter(|_| other.chance(REMOTE_PER_MILLE)));
     let mut world = World {
         rng,

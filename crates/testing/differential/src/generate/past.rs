@@ -13,7 +13,7 @@ pub(super) enum State {
     Stopped,
     Active,
     /// Running, found by a probe.
-    Found,
+    DifferingCase,
     Promoted,
     Demoted,
     FailedMonitor(i32),
@@ -143,7 +143,7 @@ impl World {
             (false, _) if self.rng.chance(8) => State::Probed(5),
             (false, _) => State::Probed(7),
             (true, true) => State::Promoted,
-            (true, false) if self.rng.chance(60) => State::Found,
+            (true, false) if self.rng.chance(60) => State::DifferingCase,
             (true, false) if self.rng.chance(60) => State::Demoted,
             (true, false) => State::Active,
         }
@@ -227,7 +227,7 @@ impl World {
         }
         let at = self.rng.below(entries.len());
         let promotable = entries[at].promotable;
-        let runs = matches!(entries[at].state, State::Active | State::Found | State::Demoted);
+        let runs = matches!(entries[at].state, State::Active | State::DifferingCase | State::Demoted);
         let promoted = entries[at].state == State::Promoted;
         let rc =
             self.rng.weighted(&[(1, 50), (7, 20), (5, 5), (6, 3), (2, 4), (3, 2), (4, 2), (9, 2), (190, 2)]);

@@ -2,14 +2,14 @@
 
 use hafen_cib::values::{Score, parse_duration_ms};
 
-use crate::rng::Dice;
+use crate::rng::SeededRng;
 use crate::tree::Tree;
 
 /// How many of 1,000 values are rewritten.
 const REWRITTEN_PER_MILLE: usize = 300;
 
 /// Rewrites some of the values in a tree.
-pub(super) fn vary(tree: &mut Tree, rng: &mut Dice) {
+pub(super) fn vary(tree: &mut Tree, rng: &mut SeededRng) {
     // The history has intervals in milliseconds.
     if tree.name == "lrm" {
         return;

@@ -134,10 +134,10 @@ mod tests {
 
     #[test]
     fn the_labs_fence_device_is_named_as_it_is_typed() {
-        let said = next_steps(&Layout::new("/var/tmp/lab"));
+        let output = next_steps(&Layout::new("/var/tmp/lab"));
         assert!(
-            said.ends_with("\n  hafen fence add fence_hafen_lab switch=/var/tmp/lab/power.sock"),
-            "{said}"
+            output.ends_with("\n  hafen fence add fence_hafen_lab switch=/var/tmp/lab/power.sock"),
+            "{output}"
         );
     }
 }

@@ -66,8 +66,8 @@ impl Player<'_> {
             ["wait-quorum", host, wanted @ ("yes" | "no")] => {
                 let wanted = if *wanted == "yes" { "Yes" } else { "No" };
                 self.wait(&format!("Corosync on {host} does not report 'Quorate: {wanted}'"), |player| {
-                    let said = player.output_in(host, &["corosync-quorumtool", "-s"])?;
-                    let line = said.lines().find_map(|line| line.strip_prefix("Quorate:"));
+                    let printed = player.output_in(host, &["corosync-quorumtool", "-s"])?;
+                    let line = printed.lines().find_map(|line| line.strip_prefix("Quorate:"));
                     Ok(line.is_some_and(|line| line.trim() == wanted))
                 })?;
             }
@@ -111,13 +111,13 @@ impl Player<'_> {
 
     /// Runs a command in a host and returns its output. The command must succeed.
     fn run_in(&self, host: &str, words: &[&str]) -> Result<String, String> {
-        let (success, said) = self.in_host(host, words)?;
-        if success { Ok(said) } else { Err(said) }
+        let (success, printed) = self.in_host(host, words)?;
+        if success { Ok(printed) } else { Err(printed) }
     }
 
     /// Runs a command in a host and returns its output, whatever its exit status.
     fn output_in(&self, host: &str, words: &[&str]) -> Result<String, String> {
-        self.in_host(host, words).map(|(_, said)| said)
+        self.in_host(host, words).map(|(_, printed)| printed)
     }
 
     fn in_host(&self, host: &str, words: &[&str]) -> Result<(bool, String), String> {
@@ -125,9 +125,9 @@ impl Player<'_> {
         command.args(&words[1..]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = self.lab.spawn_in(host, command).map_err(|error| error.to_string())?;
         let output = child.wait_with_output().map_err(|error| error.to_string())?;
-        let said =
+        let printed =
             [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
-        Ok((output.status.success(), said.join("\n").trim().to_owned()))
+        Ok((output.status.success(), printed.join("\n").trim().to_owned()))
     }
 
     fn wait(&self, failure_message: &str, holds: impl Fn(&Self) -> Result<bool, String>) -> Result<(), String> {
