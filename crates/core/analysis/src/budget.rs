@@ -274,7 +274,7 @@ impl Fencing {
                  fence device, or a third host"
             ));
         } else if levels.is_empty() {
-            gaps.push(format!("no fence device shoots {uname}: what it ran is not recovered at all"));
+            gaps.push(format!("no fence device targets {uname}, so its resources are never recovered"));
         } else if let Some(&seen_ms) = timings.fencing_seen_ms.get(uname) {
             // The measured time includes the devices' delays, but not `priority-fencing-delay`.
             expected.retain(|part| part.what == "priority-fencing-delay");

@@ -124,40 +124,40 @@ use ValueType::{
 
 /// The cluster options.
 pub const CLUSTER: &[OptionMetadata] = &[
-    described("dc-version", Version, None, "The version of the member that coordinates").generated().of(Controld),
-    described("cluster-infrastructure", String, None, "What carries the cluster's messages").generated().of(Controld),
+    described("dc-version", Version, None, "The version of the coordinator").generated().of(Controld),
+    described("cluster-infrastructure", String, None, "The cluster's messaging layer").generated().of(Controld),
     described("cluster-name", String, None, "A name for the cluster, which rules can ask for as #cluster-name").of(Controld),
     described("dc-deadtime", Duration, Some("20s"), "How long a starting member waits for others to answer").of(Controld),
     described(
         "cluster-recheck-interval",
         Duration,
         Some("15min"),
-        "After how long without events the cluster looks again, for rules with dates; 0 for never",
+        "How often an idle cluster rechecks rules with dates; 0 for never",
     ).of(Controld),
     described(
         "fence-reaction",
         Select(&["stop", "panic"]),
         Some("stop"),
-        "What a host does that hears of its own fencing and still runs",
+        "How a running host reacts when it is notified of its own fencing",
     ).of(Controld),
-    described("election-timeout", Duration, Some("2min"), "After how long an election has failed").advanced().of(Controld),
+    described("election-timeout", Duration, Some("2min"), "The timeout of an election").advanced().of(Controld),
     described(
         "shutdown-escalation",
         Duration,
         Some("20min"),
-        "After how long a shutdown that does not end is cut short",
+        "The time after which an unfinished shutdown is forced",
     ).advanced().of(Controld),
     described(
         "join-integration-timeout",
         Duration,
         Some("3min"),
-        "How long members may take to greet the coordinator",
+        "How long members may take to contact the coordinator",
     ).advanced().of(Controld),
     described(
         "join-finalization-timeout",
         Duration,
         Some("30min"),
-        "How long members may take to complete their joining",
+        "How long members may take to finish joining",
     ).advanced().of(Controld),
     described(
         "transition-delay",
@@ -177,12 +177,12 @@ pub const CLUSTER: &[OptionMetadata] = &[
         Some("false"),
         "Whether resources stay bound to a host that was shut down cleanly until it is back",
     ),
-    described("shutdown-lock-limit", Duration, Some("0"), "For how long at most shutdown-lock binds a resource; 0 for ever"),
-    described("enable-acl", Boolean, Some("false"), "Whether access control lists say who may read and change what").of(Based),
-    described("symmetric-cluster", Boolean, Some("true"), "Whether resources may run on any host that nothing forbids"),
+    described("shutdown-lock-limit", Duration, Some("0"), "The longest time that shutdown-lock binds a resource; 0 for no limit"),
+    described("enable-acl", Boolean, Some("false"), "Whether access control lists are enforced").of(Based),
+    described("symmetric-cluster", Boolean, Some("true"), "Whether resources may run on any host by default"),
     described("maintenance-mode", Boolean, Some("false"), "Whether the cluster leaves all resources alone, monitors included"),
     described("start-failure-is-fatal", Boolean, Some("true"), "Whether one failed start bans a resource from that host"),
-    described("enable-startup-probes", Boolean, Some("true"), "Whether it is looked what runs already on a host that joins"),
+    described("enable-startup-probes", Boolean, Some("true"), "Whether a joining host is probed for active resources"),
     described(
         "stonith-enabled",
         Boolean,
@@ -194,27 +194,27 @@ pub const CLUSTER: &[OptionMetadata] = &[
         "stonith-timeout",
         Duration,
         Some("60s"),
-        "How long an on, off or reboot of a host may take unless its device says otherwise",
+        "How long an on, off or reboot of a host may take unless its device sets a timeout",
     ),
     described("have-watchdog", Boolean, Some("false"), "Whether a watchdog is in use; the cluster sets it").generated(),
     described(
         "stonith-watchdog-timeout",
         Timeout,
         Some("0"),
-        "After how long a lost host counts as reset by its own watchdog; 0 for never, negative for twice the watchdog's time",
+        "The time until a lost host counts as reset by its watchdog; 0 for never, negative for twice the watchdog's timeout",
     ).of(Controld),
     described(
         "stonith-max-attempts",
         Score,
         Some("10"),
-        "How often fencing of a host may fail before it is not tried again at once",
+        "How often fencing of a host may fail before immediate retries stop",
     ).of(Controld),
     described("concurrent-fencing", Boolean, Some("true"), "Whether several hosts may be fenced at the same time").deprecated(),
     described(
         "startup-fencing",
         Boolean,
         Some("true"),
-        "Whether hosts are fenced that were never seen; without it, data can be lost",
+        "Whether hosts that were never seen are fenced; without it, data can be lost",
     ).advanced(),
     described(
         "priority-fencing-delay",
@@ -226,10 +226,10 @@ pub const CLUSTER: &[OptionMetadata] = &[
         "node-pending-timeout",
         Duration,
         Some("0"),
-        "After how long a host is fenced that has joined the bus but not the cluster; 0 for never",
+        "The time until a host that has joined the bus but not the cluster is fenced; 0 for never",
     ),
-    described("cluster-delay", Duration, Some("60s"), "How long messages between hosts may be under way"),
-    described("load-threshold", Percentage, Some("80%"), "From which load on hosts are given less to do at once").of(Controld),
+    described("cluster-delay", Duration, Some("60s"), "The longest expected delay of messages between hosts"),
+    described("load-threshold", Percentage, Some("80%"), "The load above which a host gets fewer concurrent actions").of(Controld),
     described(
         "node-action-limit",
         Integer,
@@ -250,8 +250,8 @@ pub const CLUSTER: &[OptionMetadata] = &[
         "How many messages may wait for a client before it is cut off",
     ).of(Based),
     described("stop-all-resources", Boolean, Some("false"), "Whether all resources are to be stopped"),
-    described("stop-orphan-resources", Boolean, Some("true"), "Whether resources are stopped that are no longer configured"),
-    described("stop-orphan-actions", Boolean, Some("true"), "Whether monitors are cancelled that are no longer configured"),
+    described("stop-orphan-resources", Boolean, Some("true"), "Whether resources that are no longer configured are stopped"),
+    described("stop-orphan-actions", Boolean, Some("true"), "Whether monitors that are no longer configured are cancelled"),
     described(
         "pe-error-series-max",
         Integer,
@@ -269,13 +269,13 @@ pub const CLUSTER: &[OptionMetadata] = &[
         "node-health-strategy",
         Select(&["none", "migrate-on-red", "only-green", "progressive", "custom"]),
         Some("none"),
-        "What attributes of a host's health do to its scores",
+        "How a host's health attributes affect its scores",
     ),
     described(
         "node-health-base",
         Score,
         Some("0"),
-        "The score that every host has to begin with, where the strategy is progressive",
+        "The base score of every host under the progressive strategy",
     ),
     described("node-health-green", Score, Some("0"), "The score of a health attribute that is green"),
     described("node-health-yellow", Score, Some("0"), "The score of a health attribute that is yellow"),
@@ -284,7 +284,7 @@ pub const CLUSTER: &[OptionMetadata] = &[
         "placement-strategy",
         Select(&["default", "utilization", "minimal", "balanced"]),
         Some("default"),
-        "How hosts are chosen by what resources use and hosts offer",
+        "How utilization and capacity affect placement",
     ),
 ];
 
@@ -295,13 +295,13 @@ pub const PRIMITIVE: &[OptionMetadata] = &[
         "critical",
         Boolean,
         Some("true"),
-        "Whether it counts, in colocations with it, where this resource can run (the default of their influence)",
+        "The default of influence in this resource's colocations",
     ),
     described(
         "target-role",
         Select(&["Stopped", "Started", "Unpromoted", "Promoted"]),
         Some("Started"),
-        "What the resource is meant to be",
+        "The role that the resource should have",
     ),
     described(
         "is-managed",
@@ -315,7 +315,7 @@ pub const PRIMITIVE: &[OptionMetadata] = &[
         Some("false"),
         "Whether the cluster leaves it alone, monitors included",
     ),
-    described("resource-stickiness", Score, None, "How much it wants to stay where it is"),
+    described("resource-stickiness", Score, None, "The score for staying on the current host"),
     described(
         "requires",
         Select(&["nothing", "quorum", "fencing", "unfencing"]),
@@ -326,24 +326,24 @@ pub const PRIMITIVE: &[OptionMetadata] = &[
         "migration-threshold",
         Score,
         Some("INFINITY"),
-        "After how many failures on a host it may no longer run there",
+        "The number of failures on a host that bans the resource from it",
     ),
-    described("failure-timeout", Duration, Some("0"), "After how long a failure is forgotten; 0 for never"),
+    described("failure-timeout", Duration, Some("0"), "The time after which a failure expires; 0 for never"),
     described(
         "multiple-active",
         Select(&["block", "stop_only", "stop_start", "stop_unexpected"]),
         Some("stop_start"),
-        "What to do where it is found on several hosts and should be on one",
+        "How to recover a resource that is active on several hosts",
     ),
     described("allow-migrate", Boolean, None, "Whether it is moved by live migration where that is possible"),
-    described("allow-unhealthy-nodes", Boolean, Some("false"), "Whether it may run on hosts of bad health"),
+    described("allow-unhealthy-nodes", Boolean, Some("false"), "Whether it may run on unhealthy hosts"),
     described(
         "container-attribute-target",
         String,
         None,
-        "Whether, inside of a bundle, the attributes of the host count instead of the container's",
+        "Whether a resource in a bundle uses the host's attributes instead of the container's",
     ),
-    described("remote-node", String, None, "The name under which the guest is a host of its own"),
+    described("remote-node", String, None, "The name of the guest node that this resource provides"),
     described("remote-addr", String, None, "The address of the guest"),
     described("remote-port", Port, Some("3121"), "The port of the guest"),
     described("remote-connect-timeout", Timeout, Some("60s"), "How long connecting to the guest may take"),
@@ -354,7 +354,7 @@ pub const PRIMITIVE: &[OptionMetadata] = &[
 pub const FENCING: &[OptionMetadata] = &[
     described("pcmk_host_argument", String, None, "The parameter of the agent that takes the host to fence")
         .advanced(),
-    described("pcmk_host_map", String, None, "What hosts are called by the device: host1:1;host2:2,3"),
+    described("pcmk_host_map", String, None, "The device's names for the hosts: host1:1;host2:2,3"),
     described(
         "pcmk_host_list",
         String,
@@ -365,7 +365,7 @@ pub const FENCING: &[OptionMetadata] = &[
         "pcmk_host_check",
         Select(&["dynamic-list", "static-list", "status", "none"]),
         None,
-        "How it is found out which hosts the device can fence",
+        "How to determine which hosts the device can fence",
     ),
     described("pcmk_delay_max", Duration, Some("0s"), "The longest random delay before fencing"),
     described(
@@ -380,7 +380,7 @@ pub const FENCING: &[OptionMetadata] = &[
         Some("1"),
         "How many actions the device can do at once; -1 for any number",
     ),
-    described("pcmk_reboot_action", String, Some("reboot"), "What the agent is told to do for reboot")
+    described("pcmk_reboot_action", String, Some("reboot"), "The agent action to run for reboot")
         .advanced(),
     described(
         "pcmk_reboot_timeout",
@@ -389,17 +389,17 @@ pub const FENCING: &[OptionMetadata] = &[
         "How long reboot may take, instead of stonith-timeout",
     )
     .advanced(),
-    described("pcmk_reboot_retries", Integer, Some("2"), "How often reboot is tried within its time")
+    described("pcmk_reboot_retries", Integer, Some("2"), "How often reboot is tried within its timeout")
         .advanced(),
-    described("pcmk_off_action", String, Some("off"), "What the agent is told to do for off").advanced(),
+    described("pcmk_off_action", String, Some("off"), "The agent action to run for off").advanced(),
     described("pcmk_off_timeout", Timeout, Some("60s"), "How long off may take, instead of stonith-timeout")
         .advanced(),
-    described("pcmk_off_retries", Integer, Some("2"), "How often off is tried within its time").advanced(),
-    described("pcmk_on_action", String, Some("on"), "What the agent is told to do for on").advanced(),
+    described("pcmk_off_retries", Integer, Some("2"), "How often off is tried within its timeout").advanced(),
+    described("pcmk_on_action", String, Some("on"), "The agent action to run for on").advanced(),
     described("pcmk_on_timeout", Timeout, Some("60s"), "How long on may take, instead of stonith-timeout")
         .advanced(),
-    described("pcmk_on_retries", Integer, Some("2"), "How often on is tried within its time").advanced(),
-    described("pcmk_list_action", String, Some("list"), "What the agent is told to do for list").advanced(),
+    described("pcmk_on_retries", Integer, Some("2"), "How often on is tried within its timeout").advanced(),
+    described("pcmk_list_action", String, Some("list"), "The agent action to run for list").advanced(),
     described(
         "pcmk_list_timeout",
         Timeout,
@@ -407,8 +407,8 @@ pub const FENCING: &[OptionMetadata] = &[
         "How long list may take, instead of stonith-timeout",
     )
     .advanced(),
-    described("pcmk_list_retries", Integer, Some("2"), "How often list is tried within its time").advanced(),
-    described("pcmk_monitor_action", String, Some("monitor"), "What the agent is told to do for monitor")
+    described("pcmk_list_retries", Integer, Some("2"), "How often list is tried within its timeout").advanced(),
+    described("pcmk_monitor_action", String, Some("monitor"), "The agent action to run for monitor")
         .advanced(),
     described(
         "pcmk_monitor_timeout",
@@ -417,9 +417,9 @@ pub const FENCING: &[OptionMetadata] = &[
         "How long monitor may take, instead of stonith-timeout",
     )
     .advanced(),
-    described("pcmk_monitor_retries", Integer, Some("2"), "How often monitor is tried within its time")
+    described("pcmk_monitor_retries", Integer, Some("2"), "How often monitor is tried within its timeout")
         .advanced(),
-    described("pcmk_status_action", String, Some("status"), "What the agent is told to do for status")
+    described("pcmk_status_action", String, Some("status"), "The agent action to run for status")
         .advanced(),
     described(
         "pcmk_status_timeout",
@@ -428,6 +428,6 @@ pub const FENCING: &[OptionMetadata] = &[
         "How long status may take, instead of stonith-timeout",
     )
     .advanced(),
-    described("pcmk_status_retries", Integer, Some("2"), "How often status is tried within its time")
+    described("pcmk_status_retries", Integer, Some("2"), "How often status is tried within its timeout")
         .advanced(),
 ];

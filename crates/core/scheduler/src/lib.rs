@@ -1,4 +1,13 @@
 //! pure: decides what the cluster does next. A CIB and the time go in, a complete, immutable [`Plan`] comes out.
+//!
+//! The phases are `input`, `assign`, `actions`, `order` and `build`. Each of the first four can write only its own results
+//! (`model.rs`), and the plan is built from `&self`. Pacemaker's decisions need a few changes across phases, and each is a named
+//! method: `input/revisions.rs` revises the input, `actions/requests.rs` adds actions, and `order/requests.rs` adds relations.
+//! `actions` sets whether an action is required and runnable, and `order` propagates that, both through `actions/outlook.rs`.
+//! Remote nodes, guest nodes and bundles are in each phase's `remote.rs` and `bundle.rs`.
+//!
+//! [`report`] returns Pacemaker's exact decision, as `crm_simulate` prints it. A cluster uses [`schedule`], which removes what cannot
+//! be executed: inputs that close a cycle, actions that wait for one outside the plan, and plans with only pseudo-actions.
 
 mod actions;
 mod assign;

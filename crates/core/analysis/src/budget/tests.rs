@@ -81,7 +81,7 @@ fn a_watchdog_that_resets_too_late_is_a_gap() {
 #[test]
 fn gaps_are_named() {
     let unlisted = SOURCE.replace("host1 host2", "host2");
-    assert!(of(&unlisted, &timings()).gaps[0].contains("no fence device shoots host1"));
+    assert!(of(&unlisted, &timings()).gaps[0].contains("no fence device targets host1"));
     let off =
         SOURCE.replace(r#"name="stonith-enabled" value="true""#, r#"name="stonith-enabled" value="false""#);
     let budget = of(&off, &timings());

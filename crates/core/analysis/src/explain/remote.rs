@@ -13,10 +13,10 @@ impl ClusterView<'_> {
         match () {
             () if known.unclean => words(
                 "the state of the remote node is unknown, so it must answer or be fenced first",
-                "the state of the guest node is unknown, so its machine must be stopped first",
+                "the state of the guest node is unknown, so its VM must be stopped first",
             ),
             () if !known.online && self.guest_resource_of(node).is_some_and(is_off) => {
-                Some("the guest node is offline, because its machine does not run")
+                Some("the guest node is offline, because its VM is not running")
             }
             () if !known.online => words("the remote node is offline", "the guest node is offline"),
             () if known.shutdown => {

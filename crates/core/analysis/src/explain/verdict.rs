@@ -30,7 +30,7 @@ impl ClusterView<'_> {
             let what = match self.properties.no_quorum {
                 NoQuorumPolicy::Stop => "all resources are stopped (no-quorum-policy=stop)",
                 NoQuorumPolicy::Freeze => {
-                    "what runs goes on, and nothing is started (no-quorum-policy=freeze)"
+                    "running resources keep running, and nothing is started (no-quorum-policy=freeze)"
                 }
                 NoQuorumPolicy::Ignore => "that is ignored (no-quorum-policy=ignore)",
                 NoQuorumPolicy::Demote => {
@@ -130,7 +130,7 @@ impl ClusterView<'_> {
             return (format!("{line}."), Vec::new());
         }
         if known.blocked && !running.is_empty() {
-            let why = "An operation of it failed, and fencing cannot mend that, or is not to (on-fail): nothing is done with it until its failure is cleaned up.";
+            let why = "An operation failed, and on-fail rules out fencing or fencing would not help. The resource stays blocked until the failure is cleaned up.";
             return (format!("{id} is blocked on {at}."), vec![why.to_owned()]);
         }
         if !known.managed {
@@ -200,7 +200,7 @@ impl ClusterView<'_> {
         let failures: Vec<_> =
             hosts.iter().filter_map(|host_score| self.banned_by_failure(resource, host_score, ledger)).collect();
         let cleanup = format!(
-            "When that is mended, run `hafen crm resource cleanup {}`.",
+            "When that is fixed, run `hafen crm resource cleanup {}`.",
             base_name(&known.history_id)
         );
         if let Some(first) = failures.first()
@@ -322,7 +322,7 @@ impl ClusterView<'_> {
         let (id, host) = (&self.rsc(resource).id, &self.node(node).uname);
         if self.rsc(resource).running_on.len() > 1 {
             let because =
-                vec!["It is active on several hosts (multiple-active says what is done).".to_owned()];
+                vec!["It is active on several hosts (multiple-active sets the recovery).".to_owned()];
             return (format!("{id} runs on {from}, and is to run on {host} alone."), because);
         }
         if self.step(resource, Task::MigrateFrom, Some(node)).is_some_and(|step| self.act(step).runnable) {

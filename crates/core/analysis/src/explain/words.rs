@@ -62,7 +62,7 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
             let how = if away { "would rather not have it here" } else { "would like to run here with it" };
             format!("{}: {of} {how}", constraint("colocation"))
         }
-        Reason::PreferencesCapped => "what others wish would have driven it away: not counted".to_owned(),
+        Reason::PreferencesCapped => "dependents' preferences would ban it here, and are ignored".to_owned(),
         Reason::Capacity => "not enough capacity is left there (utilization)".to_owned(),
         Reason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one".to_owned(),
         Reason::NodeClosed => "the host can run nothing, or the clone is kept from it".to_owned(),
@@ -70,7 +70,7 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
         Reason::InstanceLimit => "all instances that may be active are placed (clone-max)".to_owned(),
         Reason::PromotionScore if source.is_empty() => "promotion score".to_owned(),
         Reason::PromotionScore => format!("promotion score ({source})"),
-        Reason::PromotionOrder => "the clone weighs its instances here".to_owned(),
+        Reason::PromotionOrder => "the clone's score for choosing which instance to promote".to_owned(),
     }
 }
 

@@ -148,7 +148,7 @@ fn explain_reports_an_offline_or_unknown_remote_node() {
 #[test]
 fn explain_reports_that_the_vm_of_a_guest_node_is_not_running() {
     let text = Cluster { vm_runs: false, ..Cluster::new() }.explained("app");
-    has(&text, "On inner: the guest node is offline, because its machine does not run.");
+    has(&text, "On inner: the guest node is offline, because its VM is not running.");
     has(&text, "if inner were online");
 }
 

@@ -65,7 +65,7 @@ fn parameters<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &
     if device.parameter("pcmk_host_check") == Some("static-list") && !has_list {
         checker.error(
             pair(device, "pcmk_host_check"),
-            format!("the fence device `{id}` looks up its targets in a list, but has none, so it can shoot no host"),
+            format!("the fence device `{id}` looks up its targets in a list, but has none, so it can fence no host"),
             "set `pcmk_host_list` or `pcmk_host_map`, or remove `pcmk_host_check`".to_owned(),
         );
     }
@@ -153,13 +153,13 @@ fn placement<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &[
     if others.iter().all(|node| checker.cib.is_kept_off(id, **node)) {
         checker.unsafe_(
             element,
-            format!("the fence device `{id}` shoots `{uname}`, but no other host may run it"),
+            format!("the fence device `{id}` targets `{uname}`, but no other host may run it"),
             "remove the location constraint that keeps it off one of the other hosts".to_owned(),
         );
     } else if !checker.cib.is_kept_off(id, *target) {
         checker.unsafe_(
             element,
-            format!("the fence device `{id}` shoots `{uname}`, but may run on `{uname}` itself, where it is of no use"),
+            format!("the fence device `{id}` targets `{uname}`, but may run on `{uname}` itself, where it is of no use"),
             Fix::KeepOff { resource: id.to_owned(), host: uname.to_owned() }.hint(|command| format!("keep it off that host: {command}")),
         );
     }
@@ -209,7 +209,7 @@ fn level_shape<'a>(
     if given != 1 || of("target-attribute").is_some() != of("target-value").is_some() {
         checker.error(
             element,
-            format!("{} says in {given} ways which hosts it is for", named(element)),
+            format!("{} specifies its target hosts in {given} ways", named(element)),
             "give it one of `target`, `target-pattern`, or `target-attribute` with `target-value`".to_owned(),
         );
     }

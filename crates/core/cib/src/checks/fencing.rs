@@ -122,7 +122,7 @@ fn devices(checker: &mut Checker<'_>) {
     if let (false, Some(resources)) = (bare.is_empty(), cib.resources()) {
         checker.unsafe_(
             resources,
-            format!("no fence device shoots {}", several(&bare)),
+            format!("no fence device targets {}", several(&bare)),
             "add a device for it, or its name to a device's `pcmk_host_list`".to_owned(),
         );
     }
@@ -135,7 +135,7 @@ fn devices(checker: &mut Checker<'_>) {
     if let (true, false, Some(resources)) = (several_hosts, alone.is_empty(), cib.resources()) {
         checker.unsafe_(
             resources,
-            format!("no other host may run a fence device that shoots {}", several(&alone)),
+            format!("no other host may run a fence device that targets {}", several(&alone)),
             "remove the location constraint that keeps the device off one of the other hosts".to_owned(),
         );
     }

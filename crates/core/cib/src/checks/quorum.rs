@@ -26,7 +26,7 @@ fn policy(checker: &mut Checker<'_>) {
         ),
         "ignore" if hosts > 2 => checker.warning(
             element,
-            format!("no-quorum-policy is ignore with {hosts} hosts: one that is cut off shoots the others"),
+            format!("no-quorum-policy is ignore with {hosts} hosts: one that is cut off fences the others"),
             "set no-quorum-policy=stop: of three or more hosts one part has quorum".to_owned(),
         ),
         "fence" | "suicide" if !fences => checker.warning(
@@ -68,8 +68,8 @@ pub(super) fn double_shoot(checker: &mut Checker<'_>) {
     let Some(resources) = cib.resources() else { return };
     checker.unsafe_(
         resources,
-        format!("`{first}` and `{second}` wait equally long before they shoot: cut off from each other, both may die"),
-        format!("set pcmk_delay_base=5s on the device that shoots `{first}`, or priority-fencing-delay"),
+        format!("`{first}` and `{second}` wait equally long before they fence: cut off from each other, both may die"),
+        format!("set pcmk_delay_base=5s on the device that targets `{first}`, or priority-fencing-delay"),
     );
 }
 

@@ -225,14 +225,14 @@ fn location(checker: &mut Checker<'_>, element: Element<'_>) {
     let subjects = ["rsc", "rsc-pattern"].iter().filter(|name| element.attribute(name).is_some()).count()
         + usize::from(element.child("resource_set").is_some());
     if subjects != 1 {
-        let hint = "name what it is about once: by `rsc`, by `rsc-pattern`, or by <resource_set>".to_string();
+        let hint = "use exactly one of `rsc`, `rsc-pattern` and <resource_set>".to_string();
         checker.error(element, format!("{} names {subjects} kinds of resources", named(element)), hint);
     }
     let rules = element.child("rule").is_some();
     if !rules && (element.attribute("node").is_none() || element.attribute("score").is_none()) {
         checker.error(
             element,
-            format!("{} says neither where nor how much", named(element)),
+            format!("{} lacks a node or a score", named(element)),
             "give it `node` and `score`, or a <rule>".to_string(),
         );
     }

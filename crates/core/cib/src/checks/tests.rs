@@ -184,7 +184,7 @@ fn a_device_is_kept_off_the_host_that_it_shoots() {
     };
     let bare = for_one("");
     assert_eq!(bare.len(), 1, "{bare:#?}");
-    assert!(bare[0].contains("error") && bare[0].contains("`g` shoots `h1`"), "{bare:#?}");
+    assert!(bare[0].contains("error") && bare[0].contains("`g` targets `h1`"), "{bare:#?}");
     // The finding's hint must fix the problem.
     assert!(bare[0].contains("`hafen crm configure location g-not-on-h1 g -inf: h1`"), "{bare:#?}");
     let hint = r#"<rsc_location id="g-not-on-h1" rsc="g" node="h1" score="-INFINITY"/>"#;
@@ -199,7 +199,7 @@ fn devices_and_levels() {
         |parameters: &[(&str, &str)]| format!("{HOSTS}\n<resources>{}</resources>", device("f", parameters));
     for (name, value, parts) in [
         ("pcmk_host_check", "guess", ["`guess`", "static-list"]),
-        ("pcmk_host_check", "static-list", ["can shoot no host", "`pcmk_host_list`"]),
+        ("pcmk_host_check", "static-list", ["can fence no host", "`pcmk_host_list`"]),
         ("pcmk_host_map", "h1:1;h2", ["cannot be read at `h2`", "HOST:PORT"]),
         ("pcmk_host_list", "h1,h4", ["`h4`", "did you mean"]),
         ("pcmk_delay_base", "soon", ["`soon`", "a time"]),
@@ -215,10 +215,10 @@ fn devices_and_levels() {
         4,
         &["larger than its `pcmk_delay_max`"],
     );
-    expect(&of(&[("pcmk_host_list", "h1,h2")]), 4, &["no fence device shoots `h3`"]);
+    expect(&of(&[("pcmk_host_list", "h1,h2")]), 4, &["no fence device targets `h3`"]);
     let kept_off = |host| format!(r#"<rsc_location id="l-{host}" rsc="f" node="{host}" score="-100"/>"#);
     let placed = |constraints| format!("{}\n<constraints>{constraints}</constraints>", of(&[]));
-    let elsewhere = "no other host may run a fence device that shoots";
+    let elsewhere = "no other host may run a fence device that targets";
     assert!(!findings(&placed(kept_off("h1"))).iter().any(|finding| finding.contains(elsewhere)));
     expect(
         &placed(kept_off("h1") + &kept_off("h2")),

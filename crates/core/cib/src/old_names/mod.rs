@@ -1,4 +1,7 @@
 //! Translates deprecated names from OpenAIS and Heartbeat, as found in books and old clusters, to their current equivalents.
+//!
+//! Only names with an exact equivalent are replaced; the rest get advice. The schema upgrade (`crate::upgrade`) is separate, because it
+//! must match Pacemaker's byte for byte.
 
 mod table;
 mod translator;

@@ -150,7 +150,7 @@ fn a_parameter_that_todays_agent_lacks_goes_only_if_that_changes_nothing() {
     let dlm = primitive("ocf:pacemaker:controld", &[("daemon", "dlm_controld")]).replace(" id=\"", " id=\"d");
     for (agent, name, value, left) in [
         ("ocf:pacemaker:o2cb", "stack", "pcmk", None),
-        ("ocf:pacemaker:o2cb", "stack", "cman", Some("`stack` has no equal")),
+        ("ocf:pacemaker:o2cb", "stack", "cman", Some("`stack` has no equivalent")),
         ("ocf:heartbeat:clvm", "activate_vgs", "no", None),
         ("ocf:heartbeat:clvm", "activate_vgs", "true", Some("LVM-activate for each group")),
         ("ocf:heartbeat:clvm", "with_cmirrord", "false", Some("LVM-activate for each group")),

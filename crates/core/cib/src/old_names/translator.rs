@@ -153,10 +153,10 @@ impl Translator {
             .collect();
         match strange[..] {
             [] => {}
-            [name] => return Some(format!("its parameter `{name}` has no equal: configure it anew without")),
+            [name] => return Some(format!("its parameter `{name}` has no equivalent: recreate the resource without it")),
             _ => {
                 return Some(format!(
-                    "its parameters `{}` have no equal: configure it anew without",
+                    "its parameters `{}` have no equivalent: recreate the resource without them",
                     strange.join("`, `")
                 ));
             }
@@ -249,7 +249,7 @@ impl Translator {
         let known = pairs(holder, "meta_attributes").find(|pair| name_of(*pair) == Some(today));
         let is_conditional = |pair: Element<'_>| pair.parent().is_some_and(|set| !is_plain(set));
         if is_conditional(element) || known.is_some_and(is_conditional) {
-            let why = "a rule says when it holds: move it by hand, with the rule";
+            let why = "it depends on a rule: move it by hand, with the rule";
             return self.note(pair, was, &place, Err(why));
         }
         if is_shared(element) {

@@ -73,7 +73,7 @@ impl Upgrader<'_> {
             _ if !is_start => return,
             _ => "set the meta attribute `requires` of the resource",
         };
-        self.lose(pair, "it is no parameter of an operation any more", hint);
+        self.lose(pair, "it is no longer an operation parameter", hint);
     }
 
     /// Returns the resource's `meta_attributes` set for upgraded options, and creates it if it is missing.

@@ -429,7 +429,7 @@ impl<'a> Parser<'a> {
         let (from, to) = (start + "<!--".len(), end - "-->".len());
         let text = &self.source[from..to];
         if let Some(found) = text.find("--") {
-            return syntax(from + found, "`--` must not stand in a comment");
+            return syntax(from + found, "`--` is not allowed in a comment");
         }
         if text.ends_with('-') {
             return syntax(to - 1, "a comment must not end in `--->`");

@@ -15,7 +15,7 @@ const CLONE: &[(&str, &str)] = &[
     ("promoted-max", "how many instances are promoted"),
     ("promoted-node-max", "how many one host promotes"),
     ("interleave", "whether dependents wait only for the instance on their own host"),
-    ("notify", "whether instances are told of each other's actions"),
+    ("notify", "whether instances are notified of each other's actions"),
     ("ordered", "whether instances start one after the other"),
     ("globally-unique", "whether each instance is something of its own"),
 ];

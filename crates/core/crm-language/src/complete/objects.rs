@@ -154,7 +154,7 @@ fn primitive(context: &mut CompletionContext<'_>, word: &str) {
         Some(("op", since)) if since + 1 == context.words.len() => return actions(context, &agent),
         Some(("op", since)) => operation(context, since + 1, context.catalogue.metadata(&agent).as_deref()),
         Some(("op_params", since)) => {
-            super::names::named(context, since, "OCF_CHECK_LEVEL", "how deep a monitor looks", &[]);
+            super::names::named(context, since, "OCF_CHECK_LEVEL", "the depth of the monitor's check", &[]);
         }
         _ => {}
     }
@@ -250,7 +250,7 @@ fn members(context: &mut CompletionContext<'_>, suffixes: &[&str]) {
     if let Some((id, _)) = context.part.split_once(':') {
         let head = id.to_string();
         context.offer(
-            suffixes.iter().map(|suffix| (format!("{head}:{suffix}"), "what is meant of it".to_string())),
+            suffixes.iter().map(|suffix| (format!("{head}:{suffix}"), "its role or action".to_string())),
         );
         return;
     }
@@ -291,7 +291,7 @@ fn location(context: &mut CompletionContext<'_>) {
                 context.keywords(SCORES, "how much it is preferred there");
                 context.keywords(&["rule"], "where a rule holds");
                 pairs(context, "role", &ROLES[..4], "only in this role");
-                pairs(context, "resource-discovery", DISCOVERY, "where it is looked for");
+                pairs(context, "resource-discovery", DISCOVERY, "where the resource is probed");
             }
         }
     }
@@ -381,7 +381,7 @@ fn rights(context: &mut CompletionContext<'_>, word: &str) {
         objects(context, "role:", |found| found.name() == "acl_role");
     }
     if context.words.iter().any(|word| RIGHTS.contains(&word.text.as_str())) {
-        context.keywords(RIGHT_TARGETS, "what the right is to");
+        context.keywords(RIGHT_TARGETS, "the target of the permission");
         if context.part.contains(':') {
             for head in ["ref:", "meta:", "params:", "utilization:", "location:"] {
                 objects(context, head, |found| head == "ref:" || is_resource(found));
@@ -398,7 +398,7 @@ fn alert(context: &mut CompletionContext<'_>) {
         .rposition(|word| ["select", "to", "attributes", "meta"].contains(&word.text.as_str()))
     {
         Some(at) if context.words.get(at).is_some_and(|word| word.is("select")) => {
-            context.keywords(&ALERT_KINDS[..3], "what is told of");
+            context.keywords(&ALERT_KINDS[..3], "the kind of event");
         }
         Some(at) if context.words.get(at).is_some_and(|word| word.is("meta")) => {
             for (name, about) in [

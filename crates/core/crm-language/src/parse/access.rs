@@ -69,7 +69,7 @@ fn permission(cursor: &mut Cursor<'_>, mut draft: Draft, names: [&str; 2]) -> Pa
         cursor.at += 1;
     }
     if !["xpath", reference, kind].iter().any(|name| draft.get(name).is_some()) {
-        return cursor.fail_at(start, "what the right is to is missing", RIGHT_TARGETS);
+        return cursor.fail_at(start, "the target of the permission is missing", RIGHT_TARGETS);
     }
     if let Some(attribute) = attribute {
         if draft.get(kind).is_none() {

@@ -55,7 +55,7 @@ fn select(cursor: &mut Cursor<'_>) -> Parsed<Draft> {
         select.children.push(kind);
     }
     if select.children.is_empty() {
-        return cursor.fail("what to tell of is missing", ALERT_KINDS);
+        return cursor.fail("the kind of event is missing", ALERT_KINDS);
     }
     Ok(select)
 }

@@ -142,7 +142,7 @@ impl SetParser {
         match *piece {
             Piece::Open(bracket) => {
                 if self.open.is_some() {
-                    return cursor.fail_at(span, "sets cannot stand within each other", &[]);
+                    return cursor.fail_at(span, "sets cannot be nested", &[]);
                 }
                 self.end_run();
                 self.open = Some((bracket, span));

@@ -1,5 +1,4 @@
-//! Merges the location preferences of a resource into the scores of the resources that it is colocated with. Identifiers call
-//! such a preference a `preference`.
+//! Merges the location preferences of a resource into the scores of the resources that it is colocated with.
 
 use crate::ledger::{Cause, Change};
 use crate::model::{Cluster, Node, NodeIndex, ResourceId, Variant, Weight};
