@@ -3,6 +3,13 @@
 //! Operations of one resource run one at a time, and an operation is written to the journal before its agent runs. Otherwise a
 //! crash could leave a start that no process remembers, and the resource could start a second time. Only fencings and operations
 //! that are safe to repeat run when the journal cannot be written.
+//!
+//! The state is a fold of the journal's records, so recovery and normal operation share their code. A new executor ends all
+//! operations in progress. It repeats monitors and stops, since a failed stop would fence the host, and reports starts and
+//! migrations as failed.
+//!
+//! A stop uses the agent and the parameters with which the resource was started or found, whatever is configured by then. If a
+//! probe by a new agent does not find the resource, it is repeated with the earlier agent.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -49,7 +49,7 @@ pub enum Loss {
 
 pub(crate) fn host_lost(host: &str, loss: &Loss, cause: &str) -> Event {
     let text = match loss {
-        Loss::LeftRing => format!("{host} left the ring without a word"),
+        Loss::LeftRing => format!("{host} left the ring unexpectedly"),
         Loss::Daemon => format!("the daemon of {host} is gone, its host is in the ring"),
         Loss::Silent => format!("the cluster goes on without the daemon of {host}"),
         Loss::Unclean => format!("{host} is unclean"),
@@ -106,7 +106,7 @@ pub(crate) fn view_interrupted(kind: EventKind) -> Event {
 
 pub(crate) fn quorum(quorate: bool) -> Event {
     let text = if quorate { "the cluster has quorum" } else { "the cluster has no quorum" };
-    event(EventKind::Quorum, text, "the bus said so")
+    event(EventKind::Quorum, text, "reported by the bus")
 }
 
 /// A coordinator was elected. `None` means that no member can coordinate.
@@ -114,7 +114,7 @@ pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
     match host {
         Some(host) => of_host(host, event(EventKind::Coordinator, format!("{host} coordinates"), cause)),
         None => {
-            let text = "nobody can coordinate: no member has a complete state and a disk that takes writes";
+            let text = "no coordinator can be elected: no member has a complete state and a writable disk";
             event(EventKind::Coordinator, text, cause)
         }
     }
@@ -123,12 +123,12 @@ pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
 /// Members did not send their hello in time.
 pub(crate) fn hello_timeout(hosts: &[String], seconds: u64) -> Event {
     let text = format!("{} did not answer within {seconds} s", hosts.join(", "));
-    event(EventKind::HelloTimeout, text, "its daemon hangs, or does not come to its turn")
+    event(EventKind::HelloTimeout, text, "its daemon hangs, or gets no CPU time")
 }
 
 pub(crate) fn other_protocol(host: &str, version: u32, ours: u32) -> Event {
     let text = format!("the daemon of {host} speaks protocol {version}, this one {ours}");
-    of_host(host, event(EventKind::Protocol, text, "its greeting cannot be read"))
+    of_host(host, event(EventKind::Protocol, text, "its hello cannot be read"))
 }
 
 /// This daemon cannot be part of the view, and exits so that it is restarted.
@@ -179,7 +179,7 @@ pub(crate) fn stray_order(from: &str) -> Event {
 
 /// The hosts that the bus is configured for.
 pub(crate) fn hosts_configured(hosts: &[&str]) -> Event {
-    event(EventKind::Hosts, format!("the bus is configured for {}", hosts.join(" ")), "the bus said so")
+    event(EventKind::Hosts, format!("the bus is configured for {}", hosts.join(" ")), "reported by the bus")
 }
 
 pub(crate) fn hosts_changed(change: &HostChange) -> Event {
@@ -254,7 +254,7 @@ pub(crate) fn execute(order: &Execute, host: &str) -> Event {
 /// An order never reached the executor.
 pub(crate) fn never_began(order: &Execute, host: &str) -> Event {
     let text = format!("{} {} was ordered and never began", order.task, order.resource);
-    of_order(order, host, event(EventKind::Forgotten, text, "the daemon ended before it told the executor"))
+    of_order(order, host, event(EventKind::Forgotten, text, "the daemon ended before it sent the order to the executor"))
 }
 
 /// An operation ended.
@@ -326,7 +326,7 @@ pub(crate) fn outcome(result: &OperationResult) -> String {
 
 /// A client has reported a resource as failed.
 pub(crate) fn failure_reported(resource: &str, host: &str) -> Event {
-    let event = event(EventKind::Result, format!("{resource} on {host} is said to have failed"), "");
+    let event = event(EventKind::Result, format!("{resource} on {host} is reported as failed"), "");
     let (about_host, result) = (Some(host.to_owned()), Some(EventResult::Failed));
     of_resource(resource, Event { about_host, result, ..event })
 }
@@ -367,7 +367,7 @@ pub(crate) fn fencings_forgotten(host: &str, origin: &str) -> Event {
 pub(crate) fn starts(refused: Option<&str>) -> Event {
     match refused {
         Some(reason) => event(EventKind::Starts, "nothing is started on this host", reason),
-        None => event(EventKind::Starts, "resources are started on this host again", "the executor says so"),
+        None => event(EventKind::Starts, "resources are started on this host again", "reported by the executor"),
     }
 }
 
@@ -416,8 +416,8 @@ pub(crate) fn fence_result(start: &FenceStart, result: &FenceResult) -> Event {
 fn proof_text(proof: ProofLevel) -> &'static str {
     match proof {
         ProofLevel::None => "nothing proves it",
-        ProofLevel::Human => "a human vouches",
-        ProofLevel::AgentReported => "its agent says so",
+        ProofLevel::Human => "confirmed by an operator",
+        ProofLevel::AgentReported => "reported by its agent",
         ProofLevel::OffVerified => "its device was read back",
     }
 }
@@ -440,14 +440,14 @@ pub(crate) fn fence_held(host: &str, why: &str) -> Event {
 }
 
 pub(crate) fn confirmed_as_off(host: &str, origin: &str) -> Event {
-    let event = event(EventKind::FenceResult, format!("{origin} vouches that {host} is off"), "human proof");
+    let event = event(EventKind::FenceResult, format!("{origin} confirms that {host} is off"), "human proof");
     of_host(host, Event { operation: Some("off".to_owned()), result: Some(EventResult::Ok), ..event })
 }
 
 /// A host was present after an operator confirmed that it is off, so the confirmation does not count.
 pub(crate) fn confirmation_too_old(host: &str, origin: &str) -> Event {
-    let text = format!("{host} was here after somebody said that it is off: the word does not count");
-    of_host(host, event(EventKind::Refused, text, format!("{origin} said so")))
+    let text = format!("{host} has rejoined since it was confirmed to be off, so the confirmation is ignored");
+    of_host(host, event(EventKind::Refused, text, format!("confirmed by {origin}")))
 }
 
 /// An operator asked to proceed without a host that is present.

@@ -114,7 +114,7 @@ impl Guard {
     fn done(&mut self, order: WatchdogCommand, result: io::Result<WatchdogOutcome>) {
         let time = |timeout_ms: &Option<u64>| match timeout_ms {
             Some(timeout_ms) => format!("{} s", timeout_ms.div_ceil(1000)),
-            None => "a time that its driver does not tell".to_owned(),
+            None => "an unknown time".to_owned(),
         };
         match &result {
             Ok(WatchdogOutcome::Armed(timeout_ms)) => {

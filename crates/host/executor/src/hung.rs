@@ -1,5 +1,6 @@
 //! Kills a daemon that hangs. Such a daemon does nothing for its host, and no other host can wake it. After the kill, its
-//! supervisor starts a new daemon, which finds all resources still running.
+//! supervisor starts a new daemon, which finds all resources still running. This cannot be left to fencing, because the daemons
+//! of all hosts may hang at once.
 
 use std::time::{Duration, Instant};
 

@@ -201,7 +201,7 @@ impl Shell {
                     if terminations > 1 {
                         return Ok(());
                     }
-                    info!("told to end: operations under way are awaited");
+                    info!("shutdown requested, waiting for running operations");
                     self.feed(Input::Request(Request::Shutdown));
                 }
                 () = until(due) => self.feed(Input::Timeout),

@@ -228,7 +228,7 @@ const BEGIN_MS: u64 = 1_700_000_000_000;
 fn events() -> Vec<Event> {
     let table: [(u64, &str, &str, &str, &str); 11] = [
         (0, "plan", "", "transition 1 has 3 steps", "the cluster starts"),
-        (1, "view", "", "the cluster's members are host1 host2", "the bus said so"),
+        (1, "view", "", "the cluster's members are host1 host2", "reported by the bus"),
         (2, "plan-ended", "", "transition 1 is complete", "its last step ended"),
         (300, "host-lost", "host2", "host2 is unclean", "the view changed"),
         (400, "plan", "", "transition 2 has 2 steps", "the configuration changed to 0.2.0"),

@@ -243,7 +243,7 @@ pub(crate) fn failures(checks: &[FenceCheck]) -> Vec<String> {
         let target = check.target.as_ref().map(|target| format!(" for {target}")).unwrap_or_default();
         let FenceCheck { device, by, action, answer, .. } = check;
         format!(
-            "{device} may not be able to fence: its {action}{target} failed on {by} ({answer}); `hafen fence drill` looks again"
+            "{device} may not be able to fence: its {action}{target} failed on {by} ({answer}); `hafen fence drill` checks it again"
         )
     };
     failed.map(sentence).collect()

@@ -247,7 +247,7 @@ fn a_request_that_is_repeated_is_not_run_again() {
     bench.execute(1, operation("a", "start", 0, "3:1:0:u"));
     bench.end(2, "a start", end(0));
     bench.execute(3, operation("a", "start", 0, "3:1:0:u"));
-    assert_eq!(bench.results(), ["a start 0", "a start 0"], "the result is told again");
+    assert_eq!(bench.results(), ["a start 0", "a start 0"], "the result is reported again");
     assert_eq!(bench.running(), [""; 0]);
     bench.execute(4, operation("a", "start", 0, "3:2:0:u"));
     assert_eq!(bench.running(), ["a start"], "another transition is another request");
@@ -309,7 +309,7 @@ fn after_a_crash_starts_have_failed_and_the_rest_goes_on() {
         "nothing is forgotten, and no start is run twice"
     );
     bench.execute(5, operation("a", "start", 0, "1:1:0:u"));
-    assert_eq!(bench.results(), ["a start 1"], "asked again, the failure is told again");
+    assert_eq!(bench.results(), ["a start 1"], "asked again, the failure is reported again");
     bench.handle(at(6), Input::Connected);
     assert_eq!(bench.results(), ["a start 1"]);
 }

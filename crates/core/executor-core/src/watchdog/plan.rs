@@ -163,7 +163,7 @@ impl WatchdogPlan {
         };
         match running.timeout_ms {
             None => lasting(format!(
-                "the watchdog's driver does not tell after which time it resets this host, {COUNTED_ON}: use another watchdog, or \
+                "the watchdog's driver does not report its timeout, {COUNTED_ON}: use another watchdog, or \
                  set stonith-watchdog-timeout=0"
             )),
             Some(timeout_ms) if timeout_ms > wanted.limit_ms => lasting(format!(

@@ -213,7 +213,7 @@ fn a_host_without_which_the_cluster_goes_on_is_not_awaited() {
     driver.go_without(&BTreeSet::from([HostId(4)]));
     assert_eq!(driver.aborted(), None, "it had nothing to do");
     driver.go_without(&BTreeSet::from([HostId(2)]));
-    assert_eq!(driver.aborted(), Some("host2 tells nothing of vm1_start_0"));
+    assert_eq!(driver.aborted(), Some("host2 reports no result of vm1_start_0"));
     assert!(!driver.is_finished(), "host3 answers");
     assert_eq!(driver.operation_ended(&key(2, 0), 0, 0), CompletionMatch::AsPlanned);
     assert!(driver.is_finished());

@@ -59,11 +59,11 @@ impl fmt::Display for WaitingFor {
                 write!(f, "waits for {}", inputs.join(", "))
             }
             WaitingFor::FailedInput(input) => write!(f, "never begins: {input} failed"),
-            WaitingFor::BatchLimit => f.write_str("waits for a place within batch-limit"),
-            WaitingFor::HostLimit(host) => write!(f, "waits for a place on host {host}"),
+            WaitingFor::BatchLimit => f.write_str("waits for a slot within batch-limit"),
+            WaitingFor::HostLimit(host) => write!(f, "waits for a slot on host {host}"),
             WaitingFor::MigrationLimit(host) => write!(f, "waits for migration-limit on host {host}"),
             WaitingFor::Priority => f.write_str("waits for its turn by priority"),
-            WaitingFor::StartLimit => f.write_str("waits for a place within vm-start-limit"),
+            WaitingFor::StartLimit => f.write_str("waits for a slot within vm-start-limit"),
             WaitingFor::Drain => f.write_str("waits for its host's live migrations"),
             WaitingFor::Apart => f.write_str("waits for another VM to leave its target"),
             WaitingFor::Aborted(cause) => write!(f, "never begins: {cause}"),
@@ -98,7 +98,7 @@ impl Driver {
         let lost = self.keys.iter().filter_map(|(key, id)| {
             let action = theirs(id)?;
             let node = action.node.as_ref().map_or("", |node| node.uname.as_str());
-            Some((key.clone(), format!("{node} tells nothing of {}", action.operation_key())))
+            Some((key.clone(), format!("{node} reports no result of {}", action.operation_key())))
         });
         for (key, what) in lost.collect::<Vec<_>>() {
             self.abort(&what);

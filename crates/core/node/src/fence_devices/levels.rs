@@ -95,7 +95,7 @@ fn refusal(situation: &FencingInputs<'_>, device: FencingDevice<'_>, uname: &str
         let listed = device.listed_targets().unwrap_or_default().join(", ");
         return Some(format!("is for {}", if listed.is_empty() { "no host" } else { &listed }));
     }
-    situation.learned.refuses(device.id(), uname).then(|| "says that it does not control it".to_owned())
+    situation.learned.refuses(device.id(), uname).then(|| "reports that it does not control it".to_owned())
 }
 
 /// Returns the levels for `on`. All devices that provide unfencing form one level, so each must succeed.

@@ -17,7 +17,7 @@ pub fn warnings(cib: &Cib) -> Vec<String> {
 fn about(agent: &str) -> Option<&'static str> {
     match agent {
         "null" | "external/null" => Some(
-            "null fences nothing, it only says so: a host that still runs destroys shared data. \
+            "null fences nothing, it only reports success: a host that still runs destroys shared data. \
              Use a device that cuts the power",
         ),
         "external/ssh" | "ssh" => Some(

@@ -417,7 +417,7 @@ mod tests {
         let found = probed_again(&mut replica, "vm");
         let [alarm] = &found[..] else { panic!("{found:?}") };
         assert_eq!((alarm.resource.as_str(), alarm.since, alarm.hosts.len()), ("vm", 102, 2));
-        assert!(replica.find_doubles().is_empty(), "it is told once");
+        assert!(replica.find_doubles().is_empty(), "it is reported once");
         replica.hosts.get_mut(&HostId(1)).expect("host1").status = HostStatus::default();
         assert_eq!(replica.find_double("vm", Some(150)), None);
         assert_eq!((replica.alarms[0].until, &replica.alarms[0].acknowledged), (Some(150), &None));
@@ -474,7 +474,7 @@ mod tests {
             let mut replica = both_run("vm", HostState::Member);
             replica.take_alarms(&BTreeMap::from([(member(1), hello(first)), (member(2), hello(second))]));
             assert_eq!(replica.alarms, seen_to);
-            assert!(replica.find_doubles().is_empty(), "the same is not told again");
+            assert!(replica.find_doubles().is_empty(), "the same is not reported again");
             assert_eq!(replica.possible_doubles().count(), 0);
         }
     }

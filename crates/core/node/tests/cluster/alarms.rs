@@ -208,7 +208,7 @@ fn hosts_of_the_previous_release_understand_the_messages() {
     let old = r#"{"Operator":{"Replan":{"cause":"alice"}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");
     let Message::Operator(OperatorRequest::Replan { acknowledged: None, .. }) = &read else { panic!("{read:?}") };
-    assert_eq!(serde_json::to_string(&read).expect("text"), old, "nothing new is said without need");
+    assert_eq!(serde_json::to_string(&read).expect("text"), old, "no new field is sent without need");
     let old = r#"{"Operator":{"ConfirmOff":{"host":2,"origin":"alice","wall_ms":1}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");
     assert!(matches!(read, Message::Operator(OperatorRequest::ConfirmOff { run: None, .. })), "{read:?}");

@@ -83,7 +83,7 @@ fn the_host_of_a_daemon_that_goes_on_hanging_is_fenced() {
         "it had daemon-restart-timeout to come back: {}",
         world.now_ms - began
     );
-    world.until("the machines run", |world| {
+    world.until("the VMs run", |world| {
         settled(world, 1) && running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1
     });
     assert!(!running_on(&world, "vm1").contains(&3) && !running_on(&world, "vm2").contains(&3));
@@ -154,7 +154,7 @@ fn a_daemon_of_another_version_is_named_so_and_not_waited_for() {
     assert!(host3.reason.contains("speaks protocol 0"), "{host3:?}");
     world.pass(40_000);
     let fenced = world.events.iter().any(|event| event.kind.as_str() == "fence-start");
-    assert!(!fenced, "a version is mended by a human\n{}", world.story());
+    assert!(!fenced, "only an operator can fix a version\n{}", world.story());
 }
 
 #[test]

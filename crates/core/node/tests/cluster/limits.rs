@@ -107,7 +107,7 @@ fn a_lasting_load_is_reported_and_known_to_the_next_coordinator() {
     assert_eq!(
         reported,
         HostLoad { level: LoadLevel::High, cores: 2, usage: None },
-        "who comes later is told too"
+        "a later member learns it too"
     );
     assert_eq!(start_all(&mut world).0[2], 1, "{}", world.story());
 }

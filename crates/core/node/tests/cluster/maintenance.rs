@@ -175,7 +175,7 @@ fn a_lifetime_ends_by_itself() {
     world.pass(45_000);
     assert!(!world.runs(1, "r"), "its time is not over");
     world.pass(20_000);
-    assert_eq!(running_on(&world, "r"), [1], "nobody said anything: {}", world.story());
+    assert_eq!(running_on(&world, "r"), [1], "nothing was reported: {}", world.story());
 }
 
 /// Formats seconds since the Unix epoch as a date for a rule. The time must be on the day on which the simulated clock starts.

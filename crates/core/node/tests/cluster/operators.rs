@@ -37,7 +37,7 @@ fn a_host_that_has_just_booted_shoots_nobody_until_a_human_says_so() {
     let waits = world.status(1).waiting_for.expect("it waits");
     assert!(waits.contains("host2") && waits.contains("hafen quorum proceed-without host2"), "{waits}");
     let request = world.ask(1, proceed_without("host2"));
-    world.until("the machines run", both_run);
+    world.until("the VMs run", both_run);
     assert!(matches!(world.replies[&request], Reply::Done { .. }));
     assert_eq!(world.proceeded, [(1, BTreeSet::from([HostId(2)]))]);
     let records = history(&mut world, 1);
@@ -55,7 +55,7 @@ fn a_manual_confirmation_counts_whatever_proof_devices_must_give() {
     world.boot(HostId(1));
     world.until("quorum", |world| world.node(1).quorate());
     world.ask(1, proceed_without("host2"));
-    world.until("the machines run", both_run);
+    world.until("the VMs run", both_run);
     assert_eq!(history(&mut world, 1)[0].outcome, FenceOutcome::Succeeded);
     let edits = vec![Edit::Property { name: "batch-limit".to_string(), value: Some("7".to_string()) }];
     let change = Request::Change { edits, without_quorum: false, origin: "alice".to_string(), written: None };
@@ -70,9 +70,9 @@ fn two_hosts_that_have_seen_each_other_shoot() {
     let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     world.power_off(HostId(2));
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     let records = history(&mut world, 1);
     assert_eq!(records.len(), 1, "{records:?}");
     assert_eq!((records[0].target.as_str(), records[0].outcome), ("host2", FenceOutcome::Succeeded));
@@ -95,21 +95,21 @@ fn a_cluster_that_waits_for_all_names_whom_and_goes_on_without_it() {
     let waits = world.status(2).waiting_for.expect("it waits");
     assert!(waits.contains("host3") && waits.contains("hafen quorum proceed-without host3"), "{waits}");
     world.ask(2, proceed_without("host3"));
-    world.until("the machines run", both_run);
+    world.until("the VMs run", both_run);
     assert!(
         !world.events.iter().any(|event| event.kind.as_str() == "fence-start"),
         "it is proven off\n{}",
         world.story()
     );
     let notified: BTreeSet<u32> = world.proceeded.iter().map(|(host, _)| *host).collect();
-    assert_eq!(notified, BTreeSet::from([1, 2]), "every engine is told");
+    assert_eq!(notified, BTreeSet::from([1, 2]), "every engine is notified");
 }
 
 #[test]
 fn a_host_that_waits_for_others_after_it_had_planned_alone_sleeps_meanwhile() {
     let soon = r#"<nvpair id="soon" name="cluster-recheck-interval" value="10s"/></cluster_property_set>"#;
     let mut world = World::new(2, &VMS.replacen("</cluster_property_set>", soon, 1));
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     world.power_off(HostId(2));
     world.kill_daemon(HostId(1));
     world.pass(100);
@@ -142,7 +142,7 @@ fn who_goes_on_without_several_hosts_says_so_of_all_of_them() {
     world.pass(1_000);
     assert_eq!(named(&world.status(1)), ["host3"], "the next one is named");
     world.ask(1, proceed_without("host3"));
-    world.until("the machines run", both_run);
+    world.until("the VMs run", both_run);
     let both = BTreeSet::from([HostId(2), HostId(3)]);
     assert_eq!(world.proceeded.last(), Some(&(1, both)), "their votes are left out together");
 }
@@ -162,8 +162,8 @@ fn the_last_of_three_goes_on_when_both_others_are_confirmed_off() {
     assert!(!world.node(1).quorate() && !both_run(&world));
     assert_eq!(command(&mut world).as_deref(), Some("hafen quorum proceed-without host3"), "the next one");
     world.ask(1, proceed_without("host3"));
-    world.until("the machines run", both_run);
-    assert_eq!(world.proceeded.last(), Some(&(1, BTreeSet::from([HostId(2), HostId(3)]))), "both are told");
+    world.until("the VMs run", both_run);
+    assert_eq!(world.proceeded.last(), Some(&(1, BTreeSet::from([HostId(2), HostId(3)]))), "both are reported");
 }
 
 #[test]
@@ -329,9 +329,9 @@ fn a_host_that_joins_stands_for_none_of_those_that_may_know_more() {
     let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     world.power_off(HostId(1));
-    world.until("the machines run", |world| settled(world, 2) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 2) && both_run(world));
     let alone = changes(&mut world, 2, "7");
     world.until("the change is acknowledged", |world| is_done(world, alone));
     world.power_off(HostId(2));
@@ -345,7 +345,7 @@ fn a_host_that_joins_stands_for_none_of_those_that_may_know_more() {
     assert!(!is_done(&world, blind), "{}", world.story());
     world.boot(HostId(2));
     world.until("three are configured", |world| world.node(1).replica().configured.len() == 3);
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     for host in 1..=3 {
         assert_eq!(limit(&world, host).as_deref(), Some("7"), "{}", world.story());
     }
@@ -356,9 +356,9 @@ fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
     let mut world = World::dark(2, VMS, |settings| settings.two_node = true);
     world.boot(HostId(1));
     world.boot(HostId(2));
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     world.power_off(HostId(2));
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     // Each new ring raises the term.
     for _ in 0..5 {
         world.sequencer(Input::Reform(HostId(1)));
@@ -368,7 +368,7 @@ fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
     world.boot(HostId(2));
     world.until("quorum", |world| world.node(2).quorate());
     world.ask(2, proceed_without("host1"));
-    world.until("the machines run", both_run);
+    world.until("the VMs run", both_run);
     let request = world.ask(2, property("cluster-name", "kept"));
     world.until("an answer", |world| world.replies.contains_key(&request));
     assert_eq!(world.replies[&request], Reply::Done { note: None });
@@ -409,7 +409,7 @@ fn the_last_host_needs_no_new_confirmations_after_a_restart_of_its_daemon() {
         world.pass(60_000);
         world.ask(1, proceed_without(host));
     }
-    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.until("the VMs run", |world| settled(world, 1) && both_run(world));
     world.kill_daemon(HostId(1));
     world.pass(100);
     world.start_daemon(HostId(1));

@@ -63,7 +63,7 @@ fn moved_unseen() -> World {
 fn nothing_starts_until_a_silent_host_that_was_out_of_sight_is_fenced() {
     let mut world = moved_unseen();
     never_runs_twice(&mut world, 10);
-    assert_eq!(world.status(1).waiting_for.as_deref(), Some("the daemon of host3 to tell what runs there"));
+    assert_eq!(world.status(1).waiting_for.as_deref(), Some("the daemon of host3 to report what runs there"));
     never_runs_twice(&mut world, 20);
     assert_eq!(running_on(&world, "vm1"), [2], "{}", world.story());
 }

@@ -90,7 +90,7 @@ fn nobody_waits_for_ever_for_who_was_there() {
     world.hang(2);
     world.sequencer(Input::HealAll);
     let has_three_hellos = |world: &World| world.node(1).membership().hellos.len() == 3;
-    world.until("three have greeted", has_three_hellos);
+    world.until("three hellos are in", has_three_hellos);
     world.hang(3);
     world.until("two go on", |world| {
         [1, 4].iter().all(|&host| world.node(host).membership().silent == part(&[2, 3]))

@@ -213,9 +213,9 @@ fn quorum_counts_only_for_the_ring_of_the_view() {
     joiner.quorum_changed(ring(2), true);
     assert_eq!(joiner.quorate(), None);
     joiner.view_changed(&view(1));
-    assert_eq!(joiner.quorate(), None, "nothing was said of ring 1");
+    assert_eq!(joiner.quorate(), None, "nothing was reported for ring 1");
     joiner.view_changed(&view(2));
-    assert_eq!(joiner.quorate(), Some(true), "it was said before the view came");
+    assert_eq!(joiner.quorate(), Some(true), "it was reported before the view came");
     joiner.quorum_changed(ring(1), false);
     assert_eq!(joiner.quorate(), Some(true), "late word of an old ring");
     joiner.quorum_changed(ring(2), false);

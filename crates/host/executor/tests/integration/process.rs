@@ -74,7 +74,7 @@ async fn a_daemon_that_comes_back_gets_what_it_missed() {
     let mut next = host.connect().await;
     assert!(matches!(daemon.end().await, ClientError::Closed), "there is one daemon at a time");
     next.execute("vm3", "start", 0).await;
-    assert_eq!(short(&next.result().await), "vm3 start 0 0", "what was acknowledged is not told again");
+    assert_eq!(short(&next.result().await), "vm3 start 0 0", "what was acknowledged is not reported again");
     assert_eq!(host.count("vm2 start begin"), 1);
 }
 
@@ -296,7 +296,7 @@ async fn on_sigterm_it_awaits_its_agents_and_reaps_orphans() {
     .await;
     hafen_sys::kill_process(orphan.pid, Signal::KILL).expect("it can be killed");
     until(|| process_status(orphan.pid).is_err(), "the orphan to be reaped").await;
-    hafen_sys::kill_process(executor, Signal::TERM).expect("it can be told");
+    hafen_sys::kill_process(executor, Signal::TERM).expect("it can be signalled");
     // Retry, because the signal takes time to arrive.
     loop {
         daemon.execute("vm2", "monitor", 0).await;

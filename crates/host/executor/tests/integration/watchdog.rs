@@ -218,7 +218,7 @@ async fn one_that_cannot_be_disarmed_is_fed_after_the_daemon_has_left_and_by_eve
     // Wait longer than a daemon's report stays valid.
     switch.until("feed", fed + 12).await;
     let executor = host.executor.as_ref().expect("it runs").id();
-    hafen_sys::kill_process(executor, Signal::TERM).expect("told to end");
+    hafen_sys::kill_process(executor, Signal::TERM).expect("it can be signalled");
     let fed = switch.count("feed");
     switch.until("feed", fed + 3).await;
     // The executor exits as soon as a daemon connects, which can then start its successor.

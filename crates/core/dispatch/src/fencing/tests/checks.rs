@@ -138,7 +138,7 @@ fn a_lost_executor_ends_all_drills() {
         run_all(&mut drills, todo, &[])
     };
     assert!(!drilled[0][0].succeeded && !drills.is_drilling());
-    assert!(drills.is_of_other(StateVersion::default()), "all is learned anew");
+    assert!(drills.is_of_other(StateVersion::default()), "all is learned again");
 }
 
 #[test]

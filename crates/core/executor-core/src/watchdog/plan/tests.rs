@@ -73,7 +73,7 @@ fn one_that_waits_too_long_is_fed_and_starts_are_refused_with_the_way_out() {
     plan.done(WatchdogCommand::Arm(long_limit), armed(30_000), 1);
     assert_eq!(reason(&plan), "");
     plan.done(WatchdogCommand::Arm(long_limit), Ok(WatchdogOutcome::Armed(None)), 1);
-    assert!(reason(&plan).contains("does not tell"));
+    assert!(reason(&plan).contains("does not report"));
 }
 
 #[test]

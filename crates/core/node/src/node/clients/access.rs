@@ -54,7 +54,7 @@ impl Node {
             UserRight::Host(host) => judge.host(host),
             UserRight::ThisHost => judge.host(Some(&self.identity.uname)),
             UserRight::Administrator => {
-                judge.need(judge.rights.writes_resources(&live), "manage the hosts' guests and disks")
+                judge.need(judge.rights.writes_resources(&live), "manage the hosts' VMs and disks")
             }
             UserRight::Root => Err(refusal(user, "take the rights of another user")),
         }

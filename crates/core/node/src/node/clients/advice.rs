@@ -30,7 +30,7 @@ impl Node {
         // If several hosts are off for good, the operator confirms them one at a time.
         let next = absent.iter().find(|(host, _)| !self.quorum.given_up().contains(host)).or(absent.first());
         let Some(&(&next_host, next)) = next else {
-            return "the bus has not said that there is one".to_owned();
+            return "the bus has not reported quorum".to_owned();
         };
         let names = absent.iter().map(|(_, uname)| uname.as_str()).collect::<Vec<_>>().join(", ");
         let situation = if absent.len() + 1 == configured.len() {

@@ -126,7 +126,7 @@ impl Node {
             request,
             ErrorCode::UnknownOutcome,
             text,
-            "look with `hafen config show` whether it is there",
+            "check with `hafen config show` whether the change was applied",
         );
     }
 
@@ -168,7 +168,7 @@ impl Node {
                             request,
                             ErrorCode::Timeout,
                             text,
-                            "`hafen status` tells what the cluster waits for",
+                            "`hafen status` shows what the cluster waits for",
                         );
                     }
                 }

@@ -37,7 +37,7 @@ impl Node {
                 (NodeState::Unclean, "no host is connected to it, and it may run resources".to_owned())
             }
             RemoteState::Empty(Some(ProofLevel::Human), _) => {
-                (NodeState::Offline, "somebody has vouched that it is off".to_owned())
+                (NodeState::Offline, "an operator has confirmed that it is off".to_owned())
             }
             RemoteState::Empty(Some(_), _) => {
                 (NodeState::Offline, "it was fenced and has not come back".to_owned())
@@ -77,7 +77,7 @@ impl Node {
                 what: format!(
                     "the remote node {name} is lost, and {trouble}. Until it answers or is known to be off, {blocked} is started"
                 ),
-                fix: format!("Mend its network or its fence device. {way_out}"),
+                fix: format!("Repair its network or its fence device. {way_out}"),
                 remedy: None,
                 host: Some(name.to_owned()),
             })

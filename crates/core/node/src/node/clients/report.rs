@@ -80,18 +80,18 @@ impl Node {
                 let missing = self.membership.missing();
                 let names: Vec<String> =
                     missing.iter().map(|member| self.replica.uname(member.host)).collect();
-                format!("the greeting of {}", names.join(", "))
+                format!("the hello of {}", names.join(", "))
             }
             Phase::Copying => "the coordinator's copy of the cluster's state".to_string(),
             Phase::Synchronised if self.membership.coordinator.is_none() => {
-                "a disk that takes writes: nobody can coordinate".to_string()
+                "a writable disk, without which no coordinator can be elected".to_string()
             }
             Phase::Synchronised if self.requests.is_settled() => return None,
             Phase::Synchronised if self.quorum.quorate() == Some(false) && !self.replica.startup_complete => {
                 format!("quorum: {}", self.without_quorum(advice_list))
             }
             Phase::Synchronised if let Some(name) = self.awaited_host() => {
-                format!("the daemon of {name} to tell what runs there")
+                format!("the daemon of {name} to report what runs there")
             }
             Phase::Synchronised if !self.fencer.held_back().is_empty() => {
                 let held = self.fencer.held_back().iter();
@@ -157,10 +157,10 @@ impl Node {
             }
             HostState::Down { proof: None } => (NodeState::Offline, "it left in good order".to_string()),
             HostState::Down { proof: Some(ProofLevel::None) } => {
-                (NodeState::Offline, "its fence device says that it is off, and proves nothing".to_string())
+                (NodeState::Offline, "its fence device reports it as off, without proof".to_string())
             }
             HostState::Down { proof: Some(ProofLevel::Human) } => {
-                (NodeState::Offline, "somebody has vouched that it is off".to_string())
+                (NodeState::Offline, "an operator has confirmed that it is off".to_string())
             }
             HostState::Down { proof: Some(_) } => {
                 (NodeState::Offline, "it was fenced and has not come back".to_string())

@@ -127,7 +127,7 @@ impl Node {
             Request::Fence { .. } if !self.quorate() && !self.local.may_fence() => {
                 let message =
                     format!("{} has had no quorum since it booted: it may fence nobody", self.identity.uname);
-                let hint = "If this host sees no other one, mend its own network: the others may be well";
+                let hint = "If this host sees no other host, check its own network. The others may be healthy";
                 self.refuse(request, ErrorCode::NoQuorum, message, hint);
             }
             Request::Fence { host, action, origin } => match self.replica.node_by_name(&host) {
@@ -247,7 +247,7 @@ impl Node {
         if let Some((request, asked)) = self.requests.asked.pop_front() {
             let note = match asked {
                 ClusterRequest::Operator(OperatorRequest::Replan { .. }) => None,
-                ClusterRequest::Operator(_) => Some("asked; `hafen events` tells how it goes".to_string()),
+                ClusterRequest::Operator(_) => Some("asked; `hafen events` shows the progress".to_string()),
                 ClusterRequest::CleanUp { .. } | ClusterRequest::Attribute(_) => None,
             };
             self.reply(request, Reply::Done { note });
@@ -260,7 +260,7 @@ impl Node {
             request,
             ErrorCode::NoCoordinator,
             text,
-            "wait, or ask another host; `hafen status` tells what it waits for",
+            "wait, or ask another host; `hafen status` shows what it waits for",
         );
     }
 

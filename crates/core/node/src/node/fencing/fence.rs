@@ -47,7 +47,7 @@ impl Node {
                 "its partition has no quorum, and no-quorum-policy fences it".to_owned()
             }
             _ => self.failure_that_fences(target).map_or_else(
-                || "an operation on it failed in a way that only fencing mends".to_string(),
+                || "an operation on it failed in a way that requires fencing".to_string(),
                 |failure| words_of(&failure),
             ),
         }
@@ -75,7 +75,7 @@ impl Node {
         let choice = match is_named {
             true => self.choose_fencing(&uname, action),
             // Only the host's node ID is known, and a device may have an outlet with that number for another host.
-            false => Err(format!("host {target} has not told its name")),
+            false => Err(format!("host {target} has not reported its name")),
         };
         let choice = choice.and_then(|choice| {
             self.may_end(target, &choice, origin.is_some() && action == "off")?;
@@ -341,7 +341,7 @@ impl Node {
             return;
         }
         if self.is_stale_fence_request(&start) {
-            let why = format!("{by} has lost quorum since it was told to fence {target}");
+            let why = format!("{by} has lost quorum since it was ordered to fence {target}");
             return self.fencing_not_begun(start.id, why);
         }
         self.outputs.push_back(Output::Fence(Box::new(start)));

@@ -40,7 +40,7 @@ impl Node {
                         "no resource is started on any host"
                     }
                 ),
-                fix: format!("Mend its fence device. {way_out}"),
+                fix: format!("Repair its fence device. {way_out}"),
                 remedy: None,
                 host: Some(name.clone()),
             })

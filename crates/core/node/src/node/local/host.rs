@@ -357,7 +357,7 @@ impl Local {
         self.watchdog.is_some()
     }
 
-    /// Returns the report for the executor, if it differs from the last. A doomed host never feeds its watchdog.
+    /// Returns the report for the executor, if it differs from the last. A host that fences itself never feeds its watchdog.
     pub(super) fn report_watchdog(
         &mut self,
         may_feed: bool,

@@ -3,7 +3,7 @@
 //! Members may enter a view with different states, and a stale one would lose changes or records of running resources. So the
 //! best state wins. No votes are needed: all members get the same hellos in the same order, and rank them in the same way.
 //!
-//! - Every member has sent its hello, or the others go on without it (`greeting.rs`).
+//! - Every member has sent its hello, or the others go on without it (`hello.rs`).
 //! - The member that last saw an absent host sends its record of that host (`collect_last_seen`).
 //! - The member with the best state coordinates (`elect`). Members with another state get a copy.
 //! - If the coordinator's disk fails later, another synchronised member takes over (`succeed`).
@@ -46,7 +46,7 @@ impl Node {
             Ok(record) => self.membership.record_delivered(host, record),
             Err(error) => {
                 let name = self.replica.uname(from.host);
-                return self.diverged(&format!("what {name} tells of a host is unreadable: {error}"));
+                return self.diverged(&format!("a host record from {name} is unreadable: {error}"));
             }
         };
         self.collect_last_seen(in_order);
@@ -61,7 +61,7 @@ impl Node {
             self.storage.state_accepted();
         }
         let name = self.membership.coordinator.map(|member| self.name_from_hello(member));
-        self.log(events::coordinator(name.as_deref(), "all members have greeted"));
+        self.log(events::coordinator(name.as_deref(), "all members have sent their hello"));
         if self.membership.synchronised.contains(&self.me().host) {
             self.take_last_seen(in_order);
             for (host, loss) in self.replica.change(in_order).void_outdated_waits() {

@@ -123,7 +123,7 @@ impl Node {
             return self.leave_for(reason);
         }
         if self.membership.is_hello_overdue(self.local.knows_its_host(), self.now.monotonic_ms) {
-            let reason = "the executor does not answer, so this host cannot say what it runs".to_string();
+            let reason = "the executor does not answer, so this host cannot report what it runs".to_string();
             self.log(events::executor_silent(&reason));
             self.outputs.push_back(Output::Bus(Transmission::Leave));
             self.outputs.push_back(Output::Exit { reason });

@@ -3,6 +3,9 @@
 //! After a failed migration, either host may have a copy of the VM, and Pacemaker's rules would restart it. Instead, the
 //! coordinator orders recovery steps outside of plans, until only one copy is left. A paused copy is resumed only after the other
 //! host has answered or is proven off, and only with quorum (or `no-quorum-policy=ignore`). Otherwise the VM could run twice.
+//!
+//! The scheduler knows nothing of this. If a plan would retry the migration too soon, the node plans again with that resource
+//! unmanaged, or restarts it where that is allowed. The agents only act and report, so the simulation checks the real decisions.
 
 use std::collections::BTreeMap;
 

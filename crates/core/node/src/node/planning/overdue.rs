@@ -119,7 +119,7 @@ impl Node {
     pub(super) fn step_overdue_fencings(&mut self) {
         for (id, by, took_ms) in self.fencer.overdue(&self.replica.fencings, self.now.monotonic_ms) {
             let error =
-                format!("{} did not tell how it ended within {} s", self.replica.uname(by), took_ms / 1000);
+                format!("{} did not report a result within {} s", self.replica.uname(by), took_ms / 1000);
             let (outcome, wall_ms) = (Err(error), self.now.wall_ms);
             let result =
                 FenceResult { id: id.clone(), outcome, device: None, tried: Vec::new(), took_ms, wall_ms };

@@ -25,7 +25,7 @@ impl Node {
     /// Checks for double runs in the status that the members of a new view have reported.
     pub(crate) fn check_for_doubles(&mut self, in_order: InOrder) {
         for alarm in self.replica.change(in_order).find_doubles() {
-            self.report_alarm(&alarm, "the hosts of the new view say so");
+            self.report_alarm(&alarm, "reported by the hosts of the new view");
         }
     }
 
@@ -122,7 +122,7 @@ impl Node {
         if alarms.is_empty() && fencings.is_empty() {
             return self.reply(request, Reply::Done { note: None });
         }
-        let cause = format!("{origin} has seen to what was told");
+        let cause = format!("acknowledged by {origin}");
         let wall_ms = self.now.wall_ms;
         let acknowledged = Some(Box::new(Acknowledgement { alarms, fencings, origin, wall_ms }));
         self.broadcast_request(request, ClusterRequest::Operator(OperatorRequest::Replan { cause, acknowledged }));
