@@ -13,7 +13,7 @@ use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_vm_config::{Adoption, virtual_machine};
 
-use crate::{Cluster, Failure, Forget, Switch};
+use crate::{Cluster, Failure, CleanupScope, Switch};
 
 /// How long the cluster may take to settle after a step.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
@@ -56,7 +56,7 @@ impl Cluster {
     fn hold_for(&mut self, vm: &str, plan: &Adoption) -> Result<(), Failure> {
         let status = self.settled(vm)?;
         // The VMs will briefly appear stopped. Put everything that would react to that into maintenance too.
-        let machines: Vec<&str> = plan.machines.iter().map(String::as_str).collect();
+        let machines: Vec<&str> = plan.vms.iter().map(String::as_str).collect();
         let (_, preview) = self.forecast(|draft| draft.switch(&machines, Switch::Stop))?;
         let affected = preview.consequences.iter().filter_map(|one| one.subject.split(':').next());
         let held: BTreeSet<&str> = affected.chain(machines.iter().copied()).collect();
@@ -73,11 +73,11 @@ impl Cluster {
             Ok(())
         })?;
         self.settled(vm)?;
-        for machine in &plan.machines {
-            self.forget(Some(machine), &Forget { alone: true, ..Forget::default() })?;
+        for machine in &plan.vms {
+            self.forget(Some(machine), &CleanupScope { alone: true, ..CleanupScope::default() })?;
         }
         let (status, cib) = (self.settled(vm)?, self.cib(false)?);
-        for id in &plan.machines {
+        for id in &plan.vms {
             let should_run = virtual_machine(&cib, id).is_some_and(|machine| machine.should_run);
             if should_run && Adoption::was_running(&cib, id) && !runs(&status, id) {
                 let why = format!(
@@ -106,7 +106,7 @@ impl Cluster {
             Adoption::was_running(&cib, id)
                 && virtual_machine(&cib, id).is_some_and(|machine| !machine.should_run)
         };
-        let is_wanted = adoption(&cib, vm)?.machines.iter().any(is_stopped);
+        let is_wanted = adoption(&cib, vm)?.vms.iter().any(is_stopped);
         match preview.consequences.iter().find(|one| one.interrupts && !one.is_blocked && !is_wanted) {
             Some(harm) => {
                 Err(refused(vm, format!("the cluster would then do this: {harm}. See `hafen status`")))

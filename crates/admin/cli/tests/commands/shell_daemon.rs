@@ -146,7 +146,7 @@ fn a_second_interrupt_leaves_and_says_what_is_not_known() {
     let output = child.wait_with_output().expect("it ends");
     assert_eq!(output.status.code(), Some(130));
     let err = String::from_utf8_lossy(&output.stderr);
-    assert!(err.contains("left without an answer: `hafen crm configure show` tells"), "{err}");
+    assert!(err.contains("left without an answer: `hafen crm configure show` shows"), "{err}");
 }
 
 #[test]

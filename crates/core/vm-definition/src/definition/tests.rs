@@ -114,7 +114,7 @@ fn a_copy_has_nothing_in_common_with_its_original() {
     };
     for hypervisor in [Hypervisor::Kvm, Hypervisor::Xl] {
         let old =
-            recipe.guest(hypervisor, true, &[("/old".into(), "raw".into())], IdentitySeed(1)).expect("made");
+            recipe.definition(hypervisor, true, &[("/old".into(), "raw".into())], IdentitySeed(1)).expect("made");
         assert_eq!((old.sizes, Some(&old.disks[1].source)), (recipe.sizes, recipe.iso.as_ref()));
         let copy = |files: &[_]| old.cloned("new", files, IdentitySeed(1 << 20)).expect("copied");
         assert_eq!(copy(&[]).clash(&old, |_, _| false).as_deref(), Some("the disk /old"));
@@ -159,7 +159,7 @@ fn a_new_vm_can_report_a_panic_and_discards_only_on_thin_disks() {
     for discards in [false, true] {
         let sizes = Sizes { memory_mib: 64, max_memory_mib: 64, cpus: 1 };
         let recipe = DefinitionSpec { name: "web".into(), sizes, discards, ..DefinitionSpec::default() };
-        let made = recipe.guest(Hypervisor::Kvm, true, &[("/a".into(), "raw".into())], IdentitySeed(1));
+        let made = recipe.definition(Hypervisor::Kvm, true, &[("/a".into(), "raw".into())], IdentitySeed(1));
         let text = made.expect("made").text;
         assert!(text.contains("<panic ") && text.contains("<rng "), "{text}");
         assert_eq!(text.contains("unmap"), discards, "{text}");

@@ -237,7 +237,7 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
         Default::default()
     );
     fixture.expect_output("host1", "cat /etc/libvirt/qemu/vm5.xml.before-hafen", "<name>vm5</name>");
-    fixture.expect_output("host2", "hafen capacity && hafen balance --apply", "All virtual machines have a place");
+    fixture.expect_output("host2", "hafen capacity && hafen balance --apply", "All virtual machines can run after");
     assert_eq!(all_lives(), [(1, 0); 4]);
 
     for host in ["host1", "host2", "host3"] {
