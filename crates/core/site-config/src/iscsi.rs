@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::facts::Facts;
 use crate::finding::listed;
 use crate::plan::{Secrets, needs_package, needs_units};
-use crate::{FileChange, Findings, Iscsi, Portal, CommandSpec, Site, WorkStep, Work};
+use crate::{FileChange, Findings, Iscsi, Portal, WorkCommand, Site, WorkStep, Work};
 
 /// Returns a SAN's configured target, or else the targets that the host has discovered or is logged in to at its portals.
 pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
@@ -173,7 +173,7 @@ fn log_in(
         let words = words.split(' ').chain([value]).map(str::to_owned).collect();
         let is_secret = key.ends_with("password");
         let node_record = is_secret.then(|| (target.to_owned(), portal));
-        WorkStep::Run(CommandSpec { words, may_fail: false, is_secret, node_record })
+        WorkStep::Run(WorkCommand { words, may_fail: false, is_secret, node_record })
     };
     let credentials = |chap: Option<&(String, String)>| match chap {
         Some((user, password)) => vec![

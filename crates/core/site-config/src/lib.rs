@@ -39,4 +39,4 @@ pub use multipath::{CONF as MULTIPATH_CONF, OWN_FILE as MULTIPATH_FILE};
 pub use network::unmet;
 pub use plan::{Plan, Secrets, plan, work};
 pub use stored::{CHANGING, PROPERTY};
-pub use work::{CommandSpec, Stage, WorkStep, ReachabilityCheck, Work};
+pub use work::{WorkCommand, Stage, WorkStep, ReachabilityCheck, Work};

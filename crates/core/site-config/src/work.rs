@@ -48,7 +48,7 @@ impl Stage {
 
 /// A command, which runs without a shell.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CommandSpec {
+pub struct WorkCommand {
     /// The program and its arguments.
     pub words: Vec<String>,
     /// Whether a failure is ignored, because it means that the step was already done.
@@ -62,7 +62,7 @@ pub struct CommandSpec {
     pub node_record: Option<(String, Portal)>,
 }
 
-impl fmt::Display for CommandSpec {
+impl fmt::Display for WorkCommand {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = self.words.len() - usize::from(self.is_secret);
         write!(
@@ -81,13 +81,13 @@ pub enum WorkStep {
     /// Write or remove a file.
     File(FileChange),
     /// Run a command.
-    Run(CommandSpec),
+    Run(WorkCommand),
 }
 
 impl WorkStep {
     /// Creates a command from a line, which is split at spaces.
     pub(crate) fn run(line: impl AsRef<str>) -> Self {
-        Self::Run(CommandSpec {
+        Self::Run(WorkCommand {
             words: line.as_ref().split(' ').map(str::to_owned).collect(),
             may_fail: false,
             is_secret: false,
@@ -98,7 +98,7 @@ impl WorkStep {
     /// Like `run`, for a command whose failure is ignored.
     pub(crate) fn attempt(line: impl AsRef<str>) -> Self {
         match Self::run(line) {
-            Self::Run(run) => Self::Run(CommandSpec { may_fail: true, ..run }),
+            Self::Run(run) => Self::Run(WorkCommand { may_fail: true, ..run }),
             file => file,
         }
     }

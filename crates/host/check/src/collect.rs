@@ -70,7 +70,7 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> CheckInp
     daemon(host, drill, &mut situation, tell);
     nodes.retain(|node| !matches!(situation.others.get(&node.name), Some(HostResponse::Silent { .. })));
     // This fails without the cluster's certificates, which has been reported already.
-    situation.machines = LibvirtSurvey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
+    situation.vms = LibvirtSurvey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
     situation.site = situation.cib.as_ref().and_then(|cib| site(host, cib));
     situation
 }

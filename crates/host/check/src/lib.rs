@@ -78,7 +78,7 @@ pub enum Topic {
     /// Single points of failure.
     SinglePoint,
     /// libvirt and Xen.
-    Machines,
+    #[serde(rename = "machines")] Vms,
     /// The hosts match the site file.
     Site,
 }
@@ -100,7 +100,7 @@ impl Topic {
             Self::Watchdog => "watchdog",
             Self::Quorum => "quorum",
             Self::SinglePoint => "single",
-            Self::Machines => "vms",
+            Self::Vms => "vms",
             Self::Site => "site",
         }
     }
@@ -186,7 +186,7 @@ pub struct CheckInput {
     /// The users and former hosts with access to the cluster.
     pub access: rights::Access,
     /// The hosts' facts about libvirt and Xen.
-    pub machines: LibvirtSurvey,
+    pub vms: LibvirtSurvey,
     /// Differences between the hosts and the site file. `None` without a site file.
     pub site: Option<hafen_site_config::Findings>,
     /// Time of collection, in seconds since the Unix epoch.

@@ -17,14 +17,14 @@ const KEEPALIVE_MAXIMUM_S: u64 = 20;
 const EXPIRY_NOTICE_DAYS: i64 = 30;
 
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
-    let survey = &situation.machines;
+    let survey = &situation.vms;
     let mut migrating = situation.cib.as_ref().map(virtual_machines).unwrap_or_default();
     migrating.retain(|machine| machine.allow_migrate);
     if let Some(cib) = &situation.cib {
         agents(survey, cib, &migrating, lines);
         hafen_operations::pitfalls(cib)
             .into_iter()
-            .for_each(|(what, fix)| lines.warning(Topic::Machines, what, fix));
+            .for_each(|(what, fix)| lines.warning(Topic::Vms, what, fix));
     }
     definitions(survey, lines);
     xendomains(survey, lines);
@@ -51,20 +51,20 @@ fn definitions(survey: &LibvirtSurvey, lines: &mut CheckResults) {
                 "{} cannot start on {host}: the file is missing, empty or damaged",
                 names(&facts.undefined)
             );
-            lines.warning(Topic::Machines, what, "Restore the file, or mount the storage that holds it");
+            lines.warning(Topic::Vms, what, "Restore the file, or mount the storage that holds it");
         }
         if !facts.lasting_locks.is_empty() {
             let what = format!(
                 "{host} has disks of {} on NFS 3 with locks, which outlast its failure",
                 names(&facts.lasting_locks)
             );
-            lines.warning(Topic::Machines, what, "Mount them with NFS 4, or with the option nolock");
+            lines.warning(Topic::Vms, what, "Mount them with NFS 4, or with the option nolock");
         }
         if !facts.defined_twice.is_empty() {
             let what =
                 format!("`virsh start` on {host} can run a second copy of {}", names(&facts.defined_twice));
             lines.warning(
-                Topic::Machines,
+                Topic::Vms,
                 what,
                 Fix::Import { vm: None }
                     .hint(|command| format!("Run {command}, which moves the definition into the cluster")),
@@ -83,7 +83,7 @@ fn autostart(survey: &LibvirtSurvey, lines: &mut CheckResults) {
             "{name} has autostart on for {}: its next boot can run a guest twice",
             names(&facts.autostart)
         );
-        lines.error(Topic::Machines, what, run(Fix::SetUpMigration));
+        lines.error(Topic::Vms, what, run(Fix::SetUpMigration));
     }
 }
 
@@ -92,13 +92,13 @@ fn xendomains(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     let hosts: Vec<String> = armed.map(|(name, _)| name.clone()).collect();
     if !hosts.is_empty() {
         let what = format!("on {}, xendomains can save, restore or stop the cluster's VMs", names(&hosts));
-        lines.warning(Topic::Machines, what, run(Fix::SetUpMigration));
+        lines.warning(Topic::Vms, what, run(Fix::SetUpMigration));
     }
     for (host, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.saved_images.is_empty()) {
         let level = if facts.xendomains_interferes { Level::Error } else { Level::Warning };
         let vms = names(&facts.saved_images);
         let what = format!("{host} has a saved image of {vms}: restoring it can run the VM twice");
-        lines.add(Topic::Machines, level, what, run(Fix::SetUpMigration));
+        lines.add(Topic::Vms, level, what, run(Fix::SetUpMigration));
     }
 }
 
@@ -106,16 +106,16 @@ fn channel(survey: &LibvirtSurvey, level: Level, lines: &mut CheckResults) {
     let broken = survey.broken_channels();
     if broken.is_empty() {
         let hosts: Vec<String> = survey.libvirts().map(|(name, _)| name.clone()).collect();
-        lines.ok(Topic::Machines, format!("the migration channel works on {}", names(&hosts)));
+        lines.ok(Topic::Vms, format!("the migration channel works on {}", names(&hosts)));
     }
     for what in broken {
         let fix = Fix::SetUpMigration.hint(|command| {
             format!("Run {command}. libvirtd must run, and TCP ports 16514 and 49152 to 49215 must be open")
         });
-        lines.add(Topic::Machines, level, what, fix);
+        lines.add(Topic::Vms, level, what, fix);
     }
     for (name, why) in &survey.unknown {
-        lines.warning(Topic::Machines, format!("libvirt on {name} was not checked"), why);
+        lines.warning(Topic::Vms, format!("libvirt on {name} was not checked"), why);
     }
     let mut by_uuid: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (name, facts) in survey.libvirts() {
@@ -125,7 +125,7 @@ fn channel(survey: &LibvirtSurvey, level: Level, lines: &mut CheckResults) {
     }
     for hosts in by_uuid.values().filter(|hosts| hosts.len() > 1) {
         lines.add(
-            Topic::Machines,
+            Topic::Vms,
             level,
             format!("{} have the same host UUID: libvirt does not migrate between them", names(hosts)),
             Fix::SetUpMigration.hint(|command| {
@@ -142,9 +142,9 @@ fn expiry(survey: &LibvirtSurvey, now: u64, level: Level, lines: &mut CheckResul
         let fix = Fix::ReplaceTls
             .hint(|command| format!("Renew it, or change to Hafen's certificates with {command}"));
         if days < 0 {
-            lines.add(Topic::Machines, level, format!("{file} on {name} has expired"), fix);
+            lines.add(Topic::Vms, level, format!("{file} on {name} has expired"), fix);
         } else if days < EXPIRY_NOTICE_DAYS {
-            lines.warning(Topic::Machines, format!("{file} on {name} expires in {days} days"), fix);
+            lines.warning(Topic::Vms, format!("{file} on {name} expires in {days} days"), fix);
         }
     }
 }
@@ -154,7 +154,7 @@ fn settings(survey: &LibvirtSurvey, lines: &mut CheckResults) {
         let hosts: Vec<String> =
             survey.libvirts().filter(|(_, facts)| is(facts)).map(|(name, _)| name.clone()).collect();
         if !hosts.is_empty() {
-            lines.warning(Topic::Machines, format!("on {}, {what}", names(&hosts)), fix);
+            lines.warning(Topic::Vms, format!("on {}, {what}", names(&hosts)), fix);
         }
     };
     warn(
@@ -189,7 +189,7 @@ fn leases(survey: &LibvirtSurvey, lines: &mut CheckResults) {
         by_folder.entry(facts.leases.as_deref()).or_default().push(name.clone());
         if facts.leases.is_some() && !facts.without_lease.is_empty() {
             let what = format!("on {name}, virtlockd holds no lease of {}", names(&facts.without_lease));
-            lines.warning(Topic::Machines, what, "A guest gets its lease at its next start or migration");
+            lines.warning(Topic::Vms, what, "A guest gets its lease at its next start or migration");
         }
     }
     if by_folder.len() > 1 {
@@ -197,14 +197,14 @@ fn leases(survey: &LibvirtSurvey, lines: &mut CheckResults) {
             .iter()
             .map(|(folder, hosts)| format!("{} on {}", folder.unwrap_or("none"), names(hosts)));
         lines.error(
-            Topic::Machines,
+            Topic::Vms,
             format!("the hosts' leases differ: {}", each.collect::<Vec<_>>().join("; ")),
             "Run `hafen vm setup --leases FOLDER` or `hafen vm setup --no-leases`",
         );
     } else if let Some(why) = &survey.lease_fault {
-        lines.error(Topic::Machines, "leases do not protect the guests", why);
+        lines.error(Topic::Vms, "leases do not protect the guests", why);
     } else if let Some(Some(folder)) = by_folder.keys().next() {
-        lines.ok(Topic::Machines, format!("leases are kept in {folder}"));
+        lines.ok(Topic::Vms, format!("leases are kept in {folder}"));
     }
 }
 
@@ -214,12 +214,12 @@ fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines
     };
     for vm in Adoption::unfinished(cib) {
         let what = format!("the adoption of {vm} is not complete, so it is in maintenance");
-        lines.warning(Topic::Machines, what, run(Fix::Adopt { vm: vm.to_owned() }));
+        lines.warning(Topic::Vms, what, run(Fix::Adopt { vm: vm.to_owned() }));
     }
     let old = ids(&|machine| machine.agent == VmAgent::VirtualDomain);
     if let Some(first) = old.first() {
         lines.warning(
-            Topic::Machines,
+            Topic::Vms,
             format!(
                 "with ocf:heartbeat:VirtualDomain, a broken migration can run a guest twice: {}",
                 names(&old)
@@ -237,7 +237,7 @@ fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines
     let stuck = ids(&|machine| immovable.contains(&machine.id) && !may_restart(machine));
     if !stuck.is_empty() {
         lines.warning(
-            Topic::Machines,
+            Topic::Vms,
             format!("live migration of {} will fail: Xen has no shadow paging, which PV guests need for it", names(&stuck)),
             "Change the guest to PVH or HVM. To stop and start it instead, use ocf:hafen:xen with `op migrate_to on-fail=restart`",
         );

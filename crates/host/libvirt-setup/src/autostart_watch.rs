@@ -8,7 +8,7 @@ use std::{fs, thread};
 
 use hafen_system::{Host, HostError, Paths};
 
-use crate::{guests, here, libvirtd, xen_autostart, xendomains};
+use crate::{managed_vms, here, libvirtd, xen_autostart, xendomains};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Unchanged folders are compared with the cluster's VMs again after this time.
@@ -28,13 +28,13 @@ impl AutostartWatch {
         let has_libvirt = libvirtd::is_installed(paths);
         // Leave the settings of xendomains alone until the host has been set up.
         let has_xen = xendomains::is_installed(paths) && !xendomains::is_armed(host)?;
-        let of_libvirt = guests::AUTOSTART
+        let of_libvirt = managed_vms::AUTOSTART
             .iter()
-            .chain(&guests::DEFINITIONS)
+            .chain(&managed_vms::DEFINITIONS)
             .filter(|_| has_libvirt)
             .map(|(_, folder)| paths.at(folder));
         let folders = of_libvirt.chain(has_xen.then(|| xen_autostart::folder(paths)).flatten());
-        let own = guests::DEFINITIONS.map(|(_, folder)| paths.at(folder));
+        let own = managed_vms::DEFINITIONS.map(|(_, folder)| paths.at(folder));
         let is_inert = |path: &Path| {
             own.iter().any(|folder| path.parent() == Some(folder))
                 && path.extension().is_none_or(|end| end != "xml")
@@ -48,9 +48,9 @@ impl AutostartWatch {
             return Ok(Vec::new());
         }
         self.0 = Some((files, Instant::now()));
-        let vms = guests::of_cluster(host);
-        let mut notes = if has_libvirt { guests::end_autostart(paths, &vms)? } else { Vec::new() };
-        notes.extend(guests::end_definitions(paths, &vms)?);
+        let vms = managed_vms::of_cluster(host);
+        let mut notes = if has_libvirt { managed_vms::end_autostart(paths, &vms)? } else { Vec::new() };
+        notes.extend(managed_vms::end_definitions(paths, &vms)?);
         // Read once without the lock, so that hung storage blocks here and not while the lock is held.
         if has_xen && !xen_autostart::of(paths, &vms)?.is_empty() {
             let _lock = here::lock(paths)?;

@@ -7,20 +7,20 @@ use hafen_peer::request::vm::{ManagedVm, LibvirtFacts, VmFacts};
 use hafen_system::{Host, HostError, Paths};
 
 use crate::certificates::{self, LIBVIRT};
-use crate::guests::VmFiles;
+use crate::managed_vms::VmFiles;
 use crate::settings::{GUESTS, Settings};
 use crate::{handshake, in_time, libvirtd, xen_autostart, xendomains};
 
-pub(super) fn gather(host: &Host, guests: &[ManagedVm], targets: &[String]) -> Result<VmFacts, HostError> {
+pub(super) fn gather(host: &Host, vms: &[ManagedVm], targets: &[String]) -> Result<VmFacts, HostError> {
     let libvirt = libvirtd::is_installed(&host.paths).then(|| libvirt(host, targets)).transpose()?;
-    let (host, guests) = (host.clone(), guests.to_vec());
+    let (host, vms) = (host.clone(), vms.to_vec());
     in_time("reading the guests' definitions", move || {
         let ids = |is: fn(&ManagedVm, &Paths) -> bool| -> Vec<String> {
-            guests.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
+            vms.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
         };
         let pv = Some(ids(ManagedVm::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
         let mut autostart = BTreeSet::from_iter(ids(|guest, paths| guest.autostart(paths).is_some()));
-        autostart.extend(xen_autostart::of(&host.paths, &guests)?.into_iter().map(|(vm, _)| vm.id.clone()));
+        autostart.extend(xen_autostart::of(&host.paths, &vms)?.into_iter().map(|(vm, _)| vm.id.clone()));
         let mounts = hafen_system::inspect::mounts();
         let is_locked = |guest: &&ManagedVm| {
             guest
@@ -30,7 +30,7 @@ pub(super) fn gather(host: &Host, guests: &[ManagedVm], targets: &[String]) -> R
         };
         Ok(VmFacts {
             libvirt,
-            lasting_locks: guests.iter().filter(is_locked).map(|guest| guest.id.clone()).collect(),
+            lasting_locks: vms.iter().filter(is_locked).map(|guest| guest.id.clone()).collect(),
             agents: agents(&host.paths),
             autostart: Vec::from_iter(autostart),
             undefined: ids(ManagedVm::lacks_definition),
@@ -38,7 +38,7 @@ pub(super) fn gather(host: &Host, guests: &[ManagedVm], targets: &[String]) -> R
             libvirt_xen: ids(ManagedVm::is_libvirt_xen),
             immovable_pv: pv.unwrap_or_default(),
             xendomains_interferes: xendomains::is_armed(&host)?,
-            saved_images: xendomains::saved_images(&host.paths, &guests)?
+            saved_images: xendomains::saved_images(&host.paths, &vms)?
                 .into_iter()
                 .map(|(id, _)| id)
                 .collect(),

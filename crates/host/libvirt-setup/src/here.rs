@@ -8,7 +8,7 @@ use hafen_peer::request::vm::{Leases, LibvirtOptions, LibvirtOutcome};
 use hafen_system::{Host, HostError, Paths};
 
 use crate::settings::Settings;
-use crate::{certificates, guests, in_time, leases, libvirtd, xendomains};
+use crate::{certificates, managed_vms, in_time, leases, libvirtd, xendomains};
 
 /// Interval at which the daemon checks that the certificates are up to date.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(10);
@@ -81,11 +81,11 @@ fn apply(host: &Host, options: &LibvirtOptions) -> Result<LibvirtOutcome, HostEr
     }
     settings.save()?;
     libvirtd::set_units(host, tls)?;
-    let (vms, own_paths) = (guests::of_cluster(host), paths.clone());
+    let (vms, own_paths) = (managed_vms::of_cluster(host), paths.clone());
     notes
-        .extend(in_time("reading the guests' definitions", move || guests::end_autostart(&own_paths, &vms))?);
+        .extend(in_time("reading the guests' definitions", move || managed_vms::end_autostart(&own_paths, &vms))?);
     let leases = settings.leases();
-    let running: Vec<String> = libvirtd::running_guests(paths).into_iter().map(|(name, _)| name).collect();
+    let running: Vec<String> = libvirtd::running_vms(paths).into_iter().map(|(name, _)| name).collect();
     if leases != leases_before && !running.is_empty() {
         notes.push(format!(
             "the change of leases reaches a running guest at its next start or migration: {}",
@@ -108,7 +108,7 @@ fn restart_if_due(host: &Host, notes: &mut Vec<String>) -> Result<bool, HostErro
     if !libvirtd::restart_is_due(&host.paths) {
         return Ok(false);
     }
-    if let Some((guest, _)) = libvirtd::running_guests(&host.paths).iter().find(|(_, is_busy)| *is_busy) {
+    if let Some((guest, _)) = libvirtd::running_vms(&host.paths).iter().find(|(_, is_busy)| *is_busy) {
         notes.push(format!("libvirtd is busy with {guest}. It restarts with the new settings after that"));
         return Ok(false);
     }

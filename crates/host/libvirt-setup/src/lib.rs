@@ -8,7 +8,7 @@ mod autostart_watch;
 mod certificates;
 mod conf_file;
 mod facts;
-mod guests;
+mod managed_vms;
 mod handshake;
 mod here;
 mod leases;
@@ -47,8 +47,8 @@ pub fn answer(host: &Host, question: &LibvirtRequest) -> Result<PeerReply, HostE
     match question {
         LibvirtRequest::SetUp(options) => here::set_up(host, options).map(PeerReply::VmSetUp),
         LibvirtRequest::Refresh => here::refresh(host).map(PeerReply::VmSetUp),
-        LibvirtRequest::Facts { guests, targets } => {
-            facts::gather(host, guests, targets).map(|facts| PeerReply::VmFacts(Box::new(facts)))
+        LibvirtRequest::Facts { vms, targets } => {
+            facts::gather(host, vms, targets).map(|facts| PeerReply::VmFacts(Box::new(facts)))
         }
         LibvirtRequest::Lock(test) => leases::check_lock(test, host).map(|()| PeerReply::Done),
     }
@@ -89,10 +89,10 @@ fn outcomes(replies: ByHost<PeerReply>) -> ByHost<LibvirtOutcome> {
 fn facts_of(
     host: &Host,
     nodes: &[NodeEntry],
-    guests: Vec<ManagedVm>,
+    vms: Vec<ManagedVm>,
     targets: Vec<String>,
 ) -> Result<ByHost<VmFacts>, HostError> {
-    let replies = ask(host, nodes, &LibvirtRequest::Facts { guests, targets })?;
+    let replies = ask(host, nodes, &LibvirtRequest::Facts { vms, targets })?;
     Ok(picked(replies, |reply| if let PeerReply::VmFacts(facts) = reply { Some(*facts) } else { None }))
 }
 
@@ -125,7 +125,7 @@ impl LibvirtSurvey {
     /// If this host lacks the cluster's certificates.
     pub fn take(host: &Host, nodes: &[NodeEntry], cib: Option<&Cib>) -> Result<Self, HostError> {
         let targets = nodes.iter().map(|node| node.name.clone()).collect();
-        let mut survey = Self::of(facts_of(host, nodes, cib.map(guests::of).unwrap_or_default(), targets)?);
+        let mut survey = Self::of(facts_of(host, nodes, cib.map(managed_vms::of).unwrap_or_default(), targets)?);
         let own = survey.libvirt(&host.name).and_then(|facts| facts.leases.clone());
         survey.lease_fault = own
             .and_then(|folder| leases::prove(host, &survey.with_libvirt(nodes), &folder).err())

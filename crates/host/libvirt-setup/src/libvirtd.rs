@@ -134,7 +134,7 @@ pub(super) fn restart(host: &Host) -> Result<(), HostError> {
 
 /// Returns the running QEMU VMs, each with whether it has a job that a restart of libvirtd would break, such as a migration or a
 /// backup.
-pub(super) fn running_guests(paths: &Paths) -> Vec<(String, bool)> {
+pub(super) fn running_vms(paths: &Paths) -> Vec<(String, bool)> {
     let guest = |entry: fs::DirEntry| {
         let name = entry.file_name().to_str()?.strip_suffix(".xml")?.to_owned();
         let status = fs::read_to_string(entry.path()).ok()?;

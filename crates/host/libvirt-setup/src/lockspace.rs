@@ -58,6 +58,6 @@ pub fn lease_danger(paths: &Paths) -> Option<String> {
                 .to_owned(),
         );
     }
-    let guests = Some(older_than_virtlockd(paths).join(", ")).filter(|names| !names.is_empty())?;
-    Some(format!("virtlockd holds no lease of {guests}: a guest gets one when it migrates or starts"))
+    let vms = Some(older_than_virtlockd(paths).join(", ")).filter(|names| !names.is_empty())?;
+    Some(format!("virtlockd holds no lease of {vms}: a guest gets one when it migrates or starts"))
 }

@@ -10,7 +10,7 @@ use hafen_system::{HostError, Paths, disk};
 use hafen_vm_config::XlConfig;
 
 use crate::conf_file::ConfFile;
-use crate::guests::VmFiles;
+use crate::managed_vms::VmFiles;
 use crate::xendomains::CONF;
 
 const AUTO: &str = "XENDOMAINS_AUTO";
@@ -146,7 +146,7 @@ mod tests {
 
     use hafen_cib::Cib;
 
-    use super::super::guests;
+    use super::super::managed_vms;
     use super::*;
 
     fn host_with(files: &[(&str, &str)]) -> (tempfile::TempDir, Paths) {
@@ -171,7 +171,7 @@ mod tests {
         };
         let primitives: String = files.iter().enumerate().map(primitive).collect();
         let xml = format!("<cib><configuration><resources>{primitives}</resources></configuration></cib>");
-        guests::of(&Cib::parse(&xml).unwrap())
+        managed_vms::of(&Cib::parse(&xml).unwrap())
     }
 
     /// Returns the files that the service would start, by having bash expand its glob.

@@ -10,7 +10,7 @@ use hafen_peer::request::vm::ManagedVm;
 use hafen_system::{Host, HostError, Paths, disk};
 
 use crate::conf_file::ConfFile;
-use crate::guests::{self, VmFiles};
+use crate::managed_vms::{self, VmFiles};
 use crate::{in_time, libvirtd, xen_autostart};
 
 pub(super) const CONF: &str = "/etc/default/xendomains";
@@ -81,7 +81,7 @@ pub(super) fn disarm(host: &Host) -> Result<Vec<String>, HostError> {
         disk::write_whole(&paths.at(DROP_IN.0), DROP_IN.1.as_bytes(), 0o644)?;
         libvirtd::systemctl(&["daemon-reload"])?;
     }
-    let (folder, vms) = (save_folder(&paths)?, guests::of_cluster(host));
+    let (folder, vms) = (save_folder(&paths)?, managed_vms::of_cluster(host));
     let stale = folder.join(STALE_FOLDER);
     let (ended, images) = in_time("reading the VMs' definitions", move || {
         Ok((xen_autostart::end(&paths, &vms)?, saved_images(&paths, &vms)?))

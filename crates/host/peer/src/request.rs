@@ -109,7 +109,7 @@ pub enum PeerRequest {
     /// Checks that the host manages remote nodes. For releases without capabilities in `Hello`. The earliest do not support it.
     ServesRemoteNodes,
     /// A request about networks or storage. Earlier versions of hafen do not support this.
-    Site { question: site::SiteRequest },
+    Site { question: site::SitePeerRequest },
 }
 
 /// A step of renewing the cluster's CA and all certificates.
@@ -318,7 +318,7 @@ pub enum PeerReply {
     VmFacts(Box<VmFacts>),
     /// Reply to `Site`.
     Site {
-        answer: site::SiteReply,
+        answer: site::SitePeerReply,
     },
     /// Reply to `PacemakerCib`.
     PacemakerCib {

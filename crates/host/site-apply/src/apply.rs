@@ -11,7 +11,7 @@ use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_membership::running;
 use hafen_operations::{Failure, HostMode, TransientChange};
-use hafen_peer::request::site::{SiteReply, WorkRequest, Phase, SiteRequest};
+use hafen_peer::request::site::{SitePeerReply, WorkRequest, Phase, SitePeerRequest};
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
 use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError};
@@ -37,11 +37,11 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
     let (waiting, began) = (Waiting::new(name), Instant::now());
     let mut heard = began;
     loop {
-        let doing = match ask(host, name, SiteRequest::Resume) {
-            Ok(SiteReply::Progress(Phase::Ended(failure))) => return Ok(failure),
+        let doing = match ask(host, name, SitePeerRequest::Resume) {
+            Ok(SitePeerReply::Progress(Phase::Ended(failure))) => return Ok(failure),
             Ok(answer) => {
                 heard = Instant::now();
-                if answer == SiteReply::Progress(Phase::Leaving) { "leave the cluster" } else { "come back" }
+                if answer == SitePeerReply::Progress(Phase::Leaving) { "leave the cluster" } else { "come back" }
             }
             Err(_) => "come back",
         };
@@ -58,10 +58,10 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
 
 /// Waits for the hosts that an earlier apply left in the middle of a network change.
 pub fn await_changes(host: &Host, tell: &mut dyn FnMut(&str)) -> Result<(), HostError> {
-    for (name, answer) in ask_all(host, &SiteRequest::Progress(None))? {
+    for (name, answer) in ask_all(host, &SitePeerRequest::Progress(None))? {
         if answer.map_or_else(
             |_| worker::is_leaver(host, &name),
-            |answer| !matches!(answer, SiteReply::Progress(Phase::Ended(_))),
+            |answer| !matches!(answer, SitePeerReply::Progress(Phase::Ended(_))),
         ) {
             tell(&format!("{name} is changing its network. Waiting for it."));
             if let Some(failure) = await_change(host, &name)? {
@@ -204,7 +204,7 @@ impl Apply<'_> {
         let here = |error: HostError| {
             if name == self.host.name { HostError::state(format!("{name}: {error}"), "") } else { error }
         };
-        ask(self.host, name, SiteRequest::Work(order)).map_err(here)?;
+        ask(self.host, name, SitePeerRequest::Work(order)).map_err(here)?;
         match if work.restarts.is_empty() { None } else { await_change(self.host, name)? } {
             Some(failure) => Err(HostError::state(
                 format!("{name} has its old network again: {failure}"),

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_peer::request::site::{SiteReply, WorkRequest, Phase, SiteRequest};
+use hafen_peer::request::site::{SitePeerReply, WorkRequest, Phase, SitePeerRequest};
 use hafen_site_config::{Facts, Findings, Site, Stage};
 use hafen_storage::requests::{self, Answers, FACTS_TIMEOUT};
 use hafen_storage::{disks, space};
@@ -34,25 +34,25 @@ fn understood(text: &str) -> Result<Site, HostError> {
 }
 
 /// Handles a request on this host.
-pub fn answer(host: &Host, question: SiteRequest) -> Result<SiteReply, HostError> {
+pub fn answer(host: &Host, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     match question {
-        SiteRequest::Facts(_) if !matches!(worker::progress(host)?, Phase::Ended(_)) => Err(HostError::state(
+        SitePeerRequest::Facts(_) if !matches!(worker::progress(host)?, Phase::Ended(_)) => Err(HostError::state(
             "it is in the middle of a change of its network",
             "`hafen site apply` takes that to its end",
         )),
-        SiteRequest::Facts(text) => {
+        SitePeerRequest::Facts(text) => {
             let (host, site) = (host.clone(), text.as_deref().map(understood).transpose()?);
             let limit = FACTS_TIMEOUT - Duration::from_secs(10);
             in_time("looking at the host", limit, move || gather::all(&host, site.as_ref()))
                 .map(Box::new)
-                .map(SiteReply::Facts)
+                .map(SitePeerReply::Facts)
         }
-        SiteRequest::Work(order) => carry_out(host, &order).map(|()| SiteReply::Done),
-        SiteRequest::Progress(leaver) => {
+        SitePeerRequest::Work(order) => carry_out(host, &order).map(|()| SitePeerReply::Done),
+        SitePeerRequest::Progress(leaver) => {
             leaver.iter().try_for_each(|name| worker::note_leaver(host, name))?;
-            worker::progress(host).map(SiteReply::Progress)
+            worker::progress(host).map(SitePeerReply::Progress)
         }
-        SiteRequest::Resume => worker::resume(host).map(SiteReply::Progress),
+        SitePeerRequest::Resume => worker::resume(host).map(SitePeerReply::Progress),
         other => requests::answer(host, other),
     }
 }
@@ -78,11 +78,11 @@ fn carry_out(host: &Host, order: &WorkRequest) -> Result<(), HostError> {
     }
 }
 
-fn ask(host: &Host, name: &str, question: SiteRequest) -> Result<SiteReply, HostError> {
+fn ask(host: &Host, name: &str, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     requests::send(host, name, question, answer)
 }
 
-fn ask_all(host: &Host, question: &SiteRequest) -> Result<Answers, HostError> {
+fn ask_all(host: &Host, question: &SitePeerRequest) -> Result<Answers, HostError> {
     requests::send_to_all(host, question, answer)
 }
 
@@ -100,9 +100,9 @@ impl SiteSurvey {
     pub fn take(host: &Host, site: Option<&Site>) -> Result<Self, HostError> {
         let _waiting = hafen_client::Waiting::new("the hosts to report their networks and storage");
         let mut survey = Self::default();
-        for (name, answer) in ask_all(host, &SiteRequest::Facts(site.map(|site| site.text.clone())))? {
+        for (name, answer) in ask_all(host, &SitePeerRequest::Facts(site.map(|site| site.text.clone())))? {
             match answer {
-                Ok(SiteReply::Facts(facts)) => survey.hosts.push(*facts),
+                Ok(SitePeerReply::Facts(facts)) => survey.hosts.push(*facts),
                 Ok(_) => {}
                 Err(error) if name == host.name => return Err(error),
                 Err(error) => drop(survey.silent.insert(name, error)),

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use hafen_site_config::{FileChange, CommandSpec, WorkStep, Work};
+use hafen_site_config::{FileChange, WorkCommand, WorkStep, Work};
 use hafen_system::{Host, HostError, clock, disk, services};
 
 use crate::iscsi_records;
@@ -35,7 +35,7 @@ fn write(host: &Host, change: &FileChange) -> Result<(), HostError> {
     }
 }
 
-fn run(host: &Host, run: &CommandSpec) -> Result<(), HostError> {
+fn run(host: &Host, run: &WorkCommand) -> Result<(), HostError> {
     let words: Vec<&str> = run.words.iter().map(String::as_str).collect();
     let outcome = match run.node_record.as_ref().zip(words.last()) {
         Some(((target, portal), password)) => {

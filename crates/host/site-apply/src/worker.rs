@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use hafen_membership::{running, start};
 use hafen_peer::request::Target;
-use hafen_peer::request::site::{SiteReply, Phase, SiteRequest};
+use hafen_peer::request::site::{SitePeerReply, Phase, SitePeerRequest};
 use hafen_peer::{PeerAccess, PeerClient};
 use hafen_site_config::{Site, WorkStep, ReachabilityCheck, Work};
 use hafen_storage::inventory::{quick_facts, lockspaces};
@@ -131,9 +131,9 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), HostErro
     // Write the record before asking, so that of two hosts that begin at once, at least one sees the other.
     Record { phase: Phase::Leaving, boot: boot(), site: site.text.clone(), work, has_quorum_device }
         .enter(host, Phase::Leaving)?;
-    let mut others = ask_all(host, &SiteRequest::Progress(Some(host.name.clone())))?.into_iter().skip(1);
+    let mut others = ask_all(host, &SitePeerRequest::Progress(Some(host.name.clone())))?.into_iter().skip(1);
     let begun = others.try_for_each(|(name, answer)| {
-        if matches!(answer?, SiteReply::Progress(Phase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
+        if matches!(answer?, SitePeerReply::Progress(Phase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
     });
     begun.and_then(|()| launch(host)).inspect_err(|_| drop(disk::remove(&record_path(host))))
 }

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::NodeState;
-use hafen_peer::request::site::{DrbdAction, SiteReply, SiteRequest};
+use hafen_peer::request::site::{DrbdAction, SitePeerReply, SitePeerRequest};
 use hafen_site_config::drbd::{self, Replica};
 use hafen_system::inspect::{entries, name_of, output, printed, text};
 use hafen_system::local_daemon::cluster;
@@ -122,8 +122,8 @@ fn peer(host: &Host, name: &str) -> Result<String, HostError> {
     })
 }
 
-fn order(host: &Host, to: &str, name: &str, act: DrbdAction) -> Result<SiteReply, HostError> {
-    ask(host, to, SiteRequest::Replica(name.to_owned(), act))
+fn order(host: &Host, to: &str, name: &str, act: DrbdAction) -> Result<SitePeerReply, HostError> {
+    ask(host, to, SitePeerRequest::Replica(name.to_owned(), act))
 }
 
 /// DRBD's `split-brain` handler. Records it on both hosts, since only one of them may detect it.

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_peer::PeerAccess;
-use hafen_peer::request::site::{DrbdAction, SiteReply, SiteRequest};
+use hafen_peer::request::site::{DrbdAction, SitePeerReply, SitePeerRequest};
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_system::{Code, Host, HostError};
 
@@ -17,32 +17,32 @@ pub const FACTS_TIMEOUT: Duration = Duration::from_secs(110);
 const WORK_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Handles a request that is addressed to this host itself.
-pub type LocalHandler = fn(&Host, SiteRequest) -> Result<SiteReply, HostError>;
+pub type LocalHandler = fn(&Host, SitePeerRequest) -> Result<SitePeerReply, HostError>;
 
 /// Handles a request about volumes or replicas on this host.
-pub fn answer(host: &Host, question: SiteRequest) -> Result<SiteReply, HostError> {
+pub fn answer(host: &Host, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     match question {
-        SiteRequest::Share(resource, all) => {
-            volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| SiteReply::Done)
+        SitePeerRequest::Share(resource, all) => {
+            volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| SitePeerReply::Done)
         }
-        SiteRequest::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| SiteReply::Done),
-        SiteRequest::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| SiteReply::Done),
-        SiteRequest::Release(resource) => volumes::release(&resource, &[]).map(|()| SiteReply::Done),
-        SiteRequest::Facts(_) | SiteRequest::Work(_) | SiteRequest::Progress(_) | SiteRequest::Resume => {
+        SitePeerRequest::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| SitePeerReply::Done),
+        SitePeerRequest::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| SitePeerReply::Done),
+        SitePeerRequest::Release(resource) => volumes::release(&resource, &[]).map(|()| SitePeerReply::Done),
+        SitePeerRequest::Facts(_) | SitePeerRequest::Work(_) | SitePeerRequest::Progress(_) | SitePeerRequest::Resume => {
             Err(hafen_peer::unknown_request())
         }
     }
 }
 
 /// Sends a request to a host, which may be this one.
-pub fn send(host: &Host, name: &str, question: SiteRequest, local: LocalHandler) -> Result<SiteReply, HostError> {
+pub fn send(host: &Host, name: &str, question: SitePeerRequest, local: LocalHandler) -> Result<SitePeerReply, HostError> {
     if name == host.name {
         return local(host, question);
     }
     let timeout = match question {
-        SiteRequest::Work(_) => WORK_TIMEOUT,
-        SiteRequest::Replica(_, DrbdAction::Create(..) | DrbdAction::Extend(_)) => drbd::pool::WRITE_TIMEOUT,
-        SiteRequest::Progress(_) | SiteRequest::Resume => Duration::from_secs(10),
+        SitePeerRequest::Work(_) => WORK_TIMEOUT,
+        SitePeerRequest::Replica(_, DrbdAction::Create(..) | DrbdAction::Extend(_)) => drbd::pool::WRITE_TIMEOUT,
+        SitePeerRequest::Progress(_) | SitePeerRequest::Resume => Duration::from_secs(10),
         _ => FACTS_TIMEOUT,
     };
     let node = host
@@ -58,10 +58,10 @@ pub fn send(host: &Host, name: &str, question: SiteRequest, local: LocalHandler)
     }
 }
 
-pub type Answers = Vec<(String, Result<SiteReply, HostError>)>;
+pub type Answers = Vec<(String, Result<SitePeerReply, HostError>)>;
 
 /// Sends a request to all hosts in parallel. This host's reply comes first.
-pub fn send_to_all(host: &Host, question: &SiteRequest, local: LocalHandler) -> Result<Answers, HostError> {
+pub fn send_to_all(host: &Host, question: &SitePeerRequest, local: LocalHandler) -> Result<Answers, HostError> {
     let others = host.others(&host.corosync_conf()?).into_iter().map(|node| node.name);
     let names: Vec<String> = [host.name.clone()].into_iter().chain(others).collect();
     let answers: Vec<_> = thread::scope(|scope| {
@@ -75,10 +75,10 @@ pub fn send_to_all(host: &Host, question: &SiteRequest, local: LocalHandler) -> 
     Ok(names.into_iter().zip(answers).collect())
 }
 
-pub(crate) fn ask(host: &Host, name: &str, question: SiteRequest) -> Result<SiteReply, HostError> {
+pub(crate) fn ask(host: &Host, name: &str, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     send(host, name, question, answer)
 }
 
-pub(crate) fn ask_all(host: &Host, question: &SiteRequest) -> Result<Answers, HostError> {
+pub(crate) fn ask_all(host: &Host, question: &SitePeerRequest) -> Result<Answers, HostError> {
     send_to_all(host, question, answer)
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use hafen_peer::request::site::SiteRequest;
+use hafen_peer::request::site::SitePeerRequest;
 use hafen_system::inspect::{entries, text};
 use hafen_system::{Host, HostError, Paths, disk, services};
 
@@ -144,7 +144,7 @@ pub(super) fn unlock_here(resource: &str, disks: &[String]) -> Result<(), HostEr
 
 /// Makes all hosts deactivate the disks of a stopped VM. Returns the hosts that failed, each with its error.
 pub fn unlock(host: &Host, resource: &str, disks: &[String]) -> Result<Vec<(String, HostError)>, HostError> {
-    let answers = ask_all(host, &SiteRequest::Unlock(resource.to_owned(), disks.to_vec()))?;
+    let answers = ask_all(host, &SitePeerRequest::Unlock(resource.to_owned(), disks.to_vec()))?;
     Ok(answers.into_iter().filter_map(|(name, answer)| Some((name, answer.err()?))).collect())
 }
 
@@ -156,7 +156,7 @@ pub fn own(resource: &str, volumes: &[String]) -> Result<(), HostError> {
         std::thread::scope(|scope| {
             for node in host.others(&host.corosync_conf()?) {
                 let host = &host;
-                scope.spawn(move || ask(host, &node.name, SiteRequest::Release(resource.to_owned())));
+                scope.spawn(move || ask(host, &node.name, SitePeerRequest::Release(resource.to_owned())));
             }
             Ok::<_, HostError>(())
         })?;
@@ -167,6 +167,6 @@ pub fn own(resource: &str, volumes: &[String]) -> Result<(), HostError> {
 /// Activates volumes with a shared lock on this host and on a migration's target.
 pub fn share(resource: &str, volumes: &[String], target: &str) -> Result<(), HostError> {
     activate(resource, volumes, Lock::Shared)?;
-    ask(&Host::this(Paths::default())?, target, SiteRequest::Share(resource.to_owned(), volumes.to_vec()))
+    ask(&Host::this(Paths::default())?, target, SitePeerRequest::Share(resource.to_owned(), volumes.to_vec()))
         .map(drop)
 }

@@ -43,9 +43,9 @@ fn restarts(stage: &Stage, id: u32) -> usize {
     stage.text(id, "/services").unwrap_or_default().matches("restart libvirtd").count()
 }
 
-fn findings(machines: LibvirtSurvey, cib: Option<Cib>) -> String {
-    let lines = judge(&CheckInput { machines, cib, ..CheckInput::default() });
-    let ours = lines.iter().filter(|line| line.topic == Topic::Machines);
+fn findings(vms: LibvirtSurvey, cib: Option<Cib>) -> String {
+    let lines = judge(&CheckInput { vms, cib, ..CheckInput::default() });
+    let ours = lines.iter().filter(|line| line.topic == Topic::Vms);
     ours.map(|line| format!("{:?} {} {}", line.level, line.what, line.hint)).collect::<Vec<_>>().join("\n")
 }
 

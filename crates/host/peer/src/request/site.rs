@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// A request between hosts about networks or storage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum SiteRequest {
+pub enum SitePeerRequest {
     /// Asks for the facts that this site file needs, or with `None` for all facts.
     Facts(Option<String>),
     /// Runs the host's work of a stage. Work that restarts the network is only started.
@@ -44,10 +44,10 @@ impl std::fmt::Debug for WorkRequest {
     }
 }
 
-/// The reply to a [`SiteRequest`].
+/// The reply to a [`SitePeerRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum SiteReply {
+pub enum SitePeerReply {
     /// Reply to `Facts`.
     Facts(Box<Facts>),
     /// Reply to `Progress` and `Resume`.

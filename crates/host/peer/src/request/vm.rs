@@ -37,7 +37,7 @@ pub enum LibvirtRequest {
     /// Report the host's [`VmFacts`].
     Facts {
         /// The VMs to inspect.
-        guests: Vec<ManagedVm>,
+        #[serde(rename = "guests")] vms: Vec<ManagedVm>,
         /// The hosts to which the migration channel is tested.
         targets: Vec<String>,
     },

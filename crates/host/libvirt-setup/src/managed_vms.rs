@@ -23,22 +23,22 @@ pub(super) const DEFINITIONS: [(&str, &str); 2] =
     [("qemu:///system", "/etc/libvirt/qemu"), ("xen:///system", "/etc/libvirt/libxl")];
 
 pub(super) fn of(cib: &Cib) -> Vec<ManagedVm> {
-    let guest = |machine: VirtualMachine| {
-        let resource = cib.resource(&machine.id)?;
+    let managed_vm = |vm: VirtualMachine| {
+        let resource = cib.resource(&vm.id)?;
         let stored = resource.meta(hafen_vm_config::DEFINITION).map(str::to_owned);
         let file = resource
-            .instance_attribute(machine.agent.file_parameter()?)
+            .instance_attribute(vm.agent.file_parameter()?)
             .or(stored.as_ref().map(|_| ""))?
             .to_owned();
         Some(ManagedVm {
-            id: machine.id,
+            id: vm.id,
             file,
             stored,
             name: resource.instance_attribute("name").map(str::to_owned),
-            is_xl: matches!(machine.agent, VmAgent::Xen | VmAgent::HafenXen),
+            is_xl: matches!(vm.agent, VmAgent::Xen | VmAgent::HafenXen),
         })
     };
-    virtual_machines(cib).into_iter().filter_map(guest).collect()
+    virtual_machines(cib).into_iter().filter_map(managed_vm).collect()
 }
 
 /// Reads a VM's definition and links on this host.
@@ -67,16 +67,16 @@ pub(crate) trait VmFiles {
 impl VmFiles for ManagedVm {
     fn text(&self, paths: &Paths) -> Option<String> {
         if let Some(packed) = &self.stored {
-            return hafen_vm_definition::VmDefinition::unpack(packed).ok().map(|guest| guest.text);
+            return hafen_vm_definition::VmDefinition::unpack(packed).ok().map(|definition| definition.text);
         }
         let bytes = hafen_cib::text::plain(disk::read(&paths.at(&self.file)).ok()?).ok()?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
     fn disks(&self, paths: &Paths) -> Vec<String> {
-        let guest = self.text(paths).and_then(|text| hafen_vm_definition::VmDefinition::parse(&text).ok());
+        let definition = self.text(paths).and_then(|text| hafen_vm_definition::VmDefinition::parse(&text).ok());
         let written =
-            guest.into_iter().flat_map(|guest| guest.disks).filter(hafen_vm_definition::Disk::is_exclusive);
+            definition.into_iter().flat_map(|definition| definition.disks).filter(hafen_vm_definition::Disk::is_exclusive);
         written.map(|disk| disk.source).collect()
     }
 
@@ -148,8 +148,8 @@ pub(super) fn of_cluster(host: &Host) -> Vec<ManagedVm> {
 }
 
 /// Turns libvirt's autostart off for these VMs. Returns a note for each that had it.
-pub(super) fn end_autostart(paths: &Paths, guests: &[ManagedVm]) -> Result<Vec<String>, HostError> {
-    let found: Vec<_> = guests.iter().filter_map(|guest| guest.autostart(paths)).collect();
+pub(super) fn end_autostart(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<String>, HostError> {
+    let found: Vec<_> = vms.iter().filter_map(|guest| guest.autostart(paths)).collect();
     // Remove all links first: virsh can start libvirtd, which would then read them. The virsh calls only update what a running
     // libvirtd shows.
     found.iter().try_for_each(|(_, _, link)| disk::remove(link))?;
@@ -173,11 +173,11 @@ fn would_lose_tpm_state(paths: &Paths, name: &str) -> Result<bool, HostError> {
 
 /// Removes libvirt's own definitions of imported VMs, and keeps a backup. libvirt writes the definition again at each block job
 /// of a VM that was imported while running. Returns a note for each.
-pub(super) fn end_definitions(paths: &Paths, guests: &[ManagedVm]) -> Result<Vec<String>, HostError> {
+pub(super) fn end_definitions(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<String>, HostError> {
     let uuid =
         |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
     let mut notes = Vec::new();
-    for guest in guests.iter().filter(|guest| guest.file.is_empty()) {
+    for guest in vms.iter().filter(|guest| guest.file.is_empty()) {
         let Some((name, own)) = guest.name(paths).zip(guest.domain(paths).as_ref().and_then(uuid)) else {
             continue;
         };
@@ -254,13 +254,13 @@ mod tests {
         [&links, &paths.at("/usr/bin")].into_iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
         fs::write(&virsh, format!("#!/bin/sh\nls {} >>{}\n", links.display(), seen.display())).unwrap();
         fs::set_permissions(&virsh, fs::Permissions::from_mode(0o755)).unwrap();
-        let guests = ["a", "b"].map(|name| {
+        let vms = ["a", "b"].map(|name| {
             let file = format!("/{name}.xml");
             fs::write(paths.at(&file), format!("<domain><name>{name}</name></domain>")).unwrap();
             symlink(paths.at(&file), links.join(format!("{name}.xml"))).unwrap();
             ManagedVm { id: name.into(), file, stored: None, is_xl: false, name: None }
         });
-        assert_eq!(end_autostart(&paths, &guests).unwrap().len(), 2);
+        assert_eq!(end_autostart(&paths, &vms).unwrap().len(), 2);
         assert_eq!(fs::read_to_string(seen).unwrap(), "");
     }
 }
