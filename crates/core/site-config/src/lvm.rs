@@ -75,7 +75,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, work: &mut Work, findings: &mut F
             && !before.lines().any(|line| line.contains("drbd") && !line.trim_start().starts_with('#')) =>
         {
             let what =
-                format!("the global_filter in {CONF} may let LVM activate the volume groups of guests");
+                format!("the global_filter in {CONF} may let LVM activate the volume groups of VMs");
             findings.warning(
                 0,
                 &facts.host,
@@ -86,6 +86,6 @@ pub(crate) fn work(site: &Site, facts: &Facts, work: &mut Work, findings: &mut F
         None => {}
     }
     work.reasons
-        .extend((after != locked).then(|| "LVM's filter does not fit the disks of guests".to_owned()));
+        .extend((after != locked).then(|| "LVM's filter does not fit the disks of VMs".to_owned()));
     FileChange::of(&facts.files, CONF, Some(after)).into_iter().for_each(|change| work.write(change));
 }

@@ -80,7 +80,7 @@ fn run(fix: Fix) -> Hint {
 fn autostart(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     for (name, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.autostart.is_empty()) {
         let what = format!(
-            "{name} has autostart on for {}: its next boot can run a guest twice",
+            "{name} has autostart on for {}: its next boot can run a VM twice",
             names(&facts.autostart)
         );
         lines.error(Topic::Vms, what, run(Fix::SetUpMigration));
@@ -160,7 +160,7 @@ fn settings(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     warn(
         |facts| facts.keepalive_s.is_none_or(|seconds| seconds > KEEPALIVE_MAXIMUM_S),
         &format!(
-            "libvirt's keepalive is slow or off: a broken migration can pause a guest for over {KEEPALIVE_MAXIMUM_S} s"
+            "libvirt's keepalive is slow or off: a broken migration can pause a VM for over {KEEPALIVE_MAXIMUM_S} s"
         ),
         Fix::SetUpMigration.hint(|command| {
             format!("Remove any keepalive settings from libvirtd.conf and qemu.conf, then run {command}")
@@ -178,7 +178,7 @@ fn settings(survey: &LibvirtSurvey, lines: &mut CheckResults) {
     );
     warn(
         |facts| facts.guests_service_interferes,
-        "libvirt-guests can start or stop guests past the cluster",
+        "libvirt-guests can start or stop VMs without the cluster's knowledge",
         run(Fix::SetUpMigration),
     );
 }
@@ -189,7 +189,7 @@ fn leases(survey: &LibvirtSurvey, lines: &mut CheckResults) {
         by_folder.entry(facts.leases.as_deref()).or_default().push(name.clone());
         if facts.leases.is_some() && !facts.without_lease.is_empty() {
             let what = format!("on {name}, virtlockd holds no lease of {}", names(&facts.without_lease));
-            lines.warning(Topic::Vms, what, "A guest gets its lease at its next start or migration");
+            lines.warning(Topic::Vms, what, "A VM gets its lease at its next start or migration");
         }
     }
     if by_folder.len() > 1 {
@@ -202,7 +202,7 @@ fn leases(survey: &LibvirtSurvey, lines: &mut CheckResults) {
             "Run `hafen vm setup --leases FOLDER` or `hafen vm setup --no-leases`",
         );
     } else if let Some(why) = &survey.lease_fault {
-        lines.error(Topic::Vms, "leases do not protect the guests", why);
+        lines.error(Topic::Vms, "leases do not protect the VMs", why);
     } else if let Some(Some(folder)) = by_folder.keys().next() {
         lines.ok(Topic::Vms, format!("leases are kept in {folder}"));
     }
@@ -221,11 +221,11 @@ fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines
         lines.warning(
             Topic::Vms,
             format!(
-                "with ocf:heartbeat:VirtualDomain, a broken migration can run a guest twice: {}",
+                "with ocf:heartbeat:VirtualDomain, a broken migration can run a VM twice: {}",
                 names(&old)
             ),
             Fix::Adopt { vm: first.clone() }
-                .hint(|command| format!("Change the agent while the guest runs: {command}")),
+                .hint(|command| format!("Change the agent while the VM runs: {command}")),
         );
     }
     let immovable: BTreeSet<&String> = survey.hosts.values().flat_map(|facts| &facts.immovable_pv).collect();
@@ -239,7 +239,7 @@ fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines
         lines.warning(
             Topic::Vms,
             format!("live migration of {} will fail: Xen has no shadow paging, which PV guests need for it", names(&stuck)),
-            "Change the guest to PVH or HVM. To stop and start it instead, use ocf:hafen:xen with `op migrate_to on-fail=restart`",
+            "Change the VM to PVH or HVM. To stop and start it instead, use ocf:hafen:xen with `op migrate_to on-fail=restart`",
         );
     }
 }

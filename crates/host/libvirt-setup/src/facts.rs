@@ -14,7 +14,7 @@ use crate::{handshake, in_time, libvirtd, xen_autostart, xendomains};
 pub(super) fn gather(host: &Host, vms: &[ManagedVm], targets: &[String]) -> Result<VmFacts, HostError> {
     let libvirt = libvirtd::is_installed(&host.paths).then(|| libvirt(host, targets)).transpose()?;
     let (host, vms) = (host.clone(), vms.to_vec());
-    in_time("reading the guests' definitions", move || {
+    in_time("reading the VMs' definitions", move || {
         let ids = |is: fn(&ManagedVm, &Paths) -> bool| -> Vec<String> {
             vms.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
         };

@@ -83,12 +83,12 @@ fn apply(host: &Host, options: &LibvirtOptions) -> Result<LibvirtOutcome, HostEr
     libvirtd::set_units(host, tls)?;
     let (vms, own_paths) = (managed_vms::of_cluster(host), paths.clone());
     notes
-        .extend(in_time("reading the guests' definitions", move || managed_vms::end_autostart(&own_paths, &vms))?);
+        .extend(in_time("reading the VMs' definitions", move || managed_vms::end_autostart(&own_paths, &vms))?);
     let leases = settings.leases();
     let running: Vec<String> = libvirtd::running_vms(paths).into_iter().map(|(name, _)| name).collect();
     if leases != leases_before && !running.is_empty() {
         notes.push(format!(
-            "the change of leases reaches a running guest at its next start or migration: {}",
+            "the change of leases reaches a running VM at its next start or migration: {}",
             running.join(", ")
         ));
     }
@@ -184,7 +184,7 @@ fn take_back(host: &Host) -> Result<(), HostError> {
         && libvirtd::restart_is_due(paths)
         && !restart_if_due(host, &mut Vec::new())?
     {
-        return Err(HostError::state("libvirtd is busy with a guest", "Wait until that job has ended"));
+        return Err(HostError::state("libvirtd is busy with a VM", "Wait until that job has ended"));
     }
     Ok(())
 }

@@ -54,10 +54,10 @@ pub fn lease_danger(paths: &Paths) -> Option<String> {
     folder(paths)?;
     if processes_named(paths, "virtlockd").is_empty() {
         return Some(
-            "virtlockd does not run, so no guest has a lease or can start: run `systemctl start virtlockd`"
+            "virtlockd does not run, so no VM has a lease or can start: run `systemctl start virtlockd`"
                 .to_owned(),
         );
     }
     let vms = Some(older_than_virtlockd(paths).join(", ")).filter(|names| !names.is_empty())?;
-    Some(format!("virtlockd holds no lease of {vms}: a guest gets one when it migrates or starts"))
+    Some(format!("virtlockd holds no lease of {vms}: a VM gets one when it migrates or starts"))
 }

@@ -88,7 +88,7 @@ impl Settings {
         let set = |(key, value)| {
             let old = self.guests.set(&format!("{key}={value}"))?;
             Some(format!(
-                "{key} in {GUESTS_CONF} is now '{value}', not '{old}'. To start a guest outside the cluster at boot, use 'virsh autostart'"
+                "{key} in {GUESTS_CONF} is now '{value}', not '{old}'. To start a VM outside the cluster at boot, use 'virsh autostart'"
             ))
         };
         GUESTS.into_iter().filter_map(set).collect()
