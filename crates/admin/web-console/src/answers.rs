@@ -6,7 +6,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use hafen_api::ErrorCode;
 use hafen_fix::{Fix, Objection};
-use hafen_operations::{Disputed, Failure};
+use hafen_operations::{ConflictingObject, Failure};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -42,29 +42,30 @@ pub(crate) enum RefusalCode {
     Wrong,
 }
 
-/// Why something was not done.
+/// An error reply.
 #[derive(Debug, Default, Serialize, ToSchema)]
-pub(crate) struct Refused {
+#[schema(as = Refused)]
+pub(crate) struct ApiError {
     #[serde(skip)]
     pub(crate) status: u16,
-    /// A stable word for programs.
+    /// A stable code for programs.
     #[schema(value_type = String)]
     pub(crate) kind: RefusalCode,
-    /// What is wrong, in a sentence.
+    /// The cause, in one sentence.
     pub(crate) message: String,
     /// Help for a form, if there is any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) form: Option<Box<FormHelp>>,
-    /// The place in the list of the change that cannot be made.
+    /// The index of the change that cannot be made.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) proposal: Option<usize>,
     /// How long to wait before the next attempt.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) wait_seconds: Option<u64>,
-    /// What somebody else has changed, too.
+    /// Objects that a concurrent change has also modified.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) conflicts: Vec<ConflictView>,
-    /// What the changes would lead to now.
+    /// The current preview of the changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outcome: Option<Box<Outcome>>,
 }
@@ -79,13 +80,13 @@ pub(crate) struct FormHelp {
     remedy: Option<Fix>,
 }
 
-/// An object that two have changed.
+/// An object with conflicting changes.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ConflictView {
     /// Its element.
     element: String,
     id: String,
-    /// As somebody else has made it, in the crm language; nothing: it is gone.
+    /// The other user's version, in the crm language. `null` if it was deleted.
     theirs: Option<String>,
     /// As these changes would make it.
     ours: Option<String>,
@@ -93,8 +94,8 @@ pub(crate) struct ConflictView {
     proposals: Vec<usize>,
 }
 
-impl From<Disputed> for ConflictView {
-    fn from(one: Disputed) -> Self {
+impl From<ConflictingObject> for ConflictView {
+    fn from(one: ConflictingObject) -> Self {
         Self {
             element: one.object.element,
             id: one.object.id,
@@ -105,12 +106,12 @@ impl From<Disputed> for ConflictView {
     }
 }
 
-impl Refused {
+impl ApiError {
     pub(crate) fn new(status: StatusCode, kind: RefusalCode, message: impl Into<String>) -> Self {
         Self { status: status.as_u16(), kind, message: message.into(), ..Self::default() }
     }
 
-    pub(crate) fn look_again() -> Self {
+    pub(crate) fn preview_outdated() -> Self {
         let text = "This would lead to something else now than what was looked at: look again";
         Self::new(StatusCode::CONFLICT, RefusalCode::Outcome, text)
     }
@@ -120,7 +121,7 @@ impl Refused {
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (status, Json(self)).into_response()
@@ -138,10 +139,10 @@ pub(crate) async fn as_json(response: Response) -> Response {
     }
     let text = axum::body::to_bytes(response.into_body(), TEXT_BYTES_MAXIMUM).await;
     let text = text.unwrap_or_else(|_| "The request is malformed".into());
-    Refused::new(status, RefusalCode::Malformed, String::from_utf8_lossy(&text)).into_response()
+    ApiError::new(status, RefusalCode::Malformed, String::from_utf8_lossy(&text)).into_response()
 }
 
-impl From<Failure> for Refused {
+impl From<Failure> for ApiError {
     fn from(failure: Failure) -> Self {
         let (status, kind) = match &failure {
             Failure::Daemon(error) => match error.kind() {

@@ -8,19 +8,20 @@ use hafen_scheduler::{Change, score};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::answers::Refused;
+use crate::answers::ApiError;
 use crate::live::now_ms;
 
 /// Why a resource runs where it runs, or why it does not run.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Explained {
+#[schema(as = Explained)]
+pub(crate) struct ExplanationView {
     resource: String,
-    /// What holds for the whole cluster and matters here.
+    /// Cluster-wide conditions that affect the resource.
     notes: Vec<String>,
     /// The resource itself, or its members and instances.
     parts: Vec<PartView>,
-    /// What would change it. Each was tried out on a copy.
-    would: Vec<Would>,
+    /// Conditions that would change the placement. Each was simulated.
+    would: Vec<WhatIfView>,
     /// The constraints about it, in the crm language.
     rules: Vec<Rule>,
     /// Its definition, in the crm language.
@@ -36,12 +37,13 @@ pub(crate) struct PartView {
     headline: String,
     because: Vec<String>,
     /// The best first.
-    hosts: Vec<StandingView>,
+    hosts: Vec<HostScoreView>,
 }
 
-/// How it stands on a host.
+/// The score of a resource on a host.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct StandingView {
+#[schema(as = StandingView)]
+pub(crate) struct HostScoreView {
     host: String,
     runs_here: bool,
     chosen: bool,
@@ -49,14 +51,14 @@ pub(crate) struct StandingView {
     unavailable: Option<&'static str>,
     /// Nothing: in an opt-in cluster nothing allows it there.
     score: Option<String>,
-    /// What the score is made of, in order.
+    /// The components of the score, in order.
     steps: Vec<ScoreStep>,
 }
 
 /// A step of a score.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ScoreStep {
-    /// What is added, or with `=` what it is set to.
+    /// The amount that is added, or with `=` the new score.
     value: String,
     after: String,
     /// The constraint, property or attribute.
@@ -66,7 +68,8 @@ pub(crate) struct ScoreStep {
 
 /// A condition, and what would happen under it.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Would {
+#[schema(as = Would)]
+pub(crate) struct WhatIfView {
     condition: String,
     outcome: String,
     side_effects: String,
@@ -83,14 +86,14 @@ pub(crate) struct Rule {
 }
 
 /// Explains the scheduler's current placement of a resource.
-pub(crate) fn explained_now(cluster: &mut Cluster, id: &str) -> Result<Explained, Refused> {
+pub(crate) fn explained_now(cluster: &mut Cluster, id: &str) -> Result<ExplanationView, ApiError> {
     let mut cib = cluster.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
     let found =
         explain(&cib, now_ms() / 1_000, id, None).map_err(|_| Failure::NoSuchResource(id.to_owned()))?;
     // The configuration has a clone instance under its ID without the instance number.
     let id = if cib.document().by_id(id).is_some() { id } else { id.split(':').next().unwrap_or(id) };
-    Ok(Explained {
+    Ok(ExplanationView {
         resource: found.resource,
         notes: found.notes,
         parts: found.parts.into_iter().map(part).collect(),
@@ -111,7 +114,7 @@ fn part(part: PrimitiveExplanation) -> PartView {
     }
 }
 
-fn standing(standing: HostScore) -> StandingView {
+fn standing(standing: HostScore) -> HostScoreView {
     let steps = standing.contributions.into_iter().map(|step| ScoreStep {
         value: match step.change {
             Change::Add(value) if value >= 0 => format!("+{}", score::text(value)),
@@ -122,7 +125,7 @@ fn standing(standing: HostScore) -> StandingView {
         source: step.source,
         reason: step.reason,
     });
-    StandingView {
+    HostScoreView {
         host: standing.host,
         runs_here: standing.runs_here,
         chosen: standing.chosen,
@@ -132,8 +135,8 @@ fn standing(standing: HostScore) -> StandingView {
     }
 }
 
-fn would(found: Counterfactual) -> Would {
-    Would {
+fn would(found: Counterfactual) -> WhatIfView {
+    WhatIfView {
         proposals: proposals(&found.edit).unwrap_or_default(),
         condition: found.condition,
         outcome: found.outcome,

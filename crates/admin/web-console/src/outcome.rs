@@ -6,7 +6,7 @@ use hafen_analysis::ConsequenceKind;
 use hafen_analysis::{Consequence, Blocker, UnplacedResource};
 use hafen_cib::old_names;
 use hafen_cib::views::ResourceKind;
-use hafen_operations::{Considered, Proposal};
+use hafen_operations::{ChangePreview, Proposal};
 use hafen_scheduler::Verb;
 use hafen_validation::editors;
 use hafen_vm_definition::VmDefinition;
@@ -14,14 +14,14 @@ use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// What changes lead to.
+/// The preview of changes.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Outcome {
     /// The changes, in their order.
-    pub(crate) changes: Vec<ChangeWords>,
-    /// What interrupts comes first.
+    pub(crate) changes: Vec<ChangeDescription>,
+    /// The consequences, with interruptions first.
     pub(crate) lines: Vec<Line>,
-    /// What the crm shell would refuse to commit without force.
+    /// Findings that the crm shell would refuse to commit without force.
     pub(crate) errors: Vec<String>,
     /// Why the access lists will refuse it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,7 +40,8 @@ pub(crate) struct Outcome {
 
 /// A change in words.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ChangeWords {
+#[schema(as = ChangeWords)]
+pub(crate) struct ChangeDescription {
     words: String,
     /// The same for the crm shell, where that has words for it.
     command: Option<String>,
@@ -60,7 +61,7 @@ pub(crate) struct Line {
     pub(crate) is_blocked: bool,
 }
 
-/// What happens, in the order in which it is told.
+/// The kind of a consequence, in display order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Kind {
@@ -77,16 +78,16 @@ pub(crate) enum Kind {
     Starts,
     /// It changes in another way: promoted, reloaded.
     Changes,
-    /// It stays on a host in maintenance mode, and the cluster does not look after it.
+    /// The resource stays unmanaged on a host in maintenance mode.
     LeftAlone,
-    /// What protects the cluster would be gone.
+    /// The cluster would lose a protection.
     Unprotected,
     Warning,
 }
 
 impl Outcome {
-    pub(crate) fn of(considered: &Considered, proposals: &[Proposal]) -> Self {
-        let preview = &considered.preview;
+    pub(crate) fn of(change_preview: &ChangePreview, proposals: &[Proposal]) -> Self {
+        let preview = &change_preview.preview;
         // Omit the stop of a resource that has no host left: its `Nowhere` line covers that.
         let has_no_place = |one: &&Consequence| {
             one.to.is_none() && preview.leaves_nowhere().any(|idle| idle.resource == one.subject)
@@ -94,38 +95,38 @@ impl Outcome {
         let mut lines: Vec<Line> =
             preview.consequences.iter().filter(|one| !has_no_place(one)).map(line).collect();
         lines.extend(preview.idle.iter().map(nowhere));
-        lines.extend(considered.staying(proposals).into_iter().map(|one| {
+        lines.extend(change_preview.staying(proposals).into_iter().map(|one| {
             let kind = if one.is_meant { Kind::LeftAlone } else { Kind::Stays };
-            Line { from: Some(one.host), ..said(kind, &one.resource, one.why.to_owned()) }
+            Line { from: Some(one.host), ..reason_line(kind, &one.resource, one.why.to_owned()) }
         }));
-        lines.extend(preview.gaps.iter().map(|gap| said(Kind::Unprotected, "", gap.to_string())));
-        lines.extend(preview.warnings.iter().map(|warning| said(Kind::Warning, "", warning.clone())));
-        lines.extend(considered.caveats(proposals).into_iter().map(|text| said(Kind::Warning, "", text)));
+        lines.extend(preview.gaps.iter().map(|gap| reason_line(Kind::Unprotected, "", gap.to_string())));
+        lines.extend(preview.warnings.iter().map(|warning| reason_line(Kind::Warning, "", warning.clone())));
+        lines.extend(change_preview.caveats(proposals).into_iter().map(|text| reason_line(Kind::Warning, "", text)));
         if preview.is_last_host {
             let text = "no host is left that may run resources".to_owned();
-            lines.push(said(Kind::Unprotected, "", text));
+            lines.push(reason_line(Kind::Unprotected, "", text));
         }
-        if considered.is_unchecked {
+        if change_preview.is_unchecked {
             let text = "others have changed the configuration since, and what they changed is not on record";
-            lines.push(said(Kind::Warning, "", text.to_owned()));
+            lines.push(reason_line(Kind::Warning, "", text.to_owned()));
         }
         let is_edited = proposals.iter().any(|one| matches!(one, Proposal::Configure { .. }));
         let (errors, mut warnings) = if is_edited {
-            editors::findings(&considered.before, &considered.after)
+            editors::findings(&change_preview.before, &change_preview.after)
         } else {
             Default::default()
         };
         warnings.retain(|warning| !preview.warnings.contains(warning));
-        warnings.extend(is_edited.then(|| deleted_along(considered, proposals)).into_iter().flatten());
-        lines.extend(warnings.into_iter().map(|text| said(Kind::Warning, "", text)));
+        warnings.extend(is_edited.then(|| deleted_along(change_preview, proposals)).into_iter().flatten());
+        lines.extend(warnings.into_iter().map(|text| reason_line(Kind::Warning, "", text)));
         lines.sort_by_key(|line| line.kind);
         let counts = |one: &&Consequence| {
-            one.interrupts && !one.is_fencing() && !belongs_to_standby(considered, proposals, one)
+            one.interrupts && !one.is_fencing() && !belongs_to_standby(change_preview, proposals, one)
         };
         let stopped = preview.consequences.iter().filter(counts).count();
         let seen = fingerprint(&(&lines, &errors));
-        let version = considered.before.version().to_string();
-        let changes = proposals.iter().map(|one| ChangeWords { words: one.words(), command: one.command() });
+        let version = change_preview.before.version().to_string();
+        let changes = proposals.iter().map(|one| ChangeDescription { words: one.words(), command: one.command() });
         Self {
             changes: changes.collect(),
             lines,
@@ -135,13 +136,13 @@ impl Outcome {
             stopped,
             version,
             seen,
-            has_old_names: is_edited && has_old_names(considered, proposals),
+            has_old_names: is_edited && has_old_names(change_preview, proposals),
         }
     }
 }
 
 /// Whether an old name is new, or is in an object that is edited.
-fn has_old_names(Considered { before, after, .. }: &Considered, proposals: &[Proposal]) -> bool {
+fn has_old_names(ChangePreview { before, after, .. }: &ChangePreview, proposals: &[Proposal]) -> bool {
     let is_edited = |id: &String| {
         proposals
             .iter()
@@ -157,7 +158,7 @@ fn has_old_names(Considered { before, after, .. }: &Considered, proposals: &[Pro
 }
 
 /// Returns a warning for each object that an edit deletes without naming it, and for each VM definition that it deletes.
-fn deleted_along(Considered { before, after, .. }: &Considered, proposals: &[Proposal]) -> Vec<String> {
+fn deleted_along(ChangePreview { before, after, .. }: &ChangePreview, proposals: &[Proposal]) -> Vec<String> {
     let names = |id: &String| {
         proposals.iter().any(|one| match one {
             Proposal::Configure { replaces, .. } => replaces.contains(id),
@@ -169,11 +170,11 @@ fn deleted_along(Considered { before, after, .. }: &Considered, proposals: &[Pro
     };
     let left: BTreeSet<String> = hafen_crm_language::objects(after).into_iter().map(|one| one.id).collect();
     let gone = hafen_crm_language::objects(before).into_iter().filter(|one| !left.contains(&one.id));
-    let told = gone.filter_map(|one| match VmDefinition::stored(before, &one.id) {
+    let texts = gone.filter_map(|one| match VmDefinition::stored(before, &one.id) {
         Some(_) => Some(format!("the definition of {} is deleted. Its disks stay", one.id)),
         None => (!names(&one.id)).then(|| format!("the {} {} is deleted, too", one.word, one.id)),
     });
-    told.collect()
+    texts.collect()
 }
 
 /// Returns the first 8 bytes of the SHA-256 of the value's JSON, in hex.
@@ -182,25 +183,25 @@ pub(crate) fn fingerprint(what: &impl Serialize) -> String {
     digest(&SHA256, &text).as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn said(kind: Kind, subject: &str, reason: String) -> Line {
+fn reason_line(kind: Kind, subject: &str, reason: String) -> Line {
     Line { kind, subject: subject.to_owned(), from: None, to: None, reason: Some(reason), is_blocked: false }
 }
 
 /// Builds the line for a resource that no host can run: `Nowhere` if it is running, a warning if it is only meant to run.
 fn nowhere(idle: &UnplacedResource) -> Line {
     if idle.from.is_empty() {
-        return said(Kind::Warning, "", idle.to_string());
+        return reason_line(Kind::Warning, "", idle.to_string());
     }
     // The change itself explains why the resource leaves its host. Show only why it cannot run elsewhere.
     let is_elsewhere = |one: &&Blocker| one.host.as_ref().is_none_or(|host| !idle.from.contains(host));
     let reasons: Vec<String> = idle.reasons.iter().filter(is_elsewhere).map(ToString::to_string).collect();
-    let line = said(Kind::Nowhere, &idle.resource, reasons.join("; "));
+    let line = reason_line(Kind::Nowhere, &idle.resource, reasons.join("; "));
     Line { from: Some(idle.from.join(", ")), reason: line.reason.filter(|text| !text.is_empty()), ..line }
 }
 
 /// Whether the consequence is a clone instance stopping on, or a fence device leaving, a host that the proposals put in standby.
-fn belongs_to_standby(considered: &Considered, proposals: &[Proposal], one: &Consequence) -> bool {
-    let resource = considered.before.resource(one.subject.split(':').next().unwrap_or_default());
+fn belongs_to_standby(change_preview: &ChangePreview, proposals: &[Proposal], one: &Consequence) -> bool {
+    let resource = change_preview.before.resource(one.subject.split(':').next().unwrap_or_default());
     let is_device = resource.is_some_and(|found| found.is_fencing_device());
     let is_instance = std::iter::successors(resource, |found| found.parent())
         .any(|found| found.kind() == ResourceKind::Clone);
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_place_is_told_once_with_the_reason() {
+    fn an_unplaced_resource_is_listed_once_with_the_reason() {
         let hindrance = |host: &str, reason: &str| Blocker {
             host: Some(host.into()),
             source: None,
@@ -262,9 +263,9 @@ mod tests {
         let idle = vec![UnplacedResource { resource: "vm1".into(), from: vec!["host1".into()], reasons }];
         let stop = Consequence { to: None, ..consequence(ConsequenceKind::Resource(Verb::Stop), "vm1", true) };
         let preview = Preview { consequences: vec![stop], idle, ..Preview::default() };
-        let outcome = Outcome::of(&Considered { preview, ..Considered::default() }, &[]);
-        let told: Vec<_> = outcome.lines.iter().map(|line| (line.kind, line.reason.as_deref())).collect();
-        assert_eq!(told, [(Kind::Nowhere, Some("host2: too small"))]);
+        let outcome = Outcome::of(&ChangePreview { preview, ..ChangePreview::default() }, &[]);
+        let texts: Vec<_> = outcome.lines.iter().map(|line| (line.kind, line.reason.as_deref())).collect();
+        assert_eq!(texts, [(Kind::Nowhere, Some("host2: too small"))]);
         assert_eq!(outcome.stopped, 1);
     }
 
@@ -277,12 +278,12 @@ mod tests {
             consequence(ConsequenceKind::Fence("Fence (reboot)".into()), "host3", true),
         ];
         let preview = Preview { consequences, ..Preview::default() };
-        let considered = Considered { preview, ..Considered::default() };
-        let outcome = Outcome::of(&considered, &[]);
+        let change_preview = ChangePreview { preview, ..ChangePreview::default() };
+        let outcome = Outcome::of(&change_preview, &[]);
         let kinds: Vec<Kind> = outcome.lines.iter().map(|line| line.kind).collect();
         assert_eq!(kinds, [Kind::Fenced, Kind::Restarts, Kind::MovesLive, Kind::Starts]);
         assert!(outcome.interrupts && outcome.stopped == 1);
-        let other = Considered { preview: Preview::default(), ..considered };
+        let other = ChangePreview { preview: Preview::default(), ..change_preview };
         assert_ne!(Outcome::of(&other, &[]).seen, outcome.seen);
     }
 }

@@ -7,7 +7,7 @@ use hafen_analysis::{ForecastOutcome, forecast};
 use hafen_api::{Advice, Event, FenceOutcome, NodeState};
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
+use hafen_operations::{OfferedAction, Condition, ClusterSnapshot, Problem, Proposal, Urgency, condition_of_host, problems};
 use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::virtual_machines;
 use serde::Serialize;
@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use crate::past::{PastView, recent};
 use crate::remotes::{RemoteView, remote_nodes};
 
-/// How a host or a resource is. `wrong` needs somebody, `busy` is being done, `idle` is off on purpose.
+/// The health of a host or resource. `wrong` needs an operator, `busy` is in transition, `idle` is off on purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum State {
@@ -41,7 +41,7 @@ impl From<Condition> for State {
     }
 }
 
-/// The whole picture.
+/// A snapshot of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct View {
     pub(crate) about: About,
@@ -51,12 +51,12 @@ pub(crate) struct View {
     #[schema(required = false)]
     pub(crate) remote_nodes: Vec<RemoteView>,
     /// Virtual machines, by name.
-    pub(crate) machines: BTreeMap<String, MachineView>,
+    pub(crate) machines: BTreeMap<String, VmView>,
     /// All other resources, by name.
     pub(crate) resources: BTreeMap<String, ResourceView>,
-    /// What is wrong, the most urgent first.
+    /// Problems, the most urgent first.
     pub(crate) problems: Vec<ProblemView>,
-    /// What happened last, the newest first.
+    /// Recent events, the newest first.
     pub(crate) past: Vec<PastView>,
 }
 
@@ -70,13 +70,13 @@ pub(crate) struct About {
     quorate: bool,
     /// The version of the configuration.
     version: String,
-    /// What the cluster is about to do, if anything.
+    /// The cluster's next actions, if any.
     waiting_for: Option<String>,
-    /// Whether the machines run, in a sentence.
+    /// Whether the VMs run, in a sentence.
     headline: Option<String>,
-    /// The same for a sentence that goes on about machines that are stopped on purpose.
+    /// The same, for a sentence that continues with VMs that are stopped on purpose.
     partial_headline: Option<String>,
-    /// What becomes of those that do not.
+    /// The outlook for the VMs that do not run.
     outlook: Option<String>,
 }
 
@@ -93,30 +93,31 @@ pub(crate) struct HostView {
     memory_mib: Option<u64>,
     available_mib: Option<u64>,
     up_seconds: Option<u64>,
-    /// Where it stands: its attribute `location`.
+    /// The host's physical location, from its attribute `location`.
     location: Option<String>,
 }
 
 /// A virtual machine.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct MachineView {
+#[schema(as = MachineView)]
+pub(crate) struct VmView {
     condition: State,
     /// `running`, `paused`, `stopped`, `starting`, `stopping`, `migrating`, `restarting`, `failed`, `blocked`, `unknown`.
     state: String,
     /// Why it is so, if there is something to say.
     reason: String,
-    /// Where it runs, or may run.
+    /// The host on which the VM runs or may be running.
     hosts: Vec<String>,
-    /// Where it will start.
+    /// The host on which the VM will start.
     next_host: Option<String>,
     live_migration: bool,
     /// It is left out where it is false.
     #[serde(skip_serializing_if = "Option::is_none")]
     in_maintenance: Option<bool>,
-    /// What it has, in MiB.
+    /// Configured memory, in MiB.
     memory_mib: Option<u64>,
     cpus: Option<u32>,
-    /// What it uses.
+    /// Used memory, in MiB.
     used_mib: Option<u64>,
     cpu_percent: Option<u32>,
     since_ms: Option<u64>,
@@ -136,9 +137,9 @@ pub(crate) struct ResourceView {
     #[serde(skip_serializing_if = "Option::is_none")]
     in_maintenance: Option<bool>,
     hosts: Vec<String>,
-    /// What contains it.
+    /// The parent resource.
     parent: Option<String>,
-    /// Its place in the configuration: what is contained follows what contains it.
+    /// The position in the configuration. Members follow their parent.
     place: usize,
     /// In how many others it is.
     depth: usize,
@@ -161,12 +162,12 @@ pub(crate) struct ProblemView {
     /// The step of `fix`, as data: `do` names it, and the other fields are its arguments.
     #[schema(value_type = Option<Object>)]
     remedy: Option<Fix>,
-    /// What takes it away, for the list of changes.
+    /// A change that resolves the problem, for the list of changes.
     #[schema(value_type = Option<Object>)]
     proposal: Option<Proposal>,
-    /// What only takes note of it: `alarms` of a resource, or `fencings` of a host.
+    /// The records to acknowledge: `alarms` of a resource, or `fencings` of a host.
     acknowledges: Option<&'static str>,
-    /// The host of which somebody should find out whether it is off.
+    /// The host whose power state an operator should check.
     asks_about: Option<String>,
     details: Vec<String>,
 }
@@ -174,30 +175,30 @@ pub(crate) struct ProblemView {
 impl View {
     /// Builds the view. `past` has the events, oldest first. `moment` formats a timestamp in milliseconds.
     pub(crate) fn of<'e>(
-        picture: &Picture,
+        snapshot: &ClusterSnapshot,
         cib: &Cib,
         past: impl DoubleEndedIterator<Item = &'e Event>,
         moment: &dyn Fn(u64) -> String,
     ) -> Self {
-        let next = next_hosts(picture, cib);
-        let status = &picture.status;
+        let next = next_hosts(snapshot, cib);
+        let status = &snapshot.status;
         let definitions: BTreeMap<String, _> =
             virtual_machines(cib).into_iter().map(|machine| (machine.id.clone(), machine)).collect();
         let reports: BTreeMap<_, _> = status.resources.iter().rev().map(|one| (&one.id, one)).collect();
         let mut machines = BTreeMap::new();
         let mut resources = BTreeMap::new();
-        for (at, found) in picture.resources.iter().enumerate() {
-            let condition = picture.conditions.get(at).copied().unwrap_or_default().into();
+        for (at, found) in snapshot.resources.iter().enumerate() {
+            let condition = snapshot.conditions.get(at).copied().unwrap_or_default().into();
             let Some(machine) = definitions.get(&found.name).filter(|_| found.is_primitive) else {
-                resources.insert(found.id.clone(), resource(picture, at, found, condition));
+                resources.insert(found.id.clone(), resource(snapshot, at, found, condition));
                 continue;
             };
             let report = reports.get(&found.name).copied();
-            let told = |of: fn(&hafen_api::ResourceReport) -> Option<u64>| report.and_then(of);
+            let reported = |of: fn(&hafen_api::ResourceReport) -> Option<u64>| report.and_then(of);
             let definition = machine.definition.as_ref();
-            let view = MachineView {
+            let view = VmView {
                 condition,
-                state: match condition == State::Busy && picture.is_restarting(found) {
+                state: match condition == State::Busy && snapshot.is_restarting(found) {
                     true => "restarting".to_owned(),
                     false => report.map(|report| report.resource_state().to_string()).unwrap_or_default(),
                 },
@@ -210,11 +211,11 @@ impl View {
                     .map(|one| one.memory_mib)
                     .or_else(|| needed(cib, &found.name, &["memory", MEMORY])),
                 cpus: definition.map(|one| one.cpus).or_else(|| needed(cib, &found.name, &[CPU])),
-                used_mib: told(|report| report.memory_mib),
+                used_mib: reported(|report| report.memory_mib),
                 cpu_percent: report.and_then(|report| report.cpu_percent),
-                since_ms: told(|report| report.since_ms),
-                start_took_ms: told(|report| report.start_took_ms),
-                move_took_ms: told(|report| report.move_took_ms),
+                since_ms: reported(|report| report.since_ms),
+                start_took_ms: reported(|report| report.start_took_ms),
+                move_took_ms: reported(|report| report.move_took_ms),
             };
             machines.insert(found.id.clone(), view);
         }
@@ -242,13 +243,13 @@ impl View {
                 quorate: status.quorate,
                 version: status.version.clone(),
                 waiting_for: status.waiting_for.clone(),
-                headline: picture.headline(),
-                partial_headline: picture.partial_headline(),
-                outlook: outlook(picture, &machines, &asks),
+                headline: snapshot.headline(),
+                partial_headline: snapshot.partial_headline(),
+                outlook: outlook(snapshot, &machines, &asks),
             },
             hosts: hosts.collect(),
-            remote_nodes: remote_nodes(picture),
-            problems: rows(picture, cib, moment, &asks),
+            remote_nodes: remote_nodes(snapshot),
+            problems: rows(snapshot, cib, moment, &asks),
             past: recent(past),
             machines,
             resources,
@@ -266,8 +267,8 @@ fn needed<T: std::str::FromStr>(cib: &Cib, resource: &str, names: &[&str]) -> Op
     needs.into_iter().find(|(name, _)| names.contains(name))?.1.parse().ok()
 }
 
-fn resource(picture: &Picture, place: usize, found: &ResourceStatus, condition: State) -> ResourceView {
-    let above = |one: &&ResourceStatus| one.parent.and_then(|at| picture.resources.get(at));
+fn resource(snapshot: &ClusterSnapshot, place: usize, found: &ResourceStatus, condition: State) -> ResourceView {
+    let above = |one: &&ResourceStatus| one.parent.and_then(|at| snapshot.resources.get(at));
     let depth = std::iter::successors(Some(found), above).count() - 1;
     let kind = match found {
         found if found.is_primitive => "primitive",
@@ -290,14 +291,14 @@ fn resource(picture: &Picture, place: usize, found: &ResourceStatus, condition: 
 }
 
 /// Maps each resource to the host where it will start once the unclean hosts are confirmed off.
-fn next_hosts(picture: &Picture, cib: &Cib) -> BTreeMap<String, String> {
-    let unclean = picture.nodes().filter(|host| host.state == NodeState::Unclean);
+fn next_hosts(snapshot: &ClusterSnapshot, cib: &Cib) -> BTreeMap<String, String> {
+    let unclean = snapshot.nodes().filter(|host| host.state == NodeState::Unclean);
     let lost: Vec<String> = unclean.map(|host| host.name.clone()).collect();
     // An isolated host cannot predict this.
-    if lost.is_empty() || !picture.sees_all() {
+    if lost.is_empty() || !snapshot.sees_all() {
         return BTreeMap::new();
     }
-    let found = forecast(cib, picture.seen_at, &lost).resources.into_iter();
+    let found = forecast(cib, snapshot.seen_at, &lost).resources.into_iter();
     let starts = found.filter_map(|found| match found.fate {
         ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => Some((found.resource, host)),
         _ => None,
@@ -308,12 +309,12 @@ fn next_hosts(picture: &Picture, cib: &Cib) -> BTreeMap<String, String> {
 /// Returns a sentence on what will happen to the VMs that are down. `None` if no VM is down, or this host is cut off from the
 /// cluster.
 fn outlook(
-    picture: &Picture,
-    machines: &BTreeMap<String, MachineView>,
+    snapshot: &ClusterSnapshot,
+    machines: &BTreeMap<String, VmView>,
     asks: &BTreeSet<&str>,
 ) -> Option<String> {
-    let (_, down) = picture.machines();
-    if down == 0 || !picture.sees_all() {
+    let (_, down) = snapshot.machines();
+    if down == 0 || !snapshot.sees_all() {
         return None;
     }
     let starting = machines.values().filter(|machine| machine.next_host.is_some()).count();
@@ -322,7 +323,7 @@ fn outlook(
         None => "as soon as the lost host is proven off".to_owned(),
     };
     match starting {
-        0 if picture.status.waiting_for.is_some() => Some("The cluster is at work on it.".to_owned()),
+        0 if snapshot.status.waiting_for.is_some() => Some("The cluster is at work on it.".to_owned()),
         0 => Some("The cluster does nothing more about it by itself.".to_owned()),
         1 if down == 1 => Some(format!("It starts elsewhere {when}.")),
         1 => Some(format!("1 starts elsewhere {when}.")),
@@ -332,20 +333,20 @@ fn outlook(
 
 /// Builds the rows of the problem list.
 fn rows(
-    picture: &Picture,
+    snapshot: &ClusterSnapshot,
     cib: &Cib,
     moment: &dyn Fn(u64) -> String,
     asks: &BTreeSet<&str>,
 ) -> Vec<ProblemView> {
     // Omit unreachable hosts: the quorum row lists them, and they may be healthy.
     let is_unseen = |one: &Problem| {
-        let host = picture.status.hosts.iter().find(|host| Some(&host.name) == one.host.as_ref());
-        !picture.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == NodeState::Offline)
+        let host = snapshot.status.hosts.iter().find(|host| Some(&host.name) == one.host.as_ref());
+        !snapshot.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == NodeState::Offline)
     };
-    let all = problems(picture, moment).into_iter().filter(|one| !is_unseen(one));
+    let all = problems(snapshot, moment).into_iter().filter(|one| !is_unseen(one));
     let has_meatware =
         |host: &str| cib.fencing_devices().any(|one| one.agent() == "meatware" && one.may_target(host));
-    let pending = picture
+    let pending = snapshot
         .fencings
         .iter()
         .filter(|record| record.outcome == FenceOutcome::Pending && has_meatware(&record.target));
@@ -371,7 +372,7 @@ fn rows(
     };
     let mut rows: Vec<ProblemView> = all.map(row).collect();
     // Use a single row for a host that was fenced and has not rejoined.
-    if let Some(fenced) = last_fencing(picture, moment) {
+    if let Some(fenced) = last_fencing(snapshot, moment) {
         match rows.iter_mut().find(|row| row.kind == "host" && row.host == fenced.host) {
             Some(row) => {
                 (row.why, row.since_ms) = (
@@ -387,10 +388,10 @@ fn rows(
 
 /// Returns a row for the last successful fencing, if it is recent. A successful recovery leaves no problem behind, but an
 /// administrator who checks the next morning should still learn of it.
-fn last_fencing(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Option<ProblemView> {
+fn last_fencing(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> Option<ProblemView> {
     const SHOWN_SECONDS: u64 = 12 * 3_600;
-    let record = picture.fencings.iter().rfind(|record| record.outcome == FenceOutcome::Succeeded)?;
-    (picture.seen_at.saturating_sub(record.began_ms / 1_000) < SHOWN_SECONDS).then(|| ProblemView {
+    let record = snapshot.fencings.iter().rfind(|record| record.outcome == FenceOutcome::Succeeded)?;
+    (snapshot.seen_at.saturating_sub(record.began_ms / 1_000) < SHOWN_SECONDS).then(|| ProblemView {
         urgency: "leftover",
         condition: State::Warn,
         kind: "fenced",
@@ -412,10 +413,10 @@ fn last_fencing(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Option<Pro
 fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
     let (mut proposal, mut acknowledges) = (None, None);
     match found.act {
-        Some(Act::Move { resource, host }) => proposal = Some(Proposal::Move { resource, host, until: None }),
-        Some(Act::CleanUp { resource }) => proposal = Some(Proposal::CleanUp { resource, host: None }),
-        Some(Act::Acknowledge { .. }) => acknowledges = Some("alarms"),
-        Some(Act::ForgetFencings { .. }) => acknowledges = Some("fencings"),
+        Some(OfferedAction::Move { resource, host }) => proposal = Some(Proposal::Move { resource, host, until: None }),
+        Some(OfferedAction::CleanUp { resource }) => proposal = Some(Proposal::CleanUp { resource, host: None }),
+        Some(OfferedAction::Acknowledge { .. }) => acknowledges = Some("alarms"),
+        Some(OfferedAction::ForgetFencings { .. }) => acknowledges = Some("fencings"),
         None if ["move", "restart"].contains(&found.kind) => {
             proposal = found.resource.clone().map(|resource| Proposal::Clear { resource });
         }
@@ -433,7 +434,7 @@ fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
         urgency: match found.urgency {
             Urgency::Human => "human",
             Urgency::Stuck => "stuck",
-            Urgency::Mending => "mending",
+            Urgency::Recovering => "mending",
             Urgency::Risk => "risk",
             Urgency::Leftover => "leftover",
         },

@@ -6,7 +6,7 @@ use crate::open_enum::open_enum;
 use crate::released_texts;
 
 open_enum! {
-    /// What an event reports.
+    /// The kind of an event.
     pub enum EventKind {
         Acknowledged = "acknowledged",
         Alarm = "alarm",

@@ -12,7 +12,7 @@ open_enum! {
         Invalid = "invalid",
         NotFound = "not-found",
         Exists = "exists",
-        /// A host that is said to be off is in the cluster.
+        /// A host that was confirmed to be off is in the cluster.
         Present = "present",
         /// A fence device reports that a host has power.
         HostOn = "host-on",

@@ -87,7 +87,7 @@ pub struct Storage {
     pub is_thin: bool,
 }
 
-/// What runs a new VM.
+/// The hypervisor of a new VM.
 #[derive(Debug, Clone, Default)]
 pub enum VmKind {
     /// libvirt or Xen, whichever the hosts have.

@@ -9,14 +9,14 @@ use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_check::{Level, CheckResult};
 use hafen_fix::{Fix, Hint};
-use hafen_operations::{Cluster, Failure, Inquiry, Mend, Printed, fencing_words, shortening};
+use hafen_operations::{Cluster, Failure, HostRequest, HostFix, PrintedOutput, fencing_words, shortening};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::hosts::{DeviceAnswer, answer};
 use super::site::here;
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::ApiError;
 use crate::jobs::Job;
 use crate::server::{ANSWER_TIMEOUT, Console};
 
@@ -46,7 +46,7 @@ impl Finding {
     }
 }
 
-/// Whether all machines have a place after the loss of hosts.
+/// Whether all VMs can still run after the loss of hosts.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct CapacityView {
     hosts_lost: usize,
@@ -54,7 +54,7 @@ pub(crate) struct CapacityView {
     findings: Vec<Finding>,
 }
 
-/// What the machines of a host are given, and what it has.
+/// The capacity of a host, and the part that is allocated to its VMs.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct LoadView {
     host: String,
@@ -64,7 +64,7 @@ pub(crate) struct LoadView {
     total_cpus: Option<i64>,
 }
 
-/// What follows the loss of a host.
+/// The recovery after the loss of a host.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Recovery {
     host: String,
@@ -75,15 +75,15 @@ pub(crate) struct Recovery {
     expected_ms: u64,
     worst_ms: u64,
     parts: Vec<PartOfRecovery>,
-    /// What would shorten the largest part.
+    /// Advice on how to shorten the largest part.
     advice: Option<String>,
     /// The step of `advice`, as data: `do` names it, and the other fields are its arguments.
     #[schema(value_type = Option<Object>)]
     remedy: Option<Fix>,
-    /// What is not counted.
+    /// Delays that are not included.
     gaps: Vec<String>,
     /// Its last fencing by devices, in a drill or in earnest.
-    fenced: Option<Fenced>,
+    fenced: Option<FencingSummary>,
 }
 
 /// A part of the time.
@@ -97,19 +97,20 @@ pub(crate) struct PartOfRecovery {
 
 /// A fencing.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Fenced {
+#[schema(as = Fenced)]
+pub(crate) struct FencingSummary {
     began_ms: u64,
     succeeded: bool,
     text: String,
 }
 
 /// The findings of `hafen check --no-fencing` on this host.
-#[utoipa::path(get, path = "/api/v1/checks/findings", responses((status = 200, body = [Finding]), (status = 403, body = Refused)))]
+#[utoipa::path(get, path = "/api/v1/checks/findings", responses((status = 200, body = [Finding]), (status = 403, body = ApiError)))]
 pub(crate) async fn findings(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Vec<Finding>>, Refused> {
-    let lines: Vec<CheckResult> = console.work(&user, |cluster| Ok(here(cluster, Inquiry::Check)?)).await?;
+) -> Result<Json<Vec<Finding>>, ApiError> {
+    let lines: Vec<CheckResult> = console.work(&user, |cluster| Ok(here(cluster, HostRequest::Check)?)).await?;
     Ok(Json(
         lines
             .into_iter()
@@ -129,7 +130,7 @@ pub(crate) async fn findings(
 pub(crate) async fn capacity(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<CapacityView>, Refused> {
+) -> Result<Json<CapacityView>, ApiError> {
     let report = console.work(&user, |cluster| Ok(cluster.capacity(None)?)).await?;
     let warning = |what, hint: Hint| Finding {
         level: Level::Warning,
@@ -166,7 +167,7 @@ pub(crate) async fn capacity(
     Ok(Json(CapacityView { hosts_lost: report.hosts_lost, hosts: hosts.collect(), findings }))
 }
 
-fn recovery(budget: Budget, fenced: Option<Fenced>) -> Recovery {
+fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
     let longest = budget.longest();
     let parts = longest.into_iter().flat_map(|one| &one.expected.parts).filter(|part| part.duration_ms > 0);
     let advice = longest.and_then(|one| one.expected.largest()).map(|part| (&part.what, shortening(part)));
@@ -195,20 +196,20 @@ fn recovery(budget: Budget, fenced: Option<Fenced>) -> Recovery {
 pub(crate) async fn recoveries(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Vec<Recovery>>, Refused> {
+) -> Result<Json<Vec<Recovery>>, ApiError> {
     let found = console.work(&user, |cluster| {
-        let (picture, _) = cluster.snapshot()?;
-        let detection = here(cluster, Inquiry::Detection)
+        let (snapshot, _) = cluster.snapshot()?;
+        let detection = here(cluster, HostRequest::Detection)
             .map_err(|why| format!("the time until a loss is noticed ({why})"));
-        let hosts: Vec<&str> = picture.status.hosts.iter().map(|host| host.name.as_str()).collect();
+        let hosts: Vec<&str> = snapshot.status.hosts.iter().map(|host| host.name.as_str()).collect();
         let fenced = |host: &str| {
-            let mut records = picture
+            let mut records = snapshot
                 .fencings
                 .iter()
                 .rev()
                 .filter(|one| one.ended_ms.is_some() && one.proof != Some(ProofLevel::Human));
             let last = records.find(|one| one.target == host && one.action != "on")?;
-            Some(Fenced {
+            Some(FencingSummary {
                 began_ms: last.began_ms,
                 succeeded: last.outcome == FenceOutcome::Succeeded,
                 text: fencing_words(last).1,
@@ -228,7 +229,7 @@ pub(crate) async fn recoveries(
 pub(crate) async fn devices(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Vec<DeviceAnswer>>, Refused> {
+) -> Result<Json<Vec<DeviceAnswer>>, ApiError> {
     let checks = console
         .work(&user, |cluster| Ok(cluster.running()?.fence_drill(None).map_err(Failure::from)?))
         .await?;
@@ -237,14 +238,15 @@ pub(crate) async fn devices(
 
 /// A fix that changes the hosts.
 #[derive(Debug, Deserialize, ToSchema)]
-pub(crate) struct Fixing {
+#[schema(as = Fixing)]
+pub(crate) struct FixRequest {
     /// It has `fix` (`set-up-migration`, `replace-tls`, `adopt`, `renew-certificates`, `push-files`, `tune`, `add-link`, `cancel-shutdown`), and `about`
     /// for the machine or the network.
     #[schema(value_type = Object)]
-    #[serde(rename = "mend")] host_fix: Mend,
+    #[serde(rename = "mend")] host_fix: HostFix,
 }
 
-/// What a fix would do.
+/// The plan of a fix.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct FixPlan {
     text: String,
@@ -252,40 +254,40 @@ pub(crate) struct FixPlan {
     command: String,
 }
 
-fn command(host_fix: &Mend) -> String {
+fn command(host_fix: &HostFix) -> String {
     format!("hafen {}", host_fix.words().join(" ").replace(" -- ", " "))
 }
 
-/// What a fix that changes the hosts would do. Nothing is changed.
-#[utoipa::path(post, path = "/api/v1/checks/fixes/consider", request_body = Fixing, responses((status = 200, body = FixPlan), (status = 403, body = Refused)))]
+/// Previews a fix that changes the hosts. Nothing is changed.
+#[utoipa::path(post, path = "/api/v1/checks/fixes/consider", request_body = FixRequest, responses((status = 200, body = FixPlan), (status = 403, body = ApiError)))]
 pub(crate) async fn consider_fix(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(Fixing { host_fix }): Json<Fixing>,
-) -> Result<Json<FixPlan>, Refused> {
+    Json(FixRequest { host_fix }): Json<FixRequest>,
+) -> Result<Json<FixPlan>, ApiError> {
     let command = command(&host_fix);
-    let Printed { text, .. } =
-        console.work(&user, |cluster| Ok(here(cluster, Inquiry::MendPlan(host_fix))?)).await?;
+    let PrintedOutput { text, .. } =
+        console.work(&user, |cluster| Ok(here(cluster, HostRequest::PlanFix(host_fix))?)).await?;
     Ok(Json(FixPlan { text, command }))
 }
 
 /// Begins to carry such a fix out. The job's notes have its output.
-#[utoipa::path(post, path = "/api/v1/checks/fixes/apply", request_body = Fixing, responses((status = 200, body = Job), (status = 403, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/checks/fixes/apply", request_body = FixRequest, responses((status = 200, body = Job), (status = 403, body = ApiError)))]
 pub(crate) async fn apply_fix(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(Fixing { host_fix }): Json<Fixing>,
-) -> Result<Json<Job>, Refused> {
+    Json(FixRequest { host_fix }): Json<FixRequest>,
+) -> Result<Json<Job>, ApiError> {
     let (own, who) = (Arc::clone(&console), user.clone());
     let begun = console.work(&user, move |cluster| {
         // This preview serves as a permission check, so that an unauthorized user is refused before a job starts.
-        here::<Printed>(cluster, Inquiry::MendPlan(Mend::SetUpMigration))?;
+        here::<PrintedOutput>(cluster, HostRequest::PlanFix(HostFix::SetUpMigration))?;
         let mut cluster = Cluster::of_daemon(own.connect(&who.name, ANSWER_TIMEOUT).map_err(Failure::from)?);
         own.jobs().begin(&who.name.clone(), move || {
             who.note(format_args!("runs {}", command(&host_fix)));
-            match here(&mut cluster, Inquiry::Mend(host_fix)).map_err(|failure| failure.to_string())? {
-                Printed { text, succeeded: Some(true) } => Ok(vec![text]),
-                Printed { text, .. } => Err(text),
+            match here(&mut cluster, HostRequest::ApplyFix(host_fix)).map_err(|failure| failure.to_string())? {
+                PrintedOutput { text, succeeded: Some(true) } => Ok(vec![text]),
+                PrintedOutput { text, .. } => Err(text),
             }
         })
     });

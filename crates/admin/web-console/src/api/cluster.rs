@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::sync::broadcast::Receiver;
 
 use crate::access::{User, token};
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::server::Console;
 use crate::view::View;
 
@@ -24,39 +24,39 @@ const FIRST_LOOK_INTERVAL: Duration = Duration::from_millis(50);
 const SESSION_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Since {
+pub(crate) struct ResumeQuery {
     /// Number of the last change that the client has received.
     after: Option<u64>,
 }
 
-/// The picture as it is.
-#[utoipa::path(get, path = "/api/v1/cluster", responses((status = 200, body = View), (status = 503, body = Refused)))]
-pub(crate) async fn picture(State(console): State<Arc<Console>>, user: User) -> Result<Response, Refused> {
+/// Returns a snapshot of the cluster.
+#[utoipa::path(get, path = "/api/v1/cluster", responses((status = 200, body = View), (status = 503, body = ApiError)))]
+pub(crate) async fn snapshot(State(console): State<Arc<Console>>, user: User) -> Result<Response, ApiError> {
     let feed = console.live().of(&user.name);
     let _listens = feed.join(None);
     let first = async {
         loop {
-            if let Some(picture) = feed.picture() {
-                return picture;
+            if let Some(snapshot) = feed.snapshot() {
+                return snapshot;
             }
             tokio::time::sleep(FIRST_LOOK_INTERVAL).await;
         }
     };
-    let picture = tokio::time::timeout(FIRST_TIMEOUT, first).await;
+    let snapshot = tokio::time::timeout(FIRST_TIMEOUT, first).await;
     let text = "The daemon of this host does not answer";
-    let picture =
-        picture.map_err(|_| Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoAnswer, text))?;
-    Ok(([(CONTENT_TYPE, "application/json")], picture).into_response())
+    let snapshot =
+        snapshot.map_err(|_| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoAnswer, text))?;
+    Ok(([(CONTENT_TYPE, "application/json")], snapshot).into_response())
 }
 
-/// The picture as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by
+/// Streams the cluster's state as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by
 /// one, `null` for what is gone), and each second a `pulse`. `Last-Event-ID` or `after` goes on after a change.
 #[utoipa::path(get, path = "/api/v1/cluster/live", params(("after" = Option<u64>, Query)),
     responses((status = 200, content_type = "text/event-stream", body = String)))]
 pub(crate) async fn live(
     State(console): State<Arc<Console>>,
     user: User,
-    Query(since): Query<Since>,
+    Query(since): Query<ResumeQuery>,
     headers: HeaderMap,
 ) -> Response {
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok()?.parse().ok());

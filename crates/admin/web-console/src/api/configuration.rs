@@ -17,9 +17,9 @@ use hafen_validation::{Installed, editors};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::proposals::{Proposed, considered};
+use super::proposals::{ProposalsRequest, change_preview};
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::server::Console;
 
 /// Limit of completion candidates in a reply.
@@ -33,7 +33,7 @@ pub(crate) struct Configuration {
     text: String,
 }
 
-/// What an agent says about itself.
+/// The metadata of an agent.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Agent {
     about: String,
@@ -79,19 +79,20 @@ pub(crate) struct Vocabulary {
 
 /// A text up to the cursor.
 #[derive(Debug, Deserialize, ToSchema)]
-pub(crate) struct Typed {
+#[schema(as = Typed)]
+pub(crate) struct CompletionRequest {
     text: String,
 }
 
-/// What can stand at the cursor.
+/// The completions at the cursor.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Completion {
-    /// The end of the text that a word takes the place of.
+    /// The end of the text, which a candidate replaces.
     begun: String,
     words: Vec<Candidate>,
 }
 
-/// A word, and what it means.
+/// A completion and its description.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Candidate {
     text: String,
@@ -104,34 +105,34 @@ pub(crate) fn shown(cib: &Cib, ids: impl IntoIterator<Item = String>) -> String 
 }
 
 /// The configuration as it would be with these changes.
-#[utoipa::path(post, path = "/api/v1/configuration", request_body = Proposed,
-    responses((status = 200, body = Configuration), (status = 409, body = Refused), (status = 422, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/configuration", request_body = ProposalsRequest,
+    responses((status = 200, body = Configuration), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn configuration(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(proposed): Json<Proposed>,
-) -> Result<Json<Configuration>, Refused> {
+    Json(proposed): Json<ProposalsRequest>,
+) -> Result<Json<Configuration>, ApiError> {
     let found = console.work(&user, move |cluster| {
         if proposed.is_empty() {
             let cib = cluster.cib(false)?;
             return Ok(Configuration { version: cib.version().to_string(), text: shown(&cib, []) });
         }
-        let considered = considered(cluster, &proposed)?;
+        let change_preview = change_preview(cluster, &proposed)?;
         Ok(Configuration {
-            version: considered.before.version().to_string(),
-            text: shown(&considered.after, []),
+            version: change_preview.before.version().to_string(),
+            text: shown(&change_preview.after, []),
         })
     });
     found.await.map(Json)
 }
 
 /// The words that can follow a text, as the crm shell offers them.
-#[utoipa::path(post, path = "/api/v1/configuration/complete", request_body = Typed, responses((status = 200, body = Completion)))]
+#[utoipa::path(post, path = "/api/v1/configuration/complete", request_body = CompletionRequest, responses((status = 200, body = Completion)))]
 pub(crate) async fn complete(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(Typed { text }): Json<Typed>,
-) -> Result<Json<Completion>, Refused> {
+    Json(CompletionRequest { text }): Json<CompletionRequest>,
+) -> Result<Json<Completion>, ApiError> {
     let found = console.work(&user, move |cluster| {
         static INSTALLED: LazyLock<Installed> = LazyLock::new(Installed::look);
         let found = hafen_crm_language::complete(&text, &cluster.cib(false)?, &*INSTALLED);
@@ -201,7 +202,7 @@ fn of_parameter(parameter: Parameter) -> Field {
 pub(crate) async fn vocabulary(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Vocabulary>, Refused> {
+) -> Result<Json<Vocabulary>, ApiError> {
     let agents = console.block(&user, |_| Ok(editors::agents().into_iter().collect())).await?;
     let [cluster, resource] = [catalogue::CLUSTER, catalogue::PRIMITIVE].map(|all| all.iter().map(of_option));
     let (cluster, resource) =
@@ -211,13 +212,13 @@ pub(crate) async fn vocabulary(
 
 /// The metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices.
 #[utoipa::path(get, path = "/api/v1/agents/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = Agent), (status = 404, body = Refused)))]
+    responses((status = 200, body = Agent), (status = 404, body = ApiError)))]
 pub(crate) async fn agent(
     State(console): State<Arc<Console>>,
     user: User,
     Path(name): Path<String>,
-) -> Result<Json<Agent>, Refused> {
-    let unknown = |why: String| Refused::new(StatusCode::NOT_FOUND, RefusalCode::NotFound, why);
+) -> Result<Json<Agent>, ApiError> {
+    let unknown = |why: String| ApiError::new(StatusCode::NOT_FOUND, RefusalCode::NotFound, why);
     let name = name.parse::<AgentName>().map_err(|error| unknown(error.to_string()))?;
     let of_devices = if name.class == AgentClass::Stonith { catalogue::FENCING } else { &[] };
     let metadata = console.block(&user, move |_| editors::describe(&name).map_err(unknown)).await?;

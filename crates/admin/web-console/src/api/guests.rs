@@ -9,7 +9,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_fix::Fix;
 use hafen_operations::{
-    Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Resize, Storage, VmKind, pool_spaces,
+    Cluster, DiskSpec, Failure, Import, VmSpec, PreparedChange, Resize, Storage, VmKind, pool_spaces,
 };
 use hafen_site_config::{Kind, Site};
 use hafen_vm_config::parse_mib;
@@ -19,16 +19,17 @@ use utoipa::ToSchema;
 
 use super::proposals::NextFailure;
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::jobs::Job;
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::{ANSWER_TIMEOUT, Console};
 
-/// What is to be done. Sizes are texts such as `4G`; a number alone is in MiB.
+/// A change of VMs. Sizes are texts such as `4G`; a number alone is in MiB.
 #[derive(Debug, Clone, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case", tag = "change")]
-pub(crate) enum Wish {
-    Create(Box<NewMachine>),
+#[schema(as = Wish)]
+pub(crate) enum VmChange {
+    Create(Box<NewVm>),
     /// The guests of these names and this definition; without either, all that are no resources yet.
     Import {
         names: Vec<String>,
@@ -66,9 +67,10 @@ pub(crate) enum Wish {
     },
 }
 
-/// A new machine.
+/// The spec of a new VM.
 #[derive(Debug, Clone, Deserialize, ToSchema)]
-pub(crate) struct NewMachine {
+#[schema(as = NewMachine)]
+pub(crate) struct NewVm {
     name: String,
     memory: String,
     max_memory: Option<String>,
@@ -93,23 +95,25 @@ pub(crate) struct NewDisk {
     pool: Option<String>,
 }
 
-/// A wish to look at or to carry out.
+/// A request to preview or apply a change of VMs.
 #[derive(Debug, Clone, Deserialize, ToSchema)]
-pub(crate) struct Wished {
-    wish: Wish,
-    /// Keep the machine off the hosts that lack something for it.
+#[schema(as = Wished)]
+pub(crate) struct VmChangeRequest {
+    #[serde(rename = "wish")] vm_change: VmChange,
+    /// Ban the VM from hosts that lack something it needs.
     #[serde(default)]
     restrict: bool,
-    /// That of the preview. It is needed to carry the wish out.
+    /// The value from the preview. Required to apply the change.
     seen: Option<String>,
-    /// The machine's name, typed. It is needed to delete it.
+    /// The VM's name, typed as a confirmation. Required to delete the VM.
     typed: Option<String>,
 }
 
-/// What a wish leads to.
+/// The preview of a change of VMs.
 #[derive(Debug, Default, Serialize, ToSchema)]
-pub(crate) struct GuestPreview {
-    /// What will be done; empty if there is nothing to do.
+#[schema(as = GuestPreview)]
+pub(crate) struct VmChangePreview {
+    /// The planned steps. Empty if there is nothing to do.
     steps: Vec<String>,
     /// The guests that it is about.
     names: Vec<String>,
@@ -124,9 +128,10 @@ pub(crate) struct GuestPreview {
     seen: String,
 }
 
-/// What a new machine can have.
+/// The choices for a new VM.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Supplies {
+#[schema(as = Supplies)]
+pub(crate) struct NewVmChoices {
     pools: Vec<PoolView>,
     /// Those of the site file.
     bridges: BTreeSet<String>,
@@ -142,11 +147,11 @@ pub(crate) struct PoolView {
     path: String,
     size_mib: Option<u64>,
     free_mib: Option<u64>,
-    /// The machines with disks in it.
+    /// The VMs with disks in the pool.
     machines: Vec<String>,
 }
 
-/// What a machine starts from.
+/// The definition that a VM starts from.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Definition {
     text: String,
@@ -160,7 +165,7 @@ pub(crate) struct Definition {
     networks: Vec<String>,
 }
 
-/// A disk of a machine.
+/// A disk of a VM.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct DiskView {
     name: String,
@@ -168,8 +173,8 @@ pub(crate) struct DiskView {
 }
 
 /// A prepared request: a change of VMs, or the deletion of a VM (its name, and the files to delete with it).
-enum Ready {
-    Change(Box<Prepared>),
+enum PreparedRequest {
+    Change(Box<PreparedChange>),
     Deletion(String, Vec<String>),
 }
 
@@ -190,18 +195,18 @@ fn absolute(path: Option<&String>) -> Result<Option<String>, Failure> {
     }
 }
 
-impl NewMachine {
-    fn guest(&self) -> Result<NewGuest, Failure> {
+impl NewVm {
+    fn guest(&self) -> Result<VmSpec, Failure> {
         let disk = |disk: &NewDisk| {
             if let Some(path) = absolute(disk.path.as_ref())? {
-                return DiskWish::existing(&path).map_err(Failure::Machine);
+                return DiskSpec::existing(&path).map_err(Failure::Machine);
             }
             let mib = size("Disk", disk.size.as_deref().unwrap_or_default())?;
-            Ok(disk.pool.clone().map_or(DiskWish::New(mib), |pool| DiskWish::InPool(pool, mib)))
+            Ok(disk.pool.clone().map_or(DiskSpec::New(mib), |pool| DiskSpec::InPool(pool, mib)))
         };
         let memory_mib = size("Memory", &self.memory)?;
         let max_memory_mib = optional_size("Maximum memory", self.max_memory.as_ref())?.unwrap_or(memory_mib);
-        Ok(NewGuest {
+        Ok(VmSpec {
             disks: self.disks.iter().map(disk).collect::<Result<_, Failure>>()?,
             storage: Storage { folder: absolute(self.folder.as_ref())?, is_thin: false },
             kind: VmKind::Detected,
@@ -222,25 +227,25 @@ impl NewMachine {
     }
 }
 
-fn prepare(cluster: &mut Cluster, Wished { wish, restrict, .. }: &Wished) -> Result<Ready, Failure> {
+fn prepare(cluster: &mut Cluster, VmChangeRequest { vm_change, restrict, .. }: &VmChangeRequest) -> Result<PreparedRequest, Failure> {
     let (restrict, parsed) = (*restrict, |text: &String| VmDefinition::parse(text).map_err(Failure::Machine));
-    let change = match wish {
-        Wish::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
-        Wish::Import { names, definition } => {
+    let change = match vm_change {
+        VmChange::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
+        VmChange::Import { names, definition } => {
             let given =
                 definition.as_ref().map(parsed).transpose()?.map(|guest| Import::Given(Box::new(guest)));
             let wanted: Vec<Import> = names.iter().cloned().map(Import::Named).chain(given).collect();
             cluster.prepare_import(if wanted.is_empty() { &[Import::All] } else { &wanted }, restrict)
         }
-        Wish::Resize { vm, memory, max_memory, cpus } => {
+        VmChange::Resize { vm, memory, max_memory, cpus } => {
             let (memory_mib, max_memory_mib) = (
                 optional_size("Memory", memory.as_ref())?,
                 optional_size("Maximum memory", max_memory.as_ref())?,
             );
             cluster.prepare_resize(vm, Resize { memory_mib, max_memory_mib, cpus: *cpus }, restrict)
         }
-        Wish::Grow { vm, disk, size: text } => cluster.prepare_growth(vm, Some(disk), size("Disk", text)?),
-        Wish::Edit { vm, definition, was } => {
+        VmChange::Grow { vm, disk, size: text } => cluster.prepare_growth(vm, Some(disk), size("Disk", text)?),
+        VmChange::Edit { vm, definition, was } => {
             let old = cluster.definition(vm)?;
             if fingerprint(&old.text) != *was {
                 return Err(Failure::Machine(format!(
@@ -249,40 +254,40 @@ fn prepare(cluster: &mut Cluster, Wished { wish, restrict, .. }: &Wished) -> Res
             }
             cluster.prepare_edit(vm, &old, parsed(definition)?, restrict)
         }
-        Wish::Accept { vm } => cluster.prepare_accept(vm, restrict),
-        Wish::Clone { vm, name } => cluster.prepare_clone(vm, name, &Storage::default(), restrict),
-        Wish::Delete { vm, with_disks } => {
+        VmChange::Accept { vm } => cluster.prepare_accept(vm, restrict),
+        VmChange::Clone { vm, name } => cluster.prepare_clone(vm, name, &Storage::default(), restrict),
+        VmChange::Delete { vm, with_disks } => {
             hafen_vm_config::virtual_machine(&cluster.cib(false)?, vm)
                 .ok_or_else(|| Failure::NoSuchResource(vm.clone()))?;
-            return Ok(Ready::Deletion(
+            return Ok(PreparedRequest::Deletion(
                 vm.clone(),
                 if *with_disks { cluster.deletable_files(vm)? } else { Vec::new() },
             ));
         }
     };
-    change.map(Box::new).map(Ready::Change)
+    change.map(Box::new).map(PreparedRequest::Change)
 }
 
-fn preview(ready: &Ready) -> GuestPreview {
+fn preview(ready: &PreparedRequest) -> VmChangePreview {
     let mut preview = match ready {
-        Ready::Change(change) if change.is_empty() => GuestPreview::default(),
-        Ready::Change(change) => GuestPreview {
+        PreparedRequest::Change(change) if change.is_empty() => VmChangePreview::default(),
+        PreparedRequest::Change(change) => VmChangePreview {
             steps: change.lines.clone(),
             names: change.names(),
 
-            outcome: Some(Outcome::of(&change.considered(), &[])),
-            ..GuestPreview::default()
+            outcome: Some(Outcome::of(&change.change_preview(), &[])),
+            ..VmChangePreview::default()
         },
-        Ready::Deletion(vm, files) => {
+        PreparedRequest::Deletion(vm, files) => {
             let first = format!(
                 "Shut {vm} down, and delete it with its constraints.{}",
                 if files.is_empty() { " Its disks are kept." } else { "" }
             );
             let files = files.iter().map(|file| format!("Delete {file}. That cannot be undone."));
-            GuestPreview { steps: [first].into_iter().chain(files).collect(), ..GuestPreview::default() }
+            VmChangePreview { steps: [first].into_iter().chain(files).collect(), ..VmChangePreview::default() }
         }
     };
-    if let Ready::Change(change) = ready {
+    if let PreparedRequest::Change(change) = ready {
         (preview.refused, preview.refused_in_form) =
             change.refused.iter().map(|why| (why.text.clone(), why.in_form.clone())).unzip();
         preview.offers_restrict = change.refused.iter().any(|why| why.remedy == Some(Fix::Restrict));
@@ -291,52 +296,52 @@ fn preview(ready: &Ready) -> GuestPreview {
     preview
 }
 
-/// Asks all hosts about a wish. Nothing is changed.
-#[utoipa::path(post, path = "/api/v1/guests/consider", operation_id = "consider_guest", request_body = Wished,
-    responses((status = 200, body = GuestPreview), (status = 422, body = Refused)))]
+/// Checks a change of VMs on all hosts. Nothing is changed.
+#[utoipa::path(post, path = "/api/v1/guests/consider", operation_id = "consider_guest", request_body = VmChangeRequest,
+    responses((status = 200, body = VmChangePreview), (status = 422, body = ApiError)))]
 pub(crate) async fn consider(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(wished): Json<Wished>,
-) -> Result<Json<GuestPreview>, Refused> {
+    Json(request): Json<VmChangeRequest>,
+) -> Result<Json<VmChangePreview>, ApiError> {
     let found = console.work(&user, move |cluster| {
-        let ready = prepare(cluster, &wished)?;
+        let ready = prepare(cluster, &request)?;
         let next_failure = match &ready {
-            Ready::Change(change) if change.considered().before != change.considered().after => {
-                Some(NextFailure::of(change.considered())?)
+            PreparedRequest::Change(change) if change.change_preview().before != change.change_preview().after => {
+                Some(NextFailure::of(change.change_preview())?)
             }
             _ => None,
         };
-        Ok(GuestPreview { next_failure, ..preview(&ready) })
+        Ok(VmChangePreview { next_failure, ..preview(&ready) })
     });
     found.await.map(Json)
 }
 
-/// Begins to carry a wish out, if it still leads to what was `seen`.
-#[utoipa::path(post, path = "/api/v1/guests/apply", operation_id = "apply_guest", request_body = Wished,
-    responses((status = 200, body = Job), (status = 409, body = Refused), (status = 422, body = Refused)))]
+/// Starts a job that applies a change of VMs, if its preview still matches `seen`.
+#[utoipa::path(post, path = "/api/v1/guests/apply", operation_id = "apply_guest", request_body = VmChangeRequest,
+    responses((status = 200, body = Job), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn apply(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(wished): Json<Wished>,
-) -> Result<Json<Job>, Refused> {
-    if let Wish::Delete { vm, .. } = &wished.wish {
-        super::hosts::typed(vm, wished.typed.as_deref().unwrap_or_default())?;
+    Json(request): Json<VmChangeRequest>,
+) -> Result<Json<Job>, ApiError> {
+    if let VmChange::Delete { vm, .. } = &request.vm_change {
+        super::hosts::typed(vm, request.typed.as_deref().unwrap_or_default())?;
     }
     let (own, who) = (Arc::clone(&console), user.clone());
     let begun = console.work(&user, move |cluster| {
-        let ready = prepare(cluster, &wished)?;
-        let GuestPreview { steps, seen, .. } = preview(&ready);
-        if wished.seen != Some(seen) || steps.is_empty() {
-            return Err(Refused::look_again());
+        let ready = prepare(cluster, &request)?;
+        let VmChangePreview { steps, seen, .. } = preview(&ready);
+        if request.seen != Some(seen) || steps.is_empty() {
+            return Err(ApiError::preview_outdated());
         }
         let mut cluster = Cluster::of_daemon(own.connect(&who.name, ANSWER_TIMEOUT).map_err(Failure::from)?)
             .by(who.origin());
         own.jobs().begin(&who.name.clone(), move || {
             who.note(format_args!("begins: {}", steps.join(" ")));
             let done = match ready {
-                Ready::Change(change) => cluster.carry_out_prepared(*change),
-                Ready::Deletion(vm, files) => cluster.delete_machine(&vm, &files).map(|()| Vec::new()),
+                PreparedRequest::Change(change) => cluster.apply_prepared(*change),
+                PreparedRequest::Deletion(vm, files) => cluster.delete_vm(&vm, &files).map(|()| Vec::new()),
             };
             done.map_err(|failure| failure.to_string())
                 .inspect_err(|why| who.note(format_args!("failed: {why}")))
@@ -347,26 +352,26 @@ pub(crate) async fn apply(
 
 /// How far a job of this user is.
 #[utoipa::path(get, path = "/api/v1/jobs/{number}", params(("number" = u64, Path)),
-    responses((status = 200, body = Job), (status = 404, body = Refused)))]
+    responses((status = 200, body = Job), (status = 404, body = ApiError)))]
 pub(crate) async fn job(
     State(console): State<Arc<Console>>,
     user: User,
     Path(number): Path<u64>,
-) -> Result<Json<Job>, Refused> {
+) -> Result<Json<Job>, ApiError> {
     let text = "The console does not know how that has ended: it was restarted. Look at the board";
     console
         .jobs()
         .get(&user.name, number)
         .map(Json)
-        .ok_or_else(|| Refused::new(StatusCode::NOT_FOUND, RefusalCode::NotFound, text))
+        .ok_or_else(|| ApiError::new(StatusCode::NOT_FOUND, RefusalCode::NotFound, text))
 }
 
 /// The pools and bridges of the site file.
-#[utoipa::path(get, path = "/api/v1/supplies", responses((status = 200, body = Supplies)))]
+#[utoipa::path(get, path = "/api/v1/supplies", responses((status = 200, body = NewVmChoices)))]
 pub(crate) async fn supplies(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Supplies>, Refused> {
+) -> Result<Json<NewVmChoices>, ApiError> {
     let found = console.work(&user, |cluster| {
         let (cib, spaces) =
             (cluster.cib(false)?, pool_spaces(&cluster.running()?.status().map_err(Failure::from)?));
@@ -381,7 +386,7 @@ pub(crate) async fn supplies(
         });
         let bridges =
             site.hosts.values().flatten().filter(|(_, one)| matches!(one.kind, Kind::Bridge { .. }));
-        Ok(Supplies {
+        Ok(NewVmChoices {
             pools: pools.collect(),
             bridges: bridges.map(|(name, _)| name.clone()).collect(),
             folder: cib.property("vm-folder").map(str::to_owned),
@@ -390,14 +395,14 @@ pub(crate) async fn supplies(
     found.await.map(Json)
 }
 
-/// The definition that the cluster keeps of a machine.
+/// Returns the stored definition of a VM.
 #[utoipa::path(get, path = "/api/v1/resources/{id}/definition", params(("id" = String, Path)),
-    responses((status = 200, body = Definition), (status = 404, body = Refused), (status = 422, body = Refused)))]
+    responses((status = 200, body = Definition), (status = 404, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn definition(
     State(console): State<Arc<Console>>,
     user: User,
     Path(id): Path<String>,
-) -> Result<Json<Definition>, Refused> {
+) -> Result<Json<Definition>, ApiError> {
     let guest = console.work(&user, move |cluster| Ok(cluster.definition(&id)?)).await?;
     let disks = guest.disks.iter().filter(|disk| disk.is_exclusive());
     let network = |need: &Requirement| {
@@ -420,13 +425,13 @@ pub(crate) struct DiskSize {
     mib: u64,
 }
 
-/// Asks a host for the size of a machine's disk.
+/// Asks a host for the size of a VM's disk.
 #[utoipa::path(get, path = "/api/v1/resources/{id}/disks/{disk}", params(("id" = String, Path), ("disk" = String, Path)),
-    responses((status = 200, body = DiskSize), (status = 422, body = Refused)))]
+    responses((status = 200, body = DiskSize), (status = 422, body = ApiError)))]
 pub(crate) async fn disk(
     State(console): State<Arc<Console>>,
     user: User,
     Path((id, disk)): Path<(String, String)>,
-) -> Result<Json<DiskSize>, Refused> {
+) -> Result<Json<DiskSize>, ApiError> {
     console.work(&user, move |cluster| Ok(DiskSize { mib: cluster.disk_size(&id, &disk)? })).await.map(Json)
 }

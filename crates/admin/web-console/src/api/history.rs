@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 
 use super::configuration::shown;
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::ApiError;
 use crate::server::Console;
 
 /// Limit of changes in a reply.
@@ -28,10 +28,10 @@ const DIFF_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 pub(crate) struct ChangeView {
     /// The version of the configuration that it led to.
     version: String,
-    /// Who made it, and with what.
+    /// The user and the tool that made the change.
     origin: String,
     wall_ms: u64,
-    /// What it touched: `new primitive vm1`, `changed primitive vm1 (memory)`.
+    /// The affected objects: `new primitive vm1`, `changed primitive vm1 (memory)`.
     objects: Vec<String>,
     /// The version of the change that undid it.
     undone_by: Option<String>,
@@ -42,7 +42,7 @@ pub(crate) struct ChangeView {
 pub(crate) async fn history(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Vec<ChangeView>>, Refused> {
+) -> Result<Json<Vec<ChangeView>>, ApiError> {
     let (past, hosts) = console
         .work(&user, |cluster| {
             let cib = cluster.cib(false)?;
@@ -55,21 +55,21 @@ pub(crate) async fn history(
     Ok(Json(past.into_iter().map(|past| view(past, &hosts)).collect()))
 }
 
-/// What a change did.
+/// The diff of a change.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Difference {
-    /// A unified diff of the configuration in the crm language, of the site file, and of the machines' definitions.
+    /// A unified diff of the configuration in the crm language, of the site file, and of the VMs' definitions.
     diff: String,
 }
 
 /// The configuration before and after the change that led to a version.
 #[utoipa::path(get, path = "/api/v1/history/{version}", params(("version" = String, Path)),
-    responses((status = 200, body = Difference), (status = 422, body = Refused)))]
+    responses((status = 200, body = Difference), (status = 422, body = ApiError)))]
 pub(crate) async fn difference(
     State(console): State<Arc<Console>>,
     user: User,
     Path(version): Path<String>,
-) -> Result<Json<Difference>, Refused> {
+) -> Result<Json<Difference>, ApiError> {
     let found = console.work(&user, move |cluster| {
         let (before, after) = cluster.around(&version)?;
         let text = |cib: &Cib| {

@@ -8,32 +8,32 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_analysis::{ForecastOutcome, ResourceForecast, forecast};
 use hafen_api::{Advice, FenceCheck, LinkReport, Reply, Request};
-use hafen_operations::{Cluster, Drilled, Failure, Fence, fencing_words};
+use hafen_operations::{Cluster, DrillResult, Failure, Fence, fencing_words};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::live::now_ms;
 use crate::server::Console;
 
 /// Time that a request waits for the fencing record. The fencing continues after this timeout.
 const FENCING_SHOWN_WITHIN: Duration = Duration::from_secs(2);
 
-/// What the cluster knows of a host.
+/// The evidence about a host's state.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Evidence {
     host: String,
     state: String,
     reason: String,
-    /// Where it stands: its attribute `location`.
+    /// The host's physical location, from its attribute `location`.
     location: Option<String>,
     links: Vec<LinkView>,
     /// The last fencings, the newest first.
     fencings: Vec<FencingView>,
-    /// Whether the cluster waits for somebody's word: `confirm-off`, or `proceed-without` where it has to go on without the host's vote.
+    /// The confirmation that the cluster waits for: `confirm-off`, or `proceed-without` where it has to go on without the host's vote.
     asks: Option<&'static str>,
-    /// What becomes of what it runs once it is known to be off.
+    /// The recovery of the host's resources once it is known to be off.
     fate: Vec<FateView>,
 }
 
@@ -46,26 +46,26 @@ pub(crate) struct LinkView {
     heard_ms: Option<u64>,
 }
 
-/// A fencing, or a person's word.
+/// A fencing, or a manual confirmation.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct FencingView {
     text: String,
     began_ms: u64,
-    /// What the devices answered.
+    /// The replies of the fence devices.
     tried: Vec<String>,
 }
 
-/// What becomes of a resource.
+/// The recovery of a resource.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct FateView {
     resource: String,
-    /// Where it starts; nothing: nowhere.
+    /// The host on which the resource starts. `null` if there is none.
     host: Option<String>,
     /// Why not.
     reasons: Vec<String>,
 }
 
-/// What a fence device answered.
+/// The reply of a fence device.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct DeviceAnswer {
     device: String,
@@ -79,22 +79,24 @@ pub(crate) struct DeviceAnswer {
     took_ms: u64,
 }
 
-/// A person's word.
+/// A manual confirmation that a host is off.
 #[derive(Debug, Deserialize, ToSchema)]
-pub(crate) struct Word {
+#[schema(as = Word)]
+pub(crate) struct ConfirmOffRequest {
     /// The host's name, typed.
     typed: String,
     /// How they know: for the record.
     #[serde(default)]
     how: String,
-    /// What they were asked for: `asks` of what was known of the host. Where the cluster asks for something else now, nothing is done.
+    /// The value of `asks` that the user saw. If the cluster now needs another confirmation, nothing is done.
     #[serde(default)]
     asks: Option<String>,
 }
 
 /// Cutting a host's power.
 #[derive(Debug, Deserialize, ToSchema)]
-pub(crate) struct FenceOrder {
+#[schema(as = FenceOrder)]
+pub(crate) struct FenceHostRequest {
     /// The host's name, typed.
     typed: String,
     /// It stays off.
@@ -105,29 +107,30 @@ pub(crate) struct FenceOrder {
     drill: bool,
 }
 
-/// What came of it.
+/// The result, as a message.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Said {
+#[schema(as = Said)]
+pub(crate) struct ResultMessage {
     text: String,
 }
 
-/// What the cluster knows of a host, and what happens once it is known to be off.
+/// Returns the evidence about a host's state, and the recovery that follows once it is known to be off.
 #[utoipa::path(get, path = "/api/v1/hosts/{host}", params(("host" = String, Path)),
-    responses((status = 200, body = Evidence), (status = 404, body = Refused)))]
+    responses((status = 200, body = Evidence), (status = 404, body = ApiError)))]
 pub(crate) async fn evidence(
     State(console): State<Arc<Console>>,
     user: User,
     Path(host): Path<String>,
-) -> Result<Json<Evidence>, Refused> {
+) -> Result<Json<Evidence>, ApiError> {
     console.work(&user, move |cluster| found(cluster, &host)).await.map(Json)
 }
 
-fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
-    let (picture, cib) = cluster.snapshot()?;
-    let known = picture.nodes().find(|host| host.name == name);
+fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, ApiError> {
+    let (snapshot, cib) = cluster.snapshot()?;
+    let known = snapshot.nodes().find(|host| host.name == name);
     let host = known.ok_or_else(|| Failure::NoSuchHost(name.to_owned()))?;
-    let asks = asks_for(&picture.status.advice, name);
-    let fencings = picture.fencings.iter().rev().filter(|record| record.target == name).take(5);
+    let asks = asks_for(&snapshot.status.advice, name);
+    let fencings = snapshot.fencings.iter().rev().filter(|record| record.target == name).take(5);
     let mut lost = forecast(&cib, now_ms() / 1_000, &[name.to_owned()]).resources;
     lost.retain(|one| one.from == name);
     Ok(Evidence {
@@ -189,7 +192,7 @@ pub(crate) async fn ask_devices(
     State(console): State<Arc<Console>>,
     user: User,
     Path(host): Path<String>,
-) -> Result<Json<Vec<DeviceAnswer>>, Refused> {
+) -> Result<Json<Vec<DeviceAnswer>>, ApiError> {
     let asked = console.work(&user, move |cluster| {
         let request = Request::FenceDrill { host: Some(host), real: false };
         match cluster.running()?.request(request).map_err(Failure::from)? {
@@ -207,33 +210,33 @@ pub(crate) fn answer(check: FenceCheck) -> DeviceAnswer {
 }
 
 /// Refuses the request unless the user typed the name of the target. Guards fencing, manual fence confirmation and VM deletion.
-pub(crate) fn typed(host: &str, typed: &str) -> Result<(), Refused> {
+pub(crate) fn typed(host: &str, typed: &str) -> Result<(), ApiError> {
     match typed == host {
         true => Ok(()),
         false => {
             let text = format!("To act on {host}, type its name");
-            Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Typed, text))
+            Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Typed, text))
         }
     }
 }
 
 /// A person says that a host is off. Where the cluster waits for its vote, it goes on without it.
-#[utoipa::path(post, path = "/api/v1/hosts/{host}/confirm-off", params(("host" = String, Path)), request_body = Word,
-    responses((status = 200, body = Said), (status = 422, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/hosts/{host}/confirm-off", params(("host" = String, Path)), request_body = ConfirmOffRequest,
+    responses((status = 200, body = ResultMessage), (status = 422, body = ApiError)))]
 pub(crate) async fn confirm_off(
     State(console): State<Arc<Console>>,
     user: User,
     Path(host): Path<String>,
-    Json(word): Json<Word>,
-) -> Result<Json<Said>, Refused> {
+    Json(word): Json<ConfirmOffRequest>,
+) -> Result<Json<ResultMessage>, ApiError> {
     typed(&host, &word.typed)?;
     let what = format!("confirm that {host} is off ({})", word.how);
-    let said = console.audited(&user, what, move |cluster| {
+    let message = console.audited(&user, what, move |cluster| {
         let advice = cluster.running()?.status().map_err(Failure::from)?.advice;
         let asks = asks_for(&advice, &host);
         if asks != word.asks.as_deref() {
             let text = "The cluster asks for something else now: look again";
-            return Err(Refused::new(StatusCode::CONFLICT, RefusalCode::Changed, text));
+            return Err(ApiError::new(StatusCode::CONFLICT, RefusalCode::Changed, text));
         }
         let record = if asks == Some(PROCEED) {
             cluster.proceed_without(&host)?
@@ -243,29 +246,29 @@ pub(crate) async fn confirm_off(
         Ok(record
             .map_or_else(|| format!("The cluster goes on without {host}"), |record| fencing_words(&record).1))
     });
-    Ok(Json(Said { text: said.await? }))
+    Ok(Json(ResultMessage { text: message.await? }))
 }
 
 /// Cuts a host's power by its fence devices.
-#[utoipa::path(post, path = "/api/v1/hosts/{host}/fence", params(("host" = String, Path)), request_body = FenceOrder,
-    responses((status = 200, body = Said), (status = 422, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/hosts/{host}/fence", params(("host" = String, Path)), request_body = FenceHostRequest,
+    responses((status = 200, body = ResultMessage), (status = 422, body = ApiError)))]
 pub(crate) async fn fence(
     State(console): State<Arc<Console>>,
     user: User,
     Path(host): Path<String>,
-    Json(order): Json<FenceOrder>,
-) -> Result<Json<Said>, Refused> {
+    Json(order): Json<FenceHostRequest>,
+) -> Result<Json<ResultMessage>, ApiError> {
     typed(&host, &order.typed)?;
     let how = if order.off && !order.drill { Fence::Off } else { Fence::Reboot };
     let what = format!("fence {host} ({})", how.as_str());
-    let said = console.audited(&user, what, move |cluster| {
+    let message = console.audited(&user, what, move |cluster| {
         let record = match order.drill.then(|| cluster.drill(&host, FENCING_SHOWN_WITHIN)).transpose()? {
             None => cluster.fence(&host, how, FENCING_SHOWN_WITHIN)?,
-            Some(Drilled::Fenced(record)) => record,
-            Some(Drilled::Refused(checks)) => {
+            Some(DrillResult::Fenced(record)) => record,
+            Some(DrillResult::Refused(checks)) => {
                 let answers: String =
                     checks.iter().map(|one| format!(" {}: {}.", one.device, one.answer)).collect();
-                return Err(Refused::new(
+                return Err(ApiError::new(
                     StatusCode::UNPROCESSABLE_ENTITY,
                     RefusalCode::Invalid,
                     format!("Nothing was switched.{answers}"),
@@ -274,7 +277,7 @@ pub(crate) async fn fence(
         };
         Ok(record.map_or_else(|| format!("{host} is being fenced"), |record| fencing_words(&record).1))
     });
-    Ok(Json(Said { text: said.await? }))
+    Ok(Json(ResultMessage { text: message.await? }))
 }
 
 /// Takes the ended fencings of a host from the list of problems.
@@ -284,7 +287,7 @@ pub(crate) async fn forget_fencings(
     State(console): State<Arc<Console>>,
     user: User,
     Path(host): Path<String>,
-) -> Result<StatusCode, Refused> {
+) -> Result<StatusCode, ApiError> {
     let what = format!("delete the fencing history of {host}");
     console.audited(&user, what, move |cluster| Ok(cluster.forget_fencings(&host)?)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -297,7 +300,7 @@ pub(crate) async fn acknowledge_alarms(
     State(console): State<Arc<Console>>,
     user: User,
     Path(id): Path<String>,
-) -> Result<StatusCode, Refused> {
+) -> Result<StatusCode, ApiError> {
     let what = format!("acknowledge the alarms of {id}");
     console.audited(&user, what, move |cluster| Ok(cluster.acknowledge_alarms(&id)?)).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -5,54 +5,59 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use hafen_operations::{Considered, PROPOSALS_MAXIMUM, Prospect, Way};
+use hafen_operations::{ChangePreview, PROPOSALS_MAXIMUM, MovePreview, MoveMethod};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
-use crate::explanation::{Explained, explained_now};
+use crate::answers::{RefusalCode, ApiError};
+use crate::explanation::{ExplanationView, explained_now};
 use crate::outcome::{Kind, Line, Outcome};
 use crate::server::Console;
 
 /// A host, and whether a resource could go there.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Place {
+#[schema(as = Place)]
+pub(crate) struct DestinationView {
     host: String,
     runs_here: bool,
-    /// What keeps it from there; empty: nothing.
+    /// The reasons why the resource cannot run there. Empty if it can.
     obstacles: Vec<String>,
 }
 
 /// Resources that are to move together.
 #[derive(Debug, Deserialize, ToSchema)]
-pub(crate) struct Several {
+#[schema(as = Several)]
+pub(crate) struct BatchMoveRequest {
     resources: Vec<String>,
 }
 
 /// A host, and which of several resources get there if all of them move there at once.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct SharedPlace {
+#[schema(as = SharedPlace)]
+pub(crate) struct BatchDestinationView {
     host: String,
     /// Those that run there.
     here: Vec<String>,
     /// Those that get there.
     fit: Vec<String>,
     /// Those that do not.
-    stay: Vec<TurnedAway>,
+    stay: Vec<RejectedResource>,
 }
 
 /// A resource that does not get to a host with the others.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct TurnedAway {
+#[schema(as = TurnedAway)]
+pub(crate) struct RejectedResource {
     resource: String,
     /// Why, a sentence each.
     why: Vec<String>,
 }
 
-/// What the move of a resource to a host would lead to.
+/// The preview of moving a resource to a host.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ProspectView {
+#[schema(as = ProspectView)]
+pub(crate) struct MovePreviewView {
     /// `here`, `no`, `live`, `restart`, `start` or `after-fencing`.
     answer: &'static str,
     /// Why not.
@@ -61,31 +66,31 @@ pub(crate) struct ProspectView {
     waits_for: Option<String>,
     /// Why it would go back by itself if it is not held there.
     leaves: Vec<String>,
-    /// What happens to others.
+    /// The effects on other resources.
     others: Vec<Line>,
 }
 
 /// Why a resource runs where it runs, or why it does not run, and what would change that.
 #[utoipa::path(get, path = "/api/v1/resources/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = Explained), (status = 404, body = Refused)))]
+    responses((status = 200, body = ExplanationView), (status = 404, body = ApiError)))]
 pub(crate) async fn explained(
     State(console): State<Arc<Console>>,
     user: User,
     Path(id): Path<String>,
-) -> Result<Json<Explained>, Refused> {
+) -> Result<Json<ExplanationView>, ApiError> {
     console.work(&user, move |cluster| explained_now(cluster, &id)).await.map(Json)
 }
 
 /// Whether a resource could go to each host: one quick answer for all.
 #[utoipa::path(get, path = "/api/v1/resources/{id}/hosts", params(("id" = String, Path)),
-    responses((status = 200, body = [Place]), (status = 404, body = Refused)))]
+    responses((status = 200, body = [DestinationView]), (status = 404, body = ApiError)))]
 pub(crate) async fn hosts(
     State(console): State<Arc<Console>>,
     user: User,
     Path(id): Path<String>,
-) -> Result<Json<Vec<Place>>, Refused> {
+) -> Result<Json<Vec<DestinationView>>, ApiError> {
     let found = console.work(&user, move |cluster| Ok(cluster.destinations(&id)?)).await?;
-    let places = found.into_iter().map(|found| Place {
+    let places = found.into_iter().map(|found| DestinationView {
         host: found.host,
         runs_here: found.runs_here,
         obstacles: found.obstacles,
@@ -94,57 +99,57 @@ pub(crate) async fn hosts(
 }
 
 /// Which of several resources get to a host if all of them move there at once, for each host. They are judged together: each might fit alone.
-#[utoipa::path(post, path = "/api/v1/places", request_body = Several,
-    responses((status = 200, body = [SharedPlace]), (status = 404, body = Refused), (status = 422, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/places", request_body = BatchMoveRequest,
+    responses((status = 200, body = [BatchDestinationView]), (status = 404, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn together(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(Several { resources }): Json<Several>,
-) -> Result<Json<Vec<SharedPlace>>, Refused> {
+    Json(BatchMoveRequest { resources }): Json<BatchMoveRequest>,
+) -> Result<Json<Vec<BatchDestinationView>>, ApiError> {
     if resources.len() > PROPOSALS_MAXIMUM {
         let text = format!("{PROPOSALS_MAXIMUM} resources can be moved together at most");
-        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
+        return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
     let found = console.work(&user, move |cluster| Ok(cluster.destinations_together(&resources)?)).await?;
-    let places = found.into_iter().map(|found| SharedPlace {
+    let places = found.into_iter().map(|found| BatchDestinationView {
         host: found.host,
         here: found.here,
         fit: found.fit,
-        stay: found.stay.into_iter().map(|(resource, why)| TurnedAway { resource, why }).collect(),
+        stay: found.stay.into_iter().map(|(resource, why)| RejectedResource { resource, why }).collect(),
     });
     Ok(Json(places.collect()))
 }
 
-/// What the move of a resource to a host would lead to.
+/// The preview of moving a resource to a host.
 #[utoipa::path(get, path = "/api/v1/resources/{id}/hosts/{host}", params(("id" = String, Path), ("host" = String, Path)),
-    responses((status = 200, body = ProspectView), (status = 404, body = Refused)))]
+    responses((status = 200, body = MovePreviewView), (status = 404, body = ApiError)))]
 pub(crate) async fn host(
     State(console): State<Arc<Console>>,
     user: User,
     Path((id, host)): Path<(String, String)>,
-) -> Result<Json<ProspectView>, Refused> {
+) -> Result<Json<MovePreviewView>, ApiError> {
     let view = console.work(&user, move |cluster| Ok(view(&id, cluster.preview_move(&id, &host)?))).await?;
     Ok(Json(view))
 }
 
-fn view(id: &str, prospect: Prospect) -> ProspectView {
+fn view(id: &str, move_preview: MovePreview) -> MovePreviewView {
     let plain =
-        |answer, why| ProspectView { answer, why, waits_for: None, leaves: Vec::new(), others: Vec::new() };
-    let outcome = match prospect {
-        Prospect::Here => return plain("here", Vec::new()),
-        Prospect::No(why) => return plain("no", why),
-        Prospect::Yes(outcome) => *outcome,
+        |answer, why| MovePreviewView { answer, why, waits_for: None, leaves: Vec::new(), others: Vec::new() };
+    let outcome = match move_preview {
+        MovePreview::Here => return plain("here", Vec::new()),
+        MovePreview::No(why) => return plain("no", why),
+        MovePreview::Yes(outcome) => *outcome,
     };
     let (answer, waits_for) = match outcome.way {
-        Way::Live => ("live", None),
-        Way::Restart => ("restart", None),
-        Way::Start => ("start", None),
-        Way::AfterFencing(host) => ("after-fencing", Some(host)),
+        MoveMethod::Live => ("live", None),
+        MoveMethod::Restart => ("restart", None),
+        MoveMethod::Start => ("start", None),
+        MoveMethod::AfterFencing(host) => ("after-fencing", Some(host)),
     };
-    let considered = Considered { preview: outcome.preview, ..Considered::default() };
-    let mut others = Outcome::of(&considered, &[]).lines;
+    let change_preview = ChangePreview { preview: outcome.preview, ..ChangePreview::default() };
+    let mut others = Outcome::of(&change_preview, &[]).lines;
     others.retain(|line| line.subject != id && line.kind != Kind::Warning);
-    ProspectView { answer, why: Vec::new(), waits_for, leaves: outcome.leaves, others }
+    MovePreviewView { answer, why: Vec::new(), waits_for, leaves: outcome.leaves, others }
 }
 
 #[cfg(test)]
@@ -153,7 +158,7 @@ mod tests {
 
     #[test]
     fn a_refusal_has_its_reasons() {
-        let no = view("vm1", Prospect::No(vec!["It needs 24 GiB, and 14 are left.".into()]));
+        let no = view("vm1", MovePreview::No(vec!["It needs 24 GiB, and 14 are left.".into()]));
         assert_eq!((no.answer, no.why.len()), ("no", 1));
     }
 }

@@ -8,13 +8,13 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use hafen_cib::acl;
-use hafen_operations::{Cluster, Considered, Failure, Obstacle, PROPOSALS_MAXIMUM, Proposal, Stranded};
+use hafen_operations::{Cluster, ChangePreview, Failure, ProposalError, PROPOSALS_MAXIMUM, Proposal, StrandedResources};
 use hafen_vm_config::virtual_machines;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::Console;
 
@@ -23,9 +23,10 @@ const APPLIED_WITHIN: Duration = Duration::from_secs(45);
 /// Limit of attempts to apply changes when concurrent changes are committed first.
 const ATTEMPTS: u32 = 20;
 
-/// Changes to look at or to make.
+/// Changes to preview or apply.
 #[derive(Debug, Clone, Deserialize, ToSchema)]
-pub(crate) struct Proposed {
+#[schema(as = Proposed)]
+pub(crate) struct ProposalsRequest {
     /// Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
     /// `standby`, `maintenance`, `remove`, `translate`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
     /// language, and the ids of the objects that it `replaces`.
@@ -34,7 +35,7 @@ pub(crate) struct Proposed {
     /// The version of the configuration that they were thought of with.
     #[serde(default)]
     since: Option<String>,
-    /// The ids of objects that somebody else has changed, too, and for which these changes count.
+    /// The ids of objects with concurrent changes, which these changes override.
     #[serde(default)]
     settled: Vec<String>,
     /// The outcome that was seen. It is needed to apply them.
@@ -48,20 +49,20 @@ pub(crate) struct Proposed {
     force: bool,
 }
 
-impl Proposed {
+impl ProposalsRequest {
     pub(crate) fn is_empty(&self) -> bool {
         self.proposals.is_empty()
     }
 }
 
-/// What the loss of a host would leave without a place.
+/// The resources that could run nowhere after the loss of a host.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct StrandedView {
     host: String,
     resources: Vec<String>,
 }
 
-/// What the next failure would mean.
+/// The effects of the next host failure.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct NextFailure {
     now: Vec<StrandedView>,
@@ -70,47 +71,48 @@ pub(crate) struct NextFailure {
 }
 
 impl NextFailure {
-    pub(crate) fn of(considered: Considered) -> Result<Self, Failure> {
-        let view = |all: Vec<Stranded>| {
+    pub(crate) fn of(change_preview: ChangePreview) -> Result<Self, Failure> {
+        let view = |all: Vec<StrandedResources>| {
             all.into_iter().map(|one| StrandedView { host: one.host, resources: one.resources }).collect()
         };
-        let after = (considered.before != considered.after).then(|| considered.lasting());
-        let now = Cluster::of_draft(considered.before).stranded()?;
+        let after = (change_preview.before != change_preview.after).then(|| change_preview.lasting());
+        let now = Cluster::of_draft(change_preview.before).stranded()?;
         let then = after.map_or_else(|| Ok(now.clone()), |after| Cluster::of_draft(after).stranded())?;
         Ok(Self { now: view(now), then: view(then) })
     }
 }
 
-/// What was made.
+/// The result of applying changes.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Applied {
+#[schema(as = Applied)]
+pub(crate) struct ApplyResponse {
     /// The version of the configuration that it led to, to undo it; nothing where that did not change.
     version: Option<String>,
     outcome: Outcome,
-    /// What could not be done beside the change of the configuration.
+    /// Errors of the steps that accompany the change of the configuration.
     left: Option<String>,
 }
 
-pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<Considered, Refused> {
+pub(crate) fn change_preview(cluster: &mut Cluster, proposed: &ProposalsRequest) -> Result<ChangePreview, ApiError> {
     if proposed.proposals.len() > PROPOSALS_MAXIMUM {
         let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
-        return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
+        return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
     cluster.preview_changes(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(|obstacle| {
         match obstacle {
-            Obstacle::Proposal(place, failure) => Refused { proposal: Some(place), ..Refused::from(failure) },
-            Obstacle::Failed(failure) => failure.into(),
-            Obstacle::Conflict(disputed) => {
+            ProposalError::Proposal(place, failure) => ApiError { proposal: Some(place), ..ApiError::from(failure) },
+            ProposalError::Failed(failure) => failure.into(),
+            ProposalError::Conflict(disputed) => {
                 let text = "The same was changed meanwhile";
-                let refused = Refused::new(StatusCode::CONFLICT, RefusalCode::Conflict, text);
-                Refused { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
+                let refused = ApiError::new(StatusCode::CONFLICT, RefusalCode::Conflict, text);
+                ApiError { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
             }
         }
     })
 }
 
 /// Returns an error for each VM that the changes give more memory than the largest host has.
-fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considered) -> Vec<String> {
+fn too_large(cluster: &mut Cluster, ChangePreview { before, after, .. }: &ChangePreview) -> Vec<String> {
     let sizes = |cib| -> BTreeSet<(String, u64)> {
         virtual_machines(cib).into_iter().filter_map(|vm| Some((vm.id, vm.definition?.memory_mib))).collect()
     };
@@ -125,19 +127,19 @@ fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considere
 }
 
 /// Builds the preview for the user `name`, including checks of VM memory, fencing after maintenance mode, and ACLs.
-fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
-    let mut outcome = Outcome::of(considered, &proposed.proposals);
-    let mut errors = too_large(cluster, considered);
+fn outcome_for(cluster: &mut Cluster, name: &str, change_preview: &ChangePreview, proposed: &ProposalsRequest) -> Outcome {
+    let mut outcome = Outcome::of(change_preview, &proposed.proposals);
+    let mut errors = too_large(cluster, change_preview);
     errors.extend(hafen_operations::fencings_after_maintenance(
-        &considered.before,
-        &considered.after,
-        || Some(considered.preview.clone()),
+        &change_preview.before,
+        &change_preview.after,
+        || Some(change_preview.preview.clone()),
     ));
-    if [&considered.before, &considered.after].iter().any(|cib| cib.property_boolean("enable-acl")) {
+    if [&change_preview.before, &change_preview.after].iter().any(|cib| cib.property_boolean("enable-acl")) {
         let groups = hafen_sys::UserDatabase::default().groups_of(name);
         let user = acl::User { name: name.to_owned(), groups };
-        outcome.denied = considered.denied_to(&user);
-        if considered.locks_out(&user) {
+        outcome.denied = change_preview.denied_to(&user);
+        if change_preview.locks_out(&user) {
             errors.push(format!(
                 "{name}, you could not take this back. First give yourself a role that may change everything"
             ));
@@ -150,67 +152,67 @@ fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, propo
     outcome
 }
 
-/// What changes would lead to together.
-#[utoipa::path(post, path = "/api/v1/proposals/consider", request_body = Proposed,
-    responses((status = 200, body = Outcome), (status = 409, body = Refused), (status = 422, body = Refused)))]
+/// Previews several changes together.
+#[utoipa::path(post, path = "/api/v1/proposals/consider", request_body = ProposalsRequest,
+    responses((status = 200, body = Outcome), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn consider(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(proposed): Json<Proposed>,
-) -> Result<Json<Outcome>, Refused> {
+    Json(proposed): Json<ProposalsRequest>,
+) -> Result<Json<Outcome>, ApiError> {
     let name = user.name.clone();
     let outcome = console.work(&user, move |cluster| {
-        let considered = considered(cluster, &proposed)?;
-        Ok(outcome_for(cluster, &name, &considered, &proposed))
+        let change_preview = change_preview(cluster, &proposed)?;
+        Ok(outcome_for(cluster, &name, &change_preview, &proposed))
     });
     outcome.await.map(Json)
 }
 
-/// What the next failure of a host would mean, now and with the changes.
-#[utoipa::path(post, path = "/api/v1/proposals/next-failure", request_body = Proposed,
-    responses((status = 200, body = NextFailure), (status = 409, body = Refused), (status = 422, body = Refused)))]
+/// Returns the effects of the next host failure, with and without the changes.
+#[utoipa::path(post, path = "/api/v1/proposals/next-failure", request_body = ProposalsRequest,
+    responses((status = 200, body = NextFailure), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn next_failure(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(proposed): Json<Proposed>,
-) -> Result<Json<NextFailure>, Refused> {
-    console.work(&user, move |cluster| Ok(NextFailure::of(considered(cluster, &proposed)?)?)).await.map(Json)
+    Json(proposed): Json<ProposalsRequest>,
+) -> Result<Json<NextFailure>, ApiError> {
+    console.work(&user, move |cluster| Ok(NextFailure::of(change_preview(cluster, &proposed)?)?)).await.map(Json)
 }
 
 /// Makes changes, all or none. `seen` says which outcome they were agreed to with; where they would lead to another one now, nothing is made.
-#[utoipa::path(post, path = "/api/v1/proposals/apply", request_body = Proposed,
-    responses((status = 200, body = Applied), (status = 409, body = Refused), (status = 422, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/proposals/apply", request_body = ProposalsRequest,
+    responses((status = 200, body = ApplyResponse), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn apply(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(proposed): Json<Proposed>,
-) -> Result<Json<Applied>, Refused> {
+    Json(proposed): Json<ProposalsRequest>,
+) -> Result<Json<ApplyResponse>, ApiError> {
     let began = Instant::now();
     let (own, who) = (Arc::clone(&console), user.clone());
     let applied = console.work(&user, move |cluster| {
         for _ in 0..ATTEMPTS {
-            let considered = considered(cluster, &proposed)?;
-            let outcome = agreed(&proposed, outcome_for(cluster, &who.name, &considered, &proposed))?;
+            let change_preview = change_preview(cluster, &proposed)?;
+            let outcome = agreed(&proposed, outcome_for(cluster, &who.name, &change_preview, &proposed))?;
             if began.elapsed() > APPLIED_WITHIN {
                 let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
-                return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, text));
+                return Err(ApiError::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, text));
             }
-            let made = match cluster.carry_out(&proposed.proposals, &considered) {
+            let made = match cluster.carry_out(&proposed.proposals, &change_preview) {
                 // Another change came first. Retry, and check that the outcome is still the confirmed one.
                 Err(Failure::Outdated) => continue,
-                made => made.map_err(|failure| match (Refused::from(failure), outcome.denied.clone()) {
-                    (refused, Some(message)) if refused.kind == RefusalCode::Permission => Refused { message, ..refused },
+                made => made.map_err(|failure| match (ApiError::from(failure), outcome.denied.clone()) {
+                    (refused, Some(message)) if refused.kind == RefusalCode::Permission => ApiError { message, ..refused },
                     (refused, _) => refused,
                 })?,
             };
             // The change is applied. Log it and follow it up, even if the browser has stopped waiting.
             let words: Vec<String> = proposed.proposals.iter().map(Proposal::words).collect();
             who.note(format_args!("applied: {}", words.join("; ")));
-            own.see_through(&who, considered.passing);
-            return Ok(Applied {
+            own.see_through(&who, change_preview.passing);
+            return Ok(ApplyResponse {
                 version: made.version,
                 outcome,
-                left: told(&made.left),
+                left: failure_text(&made.left),
             });
         }
         Err(Failure::Overtaken.into())
@@ -219,16 +221,16 @@ pub(crate) async fn apply(
 }
 
 /// Joins the failures into one line. `None` if there are none.
-fn told(failures: &[Failure]) -> Option<String> {
+fn failure_text(failures: &[Failure]) -> Option<String> {
     let texts: Vec<String> = failures.iter().map(ToString::to_string).collect();
     (!texts.is_empty()).then(|| texts.join("; "))
 }
 
 /// Returns the outcome if the request confirms it: `seen` must match, errors need `force`, and stopping more than one resource
 /// needs their number in `stops`.
-fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
+fn agreed(proposed: &ProposalsRequest, outcome: Outcome) -> Result<Outcome, ApiError> {
     let refused = |kind, text: &str, outcome| {
-        Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::new(StatusCode::CONFLICT, kind, text) })
+        Err(ApiError { outcome: Some(Box::new(outcome)), ..ApiError::new(StatusCode::CONFLICT, kind, text) })
     };
     if proposed.seen.is_none() {
         return refused(
@@ -238,7 +240,7 @@ fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
         );
     }
     if proposed.seen.as_deref() != Some(&outcome.seen) {
-        return Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::look_again() });
+        return Err(ApiError { outcome: Some(Box::new(outcome)), ..ApiError::preview_outdated() });
     }
     if !outcome.errors.is_empty() && !proposed.force {
         return refused(

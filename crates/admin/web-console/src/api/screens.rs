@@ -15,7 +15,7 @@ use hafen_operations::Failure;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::access::{User, is_own, token};
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::server::{ANSWER_TIMEOUT, Console};
 
 /// Size limit of a WebSocket message from the browser.
@@ -29,11 +29,11 @@ const REFUSED: u16 = 4000;
 /// Size limit of a close reason (RFC 6455).
 const REASON_BYTES_MAXIMUM: usize = 123;
 
-/// A machine's serial port (`serial`: bytes as they come) or screen (`screen`: RFB, the protocol of VNC). When the WebSocket ends with code 4000,
-/// its reason tells why.
+/// A VM's serial port (`serial`: bytes as they come) or screen (`screen`: RFB, the protocol of VNC). When the WebSocket ends with code 4000,
+/// its reason gives the cause.
 #[utoipa::path(get, path = "/api/v1/resources/{id}/console/{kind}",
     params(("id" = String, Path), ("kind" = String, Path)),
-    responses((status = 101, description = "A WebSocket with binary messages"), (status = "4XX", body = Refused)))]
+    responses((status = 101, description = "A WebSocket with binary messages"), (status = "4XX", body = ApiError)))]
 pub(crate) async fn console(
     State(console): State<Arc<Console>>,
     user: User,
@@ -45,13 +45,13 @@ pub(crate) async fn console(
     let upgrade = match upgrade {
         Ok(upgrade) => upgrade,
         Err(rejection) => {
-            return Refused::new(StatusCode::UPGRADE_REQUIRED, RefusalCode::Websocket, rejection.body_text())
+            return ApiError::new(StatusCode::UPGRADE_REQUIRED, RefusalCode::Websocket, rejection.body_text())
                 .into_response();
         }
     };
     // Check the origin: browsers let any page open a WebSocket to any site, and send the cookie along.
     if !is_own(&headers, uri.authority().map(|host| host.as_str()), console.is_encrypted()) {
-        return Refused::other_site().into_response();
+        return ApiError::other_site().into_response();
     }
     let token = token(&headers).unwrap_or_default().to_owned();
     upgrade.max_message_size(MESSAGE_BYTES_MAXIMUM).on_upgrade(async move |mut socket| {
@@ -60,7 +60,7 @@ pub(crate) async fn console(
         let opened = console.block(&user, move |console| {
             let text = "You have too many VM consoles open on this host. Close one";
             let share =
-                share.map_err(|_| Refused::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::Busy, text))?;
+                share.map_err(|_| ApiError::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::Busy, text))?;
             Ok((open(console, &by, &name, kind).map_err(Failure::from)?, share))
         });
         let reason = match opened.await {

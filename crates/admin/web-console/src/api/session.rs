@@ -13,14 +13,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::{COOKIE_NAME, User, token};
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::guard::{GROUP, Verdict};
 use crate::server::Console;
 
 /// Size limit of a user name or a password.
 const WORD_BYTES_MAXIMUM: usize = 512;
 
-/// What everybody may know who can reach the console.
+/// Public information about the console.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct AboutConsole {
     /// The cluster's name; nothing while the daemon does not answer.
@@ -48,13 +48,13 @@ pub(crate) struct LogIn {
     password: String,
 }
 
-/// Who is logged in.
+/// The logged-in user.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct SessionView {
     user: String,
 }
 
-/// What to know before a log-in.
+/// Returns the information that is available without a log-in.
 #[utoipa::path(get, path = "/api/v1/about", responses((status = 200, body = AboutConsole)))]
 pub(crate) async fn about(State(console): State<Arc<Console>>) -> Json<AboutConsole> {
     let (host, cluster) = console.name().await.unzip();
@@ -66,18 +66,18 @@ pub(crate) async fn about(State(console): State<Arc<Console>>) -> Json<AboutCons
 
 /// Begins a session. Its token comes as a cookie.
 #[utoipa::path(post, path = "/api/v1/log-in", request_body = LogIn, responses(
-    (status = 200, body = SessionView), (status = 401, body = Refused), (status = 429, body = Refused)))]
+    (status = 200, body = SessionView), (status = 401, body = ApiError), (status = 429, body = ApiError)))]
 pub(crate) async fn log_in(
     State(console): State<Arc<Console>>,
     ConnectInfo(address): ConnectInfo<SocketAddr>,
     Json(LogIn { user, password }): Json<LogIn>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let ip = address.ip();
     console.attempts().begin(ip, Instant::now()).map_err(|wait| {
         let seconds = wait.as_secs().max(1);
         let text = format!("Too many attempts: try again in {seconds} s");
-        let refused = Refused::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::TooMany, text);
-        Refused { wait_seconds: Some(seconds), ..refused }
+        let refused = ApiError::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::TooMany, text);
+        ApiError { wait_seconds: Some(seconds), ..refused }
     })?;
     let is_sane = |word: &str| !word.is_empty() && word.len() <= WORD_BYTES_MAXIMUM && !word.contains('\0');
     let is_askable = is_sane(&user) && is_sane(&password) && !user.starts_with('-');
@@ -85,7 +85,7 @@ pub(crate) async fn log_in(
     let (asking, name) = (Arc::clone(&console), user.clone());
     let asked = tokio::spawn(async move {
         let verdict = match is_askable {
-            true => asking.door().ask(&name, Some(&password), &ip.to_canonical().to_string()).await,
+            true => asking.authenticator().ask(&name, Some(&password), &ip.to_canonical().to_string()).await,
             false => Verdict::Wrong,
         };
         asking.attempts().end(ip, &name, matches!(verdict, Verdict::Welcome(_)), Instant::now());
@@ -94,7 +94,7 @@ pub(crate) async fn log_in(
     let verdict = asked.await.unwrap_or_else(|error| Verdict::Unknown(error.to_string()));
     let who = User { name: user.clone(), address: ip };
     let refused = || {
-        Err(Refused::new(StatusCode::UNAUTHORIZED, RefusalCode::Wrong, "The user or the password is wrong"))
+        Err(ApiError::new(StatusCode::UNAUTHORIZED, RefusalCode::Wrong, "The user or the password is wrong"))
     };
     let password_digest = match verdict {
         Verdict::Welcome(digest) => digest,
@@ -111,12 +111,12 @@ pub(crate) async fn log_in(
         Verdict::Unknown(why) => {
             tracing::error!("passwords cannot be checked: {why}");
             let text = "Passwords cannot be checked now: the console's log on this host says why";
-            return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoCheck, text));
+            return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoCheck, text));
         }
     };
     let token = console.sessions().begin(&who, password_digest, Instant::now());
     let token = token.ok_or_else(|| {
-        Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Random, "No random numbers")
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Random, "No random numbers")
     })?;
     who.note("logged in");
     let mut response = Json(SessionView { user }).into_response();
@@ -152,7 +152,7 @@ pub(crate) async fn log_out(
 }
 
 /// Whose session it is.
-#[utoipa::path(get, path = "/api/v1/session", responses((status = 200, body = SessionView), (status = 401, body = Refused)))]
+#[utoipa::path(get, path = "/api/v1/session", responses((status = 200, body = SessionView), (status = 401, body = ApiError)))]
 pub(crate) async fn session(user: User) -> Json<SessionView> {
     Json(SessionView { user: user.name })
 }

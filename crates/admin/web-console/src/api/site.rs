@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use hafen_operations::{Cluster, Failure, Inquiry, PlanSummary, Printed, SiteOrder, SitePlan};
+use hafen_operations::{Cluster, Failure, HostRequest, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
 use hafen_site_apply::Overview;
 use hafen_site_config::{Facts, Site};
 use serde::de::DeserializeOwned;
@@ -13,11 +13,11 @@ use utoipa::ToSchema;
 
 use super::checks::Finding;
 use crate::access::User;
-use crate::answers::Refused;
+use crate::answers::ApiError;
 use crate::outcome::fingerprint;
 use crate::server::Console;
 
-/// What the hosts have.
+/// The networks and storage of the hosts.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct SiteView {
     hosts: Vec<SiteHost>,
@@ -67,7 +67,8 @@ pub(crate) struct SiteFile {
 
 /// A site file to plan or apply.
 #[derive(Debug, Deserialize, ToSchema)]
-pub(crate) struct SiteWish {
+#[schema(as = SiteWish)]
+pub(crate) struct SiteFileRequest {
     text: String,
     /// The LUNs whose content may be destroyed.
     #[serde(default)]
@@ -79,7 +80,7 @@ pub(crate) struct SiteWish {
     seen: Option<String>,
 }
 
-/// What `hafen site plan` or `apply` prints.
+/// The output of `hafen site plan` or `apply`.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct SiteOutput {
     text: String,
@@ -91,22 +92,22 @@ pub(crate) struct SiteOutput {
     summary: Option<PlanSummary>,
 }
 
-impl From<Printed> for SiteOutput {
-    fn from(Printed { text, succeeded }: Printed) -> Self {
+impl From<PrintedOutput> for SiteOutput {
+    fn from(PrintedOutput { text, succeeded }: PrintedOutput) -> Self {
         Self { seen: fingerprint(&text), text, succeeded, summary: None }
     }
 }
 
-impl SiteWish {
-    fn order(self, origin: &str) -> SiteOrder {
-        SiteOrder { text: self.text, erase: self.erase, overwrite: self.overwrite, origin: origin.to_owned() }
+impl SiteFileRequest {
+    fn order(self, origin: &str) -> SiteRequest {
+        SiteRequest { text: self.text, erase: self.erase, overwrite: self.overwrite, origin: origin.to_owned() }
     }
 }
 
 /// Sends a request to the host that this console runs on.
-pub(crate) fn here<T: DeserializeOwned>(cluster: &mut Cluster, inquiry: Inquiry) -> Result<T, Failure> {
+pub(crate) fn here<T: DeserializeOwned>(cluster: &mut Cluster, request: HostRequest) -> Result<T, Failure> {
     let host = cluster.running()?.status()?.host;
-    cluster.inquire(&host, inquiry)
+    cluster.ask_host(&host, request)
 }
 
 fn host(facts: Facts) -> SiteHost {
@@ -137,9 +138,9 @@ fn host(facts: Facts) -> SiteHost {
 }
 
 /// The interfaces and LUNs of all hosts, and their drift.
-#[utoipa::path(get, path = "/api/v1/site", responses((status = 200, body = SiteView), (status = 403, body = Refused)))]
-pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteView>, Refused> {
-    let mut found: Overview = console.work(&user, |cluster| Ok(here(cluster, Inquiry::Site)?)).await?;
+#[utoipa::path(get, path = "/api/v1/site", responses((status = 200, body = SiteView), (status = 403, body = ApiError)))]
+pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteView>, ApiError> {
+    let mut found: Overview = console.work(&user, |cluster| Ok(here(cluster, HostRequest::Site)?)).await?;
     found.hosts.sort_by(|one, other| one.host.cmp(&other.host));
     let findings =
         found.findings.into_iter().map(|(is_error, what, fix)| Finding::of_site(is_error, what, fix));
@@ -147,61 +148,61 @@ pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Res
 }
 
 /// The stored site file. If there is none, one is made from what the hosts have.
-#[utoipa::path(get, path = "/api/v1/site/file", responses((status = 200, body = SiteFile), (status = 403, body = Refused)))]
-pub(crate) async fn file(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteFile>, Refused> {
+#[utoipa::path(get, path = "/api/v1/site/file", responses((status = 200, body = SiteFile), (status = 403, body = ApiError)))]
+pub(crate) async fn file(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteFile>, ApiError> {
     let found = console.work(&user, |cluster| {
         if let Some(site) = Site::stored(&cluster.cib(false)?).map_err(Failure::Unreadable)? {
             return Ok(SiteFile { text: site.text, is_stored: true });
         }
-        match here(cluster, Inquiry::SiteInit)? {
-            Printed { text, succeeded: Some(true) } => Ok(SiteFile { text, is_stored: false }),
-            Printed { text, .. } => Err(Failure::Silent(text).into()),
+        match here(cluster, HostRequest::SiteInit)? {
+            PrintedOutput { text, succeeded: Some(true) } => Ok(SiteFile { text, is_stored: false }),
+            PrintedOutput { text, .. } => Err(Failure::Silent(text).into()),
         }
     });
     found.await.map(Json)
 }
 
-/// What a site file would change, or its mistakes.
-#[utoipa::path(post, path = "/api/v1/site/plan", operation_id = "plan_site", request_body = SiteWish, responses((status = 200, body = SiteOutput), (status = 403, body = Refused)))]
+/// Returns the changes that a site file would make, or its errors.
+#[utoipa::path(post, path = "/api/v1/site/plan", operation_id = "plan_site", request_body = SiteFileRequest, responses((status = 200, body = SiteOutput), (status = 403, body = ApiError)))]
 pub(crate) async fn plan(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(wish): Json<SiteWish>,
-) -> Result<Json<SiteOutput>, Refused> {
+    Json(request): Json<SiteFileRequest>,
+) -> Result<Json<SiteOutput>, ApiError> {
     let SitePlan { printed, summary } =
-        console.work(&user, |cluster| Ok(here(cluster, Inquiry::SitePlan(wish.order("")))?)).await?;
+        console.work(&user, |cluster| Ok(here(cluster, HostRequest::SitePlan(request.order("")))?)).await?;
     Ok(Json(SiteOutput { summary: Some(summary), ..printed.into() }))
 }
 
 /// Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console.
-#[utoipa::path(post, path = "/api/v1/site/apply", operation_id = "apply_site", request_body = SiteWish,
-    responses((status = 200, body = SiteOutput), (status = 409, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/site/apply", operation_id = "apply_site", request_body = SiteFileRequest,
+    responses((status = 200, body = SiteOutput), (status = 409, body = ApiError)))]
 pub(crate) async fn apply(
     State(console): State<Arc<Console>>,
     user: User,
-    Json(mut wish): Json<SiteWish>,
-) -> Result<Json<SiteOutput>, Refused> {
+    Json(mut request): Json<SiteFileRequest>,
+) -> Result<Json<SiteOutput>, ApiError> {
     let who = user.clone();
     let begun = console.work(&user, move |cluster| {
-        let (seen, order) = (wish.seen.take(), wish.order(cluster.origin()));
-        let plan = SiteOutput::from(here::<Printed>(cluster, Inquiry::SitePlan(order.clone()))?);
+        let (seen, order) = (request.seen.take(), request.order(cluster.origin()));
+        let plan = SiteOutput::from(here::<PrintedOutput>(cluster, HostRequest::SitePlan(order.clone()))?);
         if seen != Some(plan.seen) || plan.succeeded != Some(true) {
-            return Err(Refused::look_again());
+            return Err(ApiError::preview_outdated());
         }
         let erased: String = order.erase.iter().map(|lun| format!(", erasing {lun}")).collect();
         who.note(format_args!("applies the site file{erased}"));
-        Ok(here::<()>(cluster, Inquiry::SiteApply(order))?)
+        Ok(here::<()>(cluster, HostRequest::SiteApply(order))?)
     });
-    begun.await.map(|()| Json(Printed::default().into()))
+    begun.await.map(|()| Json(PrintedOutput::default().into()))
 }
 
 /// The output of the last apply that this console has begun; `null` if there was none.
-#[utoipa::path(get, path = "/api/v1/site/apply", responses((status = 200, body = Option<SiteOutput>), (status = 403, body = Refused)))]
+#[utoipa::path(get, path = "/api/v1/site/apply", responses((status = 200, body = Option<SiteOutput>), (status = 403, body = ApiError)))]
 pub(crate) async fn progress(
     State(console): State<Arc<Console>>,
     user: User,
-) -> Result<Json<Option<SiteOutput>>, Refused> {
-    let printed: Option<Printed> =
-        console.work(&user, |cluster| Ok(here(cluster, Inquiry::SiteProgress)?)).await?;
+) -> Result<Json<Option<SiteOutput>>, ApiError> {
+    let printed: Option<PrintedOutput> =
+        console.work(&user, |cluster| Ok(here(cluster, HostRequest::SiteProgress)?)).await?;
     Ok(Json(printed.map(Into::into)))
 }

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use hafen_analysis::forecast;
 use hafen_api::{Event, EventKind, EventResult};
 use hafen_cib::Cib;
-use hafen_operations::{Cluster, Failure, Inquiry, Regret};
+use hafen_operations::{Cluster, Failure, HostRequest, HarmfulChange};
 use hafen_scheduler::{ActionKind, Plan, schedule};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -17,8 +17,8 @@ use utoipa::ToSchema;
 use super::configuration::shown;
 use super::hosts::{FateView, fates};
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
-use crate::past::{PastView, is_told};
+use crate::answers::{RefusalCode, ApiError};
+use crate::past::{PastView, is_shown};
 use crate::server::Console;
 
 /// Limit of the steps of a plan that are returned for drawing.
@@ -28,7 +28,7 @@ const STEPS_MAXIMUM: usize = 200;
 const SAME_PLAN_SECONDS: u64 = 2;
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Whose {
+pub(crate) struct HostQuery {
     host: Option<String>,
 }
 
@@ -36,14 +36,15 @@ pub(crate) struct Whose {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Log {
     host: String,
-    events: Vec<Happening>,
+    events: Vec<LogEntry>,
 }
 
 /// An event, and what it belongs to.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Happening {
+#[schema(as = Happening)]
+pub(crate) struct LogEntry {
     #[serde(flatten)]
-    told: PastView,
+    view: PastView,
     /// The number of its first cause; its own if it has none.
     story: u64,
     operation: Option<String>,
@@ -52,7 +53,7 @@ pub(crate) struct Happening {
 }
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Then {
+pub(crate) struct ReplayQuery {
     at: u64,
     lost: Option<String>,
 }
@@ -66,20 +67,21 @@ pub(crate) struct PastPlan {
     more: usize,
     /// The configuration then, in the crm language.
     configuration: String,
-    /// What would have become of the resources if the host `lost` had failed then.
+    /// The recovery of the resources if the host `lost` had failed then.
     fate: Vec<FateView>,
     /// Whether more than half of the hosts would have been left.
     keeps_majority: bool,
     /// The last changes before it, without which more would have run.
-    regrets: Vec<RegretView>,
+    #[serde(rename = "regrets")] harmful_changes: Vec<HarmfulChangeView>,
 }
 
 /// A change that made a failure worse.
 #[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct RegretView {
+#[schema(as = RegretView)]
+pub(crate) struct HarmfulChangeView {
     version: String,
     origin: String,
-    /// What stayed down because of it.
+    /// The resources that stayed down because of the change.
     resources: Vec<String>,
 }
 
@@ -101,7 +103,7 @@ fn is_own(cluster: &mut Cluster, host: &str) -> Result<bool, Failure> {
     Ok(cluster.running()?.status()?.host == host)
 }
 
-fn happenings(events: &[Event]) -> Vec<Happening> {
+fn happenings(events: &[Event]) -> Vec<LogEntry> {
     let mut stories: BTreeMap<u64, u64> = BTreeMap::new();
     let (mut told, mut losses) = (Vec::new(), BTreeSet::new());
     let mut unplanned = None;
@@ -124,9 +126,9 @@ fn happenings(events: &[Event]) -> Vec<Happening> {
         if event.kind != EventKind::View {
             stories.insert(event.number, story);
         }
-        if is_told(event) || event.kind == EventKind::Plan {
+        if is_shown(event) || event.kind == EventKind::Plan {
             let has_failed = event.result == Some(EventResult::Failed);
-            told.push(Happening {
+            told.push(LogEntry {
                 told: event.into(),
                 story,
                 operation: event.operation.clone(),
@@ -140,17 +142,17 @@ fn happenings(events: &[Event]) -> Vec<Happening> {
 
 /// The last 4,096 events of a host, without routine. By default that is the coordinator, which also has the plans.
 #[utoipa::path(get, path = "/api/v1/events", params(("host" = Option<String>, Query)),
-    responses((status = 200, body = Log), (status = 403, body = Refused)))]
+    responses((status = 200, body = Log), (status = 403, body = ApiError)))]
 pub(crate) async fn events(
     State(console): State<Arc<Console>>,
     user: User,
-    Query(whose): Query<Whose>,
-) -> Result<Json<Log>, Refused> {
+    Query(whose): Query<HostQuery>,
+) -> Result<Json<Log>, ApiError> {
     let (own, name) = (Arc::clone(&console), user.name.clone());
     let found = console.work(&user, move |cluster| {
         let status = cluster.running()?.status().map_err(Failure::from)?;
         if let Some(host) = whose.host.clone().or(status.coordinator).filter(|host| *host != status.host) {
-            match cluster.inquire::<Vec<Event>>(&host, Inquiry::Events) {
+            match cluster.ask_host::<Vec<Event>>(&host, HostRequest::Events) {
                 Err(_) if whose.host.is_none() => {}
                 events => return Ok(Log { host, events: happenings(&events?) }),
             }
@@ -209,23 +211,23 @@ fn steps(plan: &Plan) -> Vec<PlanStep> {
 /// A transition that a host planned at the time `at` (milliseconds). Each host keeps the last 100.
 #[utoipa::path(get, path = "/api/v1/hosts/{host}/plans/{number}",
     params(("host" = String, Path), ("number" = u64, Path), ("at" = u64, Query), ("lost" = Option<String>, Query)),
-    responses((status = 200, body = PastPlan), (status = 404, body = Refused)))]
+    responses((status = 200, body = PastPlan), (status = 404, body = ApiError)))]
 pub(crate) async fn plan(
     State(console): State<Arc<Console>>,
     user: User,
     Path((host, number)): Path<(String, u64)>,
-    Query(then): Query<Then>,
-) -> Result<Json<PastPlan>, Refused> {
+    Query(then): Query<ReplayQuery>,
+) -> Result<Json<PastPlan>, ApiError> {
     let found = console.work(&user, move |cluster| {
         let xml: String = match is_own(cluster, &host)? {
             true => cluster.running()?.transition_input(number).map_err(Failure::from)?,
-            false => cluster.inquire(&host, Inquiry::Input(number))?,
+            false => cluster.ask_host(&host, HostRequest::Input(number))?,
         };
         let cib = Cib::parse(&xml).map_err(|error| Failure::Unreadable(error.to_string()))?;
         // Transition numbers restart with the daemon, so a later plan may have the same number. Compare the time too.
         let date = cib.root().attribute("execution-date").and_then(|date| date.parse::<u64>().ok());
         let gone = || {
-            Refused::new(
+            ApiError::new(
                 StatusCode::NOT_FOUND,
                 RefusalCode::NotFound,
                 format!("{host} does not keep that plan any more"),
@@ -241,16 +243,16 @@ pub(crate) async fn plan(
         };
         let keeps_majority = 2 * cib.node_states().filter(is_left).count() > cib.configured_nodes().count();
         let fate = then.lost.map(|lost| fates(forecast(&cib, date, &[lost]).resources)).unwrap_or_default();
-        let regrets = cluster.regrets(&cib, date).unwrap_or_default().into_iter();
-        let regrets =
-            regrets.map(|Regret { version, origin, resources }| RegretView { version, origin, resources });
+        let harmful_changes = cluster.harmful_changes(&cib, date).unwrap_or_default().into_iter();
+        let harmful_changes =
+            harmful_changes.map(|HarmfulChange { version, origin, resources }| HarmfulChangeView { version, origin, resources });
         Ok(PastPlan {
             steps,
             more,
             configuration: shown(&cib, []),
             fate,
             keeps_majority,
-            regrets: regrets.collect(),
+            harmful_changes: harmful_changes.collect(),
         })
     });
     found.await.map(Json)
