@@ -111,14 +111,14 @@ impl TryFrom<String> for VmDefinition {
 }
 
 impl From<VmDefinition> for String {
-    fn from(guest: VmDefinition) -> Self {
-        guest.text
+    fn from(vm: VmDefinition) -> Self {
+        vm.text
     }
 }
 
 impl From<VmDefinition> for DomainId {
-    fn from(guest: VmDefinition) -> Self {
-        Self { name: guest.name, uuid: guest.uuid }
+    fn from(vm: VmDefinition) -> Self {
+        Self { name: vm.name, uuid: vm.uuid }
     }
 }
 
@@ -157,28 +157,28 @@ impl VmDefinition {
     /// Reads the XML of a running domain. It is not stored, so it may be larger than a definition.
     pub fn of_running(text: &str) -> Result<Self, String> {
         let text = text.replace("\r\n", "\n").replace('\r', "\n") + "\n";
-        let mut guest = if text.starts_with('<') { domain::read(&text)? } else { xl::read(&text)? };
-        if guest.name.trim() != guest.name
-            || guest.name.contains(|sign: char| sign.is_control() || "/\"\\".contains(sign))
+        let mut vm = if text.starts_with('<') { domain::read(&text)? } else { xl::read(&text)? };
+        if vm.name.trim() != vm.name
+            || vm.name.contains(|sign: char| sign.is_control() || "/\"\\".contains(sign))
         {
             return Err(format!(
                 "the name {:?} has a slash, a quote, a line break or spaces around it",
-                guest.name
+                vm.name
             ));
         }
-        for disk in guest.disks.clone() {
+        for disk in vm.disks.clone() {
             match disk.role {
-                _ if !disk.is_local() => guest.skip(format!("the disk {}", disk.source)),
-                _ if disk.format == "fat" => guest.need_path(PathRole::Folder, &disk.source),
-                PathRole::File => guest.need_path(PathRole::Base, &disk.source),
-                role => guest.need_path(role, &disk.source),
+                _ if !disk.is_local() => vm.skip(format!("the disk {}", disk.source)),
+                _ if disk.format == "fat" => vm.need_path(PathRole::Folder, &disk.source),
+                PathRole::File => vm.need_path(PathRole::Base, &disk.source),
+                role => vm.need_path(role, &disk.source),
             }
             if disk.is_local() && disk.is_qcow() {
-                guest.needs.insert(Requirement::Qcow(disk.source));
+                vm.needs.insert(Requirement::Qcow(disk.source));
             }
         }
-        guest.uuid = guest.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());
-        Ok(Self { text, ..guest })
+        vm.uuid = vm.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());
+        Ok(Self { text, ..vm })
     }
 
     /// Returns the definition as the value of [`DEFINITION`].

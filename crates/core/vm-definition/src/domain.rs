@@ -94,7 +94,7 @@ pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
         ("domain", _) => return Err(format!("the domain's type is '{kind}', not kvm, qemu or xen")),
         (other, _) => return Err(format!("it holds <{other}>, not <domain>")),
     };
-    let mut guest = VmDefinition {
+    let mut vm = VmDefinition {
         hypervisor,
         name: text_of(domain, "name").ok_or("the domain has no <name>")?,
         uuid: text_of(domain, "uuid"),
@@ -103,8 +103,8 @@ pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
         disk_log: DiskLog::read(domain),
         ..VmDefinition::default()
     };
-    requirements::read(domain, &mut guest);
-    Ok(guest)
+    requirements::read(domain, &mut vm);
+    Ok(vm)
 }
 
 /// Sets the text of a child, which is added if need be.
@@ -116,14 +116,14 @@ pub(crate) fn put(document: &mut Document, parent: NodeId, name: &str, text: &st
     node
 }
 
-pub(crate) fn resized(guest: &VmDefinition, sizes: Sizes) -> Result<String, String> {
-    let mut document = parse(&guest.text)?;
+pub(crate) fn resized(vm: &VmDefinition, sizes: Sizes) -> Result<String, String> {
+    let mut document = parse(&vm.text)?;
     let root = document.root().node();
     for (name, mib) in [("memory", sizes.max_memory_mib), ("currentMemory", sizes.memory_mib)] {
         let node = put(&mut document, root, name, &mib.to_string());
         document.set_attribute(node, "unit", "MiB");
     }
-    if sizes.cpus != guest.sizes.cpus {
+    if sizes.cpus != vm.sizes.cpus {
         let node = put(&mut document, root, "vcpu", &sizes.cpus.to_string());
         document.remove_attribute(node, "current");
     }
@@ -131,18 +131,18 @@ pub(crate) fn resized(guest: &VmDefinition, sizes: Sizes) -> Result<String, Stri
 }
 
 pub(crate) fn cloned(
-    guest: &VmDefinition,
+    vm: &VmDefinition,
     name: &str,
     files: &[(String, String)],
     identities: IdentitySeed,
 ) -> Result<String, String> {
-    let old = parse(&guest.text)?;
+    let old = parse(&vm.text)?;
     let (mut new, root) = (old.clone(), old.root());
     let copy_of = |path: &str| files.iter().find(|(old, _)| old == path).map(|(_, new)| new);
     put(&mut new, root.node(), "name", name);
     put(&mut new, root.node(), "uuid", &identities.uuid());
     DiskLog::default().write(&mut new);
-    if let Some((os, path)) = root.child("os").zip(guest.nvram.as_deref().and_then(copy_of)) {
+    if let Some((os, path)) = root.child("os").zip(vm.nvram.as_deref().and_then(copy_of)) {
         let nvram = put(&mut new, os.node(), "nvram", path);
         new.remove_attribute(nvram, "type");
     }

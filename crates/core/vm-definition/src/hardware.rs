@@ -62,7 +62,7 @@ fn part(device: Element<'_>) -> Option<(String, String)> {
 }
 
 impl Hardware {
-    fn of(guest: &VmDefinition, domain: Element<'_>) -> Self {
+    fn of(vm: &VmDefinition, domain: Element<'_>) -> Self {
         let mut parts: BTreeMap<String, String> = devices(domain).filter_map(part).collect();
         for disk in devices(domain).filter(|one| one.name() == "disk") {
             let target = attribute(disk, "target", "dev").unwrap_or_default();
@@ -72,8 +72,8 @@ impl Hardware {
                     .extend(disk.child("mirror").and_then(source_of).map(|to| (format!("job {target}"), to)));
             }
         }
-        parts.insert("cpus".to_owned(), guest.sizes.cpus.to_string());
-        parts.insert("memory".to_owned(), guest.sizes.max_memory_mib.to_string());
+        parts.insert("cpus".to_owned(), vm.sizes.cpus.to_string());
+        parts.insert("memory".to_owned(), vm.sizes.max_memory_mib.to_string());
         Self(parts)
     }
 

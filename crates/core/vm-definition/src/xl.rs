@@ -78,7 +78,7 @@ pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
         })
     };
     let memory_mib = number("memory", 32)?;
-    let mut guest = VmDefinition {
+    let mut vm = VmDefinition {
         hypervisor: Hypervisor::Xl,
         name: name.to_owned(),
         uuid: config.value("uuid").map(str::to_owned),
@@ -86,25 +86,25 @@ pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
         disks: config.values("disk").into_iter().filter_map(disk).collect(),
         ..VmDefinition::default()
     };
-    xl_requirements::read(&config, &mut guest);
-    Ok(guest)
+    xl_requirements::read(&config, &mut vm);
+    Ok(vm)
 }
 
-pub(crate) fn resized(guest: &VmDefinition, sizes: Sizes) -> String {
+pub(crate) fn resized(vm: &VmDefinition, sizes: Sizes) -> String {
     let values = [("memory", sizes.memory_mib), ("maxmem", sizes.max_memory_mib), ("vcpus", sizes.cpus)];
     values
         .iter()
-        .fold(XlConfig::parse(&guest.text), |config, (key, value)| config.with(key, &value.to_string()))
+        .fold(XlConfig::parse(&vm.text), |config, (key, value)| config.with(key, &value.to_string()))
         .into_text()
 }
 
 pub(crate) fn cloned(
-    guest: &VmDefinition,
+    vm: &VmDefinition,
     name: &str,
     files: &[(String, String)],
     identities: IdentitySeed,
 ) -> String {
-    let config = XlConfig::parse(&guest.text);
+    let config = XlConfig::parse(&vm.text);
     let disks = list(config.values("disk").into_iter().map(|one| {
         let copy = disk(one).and_then(|disk| files.iter().find(|(old, _)| *old == disk.source));
         let written =

@@ -16,12 +16,12 @@ use crate::{deadline, running, volumes};
 /// Offset of the virtual disk size in a qcow2 header.
 const QCOW2_SIZE_OFFSET: u64 = 24;
 
-fn disk<'g>(guest: &'g VmDefinition, target: &str) -> Result<&'g Disk, String> {
-    guest
+fn disk<'g>(vm: &'g VmDefinition, target: &str) -> Result<&'g Disk, String> {
+    vm
         .disks
         .iter()
         .find(|disk| disk.target == target)
-        .ok_or_else(|| format!("{} has no disk {target}", guest.name))
+        .ok_or_else(|| format!("{} has no disk {target}", vm.name))
 }
 
 /// Returns an image's path and format. The format comes from the definition, because a guest can write any header to a raw image.
@@ -35,8 +35,8 @@ fn image(disk: &Disk) -> Result<(String, &'static str), String> {
 }
 
 /// Returns a disk's size as the guest sees it.
-pub(crate) fn size_mib(guest: &VmDefinition, target: &str) -> Result<u64, String> {
-    let disk = disk(guest, target)?;
+pub(crate) fn size_mib(vm: &VmDefinition, target: &str) -> Result<u64, String> {
+    let disk = disk(vm, target)?;
     if let Some(volume) = named(&disk.source) {
         return volumes::size_mib(&volume);
     }
@@ -51,16 +51,16 @@ pub(crate) fn size_mib(guest: &VmDefinition, target: &str) -> Result<u64, String
     Ok(bytes.map_err(|error| format!("cannot read {path}: {error}"))?.div_ceil(1 << 20))
 }
 
-pub(crate) fn grow(guest: &VmDefinition, target: &str, mib: u64) -> Result<(), String> {
-    if mib < size_mib(guest, target)? {
+pub(crate) fn grow(vm: &VmDefinition, target: &str, mib: u64) -> Result<(), String> {
+    if mib < size_mib(vm, target)? {
         return Err("a disk cannot shrink".to_owned());
     }
-    let (disk, runs) = (disk(guest, target)?, running(guest)?.is_some());
+    let (disk, runs) = (disk(vm, target)?, running(vm)?.is_some());
     let notify_qemu = |mib: u64| {
-        virsh(&["blockresize", "--domain", &guest.name, "--path", target, "--size", &format!("{mib}MiB")])
+        virsh(&["blockresize", "--domain", &vm.name, "--path", target, "--size", &format!("{mib}MiB")])
             .map(drop)
     };
-    let notifies_qemu = runs && guest.hypervisor == Hypervisor::Kvm;
+    let notifies_qemu = runs && vm.hypervisor == Hypervisor::Kvm;
     if let Some(volume) = named(&disk.source) {
         // Xen's backend detects the new size by itself.
         return volumes::grow(&volume, mib)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use hafen_api::{Event, Reply, Request};
 use hafen_check::detection;
 use hafen_client::{Client, SOCKET_PATH, SOCKET_VARIABLE};
-use hafen_operations::Inquiry;
+use hafen_operations::HostRequest;
 use hafen_site_apply::background_apply;
 use hafen_system::{Host, Paths};
 use serde::Serialize;
@@ -40,23 +40,23 @@ fn own_host() -> Result<Host, String> {
     }
 }
 
-pub(crate) fn answer(inquiry: Inquiry) -> Result<Value, String> {
-    match inquiry {
-        Inquiry::Accounts => json(Ok(hafen_system::accounts::clients())),
-        Inquiry::Events => {
+pub(crate) fn answer(request: HostRequest) -> Result<Value, String> {
+    match request {
+        HostRequest::Accounts => json(Ok(hafen_system::accounts::clients())),
+        HostRequest::Events => {
             to_reply(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
         }
-        Inquiry::Input(number) => to_reply(daemon()?.transition_input(number)),
-        Inquiry::Check => {
+        HostRequest::Input(number) => to_reply(daemon()?.transition_input(number)),
+        HostRequest::Check => {
             json(Ok(hafen_check::judge(&hafen_check::collect(&own_host()?, false, &mut |_| {}))))
         }
-        Inquiry::Detection => to_reply(detection::of(&own_host()?)),
-        Inquiry::Site => to_reply(hafen_site_apply::overview(&own_host()?)),
-        Inquiry::SiteInit => own_host().and_then(|_| to_reply(background_apply::init())),
-        Inquiry::SitePlan(order) => own_host().and_then(|_| to_reply(background_apply::plan(&order))),
-        Inquiry::SiteApply(order) => to_reply(background_apply::begin(&own_host()?, order)),
-        Inquiry::MendPlan(host_fix) => own_host().and_then(|_| to_reply(background_apply::plan_fix(&host_fix))),
-        Inquiry::Mend(host_fix) => own_host().and_then(|_| to_reply(background_apply::apply_fix(&host_fix))),
-        Inquiry::SiteProgress => to_reply(background_apply::progress(&own_host()?)),
+        HostRequest::Detection => to_reply(detection::of(&own_host()?)),
+        HostRequest::Site => to_reply(hafen_site_apply::overview(&own_host()?)),
+        HostRequest::SiteInit => own_host().and_then(|_| to_reply(background_apply::init())),
+        HostRequest::SitePlan(order) => own_host().and_then(|_| to_reply(background_apply::plan(&order))),
+        HostRequest::SiteApply(order) => to_reply(background_apply::begin(&own_host()?, order)),
+        HostRequest::PlanFix(host_fix) => own_host().and_then(|_| to_reply(background_apply::plan_fix(&host_fix))),
+        HostRequest::ApplyFix(host_fix) => own_host().and_then(|_| to_reply(background_apply::apply_fix(&host_fix))),
+        HostRequest::SiteProgress => to_reply(background_apply::progress(&own_host()?)),
     }
 }

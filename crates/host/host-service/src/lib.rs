@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use hafen_hypervisor::files::{definition, real, resolved};
 use hafen_hypervisor::{identify, images, overlays};
-use hafen_operations::hypervisor::{DiskQuestion, Facts, Found, LEVEL, LINE_BYTES_MAXIMUM, Question};
+use hafen_operations::hypervisor::{DiskRequest, HypervisorFacts, ReportedVm, LEVEL, LINE_BYTES_MAXIMUM, HypervisorRequest};
 use hafen_sys::Deadline;
 use hafen_vm_definition::{VmDefinition, Hypervisor, ChangeScope};
 use serde::Serialize;
@@ -56,7 +56,7 @@ pub fn serve() -> io::Result<()> {
         }
         let mut attached = None;
         let answer = match serde_json::from_str(&line) {
-            Ok(Question::Disks(DiskQuestion::AwaitChanges)) => {
+            Ok(HypervisorRequest::Disks(DiskRequest::AwaitChanges)) => {
                 json(disks.wait().map_err(|error| error.to_string()))
             }
             Ok(question) => answer(question, &mut files, &mut inventory, &mut attached),
@@ -75,110 +75,110 @@ fn json(answer: Result<impl Serialize, String>) -> Result<Value, String> {
     serde_json::to_value(answer?).map_err(|error| error.to_string())
 }
 
-fn is_xl(guest: &VmDefinition) -> bool {
-    guest.hypervisor == Hypervisor::Xl
+fn is_xl(vm: &VmDefinition) -> bool {
+    vm.hypervisor == Hypervisor::Xl
 }
 
 fn answer(
-    question: Question,
+    question: HypervisorRequest,
     files: &mut Files,
     inventory: &mut Inventory,
     attached: &mut Option<File>,
 ) -> Result<Value, String> {
     match question {
-        Question::Facts => json(facts()),
-        Question::Guests(paths) => json(guests(&paths)),
-        Question::Mark(needs, name) => json(files.mark(&needs, &name)),
-        Question::Offers(needs, marks) => {
+        HypervisorRequest::Facts => json(facts()),
+        HypervisorRequest::Guests(paths) => json(guests(&paths)),
+        HypervisorRequest::Mark(needs, name) => json(files.mark(&needs, &name)),
+        HypervisorRequest::Offers(needs, marks) => {
             json(Ok(needs.iter().map(|need| offers::offer(need, &needs, &marks, files)).collect::<Vec<_>>()))
         }
-        Question::Resolve(paths) => json(Ok(paths.iter().map(|path| resolved(path)).collect::<Vec<_>>())),
-        Question::Bases(paths) => json(Ok(paths
+        HypervisorRequest::Resolve(paths) => json(Ok(paths.iter().map(|path| resolved(path)).collect::<Vec<_>>())),
+        HypervisorRequest::Bases(paths) => json(Ok(paths
             .iter()
             .map(|path| real(path).map(|image| images::bases(&image)).unwrap_or_default())
             .collect::<Vec<_>>())),
-        Question::Disks(asked) => about_disks(asked),
-        Question::Complete(guest, _) if is_xl(&guest) => json(xl::check(&guest).map(|()| guest)),
-        Question::Complete(guest, is_strict) => json(Libvirt::of(&guest)?.complete(&guest, is_strict)),
-        Question::Live(guest) if is_xl(&guest) => json(xl_disks::accept(&guest)),
-        Question::Live(guest) => {
-            json(Libvirt::of(&guest)?.follow(&guest, ChangeScope::All).map(|followed| followed.definition))
+        HypervisorRequest::Disks(asked) => about_disks(asked),
+        HypervisorRequest::Complete(vm, _) if is_xl(&vm) => json(xl::check(&vm).map(|()| vm)),
+        HypervisorRequest::Complete(vm, is_strict) => json(Libvirt::of(&vm)?.complete(&vm, is_strict)),
+        HypervisorRequest::Live(vm) if is_xl(&vm) => json(xl_disks::accept(&vm)),
+        HypervisorRequest::Live(vm) => {
+            json(Libvirt::of(&vm)?.follow(&vm, ChangeScope::All).map(|followed| followed.definition))
         }
-        Question::Differences(guests) => {
-            let differs = |guest: &VmDefinition| Ok(running(guest)?.and_then(|live| guest.against(&live)));
+        HypervisorRequest::Differences(guests) => {
+            let differs = |vm: &VmDefinition| Ok(running(vm)?.and_then(|live| vm.against(&live)));
             json(guests.iter().map(differs).collect::<Result<Vec<_>, String>>())
         }
-        Question::Balloon(guest) if is_xl(&guest) => json(xl::balloon(&guest)),
-        Question::Balloon(guest) => json(Libvirt::of(&guest)?.balloon(&guest)),
-        Question::Release(guest) if is_xl(&guest) => json(xl::release(&guest)),
-        Question::Release(guest) => json(Libvirt::of(&guest)?.release(&guest)),
-        Question::Make(file) => json(files.make(&file)),
-        Question::DiskSize(guest, target) => json(grow::size_mib(&guest, &target)),
-        Question::Grow(guest, target, mib) => json(grow::grow(&guest, &target, mib)),
-        Question::Host(asked) => host_requests::answer(asked),
-        Question::Keep => {
+        HypervisorRequest::Balloon(vm) if is_xl(&vm) => json(xl::balloon(&vm)),
+        HypervisorRequest::Balloon(vm) => json(Libvirt::of(&vm)?.balloon(&vm)),
+        HypervisorRequest::Release(vm) if is_xl(&vm) => json(xl::release(&vm)),
+        HypervisorRequest::Release(vm) => json(Libvirt::of(&vm)?.release(&vm)),
+        HypervisorRequest::Make(file) => json(files.make(&file)),
+        HypervisorRequest::DiskSize(vm, target) => json(grow::size_mib(&vm, &target)),
+        HypervisorRequest::Grow(vm, target, mib) => json(grow::grow(&vm, &target, mib)),
+        HypervisorRequest::Host(asked) => host_requests::answer(asked),
+        HypervisorRequest::Keep => {
             files.keep();
             Ok(Value::Null)
         }
-        Question::Identify(vms) => {
+        HypervisorRequest::Identify(vms) => {
             json(Ok(vms.iter().map(|(id, file)| identify::here(id, file)).collect::<Vec<_>>()))
         }
-        Question::Watch(vms) => {
+        HypervisorRequest::Watch(vms) => {
             inventory.watch(vms);
             Ok(Value::Null)
         }
-        Question::List(skip) => json(inventory.list(&skip)),
-        Question::Pause(resource, instance) => json(inventory.pause(&resource, instance)),
-        Question::Remove(path) => json(files::remove(&path)),
-        Question::Console(resource, kind) => {
+        HypervisorRequest::List(skip) => json(inventory.list(&skip)),
+        HypervisorRequest::Pause(resource, instance) => json(inventory.pause(&resource, instance)),
+        HypervisorRequest::Remove(path) => json(files::remove(&path)),
+        HypervisorRequest::Console(resource, kind) => {
             *attached = Some(console::open(&resource, kind)?);
             Ok(Value::Null)
         }
     }
 }
 
-fn about_disks(question: DiskQuestion) -> Result<Value, String> {
+fn about_disks(question: DiskRequest) -> Result<Value, String> {
     match question {
-        DiskQuestion::Footprints(sources) => {
+        DiskRequest::Footprints(sources) => {
             let footprint = |(source, is_qcow): &(String, bool)| images::footprint(source, *is_qcow);
             json(Ok(sources.iter().map(footprint).collect::<Vec<_>>()))
         }
-        DiskQuestion::Follow(guest) if is_xl(&guest) => json(xl_disks::follow(&guest)),
-        DiskQuestion::SetBaseline(guest, baseline) if is_xl(&guest) => {
-            json(xl_disks::set_baseline(&guest, &baseline))
+        DiskRequest::Follow(vm) if is_xl(&vm) => json(xl_disks::follow(&vm)),
+        DiskRequest::SetBaseline(vm, baseline) if is_xl(&vm) => {
+            json(xl_disks::set_baseline(&vm, &baseline))
         }
-        DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, ChangeScope::Disks)),
-        DiskQuestion::Accept(guest) => json(Libvirt::of(&guest)?.follow(&guest, ChangeScope::All)),
-        DiskQuestion::SetBaseline(guest, baseline) => {
-            json(Libvirt::of(&guest)?.set_baseline(&guest, &baseline))
+        DiskRequest::Follow(vm) => json(Libvirt::of(&vm)?.follow(&vm, ChangeScope::Disks)),
+        DiskRequest::Accept(vm) => json(Libvirt::of(&vm)?.follow(&vm, ChangeScope::All)),
+        DiskRequest::SetBaseline(vm, baseline) => {
+            json(Libvirt::of(&vm)?.set_baseline(&vm, &baseline))
         }
-        DiskQuestion::Overlays(guest) => json(Ok(overlays::newer(&guest.disks, &guest.disk_log))),
-        DiskQuestion::Modified(source) => json(Ok(overlays::modified_ms(&source))),
-        DiskQuestion::Busy => {
+        DiskRequest::Overlays(vm) => json(Ok(overlays::newer(&vm.disks, &vm.disk_log))),
+        DiskRequest::Modified(source) => json(Ok(overlays::modified_ms(&source))),
+        DiskRequest::Busy => {
             let busy =
                 libvirt::connections()?.into_iter().map(|(_, mut connection)| connection.busy_domains());
             json(busy.collect::<Result<Vec<_>, _>>().map(|names| names.concat()))
         }
-        DiskQuestion::AwaitChanges => Err("only a session can wait".to_owned()),
+        DiskRequest::AwaitChanges => Err("only a session can wait".to_owned()),
     }
 }
 
 /// Returns a VM's live definition, or `None` if it does not run on this host.
-fn running(guest: &VmDefinition) -> Result<Option<VmDefinition>, String> {
-    match guest.hypervisor {
-        Hypervisor::Xl => xl::running(guest),
-        _ => Libvirt::of(guest)?.running(&guest.name),
+fn running(vm: &VmDefinition) -> Result<Option<VmDefinition>, String> {
+    match vm.hypervisor {
+        Hypervisor::Xl => xl::running(vm),
+        _ => Libvirt::of(vm)?.running(&vm.name),
     }
 }
 
-fn facts() -> Result<Facts, String> {
+fn facts() -> Result<HypervisorFacts, String> {
     let managed = libvirt::connections()?.into_iter().map(|(hypervisor, _)| hypervisor);
-    let mut facts = Facts { level: LEVEL, ..xl::facts()?.unwrap_or_else(hardware::facts) };
+    let mut facts = HypervisorFacts { level: LEVEL, ..xl::facts()?.unwrap_or_else(hardware::facts) };
     facts.hypervisors.extend(managed);
     Ok(facts)
 }
 
-fn guests(paths: &[String]) -> Result<Vec<Found>, String> {
+fn guests(paths: &[String]) -> Result<Vec<ReportedVm>, String> {
     let mut all = Vec::new();
     for (_, mut connection) in libvirt::connections()? {
         all.extend(connection.guests()?);
@@ -188,12 +188,12 @@ fn guests(paths: &[String]) -> Result<Vec<Found>, String> {
     of_xl.retain(|found| all.iter().all(|known| known.name != found.name));
     all.extend(of_xl);
     all.extend(paths.iter().filter_map(|path| {
-        let guest = definition(path.as_ref())?;
-        Some(Found {
-            name: guest.name.clone(),
-            defined: Some(guest),
+        let vm = definition(path.as_ref())?;
+        Some(ReportedVm {
+            name: vm.name.clone(),
+            defined: Some(vm),
             file: Some(path.clone()),
-            ..Found::default()
+            ..ReportedVm::default()
         })
     }));
     Ok(all)

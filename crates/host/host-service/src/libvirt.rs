@@ -11,7 +11,7 @@ use hafen_hypervisor::libvirt::state::DomainState;
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{Driver, disks, qemu};
 use hafen_hypervisor::xen::xl::is_no_xen_host;
-use hafen_operations::hypervisor::{Found, identities};
+use hafen_operations::hypervisor::{ReportedVm, identities};
 use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hardware, Hypervisor, ChangeScope, keeping_tpm_state};
 
 use crate::console::Endpoint;
@@ -41,8 +41,8 @@ pub(crate) fn connections() -> Result<Vec<(Hypervisor, Libvirt)>, String> {
 }
 
 impl Libvirt {
-    pub(crate) fn of(guest: &VmDefinition) -> Result<Self, String> {
-        let driver = if guest.hypervisor == Hypervisor::Kvm { Driver::Qemu } else { Driver::Xen };
+    pub(crate) fn of(vm: &VmDefinition) -> Result<Self, String> {
+        let driver = if vm.hypervisor == Hypervisor::Kvm { Driver::Qemu } else { Driver::Xen };
         Ok(Self(Client::open(driver.uri(), deadline())?))
     }
 
@@ -63,7 +63,7 @@ impl Libvirt {
         self.live_xml(&domain, XML_MIGRATABLE)?.as_deref().map(VmDefinition::parse).transpose()
     }
 
-    pub(crate) fn guests(&mut self) -> Result<Vec<Found>, String> {
+    pub(crate) fn guests(&mut self) -> Result<Vec<ReportedVm>, String> {
         let mut all = Vec::new();
         for domain in self.0.all()?.into_iter().filter(|domain| domain.name != "Domain-0") {
             if let Some(pid) = domain.name.strip_prefix(TRIAL) {
@@ -78,7 +78,7 @@ impl Libvirt {
                     Ok(_) => self.obstacle(&domain, live.as_deref()),
                     Err(why) => Some(format!("cannot be read: {why}")),
                 };
-                all.push(Found {
+                all.push(ReportedVm {
                     busy: live.as_ref().and_then(|_| self.why_busy(&domain)),
                     is_running: live.is_some(),
                     defined: defined.ok(),
@@ -111,13 +111,13 @@ impl Libvirt {
     }
 
     /// Returns the definition, updated with the changes of its running domain.
-    pub(crate) fn follow(&mut self, guest: &VmDefinition, scope: ChangeScope) -> Result<UpdatedDefinition, String> {
-        let domain = self.find(&guest.name)?.ok_or_else(|| format!("{} is not running", guest.name))?;
-        disks::follow(&mut self.0, &domain, guest, scope)
+    pub(crate) fn follow(&mut self, vm: &VmDefinition, scope: ChangeScope) -> Result<UpdatedDefinition, String> {
+        let domain = self.find(&vm.name)?.ok_or_else(|| format!("{} is not running", vm.name))?;
+        disks::follow(&mut self.0, &domain, vm, scope)
     }
 
-    pub(crate) fn set_baseline(&mut self, guest: &VmDefinition, baseline: &Hardware) -> Result<(), String> {
-        let domain = self.find(&guest.name)?.ok_or("it is not here any more")?;
+    pub(crate) fn set_baseline(&mut self, vm: &VmDefinition, baseline: &Hardware) -> Result<(), String> {
+        let domain = self.find(&vm.name)?.ok_or("it is not here any more")?;
         disks::set_baseline(&mut self.0, &domain, baseline)
     }
 
@@ -136,30 +136,30 @@ impl Libvirt {
 
     /// Returns the definition as libvirt would store it. Defines a temporary domain, because libvirt has no call that only
     /// validates.
-    pub(crate) fn complete(&mut self, guest: &VmDefinition, is_strict: bool) -> Result<VmDefinition, String> {
+    pub(crate) fn complete(&mut self, vm: &VmDefinition, is_strict: bool) -> Result<VmDefinition, String> {
         let name = format!("{TRIAL}{}", std::process::id());
-        let trial = guest.renamed(&name, &identities().uuid())?;
+        let trial = vm.renamed(&name, &identities().uuid())?;
         let trial = keeping_tpm_state(&trial).unwrap_or(trial);
         let domain =
             self.0.define(&trial, is_strict).map_err(|error| format!("libvirt refuses it: {error}"))?;
         let xml = self.0.xml(&domain, XML_DEFINED);
         self.0.undefine(&domain)?;
         // The name is also in the paths that libvirt has chosen.
-        let xml = xml?.ok_or("libvirt has lost the definition")?.replace(&name, &escaped_value(&guest.name));
-        let uuid = guest.uuid.clone().unwrap_or_else(|| identities().uuid());
-        VmDefinition::parse(&VmDefinition::parse(&xml)?.renamed(&guest.name, &uuid)?)
+        let xml = xml?.ok_or("libvirt has lost the definition")?.replace(&name, &escaped_value(&vm.name));
+        let uuid = vm.uuid.clone().unwrap_or_else(|| identities().uuid());
+        VmDefinition::parse(&VmDefinition::parse(&xml)?.renamed(&vm.name, &uuid)?)
     }
 
-    pub(crate) fn balloon(&mut self, guest: &VmDefinition) -> Result<(), String> {
-        let domain = self.find(&guest.name)?.ok_or("it is not here any more")?;
-        Ok(self.0.set_memory(&domain, guest.sizes.memory_mib << 10)?)
+    pub(crate) fn balloon(&mut self, vm: &VmDefinition) -> Result<(), String> {
+        let domain = self.find(&vm.name)?.ok_or("it is not here any more")?;
+        Ok(self.0.set_memory(&domain, vm.sizes.memory_mib << 10)?)
     }
 
     /// Removes libvirt's own definition and autostart flag, and keeps a backup of the file. A running VM keeps running.
-    pub(crate) fn release(&mut self, guest: &VmDefinition) -> Result<(), String> {
-        let Some(domain) = self.find(&guest.name)? else { return Ok(()) };
+    pub(crate) fn release(&mut self, vm: &VmDefinition) -> Result<(), String> {
+        let Some(domain) = self.find(&vm.name)? else { return Ok(()) };
         self.0.disable_autostart(&domain)?;
-        let folder = if guest.hypervisor == Hypervisor::Kvm { "qemu" } else { "libxl" };
+        let folder = if vm.hypervisor == Hypervisor::Kvm { "qemu" } else { "libxl" };
         let file = format!("/etc/libvirt/{folder}/{}.xml", domain.name);
         if fs::exists(&file).unwrap_or(false) {
             fs::copy(&file, format!("{file}.before-hafen"))

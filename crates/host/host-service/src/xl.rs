@@ -14,7 +14,7 @@ use hafen_hypervisor::xen::notes::{Note, Notes};
 use hafen_hypervisor::xen::watchers::Watcher;
 use hafen_hypervisor::xen::xl::{Domain, Xl, is_no_xen_host};
 use hafen_libvirt_setup::xen_autostart::{self, MOVED_ASIDE};
-use hafen_operations::hypervisor::{Facts, Found};
+use hafen_operations::hypervisor::{HypervisorFacts, ReportedVm};
 use hafen_system::Paths;
 use hafen_vm_config::XlConfig;
 use hafen_vm_definition::{VmDefinition, Hypervisor};
@@ -33,7 +33,7 @@ fn xl() -> Xl {
 }
 
 /// Returns `None` on a host without Xen.
-pub(crate) fn facts() -> Result<Option<Facts>, String> {
+pub(crate) fn facts() -> Result<Option<HypervisorFacts>, String> {
     if is_no_xen_host() {
         return Ok(None);
     }
@@ -43,13 +43,13 @@ pub(crate) fn facts() -> Result<Option<Facts>, String> {
     let is_fixed = info.value("xen_commandline").contains("dom0_mem=");
     let all = Domain::table(&xl().run("list", &[])?).unwrap_or_default();
     let own_mib = all.iter().find(|one| one.id == 0 && is_fixed).map_or(RESERVED_MIB, |one| one.memory_mib);
-    Ok(Some(Facts {
+    Ok(Some(HypervisorFacts {
         memory_mib: number("total_memory").saturating_sub(own_mib),
         cpus: number("nr_cpus"),
         hypervisors: vec![Hypervisor::Xl],
         has_hardware: info.value("virt_caps").split_whitespace().any(|word| word == "hvm"),
         migrates_pv: info.can_migrate_pv(),
-        ..Facts::default()
+        ..HypervisorFacts::default()
     }))
 }
 
@@ -70,11 +70,11 @@ fn guest_in(path: &Path) -> Option<VmDefinition> {
     let boots = |text| {
         ["disk", "kernel", "bootloader", "vif"].iter().any(|key| XlConfig::parse(text).value(key).is_some())
     };
-    let guest = definition(path)?;
-    (guest.hypervisor == Hypervisor::Xl && boots(&guest.text)).then_some(guest)
+    let vm = definition(path)?;
+    (vm.hypervisor == Hypervisor::Xl && boots(&vm.text)).then_some(vm)
 }
 
-pub(crate) fn guests() -> Result<Vec<Found>, String> {
+pub(crate) fn guests() -> Result<Vec<ReportedVm>, String> {
     if is_no_xen_host() {
         return Ok(Vec::new());
     }
@@ -91,24 +91,24 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
         in_folders.filter(|(_, one)| started.iter().all(|(_, other)| other.name != one.name)).collect();
     files.extend(started);
     let running = domains.iter().map(|domain| base_name(&domain.name));
-    let names: BTreeSet<&str> = running.chain(files.iter().map(|(_, guest)| guest.name.as_str())).collect();
+    let names: BTreeSet<&str> = running.chain(files.iter().map(|(_, vm)| vm.name.as_str())).collect();
     let found = |name: &str| {
-        let mut own = files.iter().filter(|(_, guest)| guest.name == name);
+        let mut own = files.iter().filter(|(_, vm)| vm.name == name);
         let first = own.next();
         let domain = domains.iter().find(|domain| base_name(&domain.name) == name);
-        let obstacle = first.and_then(|(path, guest)| {
-            let (other, _) = own.find(|(_, other)| other.text != guest.text)?;
+        let obstacle = first.and_then(|(path, vm)| {
+            let (other, _) = own.find(|(_, other)| other.text != vm.text)?;
             Some(format!("is defined in both {} and {}. Remove one", path.display(), other.display()))
         });
-        Found {
+        ReportedVm {
             name: name.to_owned(),
             is_running: domain.is_some(),
-            defined: first.map(|(_, guest)| guest.clone()),
+            defined: first.map(|(_, vm)| vm.clone()),
             live: first
                 .zip(domain)
-                .and_then(|((_, guest), domain)| guest.with_xl_disks(&live_disks(domain).ok()?).ok()),
+                .and_then(|((_, vm), domain)| vm.with_xl_disks(&live_disks(domain).ok()?).ok()),
             obstacle,
-            ..Found::default()
+            ..ReportedVm::default()
         }
     };
     Ok(names.into_iter().map(found).collect())
@@ -133,30 +133,30 @@ pub(crate) fn find(name: &str) -> Result<Option<Domain>, String> {
 }
 
 /// Returns the definition with the running domain's disks, or `None` if there is no domain. Also renews the baseline.
-pub(crate) fn running(guest: &VmDefinition) -> Result<Option<VmDefinition>, String> {
-    let Some(domain) = find(&guest.name)? else { return Ok(None) };
+pub(crate) fn running(vm: &VmDefinition) -> Result<Option<VmDefinition>, String> {
+    let Some(domain) = find(&vm.name)? else { return Ok(None) };
     let running = live_disks(&domain)?;
-    let live = guest.with_xl_disks(&running)?;
-    xl_disks::renew_baseline(&domain, guest, &running, guest.against(&live).is_none());
+    let live = vm.with_xl_disks(&running)?;
+    xl_disks::renew_baseline(&domain, vm, &running, vm.against(&live).is_none());
     Ok(Some(live))
 }
 
-pub(crate) fn check(guest: &VmDefinition) -> Result<(), String> {
-    parse_name("name", &guest.name)?;
-    let file = TemporaryFile::with(&guest.text)?;
+pub(crate) fn check(vm: &VmDefinition) -> Result<(), String> {
+    parse_name("name", &vm.name)?;
+    let file = TemporaryFile::with(&vm.text)?;
     Ok(xl().run("create", &["--dryrun", "--quiet", &file.0.to_string_lossy()]).map(drop)?)
 }
 
-pub(crate) fn balloon(guest: &VmDefinition) -> Result<(), String> {
-    let domain = find(&guest.name)?.ok_or("it is not here any more")?;
-    Ok(xl().on(&domain, "mem-set", &[&format!("{}m", guest.sizes.memory_mib)])?)
+pub(crate) fn balloon(vm: &VmDefinition) -> Result<(), String> {
+    let domain = find(&vm.name)?.ok_or("it is not here any more")?;
+    Ok(xl().on(&domain, "mem-set", &[&format!("{}m", vm.sizes.memory_mib)])?)
 }
 
 /// Removes the VM's files from the autostart folder.
-pub(crate) fn release(guest: &VmDefinition) -> Result<(), String> {
-    xen_autostart::remove(&Paths::default(), &guest.name).map_err(|error| error.to_string())?;
+pub(crate) fn release(vm: &VmDefinition) -> Result<(), String> {
+    xen_autostart::remove(&Paths::default(), &vm.name).map_err(|error| error.to_string())?;
     // Record the baseline of its disks. Otherwise the next comparison does.
-    drop(running(guest));
+    drop(running(vm));
     Ok(())
 }
 

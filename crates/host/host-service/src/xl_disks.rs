@@ -19,51 +19,51 @@ fn store(domain: &Domain, note: Note, hardware: &Hardware) {
     Notes::of(&domain.name).try_write(note, &serde_json::json!([domain.id, hardware]).to_string());
 }
 
-fn renew_agreed(domain: &Domain, guest: &VmDefinition, running: &[String]) -> Hardware {
-    let agreed = guest.agreed_xl(running, read(domain, Note::Agreed));
+fn renew_agreed(domain: &Domain, vm: &VmDefinition, running: &[String]) -> Hardware {
+    let agreed = vm.agreed_xl(running, read(domain, Note::Agreed));
     store(domain, Note::Agreed, &agreed);
     agreed
 }
 
 /// Records a domain's disks as its baseline, if it has none or they match its definition.
-pub(crate) fn renew_baseline(domain: &Domain, guest: &VmDefinition, running: &[String], agrees: bool) {
+pub(crate) fn renew_baseline(domain: &Domain, vm: &VmDefinition, running: &[String], agrees: bool) {
     if !domain.is_running() {
         return;
     }
-    renew_agreed(domain, guest, running);
+    renew_agreed(domain, vm, running);
     if agrees || read(domain, Note::Disks).is_none() {
         store(domain, Note::Disks, &Hardware::of_xl(running));
     }
 }
 
 /// Returns the VM's domain if it is running. `xl` lists only some disks of a domain that it is creating or destroying.
-fn running_domain(guest: &VmDefinition) -> Result<Domain, String> {
-    find(&guest.name)?.filter(Domain::is_running).ok_or_else(|| format!("{} is not running", guest.name))
+fn running_domain(vm: &VmDefinition) -> Result<Domain, String> {
+    find(&vm.name)?.filter(Domain::is_running).ok_or_else(|| format!("{} is not running", vm.name))
 }
 
 /// Returns the updated definition, the domain's disks, and the disks on which both last agreed.
-fn compare(guest: &VmDefinition) -> Result<(UpdatedDefinition, Vec<String>, Hardware), String> {
-    let domain = running_domain(guest)?;
+fn compare(vm: &VmDefinition) -> Result<(UpdatedDefinition, Vec<String>, Hardware), String> {
+    let domain = running_domain(vm)?;
     let running = live_disks(&domain)?;
-    if running_domain(guest)?.id != domain.id || running.is_empty() {
-        return Err(format!("the disks of {} are not known now", guest.name));
+    if running_domain(vm)?.id != domain.id || running.is_empty() {
+        return Err(format!("the disks of {} are not known now", vm.name));
     }
     let baseline = read(&domain, Note::Disks).unwrap_or_else(|| Hardware::of_xl(&running));
-    let followed = guest.following_xl(&running, &baseline)?;
+    let followed = vm.following_xl(&running, &baseline)?;
     let agreed = renew_agreed(&domain, &followed.definition, &running);
     Ok((followed, running, agreed))
 }
 
-pub(crate) fn follow(guest: &VmDefinition) -> Result<UpdatedDefinition, String> {
-    Ok(compare(guest)?.0)
+pub(crate) fn follow(vm: &VmDefinition) -> Result<UpdatedDefinition, String> {
+    Ok(compare(vm)?.0)
 }
 
 /// Returns the definition for `hafen vm accept`. Edits that wait for the next start are kept.
-pub(crate) fn accept(guest: &VmDefinition) -> Result<VmDefinition, String> {
-    let (followed, running, agreed) = compare(guest)?;
+pub(crate) fn accept(vm: &VmDefinition) -> Result<VmDefinition, String> {
+    let (followed, running, agreed) = compare(vm)?;
     followed.definition.accepting_xl(&running, &agreed)
 }
 
-pub(crate) fn set_baseline(guest: &VmDefinition, hardware: &Hardware) -> Result<(), String> {
-    running_domain(guest).map(|domain| store(&domain, Note::Disks, hardware))
+pub(crate) fn set_baseline(vm: &VmDefinition, hardware: &Hardware) -> Result<(), String> {
+    running_domain(vm).map(|domain| store(&domain, Note::Disks, hardware))
 }

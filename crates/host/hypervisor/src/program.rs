@@ -26,8 +26,8 @@ pub fn output(command: &mut Command, deadline: Deadline) -> io::Result<String> {
     if ended.status.success() {
         return whole(ended.stdout);
     }
-    let said = summary(&whole(ended.stderr)?);
-    Err(io::Error::other(if said.is_empty() { ended.status.to_string() } else { said }))
+    let reason = summary(&whole(ended.stderr)?);
+    Err(io::Error::other(if reason.is_empty() { ended.status.to_string() } else { reason }))
 }
 
 fn whole(output: Captured) -> io::Result<String> {

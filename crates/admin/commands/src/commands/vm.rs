@@ -11,7 +11,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use hafen_api::{Edit, ResourceState};
 use hafen_cib::Cib;
 use hafen_client::Client;
-use hafen_operations::{Cluster, Prospect, Resize, Switch, Way, Wish};
+use hafen_operations::{Cluster, MovePreview, Resize, Switch, MoveMethod, MoveOptions};
 use hafen_terminal::guard::TerminalConsent;
 use hafen_vm_config::{parse_until, virtual_machine, virtual_machines};
 use hafen_vm_definition::VmDefinition;
@@ -36,9 +36,9 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
             })?;
         }
         VmCommand::Resize { vm, memory, max_memory, cpus, how, .. } => {
-            let wish = Resize { memory_mib: memory, max_memory_mib: max_memory, cpus };
+            let sizes = Resize { memory_mib: memory, max_memory_mib: max_memory, cpus };
             life::change(&vm, "resize", &how, connection, |cluster| {
-                cluster.prepare_resize(&vm, wish, how.restrict)
+                cluster.prepare_resize(&vm, sizes, how.restrict)
             })?;
         }
         VmCommand::Accept { vm, how } => {
@@ -118,14 +118,14 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
         );
     };
     row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);
-    for machine in virtual_machines(&cib) {
-        let report = status.resources.iter().find(|one| one.id == machine.id);
+    for vm in virtual_machines(&cib) {
+        let report = status.resources.iter().find(|one| one.id == vm.id);
         let state = report.map_or(ResourceState::Unknown, |report| report.resource_state());
         let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
-        let stored = VmDefinition::stored(&cib, &machine.id)
+        let stored = VmDefinition::stored(&cib, &vm.id)
             .and_then(Result::ok)
             .map(|one| (one.sizes.memory_mib, one.sizes.cpus));
-        let sizes = stored.or(machine.definition.map(|one| (one.memory_mib, one.cpus.into())));
+        let sizes = stored.or(vm.definition.map(|one| (one.memory_mib, one.cpus.into())));
         let [memory, cpus, since, used, load] = [
             sizes.map(|(mib, _)| format!("{mib} MiB")),
             sizes.map(|(_, cpus)| cpus.to_string()),
@@ -134,8 +134,8 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
             report.and_then(|one| one.cpu_percent).map(|percent| format!("{percent}%")),
         ]
         .map(|known| known.unwrap_or_else(|| "-".to_owned()));
-        let live = if machine.allow_migrate { "yes" } else { "no" };
-        row([&machine.id, state.as_str(), &hosts, &memory, &cpus, live, &since, &used, &load]);
+        let live = if vm.allow_migrate { "yes" } else { "no" };
+        row([&vm.id, state.as_str(), &hosts, &memory, &cpus, live, &since, &used, &load]);
     }
     Ok(())
 }
@@ -167,21 +167,21 @@ fn migrate(
     let until = until.map_err(|error| WrongInput(format!("--until: {error}")))?;
     let cluster = cluster_of(vm, connection, &format!("vm migrate {vm} {to}"))?;
     let mut cluster = cluster.asking(TerminalConsent::with(guard_settings(yes, &[vm])));
-    let prospect = cluster.preview_move(vm, to)?;
-    if matches!(&prospect, Prospect::Yes(outcome) if outcome.way == Way::Restart) {
+    let move_preview = cluster.preview_move(vm, to)?;
+    if matches!(&move_preview, MovePreview::Yes(outcome) if outcome.way == MoveMethod::Restart) {
         cluster.check_move(vm, to)?;
         eprintln!("warning: {vm} cannot migrate live. It is shut down, and started on {to}");
         editing::confirm_or_decline(yes, "Go on?")?;
     }
-    let made = cluster.move_to(vm, to, &Wish { until, keeps: true, ..Wish::default() })?;
+    let made = cluster.move_to(vm, to, &MoveOptions { until, keeps: true, ..MoveOptions::default() })?;
     editing::print_note(&mut cluster);
     let end = made.end.unwrap_or_else(|| format!("`hafen vm migrate {vm} --clear`"));
-    match prospect {
-        Prospect::No(why) => {
+    match move_preview {
+        MovePreview::No(why) => {
             outln!("{vm} cannot go to {to} now: {}", why.join(" "));
             outln!("The move holds until {end}: {vm} goes there as soon as that is possible");
         }
-        Prospect::Here | Prospect::Yes(_) => outln!("{vm} goes to {to} and stays there until {end}"),
+        MovePreview::Here | MovePreview::Yes(_) => outln!("{vm} goes to {to} and stays there until {end}"),
     }
     Ok(())
 }

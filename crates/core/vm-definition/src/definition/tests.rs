@@ -14,17 +14,17 @@ const XL: &str = "# the book's guest\nname = 'vm1' # web\nmemory=512; vcpus = '2
     disk = [ 'phy:/dev/vg/root,xvda1,w', # root\n  \"tap:aio:/srv/b.img,ioemu:hdb,w!\", ',hdc:cdrom,r',\n\
     'format=qcow2, vdev=xvdd, target=/srv/a,b.qcow2' ]\nvif = ['mac=00:16:3E:00:00:01, bridge=xenbr0']\n";
 
-fn guest(text: &str) -> VmDefinition {
+fn vm(text: &str) -> VmDefinition {
     VmDefinition::parse(text).expect("a guest")
 }
 
-fn subjects(guest: &VmDefinition) -> String {
-    guest.needs.iter().map(Requirement::subject).collect::<Vec<_>>().join("; ")
+fn subjects(vm: &VmDefinition) -> String {
+    vm.needs.iter().map(Requirement::subject).collect::<Vec<_>>().join("; ")
 }
 
 #[test]
 fn what_ties_a_domain_to_a_host_is_found() {
-    let domain = guest(DOMAIN);
+    let domain = vm(DOMAIN);
     assert_eq!(
         (domain.id().as_str(), domain.sizes),
         ("b_ro___co", Sizes { memory_mib: 2048, max_memory_mib: 4096, cpus: 2 })
@@ -57,13 +57,13 @@ fn only_a_xen_hvm_vm_below_its_maximum_needs_a_balloon_driver() {
         (DOMAIN.replace("'kvm'", "'xen'").replace(">hvm<", ">xen<"), false),
         (DOMAIN.to_owned(), false),
     ] {
-        assert_eq!(guest(&text).needs_balloon_driver(), needs, "{text}");
+        assert_eq!(vm(&text).needs_balloon_driver(), needs, "{text}");
     }
 }
 
 #[test]
 fn both_syntaxes_of_xl_are_read_and_changed_in_place() {
-    let old = guest(XL);
+    let old = vm(XL);
     assert_eq!(
         subjects(&old),
         "the disk /dev/vg/root; the disk /srv/a,b.qcow2; the disk /srv/b.img; the image /srv/a,b.qcow2; the bridge xenbr0; the CPU"
@@ -90,10 +90,10 @@ fn a_definition_is_the_same_however_it_was_saved_or_stored() {
         let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
         let wide: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [windows.as_bytes(), &wide] {
-            assert_eq!(VmDefinition::read(bytes), Ok(guest(text)));
+            assert_eq!(VmDefinition::read(bytes), Ok(vm(text)));
         }
-        assert_eq!(VmDefinition::unpack(&guest(text).packed()), Ok(guest(text)));
-        assert_eq!(DomainId::unpack(&guest(text).packed()), Some(guest(text).into()));
+        assert_eq!(VmDefinition::unpack(&vm(text).packed()), Ok(vm(text)));
+        assert_eq!(DomainId::unpack(&vm(text).packed()), Some(vm(text).into()));
         for length in (0..text.len()).filter(|length| text.is_char_boundary(*length)) {
             assert!(VmDefinition::parse(&text[..length]).is_err() || text == XL);
         }
@@ -167,16 +167,16 @@ fn a_new_vm_can_report_a_panic_and_discards_only_on_thin_disks() {
 }
 
 fn domain_with(top: &str, devices: &str) -> VmDefinition {
-    guest(&format!(
+    vm(&format!(
         "<domain type='kvm'><name>a</name><memory unit='MiB'>64</memory>{top}<devices>{devices}</devices></domain>"
     ))
 }
 
 /// Describes everything that a VM needs from its host.
-fn ties(guest: &VmDefinition) -> String {
-    let unchecked = guest.unchecked.iter().map(|what| format!("unchecked {what}"));
-    let immovable = guest.immovable.iter().map(|why| format!("immovable: {why}"));
-    guest.needs.iter().map(Requirement::subject).chain(unchecked).chain(immovable).collect::<Vec<_>>().join("; ")
+fn ties(vm: &VmDefinition) -> String {
+    let unchecked = vm.unchecked.iter().map(|what| format!("unchecked {what}"));
+    let immovable = vm.immovable.iter().map(|why| format!("immovable: {why}"));
+    vm.needs.iter().map(Requirement::subject).chain(unchecked).chain(immovable).collect::<Vec<_>>().join("; ")
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn each_reference_of_a_domain_to_its_host_is_a_need_or_named() {
 
 #[test]
 fn a_vm_of_xl_needs_what_xl_would_use() {
-    let ties_of = |line: &str| ties(&guest(&format!("name = 'a'\n{line}")));
+    let ties_of = |line: &str| ties(&vm(&format!("name = 'a'\n{line}")));
     for (line, tie) in [
         ("vif = [ '' ]", "xl's default bridge"),
         ("vif = [ 'script=vif-openvswitch,bridge=ovs.30' ]", "the bridge ovs;"),
@@ -286,10 +286,10 @@ fn two_vms_share_no_network_disk_and_nothing_that_a_host_has_once() {
 
 #[test]
 fn only_qcow_images_have_a_header() {
-    let guest = VmDefinition::parse(
+    let vm = VmDefinition::parse(
         "name='a'\nmemory=64\ndisk=['tap:qcow:/a,xvda,w', 'tap:qcow2:/b,xvdb,w', 'file:/c,xvdc,w']",
     );
-    let needs = guest.expect("a guest").needs;
+    let needs = vm.expect("a guest").needs;
     assert_eq!(
         ["/a", "/b", "/c"].map(|path| needs.contains(&Requirement::Qcow(path.to_owned()))),
         [true, true, false]

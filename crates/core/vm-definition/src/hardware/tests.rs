@@ -27,8 +27,8 @@ fn follow(defined: &VmDefinition, running: &VmDefinition, scope: ChangeScope) ->
     defined.following(running, scope, |_| Some(7)).expect("followed")
 }
 
-fn disks(guest: &VmDefinition) -> Vec<String> {
-    guest.disks.iter().map(|disk| format!("{} {} {}", disk.target, disk.source, disk.format)).collect()
+fn disks(vm: &VmDefinition) -> Vec<String> {
+    vm.disks.iter().map(|disk| format!("{} {} {}", disk.target, disk.source, disk.format)).collect()
 }
 
 #[test]

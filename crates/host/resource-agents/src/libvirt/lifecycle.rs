@@ -32,27 +32,27 @@ const REPORT_RESERVE: Duration = Duration::from_secs(5);
 const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) fn start(guest: &mut VmContext) -> Result<(), AgentError> {
-    let stored = stored_definition(guest.parameters.config.as_os_str().is_empty())?;
+pub(super) fn start(vm: &mut VmContext) -> Result<(), AgentError> {
+    let stored = stored_definition(vm.parameters.config.as_os_str().is_empty())?;
     let is_stored = stored.is_some();
     let definition = match stored {
         Some(text) => {
             Definition::parse(text.into_bytes()).map_err(|why| AgentError::generic(why.to_string()))?
         }
-        None => Definition::read(&guest.parameters.config)
-            .inspect_err(|_| naming::mark_reported(&guest.parameters))?,
+        None => Definition::read(&vm.parameters.config)
+            .inspect_err(|_| naming::mark_reported(&vm.parameters))?,
     };
-    guest.identity = definition.identity;
-    let mut status = guest.probe()?;
-    let is_there = status.state == DomainState::Running || guest.is_noted && status.presence() == Presence::Owned;
+    vm.identity = definition.identity;
+    let mut status = vm.probe()?;
+    let is_there = status.state == DomainState::Running || vm.is_noted && status.presence() == Presence::Owned;
     if !is_there {
         // A paused copy here may be older than its disks.
-        guest.destroy(&mut status)?;
+        vm.destroy(&mut status)?;
         let (mut client, _) = status.libvirt.map_err(AgentError::generic)?;
         if let Ok(defined) = hafen_vm_definition::VmDefinition::of_running(&definition.xml) {
-            shared_disks::refuse_disks_in_use(&defined.disks, guest.deadline)?;
+            shared_disks::refuse_disks_in_use(&defined.disks, vm.deadline)?;
             cluster::refuse_stale_disks(
-                &guest.parameters.resource,
+                &vm.parameters.resource,
                 &defined.disks,
                 &defined.disk_log,
                 is_stored,
@@ -60,31 +60,31 @@ pub(super) fn start(guest: &mut VmContext) -> Result<(), AgentError> {
         }
         // Create it paused: a hung libvirtd may complete the call after the cluster has started the VM elsewhere.
         let xml = hafen_vm_definition::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
-        let domain = image_locks::when_unlocked(&guest.operation, guest.deadline, || {
-            create_paused(guest, &mut client, &xml)
+        let domain = image_locks::when_unlocked(&vm.operation, vm.deadline, || {
+            create_paused(vm, &mut client, &xml)
         })?;
         if let Err(why) = disks::begin_baseline(&mut client, &domain) {
             eprintln!("WARNING: cannot note the hardware of {}: {why}", domain.name);
         }
-        guest.note(&domain);
+        vm.note(&domain);
         client.disable_autostart(&domain)?;
         // Clear any migration mark: the definition may have been saved during a migration.
         client.set_metadata(&domain, None)?;
         client.resume(&domain)?;
     }
     loop {
-        match monitor_scripts::run_for_start(&guest.parameters.monitor_scripts, guest.deadline) {
-            Err(_) if guest.deadline.left() > 2 * SCRIPT_INTERVAL => thread::sleep(SCRIPT_INTERVAL),
+        match monitor_scripts::run_for_start(&vm.parameters.monitor_scripts, vm.deadline) {
+            Err(_) if vm.deadline.left() > 2 * SCRIPT_INTERVAL => thread::sleep(SCRIPT_INTERVAL),
             outcome => return outcome,
         }
     }
 }
 
-fn create_paused(guest: &VmContext, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
-    let offset = qemu::log_length(&guest.identity);
-    client.until(guest.deadline).create_paused(xml).map_err(|error| {
-        let has_run = qemu::log_length(&guest.identity) != offset;
-        let logged = has_run.then(|| qemu::start_error(&guest.identity, offset, guest.deadline)).flatten();
+fn create_paused(vm: &VmContext, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
+    let offset = qemu::log_length(&vm.identity);
+    client.until(vm.deadline).create_paused(xml).map_err(|error| {
+        let has_run = qemu::log_length(&vm.identity) != offset;
+        let logged = has_run.then(|| qemu::start_error(&vm.identity, offset, vm.deadline)).flatten();
         AgentError::generic(logged.map_or_else(|| error.to_string(), |logged| format!("{logged} ({error})")))
     })
 }
@@ -96,35 +96,35 @@ fn stop_reserves(timeout: Duration, resident_bytes: u64) -> (Duration, Duration)
     (force.min(timeout / 2), REPORT_RESERVE.min(timeout / 10))
 }
 
-pub(super) fn stop(guest: &mut VmContext) -> Result<(), AgentError> {
-    let timeout = guest.operation.timeout;
-    let left = guest.deadline.left() + (timeout - guest.operation.own_limit());
-    let (force, report) = stop_reserves(timeout, qemu::resident_bytes(&guest.identity));
+pub(super) fn stop(vm: &mut VmContext) -> Result<(), AgentError> {
+    let timeout = vm.operation.timeout;
+    let left = vm.deadline.left() + (timeout - vm.operation.own_limit());
+    let (force, report) = stop_reserves(timeout, qemu::resident_bytes(&vm.identity));
     let latest = Deadline::after(left.saturating_sub(force));
-    guest.deadline = Deadline::after(left.saturating_sub(report));
-    let mut status = guest.probe()?;
+    vm.deadline = Deadline::after(left.saturating_sub(report));
+    let mut status = vm.probe()?;
     if status.presence() == Presence::Owned {
-        settle_disks(guest);
+        settle_disks(vm);
     }
     let shutdown_deadline =
-        latest.at_most(guest.operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(timeout)));
+        latest.at_most(vm.operation.shutdown_wait(vm.parameters.shutdown_timeout.unwrap_or(timeout)));
     if status.state == DomainState::Running
-        && !guest.parameters.force_stop
-        && !shut_down(guest, &mut status, shutdown_deadline)
+        && !vm.parameters.force_stop
+        && !shut_down(vm, &mut status, shutdown_deadline)
     {
-        eprintln!("WARNING: {} did not shut down; powering it off", guest.identity.name);
+        eprintln!("WARNING: {} did not shut down; powering it off", vm.identity.name);
     }
-    guest.destroy(&mut status)
+    vm.destroy(&mut status)
 }
 
 /// Presses the power button until the guest has shut down. Returns whether it did so in time.
-fn shut_down(guest: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadline) -> bool {
+fn shut_down(vm: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadline) -> bool {
     while !shutdown_deadline.has_passed() {
         let round = shutdown_deadline.at_most(BUTTON_INTERVAL);
         if let Ok((client, domain)) = status.domain() {
             // libvirt refuses the call while the guest is shutting down.
             let _ = client.until(shutdown_deadline).shut_down(domain);
-            let ended = round.poll(|| match client.until(guest.soon()).state(domain) {
+            let ended = round.poll(|| match client.until(vm.soon()).state(domain) {
                 Ok(state) => state.is_none_or(|state| DomainState::of(state) == DomainState::Off).then_some(Ok(())),
                 Err(error) => Some(Err(error)),
             });
@@ -135,15 +135,15 @@ fn shut_down(guest: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadli
             }
             continue;
         }
-        let is_down = match guest.parameters.driver {
-            Driver::Qemu => qemu::press_button(&guest.identity, round),
-            Driver::Xen => xen::press_button(&guest.identity, round),
+        let is_down = match vm.parameters.driver {
+            Driver::Qemu => qemu::press_button(&vm.identity, round),
+            Driver::Xen => xen::press_button(&vm.identity, round),
         };
         match is_down {
             Some(true) => return true,
             Some(false) => thread::sleep(round.left()),
             // libvirtd may be back, and hold QEMU's monitor again.
-            None => match guest.ask(round) {
+            None => match vm.ask(round) {
                 Ok(again) if matches!(again.libvirt, Ok((_, Some(_)))) => *status = again,
                 _ => return false,
             },
@@ -154,11 +154,11 @@ fn shut_down(guest: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadli
 
 /// Whether a Xen VM that libvirtd has reported as off gets a new domain. libvirtd reports that one only when it is built, which takes long for a large VM.
 /// Until then, Xen lists it as paused.
-fn is_rebooting(guest: &VmContext) -> bool {
-    let wait = guest.deadline.at_most(XEN_REBOOT_WAIT);
-    let outcome = wait.poll(|| match guest.ask(guest.soon()).map(|again| again.state) {
+fn is_rebooting(vm: &VmContext) -> bool {
+    let wait = vm.deadline.at_most(XEN_REBOOT_WAIT);
+    let outcome = wait.poll(|| match vm.ask(vm.soon()).map(|again| again.state) {
         Ok(DomainState::Off) => {
-            matches!(xen::probe(&guest.identity, guest.soon()), Ok(DomainState::Paused)).then_some(true)
+            matches!(xen::probe(&vm.identity, vm.soon()), Ok(DomainState::Paused)).then_some(true)
         }
         Ok(DomainState::Broken(_)) | Err(_) => Some(false),
         Ok(_) => Some(true),
@@ -166,36 +166,36 @@ fn is_rebooting(guest: &VmContext) -> bool {
     outcome.unwrap_or(false)
 }
 
-pub(super) fn monitor(guest: &VmContext, is_probe: bool) -> Result<OcfCode, AgentError> {
+pub(super) fn monitor(vm: &VmContext, is_probe: bool) -> Result<OcfCode, AgentError> {
     let degraded = |reason: String| AgentError::new(OcfCode::Degraded, reason);
     // A VM that ran here counts as running until the opposite is known.
     let mut status =
-        guest.probe().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
+        vm.probe().map_err(|error| if vm.is_noted { degraded(error.reason) } else { error })?;
     let is_in_doubt = status.state == DomainState::Off || status.libvirt.is_err();
-    if is_in_doubt && guest.is_noted && guest.parameters.driver == Driver::Xen && is_rebooting(guest) {
+    if is_in_doubt && vm.is_noted && vm.parameters.driver == Driver::Xen && is_rebooting(vm) {
         return Ok(OcfCode::Success);
     }
     let presence = status.presence();
     if let Ok((client, domain)) = status.domain() {
-        if is_probe && let Err(error) = client.until(guest.soon()).disable_autostart(domain) {
+        if is_probe && let Err(error) = client.until(vm.soon()).disable_autostart(domain) {
             eprintln!("WARNING: cannot turn autostart off: {error}");
         }
-        if presence == Presence::Owned && !guest.is_noted {
-            guest.note(domain);
+        if presence == Presence::Owned && !vm.is_noted {
+            vm.note(domain);
         }
     }
     match (presence, status.state) {
         (Presence::Absent | Presence::Incoming, _) => {
-            Identity::forget(&guest.parameters.resource);
+            Identity::forget(&vm.parameters.resource);
             return Ok(OcfCode::NotRunning);
         }
         (Presence::Arrived, _) => {
             return Err(AgentError::generic("a broken migration left a paused copy here"));
         }
         (_, DomainState::Broken(why)) => return Err(AgentError::generic(why)),
-        (_, DomainState::PausedByIoError) => return Err(after_io_error(guest, &mut status, is_probe)),
+        (_, DomainState::PausedByIoError) => return Err(after_io_error(vm, &mut status, is_probe)),
         (_, DomainState::Running) if !is_probe => {
-            monitor_scripts::run(&guest.parameters.monitor_scripts, guest.deadline)?
+            monitor_scripts::run(&vm.parameters.monitor_scripts, vm.deadline)?
         }
         _ => {}
     }
@@ -207,10 +207,10 @@ pub(super) fn monitor(guest: &VmContext, is_probe: bool) -> Result<OcfCode, Agen
 /// A restart or another host does not help with full storage, and powering off would lose the unwritten data. So the monitor
 /// resumes the VM, and QEMU pauses it again until there is space. Any other error may affect only this host, and counts as a
 /// failure.
-fn after_io_error(guest: &VmContext, status: &mut VmStatus, is_probe: bool) -> AgentError {
+fn after_io_error(vm: &VmContext, status: &mut VmStatus, is_probe: bool) -> AgentError {
     let degraded = |reason| AgentError::new(OcfCode::Degraded, reason);
     let resume_if_full = |(client, domain): (&mut Client, &Domain)| {
-        let (full, has_other) = client.until(guest.soon()).disk_errors(domain)?;
+        let (full, has_other) = client.until(vm.soon()).disk_errors(domain)?;
         if has_other {
             return Ok(AgentError::generic("it is paused by an I/O error: check its storage"));
         }

@@ -74,40 +74,40 @@ fn route(parameters: &Parameters, target: &str, address: &str, network: Option<I
     Route { speed: Some(parameters.migration_speed_mib).filter(|speed| *speed > 0), ..route }
 }
 
-pub(super) fn migrate_to(guest: &VmContext) -> Result<(), AgentError> {
-    let parameters = &guest.parameters;
+pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
+    let parameters = &vm.parameters;
     let target =
-        guest.operation.migrate_target.as_deref().ok_or_else(|| AgentError::generic("no target is given"))?;
+        vm.operation.migrate_target.as_deref().ok_or_else(|| AgentError::generic("no target is given"))?;
     let mut route = route(
         parameters,
         target,
         address_of(target).as_deref().unwrap_or(target),
         cluster::migration_address(target),
     );
-    let mut status = guest.probe()?;
+    let mut status = vm.probe()?;
     let _protected = daemon::protect_migration().map_err(|error| AgentError::generic(error.to_string()))?;
     let is_suspended = status.state == DomainState::Suspended;
     let (client, domain) = status.domain()?;
-    let running = client.until(guest.soon()).xml(domain, XML_LIVE)?;
+    let running = client.until(vm.soon()).xml(domain, XML_LIVE)?;
     let running = running.and_then(|xml| hafen_vm_definition::VmDefinition::of_running(&xml).ok());
     if running.as_ref().is_some_and(|running| running.needs.contains(&Requirement::HostCpu)) {
         cluster::refuse_lesser_cpu(target)?;
     }
     if parameters.driver == Driver::Qemu && cluster::is_draining() {
-        cancel_hindrances(guest, client, domain, running.as_ref().map_or(&[], |running| &running.disks))?;
+        cancel_hindrances(vm, client, domain, running.as_ref().map_or(&[], |running| &running.disks))?;
     }
-    if client.until(guest.soon()).job(domain)?.is_some() {
+    if client.until(vm.soon()).job(domain)?.is_some() {
         return Err(AgentError::generic("libvirt is busy with another job on this VM, such as a backup"));
     }
-    route.streams = streams(guest).filter(|_| route.flags & client::MIGRATE_TLS != 0);
-    client.until(guest.soon()).set_metadata(domain, Some(&MigrationMark::xml(is_suspended)))?;
+    route.streams = streams(vm).filter(|_| route.flags & client::MIGRATE_TLS != 0);
+    client.until(vm.soon()).set_metadata(domain, Some(&MigrationMark::xml(is_suspended)))?;
     if parameters.migration_downtime_ms > 0 && parameters.driver == Driver::Qemu {
         client.set_downtime(domain, parameters.migration_downtime_ms)?;
     }
-    if transfer::run(guest, domain, route)? == TransferEnd::SourceKilled {
+    if transfer::run(vm, domain, route)? == TransferEnd::SourceKilled {
         return Ok(());
     }
-    match client.until(guest.soon()).state(domain)?.map(DomainState::of) {
+    match client.until(vm.soon()).state(domain)?.map(DomainState::of) {
         None | Some(DomainState::Off) => Ok(()),
         Some(_) => Err(AgentError::generic("libvirt reports success, but the VM is still here")),
     }
@@ -116,36 +116,36 @@ pub(super) fn migrate_to(guest: &VmContext) -> Result<(), AgentError> {
 /// Cancels the jobs and removes the snapshot records that make libvirt refuse a migration. A drain would otherwise stop the VM,
 /// which ends them too. Waiting for a job would hold up the host's other VMs.
 fn cancel_hindrances(
-    guest: &VmContext,
+    vm: &VmContext,
     client: &mut Client,
     domain: &Domain,
     disks: &[Disk],
 ) -> Result<(), CallError> {
-    if client.until(guest.soon()).job(domain)?.is_some() {
+    if client.until(vm.soon()).job(domain)?.is_some() {
         eprintln!(
             "WARNING: this host shuts down, so libvirt's job on the VM, such as a backup, is cancelled"
         );
         // libvirt refuses this if the job has just ended.
         let _ = client.abort_job(domain);
-        guest.soon().poll(|| client.job(domain).is_ok_and(|job| job.is_none()).then_some(()));
+        vm.soon().poll(|| client.job(domain).is_ok_and(|job| job.is_none()).then_some(()));
     }
     for disk in disks {
         // The domain's XML does not show all kinds of block jobs. libvirt refuses this for a disk that has none.
-        if client.until(guest.soon()).abort_block_job(domain, &disk.target).is_ok() {
+        if client.until(vm.soon()).abort_block_job(domain, &disk.target).is_ok() {
             eprintln!("WARNING: this host shuts down, so the block job of {} is cancelled", disk.target);
         }
     }
-    settle_disks(guest);
-    for name in client.until(guest.soon()).forget_snapshots(domain)? {
+    settle_disks(vm);
+    for name in client.until(vm.soon()).forget_snapshots(domain)? {
         eprintln!("WARNING: this host shuts down, so libvirt forgets the snapshot {name}. Its data stays");
     }
     Ok(())
 }
 
 /// Returns the number of connections for the memory, or `None` for a single one.
-fn streams(guest: &VmContext) -> Option<u32> {
-    match guest.parameters.migration_streams {
-        0 => qemu::major_version(&guest.identity, guest.soon())
+fn streams(vm: &VmContext) -> Option<u32> {
+    match vm.parameters.migration_streams {
+        0 => qemu::major_version(&vm.identity, vm.soon())
             .filter(|major| *major >= STREAMS_FROM_QEMU)
             .map(|_| STREAMS),
         count => Some(count.into()).filter(|count| *count > 1),
@@ -154,22 +154,22 @@ fn streams(guest: &VmContext) -> Option<u32> {
 
 /// Gives the VM's files back to QEMU's user. The other host may have failed after ending its copy and before restoring their
 /// owner.
-fn reclaim_disks(guest: &VmContext) {
-    OwnedFiles::of(&guest.identity).into_iter().for_each(OwnedFiles::restore);
+fn reclaim_disks(vm: &VmContext) {
+    OwnedFiles::of(&vm.identity).into_iter().for_each(OwnedFiles::restore);
 }
 
 /// Resumes the copy that has arrived. The cluster orders this once it has on record that the source's copy is gone.
-pub(super) fn migrate_from(guest: &VmContext) -> Result<(), AgentError> {
-    let mut status = guest.probe()?;
+pub(super) fn migrate_from(vm: &VmContext) -> Result<(), AgentError> {
+    let mut status = vm.probe()?;
     if status.libvirt.is_err() && status.presence() != Presence::Absent {
         // This is the only copy, so wait for libvirtd until the deadline.
-        status = guest.deadline.poll(|| guest.ask(guest.deadline).ok()).unwrap_or(status);
+        status = vm.deadline.poll(|| vm.ask(vm.deadline).ok()).unwrap_or(status);
     }
     let (presence, stays_paused) = (status.presence(), status.mark.is_some_and(|mark| mark.was_suspended));
     let (client, domain) = status.domain()?;
     match presence {
         Presence::Arrived => {
-            reclaim_disks(guest);
+            reclaim_disks(vm);
             if !stays_paused {
                 client.resume(domain)?;
             }
@@ -177,7 +177,7 @@ pub(super) fn migrate_from(guest: &VmContext) -> Result<(), AgentError> {
         Presence::Owned => {}
         _ => return Err(AgentError::generic("the VM has not arrived")),
     }
-    guest.note(domain);
+    vm.note(domain);
     if let Err(error) = client.set_metadata(domain, None) {
         eprintln!("WARNING: the VM is still marked as migrating: {error}");
     }
@@ -185,40 +185,40 @@ pub(super) fn migrate_from(guest: &VmContext) -> Result<(), AgentError> {
 }
 
 /// Aborts the migration job and waits for its end. Until then libvirtd may resume or destroy the source's copy by itself.
-fn end_job(guest: &VmContext) -> Result<VmStatus, AgentError> {
-    let mut status = guest.probe()?;
+fn end_job(vm: &VmContext) -> Result<VmStatus, AgentError> {
+    let mut status = vm.probe()?;
     if status.state == DomainState::Off {
         return Ok(status);
     }
     let (client, domain) = status.domain()?;
     // Without the agent's mark, the job is not the cluster's migration.
     while client.metadata(domain)?.is_some() && client.job(domain)?.is_some() {
-        if guest.deadline.left() < guest.operation.timeout / 4 {
+        if vm.deadline.left() < vm.operation.timeout / 4 {
             return Err(AgentError::generic("libvirt does not end the migration job"));
         }
         // libvirt refuses this in the migration's last phase.
         let _ = client.abort_job(domain);
         thread::sleep(ABORT_INTERVAL);
     }
-    Ok(guest.ask(guest.soon())?)
+    Ok(vm.ask(vm.soon())?)
 }
 
-pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
+pub(super) fn step(vm: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     if step.is_on_target() {
-        return on_target(guest, step);
+        return on_target(vm, step);
     }
-    let mut status = end_job(guest)?;
+    let mut status = end_job(vm)?;
     match (status.presence(), step) {
         (Presence::Absent, _)
-            if guest.parameters.driver == Driver::Qemu && qemu::has_migrated(&guest.identity) =>
+            if vm.parameters.driver == Driver::Qemu && qemu::has_migrated(&vm.identity) =>
         {
             Ok(VmCopyState::Left)
         }
         (Presence::Absent | Presence::Incoming | Presence::Arrived, _) => Ok(VmCopyState::Absent),
-        (Presence::Outgoing, RecoveryStep::Release) => guest.destroy(&mut status).map(|()| VmCopyState::Left),
+        (Presence::Outgoing, RecoveryStep::Release) => vm.destroy(&mut status).map(|()| VmCopyState::Left),
         (presence, RecoveryStep::Resume) => {
             let (client, domain) = status.domain()?;
-            reclaim_disks(guest);
+            reclaim_disks(vm);
             if presence == Presence::Outgoing {
                 client.resume(domain)?;
             }
@@ -230,18 +230,18 @@ pub(super) fn step(guest: &VmContext, step: RecoveryStep) -> Result<VmCopyState,
     }
 }
 
-fn on_target(guest: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
-    let mut status = guest.probe()?;
+fn on_target(vm: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
+    let mut status = vm.probe()?;
     match (status.presence(), step) {
         // Only libvirtd knows whether the VM runs, and only it could resume the VM. Fail without it.
         (Presence::Owned | Presence::Outgoing, _) => status.domain().map(|_| VmCopyState::Running),
         (Presence::Arrived, RecoveryStep::Inspect) => status.domain().map(|_| VmCopyState::Held),
         (Presence::Absent, _) | (Presence::Incoming, RecoveryStep::Inspect) => Ok(VmCopyState::Absent),
         (Presence::Incoming | Presence::Arrived, _) => {
-            guest.destroy(&mut status)?;
+            vm.destroy(&mut status)?;
             if status.libvirt.is_err() {
                 // The migration is over, so this check may restart libvirtd.
-                guest.probe()?;
+                vm.probe()?;
             }
             Ok(VmCopyState::Absent)
         }

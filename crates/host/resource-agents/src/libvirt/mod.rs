@@ -35,37 +35,37 @@ pub(crate) fn main(action: &str) -> i32 {
 fn act(action: &str) -> Result<i32, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
     let (parameters, verdict) = Parameters::from_variables(variable);
-    let mut guest = VmContext::new(parameters, Operation::from_variables(variable));
+    let mut vm = VmContext::new(parameters, Operation::from_variables(variable));
     // A start takes the domain from the definition that it starts.
     if !matches!(action, "start" | "reload-agent" | "validate-all")
-        && let Err(error) = guest.identify()
+        && let Err(error) = vm.identify()
     {
-        return naming::unidentified(&guest.parameters, action, error)
+        return naming::unidentified(&vm.parameters, action, error)
             .map(|()| OcfCode::Success.exit_status());
     }
     if let Some(step) = RecoveryStep::named(action) {
-        return migration::step(&guest, step).map(|found| found as i32);
+        return migration::step(&vm, step).map(|found| found as i32);
     }
     match action {
         "monitor" | "status" => {
             let is_probe = variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0");
             if is_probe {
-                identify::report(foreign::domain_id(guest.identity.name.clone(), guest.identity.uuid).uuid);
+                identify::report(foreign::domain_id(vm.identity.name.clone(), vm.identity.uuid).uuid);
             }
-            return lifecycle::monitor(&guest, is_probe).map(OcfCode::exit_status);
+            return lifecycle::monitor(&vm, is_probe).map(OcfCode::exit_status);
         }
         "start" => {
             Parameters::from_variables(crate::values::identifying).1?;
             verdict.unwrap_or_else(|error| eprintln!("WARNING: {error}"));
-            lifecycle::start(&mut guest)?;
+            lifecycle::start(&mut vm)?;
         }
-        "stop" => lifecycle::stop(&mut guest)?,
-        "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
-        "migrate_from" => migration::migrate_from(&guest)?,
+        "stop" => lifecycle::stop(&mut vm)?,
+        "migrate_to" => verdict.and_then(|()| migration::migrate_to(&vm))?,
+        "migrate_from" => migration::migrate_from(&vm)?,
         // Nothing to reload: each action reads its parameters again. A failure here would restart the VM.
         "reload-agent" => {}
-        "validate-all" if guest.parameters.config.as_os_str().is_empty() => verdict?,
-        "validate-all" => verdict.and_then(|()| Definition::read(&guest.parameters.config).map(drop))?,
+        "validate-all" if vm.parameters.config.as_os_str().is_empty() => verdict?,
+        "validate-all" => verdict.and_then(|()| Definition::read(&vm.parameters.config).map(drop))?,
         _ => {
             return Err(AgentError::new(
                 OcfCode::Unimplemented,

@@ -10,15 +10,15 @@ use super::vm::VmContext;
 const RECORD_WAIT: Duration = Duration::from_secs(3);
 
 /// Cancels a domain's block jobs before a stop, and waits until the cluster has stored its disks. The next start is refused otherwise.
-pub(super) fn settle_disks(guest: &VmContext) {
+pub(super) fn settle_disks(vm: &VmContext) {
     let Some(running) =
-        recorded_domain(&guest.identity).filter(|running| running.has_unrecorded_disks().is_some())
+        recorded_domain(&vm.identity).filter(|running| running.has_unrecorded_disks().is_some())
     else {
         return;
     };
     for job in running.running_jobs() {
         let cancelled =
-            guest.connect(guest.soon()).and_then(|mut client| match client.find(&guest.identity)? {
+            vm.connect(vm.soon()).and_then(|mut client| match client.find(&vm.identity)? {
                 Some(domain) => client.abort_block_job(&domain, &job.target),
                 None => Ok(()),
             });
@@ -27,7 +27,7 @@ pub(super) fn settle_disks(guest: &VmContext) {
         }
     }
     let is_stored = || {
-        recorded_domain(&guest.identity).is_none_or(|running| running.has_unrecorded_disks() != Some(true))
+        recorded_domain(&vm.identity).is_none_or(|running| running.has_unrecorded_disks() != Some(true))
     };
-    guest.deadline.at_most(RECORD_WAIT).poll(|| is_stored().then_some(()));
+    vm.deadline.at_most(RECORD_WAIT).poll(|| is_stored().then_some(()));
 }

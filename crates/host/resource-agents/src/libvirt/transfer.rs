@@ -54,12 +54,12 @@ impl Progress {
     }
 }
 
-fn explain(guest: &VmContext, error: CallError, progress: &Progress) -> String {
+fn explain(vm: &VmContext, error: CallError, progress: &Progress) -> String {
     match error {
         CallError::Silent => {
             format!(
                 "it takes longer than the {} s that `op migrate_to timeout` allows",
-                guest.operation.timeout.as_secs()
+                vm.operation.timeout.as_secs()
             )
         }
         CallError::Refused { code: client::ERROR_MIGRATE_UNSAFE, text } => {
@@ -83,30 +83,30 @@ pub(super) enum TransferEnd {
 }
 
 /// Migrates on one connection, and watches the progress on another.
-pub(super) fn run(guest: &VmContext, domain: &Domain, route: Route) -> Result<TransferEnd, AgentError> {
-    let is_xen = guest.parameters.driver == Driver::Xen;
-    let deadline = if is_xen { guest.deadline.at_most(XEN_LIMIT) } else { guest.deadline };
-    let ((done, result), mut sender, sent) = (mpsc::channel(), guest.connect(guest.soon())?, domain.clone());
+pub(super) fn run(vm: &VmContext, domain: &Domain, route: Route) -> Result<TransferEnd, AgentError> {
+    let is_xen = vm.parameters.driver == Driver::Xen;
+    let deadline = if is_xen { vm.deadline.at_most(XEN_LIMIT) } else { vm.deadline };
+    let ((done, result), mut sender, sent) = (mpsc::channel(), vm.connect(vm.soon())?, domain.clone());
     // A log can end with an earlier migration if this run's start was not written to it.
-    let trusts_log = !is_xen && !qemu::has_migrated(&guest.identity);
+    let trusts_log = !is_xen && !qemu::has_migrated(&vm.identity);
     thread::spawn(move || done.send(sender.until(deadline).migrate(&sent, &route)).ok());
     let (began, mut asked_at, mut progress, mut watcher) =
         (Instant::now(), Instant::now(), Progress::default(), None::<Client>);
     loop {
         let reason = match result.recv_timeout(HAND_OVER_INTERVAL) {
             Ok(Ok(())) => return Ok(TransferEnd::Returned),
-            Ok(Err(error)) => Some(explain(guest, error, &progress)),
-            Err(RecvTimeoutError::Disconnected) => Some(explain(guest, CallError::Silent, &progress)),
+            Ok(Err(error)) => Some(explain(vm, error, &progress)),
+            Err(RecvTimeoutError::Disconnected) => Some(explain(vm, CallError::Silent, &progress)),
             Err(RecvTimeoutError::Timeout)
-                if trusts_log && qemu::has_migrated(&guest.identity) && qemu::kill(&guest.identity) =>
+                if trusts_log && qemu::has_migrated(&vm.identity) && qemu::kill(&vm.identity) =>
             {
                 return Ok(TransferEnd::SourceKilled);
             }
             Err(RecvTimeoutError::Timeout) if is_xen || asked_at.elapsed() < PROGRESS_INTERVAL => None,
             Err(RecvTimeoutError::Timeout) => {
                 asked_at = Instant::now();
-                watcher = watcher.or_else(|| guest.connect(guest.soon()).ok());
-                let answer = watcher.as_mut().and_then(|client| client.until(guest.soon()).job(domain).ok());
+                watcher = watcher.or_else(|| vm.connect(vm.soon()).ok());
+                let answer = watcher.as_mut().and_then(|client| client.until(vm.soon()).job(domain).ok());
                 watcher = watcher.filter(|_| answer.is_some());
                 progress.judge(began.elapsed(), answer.map(Option::unwrap_or_default))
             }

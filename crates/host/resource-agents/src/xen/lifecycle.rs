@@ -44,129 +44,129 @@ pub(super) fn validate(
     Ok(config)
 }
 
-pub(super) fn start(guest: &VmContext<'_>, config: &Config, stored: Option<String>) -> Result<(), AgentError> {
-    Transfer::abort(guest)?;
-    guest.notes.forget_migration()?;
-    match guest.probe()? {
-        Some((CopyState::Running, _)) => guest.notes.remove(Note::Foreign)?,
+pub(super) fn start(vm: &VmContext<'_>, config: &Config, stored: Option<String>) -> Result<(), AgentError> {
+    Transfer::abort(vm)?;
+    vm.notes.forget_migration()?;
+    match vm.probe()? {
+        Some((CopyState::Running, _)) => vm.notes.remove(Note::Foreign)?,
         _ => {
             let defined = stored.as_deref().map_or_else(
-                || definition(&guest.parameters.xmfile),
+                || definition(&vm.parameters.xmfile),
                 |text| hafen_vm_definition::VmDefinition::parse(text).ok(),
             );
             // `is_stored` is false below: only libvirt's definitions can record the user's choice between two files of a disk.
             defined.map_or(Ok(()), |defined| {
-                shared_disks::refuse_disks_in_use(&defined.disks, guest.xl.deadline)?;
+                shared_disks::refuse_disks_in_use(&defined.disks, vm.xl.deadline)?;
                 cluster::refuse_stale_disks(
-                    &guest.parameters.resource,
+                    &vm.parameters.resource,
                     &defined.disks,
                     &defined.disk_log,
                     false,
                 )
             })?;
-            create(guest, config)?;
+            create(vm, config)?;
         }
     }
     while let Err(error) =
-        monitor_scripts::run_for_start(&guest.parameters.monitor_scripts, guest.xl.deadline)
+        monitor_scripts::run_for_start(&vm.parameters.monitor_scripts, vm.xl.deadline)
     {
-        pause(guest.xl.deadline);
-        if guest.xl.deadline.has_passed() {
+        pause(vm.xl.deadline);
+        if vm.xl.deadline.has_passed() {
             return Err(error);
         }
     }
     Ok(())
 }
 
-fn create(guest: &VmContext<'_>, config: &Config) -> Result<(), AgentError> {
-    guest.destroy_all()?;
+fn create(vm: &VmContext<'_>, config: &Config) -> Result<(), AgentError> {
+    vm.destroy_all()?;
     // A stop needs the name if the file is gone by then.
-    guest.notes.write(Note::Name, &guest.name)?;
+    vm.notes.write(Note::Name, &vm.name)?;
     let file = match &config.cleaned {
-        Some(content) => guest.notes.write(Note::Config, content).map(|()| guest.notes.path(Note::Config))?,
-        None => guest.parameters.xmfile.clone(),
+        Some(content) => vm.notes.write(Note::Config, content).map(|()| vm.notes.path(Note::Config))?,
+        None => vm.parameters.xmfile.clone(),
     };
-    sizing::share_memory(guest, 1);
-    guest.xl.run("create", &[&file.to_string_lossy(), &format!("name=\"{}\"", guest.name)])?;
-    sizing::share_memory(guest, 0);
-    match guest.probe_past_reboot()? {
+    sizing::share_memory(vm, 1);
+    vm.xl.run("create", &[&file.to_string_lossy(), &format!("name=\"{}\"", vm.name)])?;
+    sizing::share_memory(vm, 0);
+    match vm.probe_past_reboot()? {
         Some((CopyState::Running, _)) => Ok(()),
-        _ => Err(guest.error("ended right after its start. See /var/log/xen and xl dmesg")),
+        _ => Err(vm.error("ended right after its start. See /var/log/xen and xl dmesg")),
     }
 }
 
-pub(super) fn stop(guest: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
-    let left = guest.xl.deadline.left();
-    let wanted = operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(operation.two_thirds()));
+pub(super) fn stop(vm: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
+    let left = vm.xl.deadline.left();
+    let wanted = operation.shutdown_wait(vm.parameters.shutdown_timeout.unwrap_or(operation.two_thirds()));
     let shutdown_deadline = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));
-    if let Some(transfer) = Transfer::noted(guest.notes)
+    if let Some(transfer) = Transfer::noted(vm.notes)
         && !transfer.cut(shutdown_deadline)
     {
         transfer.kill();
     }
-    shut_down(&VmContext { name: guest.name.clone(), xl: Xl { deadline: shutdown_deadline }, ..*guest });
-    guest.destroy_all()?;
-    sizing::share_memory(guest, 0);
-    guest.notes.forget_migration()
+    shut_down(&VmContext { name: vm.name.clone(), xl: Xl { deadline: shutdown_deadline }, ..*vm });
+    vm.destroy_all()?;
+    sizing::share_memory(vm, 0);
+    vm.notes.forget_migration()
 }
 
 /// Repeats the shutdown request until the guest has shut down or the deadline passes.
-fn shut_down(guest: &VmContext<'_>) {
-    let shutdown_deadline = guest.xl.deadline;
+fn shut_down(vm: &VmContext<'_>) {
+    let shutdown_deadline = vm.xl.deadline;
     let interval = SHUTDOWN_INTERVAL.min(shutdown_deadline.left() / 3);
     let mut next = Deadline::after(Duration::ZERO);
     while !shutdown_deadline.has_passed() {
-        match guest.probe() {
+        match vm.probe() {
             Ok(Some((CopyState::Running, domain))) if next.has_passed() => {
-                if let Err(error) = ask(guest, &domain) {
+                if let Err(error) = ask(vm, &domain) {
                     eprintln!("WARNING: {error}");
                 }
                 next = Deadline::after(interval);
             }
             Ok(Some((CopyState::Running, _))) | Err(_) => pause(shutdown_deadline),
             // `xl` is removing the domain, or writing its core dump.
-            Ok(Some((CopyState::Ended, _))) if guest.watchers().is_ok_and(|all| !all.is_empty()) => {
+            Ok(Some((CopyState::Ended, _))) if vm.watchers().is_ok_and(|all| !all.is_empty()) => {
                 pause(shutdown_deadline)
             }
             Ok(_) => return,
         }
     }
-    eprintln!("WARNING: {} has not shut down in time and is destroyed", guest.name);
+    eprintln!("WARNING: {} has not shut down in time and is destroyed", vm.name);
 }
 
-fn ask(guest: &VmContext<'_>, domain: &Domain) -> Result<(), AgentError> {
+fn ask(vm: &VmContext<'_>, domain: &Domain) -> Result<(), AgentError> {
     if domain.is_paused() {
         // Do not resume it for a clean shutdown: it may have been paused because it also runs elsewhere.
-        return guest.xl.on(domain, "destroy", &[]);
+        return vm.xl.on(domain, "destroy", &[]);
     }
     // Only HVM guests have a power button.
-    if guest.parameters.shutdown_acpi && guest.xl.on(domain, "trigger", &["power"]).is_ok() {
+    if vm.parameters.shutdown_acpi && vm.xl.on(domain, "trigger", &["power"]).is_ok() {
         return Ok(());
     }
-    guest.xl.run("shutdown", &["-F", &domain.id.to_string()]).map(drop)
+    vm.xl.run("shutdown", &["-F", &domain.id.to_string()]).map(drop)
 }
 
-pub(super) fn monitor(guest: &VmContext<'_>, is_probe: bool) -> Result<OcfCode, AgentError> {
-    match guest.probe_past_reboot()? {
+pub(super) fn monitor(vm: &VmContext<'_>, is_probe: bool) -> Result<OcfCode, AgentError> {
+    match vm.probe_past_reboot()? {
         None | Some((CopyState::Incoming, _)) => Ok(OcfCode::NotRunning),
         Some((CopyState::Suspended, _)) => Ok(OcfCode::Success),
         Some((CopyState::Arrived, _)) => {
-            Err(guest.error("is paused and has never run here: a migration or a start did not finish"))
+            Err(vm.error("is paused and has never run here: a migration or a start did not finish"))
         }
         Some((CopyState::Ended, _)) => {
-            Err(guest.error("has crashed or shut down, and Xen keeps its domain. See /var/log/xen"))
+            Err(vm.error("has crashed or shut down, and Xen keeps its domain. See /var/log/xen"))
         }
         Some((CopyState::Running, domain)) => {
             if !domain.is_paused() {
                 // A foreign copy that runs again is adopted.
-                guest.notes.remove(Note::Foreign)?;
+                vm.notes.remove(Note::Foreign)?;
             }
             if is_probe {
-                sessions::leave(guest, &domain);
+                sessions::leave(vm, &domain);
             }
-            sizing::set_utilization(guest, &domain);
+            sizing::set_utilization(vm, &domain);
             if !domain.is_paused() {
-                monitor_scripts::run(&guest.parameters.monitor_scripts, guest.xl.deadline)?;
+                monitor_scripts::run(&vm.parameters.monitor_scripts, vm.xl.deadline)?;
             }
             Ok(OcfCode::Success)
         }

@@ -33,33 +33,33 @@ pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and can
 /// A local receiver that makes a migration fail: it sends xl's banner, reads the first MiB of the stream, and disconnects.
 const FAILING_RECEIVER: &str = "xl migrate-receive </dev/null 2>/dev/null; exec head -c 1048576 >/dev/null";
 
-pub(super) fn migrate_to(guest: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
+pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
     let node = operation
         .migrate_target
         .as_deref()
-        .ok_or_else(|| guest.error("cannot migrate: no target is given"))?;
-    Transfer::abort(guest)?;
-    let Some((CopyState::Running, domain)) = guest.probe()? else {
-        return Err(guest.error("cannot migrate: it does not run here"));
+        .ok_or_else(|| vm.error("cannot migrate: no target is given"))?;
+    Transfer::abort(vm)?;
+    let Some((CopyState::Running, domain)) = vm.probe()? else {
+        return Err(vm.error("cannot migrate: it does not run here"));
     };
-    guest.notes.forget_migration()?;
+    vm.notes.forget_migration()?;
     if domain.is_paused() {
-        return Err(guest.error("cannot migrate while it is paused. Resume it with xl unpause"));
+        return Err(vm.error("cannot migrate while it is paused. Resume it with xl unpause"));
     }
-    let config = guest.xl.config(&domain)?;
-    if config["c_info"]["type"] == "pv" && !guest.xl.info()?.can_migrate_pv() {
+    let config = vm.xl.config(&domain)?;
+    if config["c_info"]["type"] == "pv" && !vm.xl.info()?.can_migrate_pv() {
         return Err(AgentError::generic(NO_SHADOW_PAGING));
     }
     cluster::refuse_lesser_cpu(node)?;
-    let login = target::login(guest, node)?;
-    target::check(guest, &domain, &config, &login)?;
-    let transfer = Transfer::begin(guest.notes, &domain, &login)?;
-    if guest.xl.deadline.poll(|| transfer.has_ended().then_some(())).is_none() {
+    let login = target::login(vm, node)?;
+    target::check(vm, &domain, &config, &login)?;
+    let transfer = Transfer::begin(vm.notes, &domain, &login)?;
+    if vm.xl.deadline.poll(|| transfer.has_ended().then_some(())).is_none() {
         transfer.cut(Deadline::after((operation.timeout - operation.own_limit()) / 2));
-        return Err(guest.error(&format!("did not reach {node} in time. Raise the timeout of migrate_to")));
+        return Err(vm.error(&format!("did not reach {node} in time. Raise the timeout of migrate_to")));
     }
-    if guest.notes.read(Note::Left).is_none() {
-        let log = guest.notes.read(Note::Log).unwrap_or_default();
+    if vm.notes.read(Note::Left).is_none() {
+        let log = vm.notes.read(Note::Log).unwrap_or_default();
         eprintln!("{log}");
         return Err(AgentError::generic(format!(
             "xl migrate to {} failed: {}",
@@ -67,83 +67,83 @@ pub(super) fn migrate_to(guest: &VmContext<'_>, operation: &Operation) -> Result
             program::summary(&log)
         )));
     }
-    match settle(guest, RecoveryStep::Release)? {
+    match settle(vm, RecoveryStep::Release)? {
         VmCopyState::Left => Ok(()),
-        _ => Err(guest.error("is still here after xl migrate")),
+        _ => Err(vm.error("is still here after xl migrate")),
     }
 }
 
-pub(super) fn migrate_from(guest: &VmContext<'_>) -> Result<(), AgentError> {
-    guest.notes.forget_migration()?;
-    match guest.probe()? {
+pub(super) fn migrate_from(vm: &VmContext<'_>) -> Result<(), AgentError> {
+    vm.notes.forget_migration()?;
+    match vm.probe()? {
         Some((CopyState::Arrived, domain)) => {
-            guest.xl.on(&domain, "unpause", &[])?;
-            sessions::leave(guest, &domain);
+            vm.xl.on(&domain, "unpause", &[])?;
+            sessions::leave(vm, &domain);
         }
         Some((CopyState::Running, domain)) => {
-            sessions::leave(guest, &domain);
+            sessions::leave(vm, &domain);
             return Ok(());
         }
-        _ => return Err(guest.error("has not arrived here")),
+        _ => return Err(vm.error("has not arrived here")),
     }
-    sizing::share_memory(guest, 0);
-    match guest.probe()? {
+    sizing::share_memory(vm, 0);
+    match vm.probe()? {
         Some((CopyState::Running, _)) => Ok(()),
-        _ => Err(guest.error("has arrived, but does not run. See /var/log/xen and xl dmesg")),
+        _ => Err(vm.error("has arrived, but does not run. See /var/log/xen and xl dmesg")),
     }
 }
 
-pub(super) fn settle(guest: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
+pub(super) fn settle(vm: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     if step.is_on_target() {
-        return on_target(guest, step);
+        return on_target(vm, step);
     }
-    Transfer::abort(guest)?;
+    Transfer::abort(vm)?;
     let is_ours =
-        |domain: &Domain| Transfer::noted(guest.notes).is_some_and(|ours| ours.domain_id == domain.id);
-    match (guest.probe_past_reboot()?, step) {
-        (Some((CopyState::Running, _)), _) => guest.notes.forget_migration().map(|()| VmCopyState::Running),
+        |domain: &Domain| Transfer::noted(vm.notes).is_some_and(|ours| ours.domain_id == domain.id);
+    match (vm.probe_past_reboot()?, step) {
+        (Some((CopyState::Running, _)), _) => vm.notes.forget_migration().map(|()| VmCopyState::Running),
         (Some((CopyState::Suspended, domain)), _) if !is_ours(&domain) => {
-            Err(guest.error("was suspended outside the cluster, and may run elsewhere"))
+            Err(vm.error("was suspended outside the cluster, and may run elsewhere"))
         }
         (Some((CopyState::Suspended, _)), RecoveryStep::Release) => {
-            guest.notes.write(Note::Left, "")?;
-            guest.destroy_all().map(|()| VmCopyState::Left)
+            vm.notes.write(Note::Left, "")?;
+            vm.destroy_all().map(|()| VmCopyState::Left)
         }
-        (Some((CopyState::Suspended, domain)), RecoveryStep::Resume) => resume(guest, &domain),
+        (Some((CopyState::Suspended, domain)), RecoveryStep::Resume) => resume(vm, &domain),
         (Some((CopyState::Suspended, _)), _) => Ok(VmCopyState::Held),
         (Some((CopyState::Arrived | CopyState::Ended, _)), _) => {
-            Err(guest.error("has a domain here that neither runs nor is suspended"))
+            Err(vm.error("has a domain here that neither runs nor is suspended"))
         }
-        _ if guest.notes.read(Note::Left).is_some() => Ok(VmCopyState::Left),
+        _ if vm.notes.read(Note::Left).is_some() => Ok(VmCopyState::Left),
         _ => Ok(VmCopyState::Absent),
     }
 }
 
-fn on_target(guest: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
+fn on_target(vm: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopyState, AgentError> {
     if step == RecoveryStep::Discard {
-        guest.destroy(|state| state != CopyState::Running)?;
+        vm.destroy(|state| state != CopyState::Running)?;
     }
-    match guest.probe()? {
+    match vm.probe()? {
         Some((CopyState::Running, _)) => Ok(VmCopyState::Running),
         Some((CopyState::Arrived, _)) => Ok(VmCopyState::Held),
         None | Some((CopyState::Incoming, _)) => Ok(VmCopyState::Absent),
         Some((CopyState::Suspended | CopyState::Ended, _)) => {
-            Err(guest.error("has a domain here that did not just arrive"))
+            Err(vm.error("has a domain here that did not just arrive"))
         }
     }
 }
 
-fn resume(guest: &VmContext<'_>, domain: &Domain) -> Result<VmCopyState, AgentError> {
-    guest.notes.remove(Note::Left)?;
-    if domain.name != guest.name {
-        guest.xl.run("rename", &["--", &domain.id.to_string(), &guest.name])?;
+fn resume(vm: &VmContext<'_>, domain: &Domain) -> Result<VmCopyState, AgentError> {
+    vm.notes.remove(Note::Left)?;
+    if domain.name != vm.name {
+        vm.xl.run("rename", &["--", &domain.id.to_string(), &vm.name])?;
     }
     // Xen 4.17's xl has no command to resume a suspended domain. But it resumes one after a failed transfer, so cause one.
-    let outcome = guest.xl.run("migrate", &["-s", "", &domain.id.to_string(), FAILING_RECEIVER]);
-    match guest.probe()? {
-        Some((CopyState::Running, _)) => guest.notes.forget_migration().map(|()| VmCopyState::Running),
+    let outcome = vm.xl.run("migrate", &["-s", "", &domain.id.to_string(), FAILING_RECEIVER]);
+    match vm.probe()? {
+        Some((CopyState::Running, _)) => vm.notes.forget_migration().map(|()| VmCopyState::Running),
         _ => {
-            Err(guest
+            Err(vm
                 .error(&format!("could not be resumed: {}", outcome.unwrap_or_else(|error| error.reason))))
         }
     }

@@ -43,18 +43,18 @@ fn act(action: &str) -> Result<i32, AgentError> {
     // Only actions that begin something refuse invalid parameters. A stop that did would get the host fenced.
     let (parameters, validity) = Parameters::from_variables(variable);
     let notes = Notes::of(&parameters.resource);
-    let guest = || {
+    let vm = || {
         let name = naming::find(&parameters, &notes, xl, action)?;
         Ok::<_, AgentError>(VmContext { name, parameters: &parameters, notes: &notes, xl })
     };
     if let Some(step) = RecoveryStep::named(action) {
-        return migration::settle(&guest()?, step).map(|found| found as i32);
+        return migration::settle(&vm()?, step).map(|found| found as i32);
     }
     let has_no_file = parameters.xmfile.as_os_str().is_empty();
     match action {
         "monitor" | "status" => {
             let is_probe = variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0");
-            let found = lifecycle::monitor(&guest()?, is_probe)?;
+            let found = lifecycle::monitor(&vm()?, is_probe)?;
             if is_probe {
                 identify::report(definition(&parameters.xmfile).and_then(|vm| vm.uuid));
             }
@@ -66,11 +66,11 @@ fn act(action: &str) -> Result<i32, AgentError> {
             let config =
                 validity.and_then(|()| lifecycle::validate(&parameters, stored_definition(has_no_file)?, xl));
             let config = config.inspect_err(|_| notes.try_write(Note::Nameless, ""))?;
-            lifecycle::start(&guest()?, &config, stored_definition(false)?)?;
+            lifecycle::start(&vm()?, &config, stored_definition(false)?)?;
         }
-        "stop" => lifecycle::stop(&guest()?, &operation)?,
-        "migrate_to" => validity.and_then(|()| migration::migrate_to(&guest()?, &operation))?,
-        "migrate_from" => migration::migrate_from(&guest()?)?,
+        "stop" => lifecycle::stop(&vm()?, &operation)?,
+        "migrate_to" => validity.and_then(|()| migration::migrate_to(&vm()?, &operation))?,
+        "migrate_from" => migration::migrate_from(&vm()?)?,
         // Nothing to reload: each action reads its parameters again. A failure here would restart the VM.
         "reload-agent" => {}
         "validate-all" if has_no_file => validity?,

@@ -28,11 +28,11 @@ fn is_device_model(pid: u32, domain: &Domain) -> bool {
     line.split('\0').skip_while(|word| *word != "-xen-domid").nth(1) == Some(&domain.id.to_string())
 }
 
-pub(super) fn leave(guest: &VmContext<'_>, domain: &Domain) {
+pub(super) fn leave(vm: &VmContext<'_>, domain: &Domain) {
     let Some(own) = cgroup_of("self").filter(|own| !is_of_a_user(own)) else { return };
     let models =
         hafen_sys::process_ids().unwrap_or_default().into_iter().filter(|pid| is_device_model(*pid, domain));
-    let watchers = guest.watchers().unwrap_or_default().into_iter().map(|watcher| watcher.process.pid);
+    let watchers = vm.watchers().unwrap_or_default().into_iter().map(|watcher| watcher.process.pid);
     for pid in models.chain(watchers).map(|pid| pid.to_string()) {
         if cgroup_of(&pid).is_some_and(|cgroup| is_of_a_user(&cgroup))
             && let Err(error) =
@@ -40,7 +40,7 @@ pub(super) fn leave(guest: &VmContext<'_>, domain: &Domain) {
         {
             eprintln!(
                 "WARNING: process {pid} of {} stays in a login session, and ends with it: {error}",
-                guest.name
+                vm.name
             );
         }
     }

@@ -11,10 +11,10 @@ use super::vm::VmContext;
 const SHARE_MINIMUM_MIB: u64 = 128;
 
 /// Gives the host's VMs equal shares of its memory, and leaves `spare` shares free.
-pub(super) fn share_memory(guest: &VmContext<'_>, spare: u64) {
-    let xl = guest.xl.within(guest.xl.deadline.left() / 3);
-    if guest.parameters.manages_memory
-        && let Err(error) = balloon(xl, guest.parameters.reserved_mib, spare)
+pub(super) fn share_memory(vm: &VmContext<'_>, spare: u64) {
+    let xl = vm.xl.within(vm.xl.deadline.left() / 3);
+    if vm.parameters.manages_memory
+        && let Err(error) = balloon(xl, vm.parameters.reserved_mib, spare)
     {
         eprintln!("WARNING: allow_mem_management: {error}");
     }
@@ -39,11 +39,11 @@ fn balloon(xl: Xl, reserved_mib: u64, spare: u64) -> Result<(), AgentError> {
     Ok(())
 }
 
-pub(super) fn set_utilization(guest: &VmContext<'_>, domain: &Domain) {
-    let parameters = guest.parameters;
+pub(super) fn set_utilization(vm: &VmContext<'_>, domain: &Domain) {
+    let parameters = vm.parameters;
     let call = |words: &[&str]| {
         let common = ["crm_resource", "--utilization", "--resource", &parameters.resource];
-        tool(&[&common, words].concat(), guest.xl.deadline)
+        tool(&[&common, words].concat(), vm.xl.deadline)
     };
     for (is_wanted, name, value) in
         [(parameters.sets_cpu, "cpu", domain.cpus), (parameters.sets_memory, "hv_memory", domain.memory_mib)]

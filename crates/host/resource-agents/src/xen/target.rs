@@ -28,8 +28,8 @@ pub(super) struct Login {
     pub(super) options: Vec<String>,
 }
 
-pub(super) fn login(guest: &VmContext<'_>, node: &str) -> Result<Login, AgentError> {
-    let from_attribute = guest.parameters.node_ip_attribute.as_deref().and_then(|name| {
+pub(super) fn login(vm: &VmContext<'_>, node: &str) -> Result<Login, AgentError> {
+    let from_attribute = vm.parameters.node_ip_attribute.as_deref().and_then(|name| {
         let query = |lifetime| {
             let words = [
                 "crm_attribute",
@@ -42,7 +42,7 @@ pub(super) fn login(guest: &VmContext<'_>, node: &str) -> Result<Login, AgentErr
                 "--lifetime",
                 lifetime,
             ];
-            program::tool(&words, guest.xl.deadline)
+            program::tool(&words, vm.xl.deadline)
         };
         let value = query("forever").or_else(|_| query("reboot"));
         value
@@ -54,7 +54,7 @@ pub(super) fn login(guest: &VmContext<'_>, node: &str) -> Result<Login, AgentErr
     // `xl` puts the address into a shell command line.
     let is_plain = address.chars().all(|sign| sign.is_ascii_alphanumeric() || ".-_:%".contains(sign));
     if !is_plain || address.is_empty() || address.starts_with('-') {
-        return Err(guest.error(&format!("cannot migrate to '{address}': that is no host name or address")));
+        return Err(vm.error(&format!("cannot migrate to '{address}': that is no host name or address")));
     }
     // The host name still selects the host key and the ssh settings.
     let redirect = in_network
@@ -72,7 +72,7 @@ struct RequiredPath {
     complaint: String,
 }
 
-fn needs(guest: &VmContext<'_>, config: &Value) -> Vec<RequiredPath> {
+fn needs(vm: &VmContext<'_>, config: &Value) -> Vec<RequiredPath> {
     // Devices of a driver domain cannot be seen from Domain-0.
     let devices = |kind: &str| {
         let all = config[kind].as_array().into_iter().flatten();
@@ -104,8 +104,8 @@ fn needs(guest: &VmContext<'_>, config: &Value) -> Vec<RequiredPath> {
             complaint: format!("lacks the bridge {name}. Create it there"),
         }));
     }
-    needs.extend(guest.parameters.name.is_none().then(|| {
-        let path = guest.parameters.xmfile.to_string_lossy().into_owned();
+    needs.extend(vm.parameters.name.is_none().then(|| {
+        let path = vm.parameters.xmfile.to_string_lossy().into_owned();
         RequiredPath { complaint: format!("lacks the file {path}. Copy it there"), path }
     }));
     needs
@@ -113,26 +113,26 @@ fn needs(guest: &VmContext<'_>, config: &Value) -> Vec<RequiredPath> {
 
 /// Checks the target's Xen, domains, paths and free memory in a single ssh login.
 pub(super) fn check(
-    guest: &VmContext<'_>,
+    vm: &VmContext<'_>,
     domain: &Domain,
     config: &Value,
     Login { address, options }: &Login,
 ) -> Result<(), AgentError> {
-    let needs = needs(guest, config);
+    let needs = needs(vm, config);
     let mut script = format!("echo {SEPARATOR}; xl info 2>&1; echo {SEPARATOR}; xl list; echo {SEPARATOR}");
     for (position, need) in needs.iter().enumerate() {
         script += &format!("; test -e {} || echo {position}", quoted(&need.path));
     }
     let mut ssh = Command::new("ssh");
     ssh.args(options).arg(address).arg(format!("sh -c {}", quoted(&script)));
-    let answer = program::run(&mut ssh, guest.xl.deadline).map_err(|why| {
+    let answer = program::run(&mut ssh, vm.xl.deadline).map_err(|why| {
         AgentError::generic(format!("'ssh {address} xl info' must work for root without a question. Check the network, authorized_keys and known_hosts: {why}"))
     })?;
-    judge(guest, domain, &needs, &answer)
+    judge(vm, domain, &needs, &answer)
         .map_err(|complaint| AgentError::generic(format!("{address} {complaint}")))
 }
 
-fn judge(guest: &VmContext<'_>, domain: &Domain, needs: &[RequiredPath], answer: &str) -> Result<(), String> {
+fn judge(vm: &VmContext<'_>, domain: &Domain, needs: &[RequiredPath], answer: &str) -> Result<(), String> {
     let ["", info, list, missing] = answer.split(SEPARATOR).collect::<Vec<_>>()[..] else {
         return Err(
             "prints other text at an ssh login, which breaks xl migrate. Silence root's login scripts there"
@@ -147,7 +147,7 @@ fn judge(guest: &VmContext<'_>, domain: &Domain, needs: &[RequiredPath], answer:
             program::summary(&info.0)
         ));
     };
-    if let Some(Domain { name, .. }) = domains.iter().find(|other| base_name(&other.name) == guest.name) {
+    if let Some(Domain { name, .. }) = domains.iter().find(|other| base_name(&other.name) == vm.name) {
         return Err(format!(
             "already has a domain {name}. If it is a leftover, remove it there with xl destroy"
         ));
@@ -158,12 +158,12 @@ fn judge(guest: &VmContext<'_>, domain: &Domain, needs: &[RequiredPath], answer:
     // Without `dom0_mem`, `xl` takes the memory that it needs from Domain-0.
     if !info.value("xen_commandline").contains("dom0_mem=") {
         let dom0_mib = domains.iter().find(|other| other.id == 0).map_or(0, |dom0| dom0.memory_mib);
-        free_mib += dom0_mib.saturating_sub(guest.parameters.reserved_mib);
+        free_mib += dom0_mib.saturating_sub(vm.parameters.reserved_mib);
     }
     if free_mib < domain.memory_mib {
         return Err(format!(
             "has {free_mib} MiB free, and {} needs {} MiB. Stop or move a guest there",
-            guest.name, domain.memory_mib
+            vm.name, domain.memory_mib
         ));
     }
     Ok(())

@@ -60,10 +60,10 @@ impl Transfer {
     }
 
     /// Aborts the VM's transfer, if there is one.
-    pub(super) fn abort(guest: &VmContext<'_>) -> Result<(), AgentError> {
-        match Self::noted(guest.notes) {
-            Some(transfer) if !transfer.cut(guest.xl.deadline) => {
-                Err(guest.error("is in an xl migrate that does not end"))
+    pub(super) fn abort(vm: &VmContext<'_>) -> Result<(), AgentError> {
+        match Self::noted(vm.notes) {
+            Some(transfer) if !transfer.cut(vm.xl.deadline) => {
+                Err(vm.error("is in an xl migrate that does not end"))
             }
             _ => Ok(()),
         }

@@ -93,7 +93,7 @@ fn spec(options: &VmCreate) -> anyhow::Result<VmSpec> {
     // The parameters of a plain QEMU machine are stored as they were typed.
     let resolved = |path: &Path| if is_plain { Ok(as_given(path)) } else { absolute(path) };
     let path = |path: &Option<PathBuf>| path.as_deref().map(resolved).transpose();
-    let disk = |wish: &DiskSpec| match wish {
+    let disk = |spec: &DiskSpec| match spec {
         DiskSpec::Existing(path, format) => {
             resolved(Path::new(path)).map(|path| DiskSpec::Existing(path, *format))
         }
