@@ -60,6 +60,6 @@ fn connect_hint(error: &io::Error) -> &'static str {
         io::ErrorKind::ConnectionRefused => {
             "If it is being restarted, try again in a few seconds. If it was stopped, run `systemctl start hafen`"
         }
-        _ => "Look whether it runs, and at its log",
+        _ => "Check that it runs, and read its log",
     }
 }

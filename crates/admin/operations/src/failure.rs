@@ -58,7 +58,7 @@ pub enum Failure {
     #[error("there is nothing with the id '{0}' in the configuration")]
     NoSuchObject(String),
     /// The configuration has changed since it was read or previewed.
-    #[error("the configuration has changed meanwhile: look again")]
+    #[error("the configuration has changed meanwhile: review it and try again")]
     Outdated,
     /// The resource would move back by itself.
     #[error("{resource} would not stay on {host}: {why} Hold it there for a time")]

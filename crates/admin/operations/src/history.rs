@@ -1,4 +1,4 @@
-//! The history of configuration changes, and undo.
+//! The history of configuration changes, and undo, which merges the inverse of a change into the current configuration, object by object.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;

@@ -1,4 +1,5 @@
-//! Requests that need root on a host. They are sent in a [`crate::hypervisor`] session, and need the same permissions.
+//! Requests that need root on a host. They are sent in a [`crate::hypervisor`] session, and need the same permissions:
+//! write access to all resources, which is already equivalent to root.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -78,12 +79,12 @@ impl HostFix {
     pub fn plan(&self) -> (String, &'static [&'static str]) {
         let (text, look): (&str, &[&str]) = match self {
             Self::SetUpMigration => (
-                "Set libvirt up for encrypted migration on all hosts, and turn its autostart off. libvirtd is restarted; the machines keep running.",
+                "Set libvirt up for encrypted migration on all hosts, and turn its autostart off. libvirtd is restarted; the VMs keep running.",
                 &[],
             ),
             Self::ReplaceTls => (
                 "Replace libvirt's certificates and TLS settings by Hafen's on all hosts. Other clients of libvirt need new certificates then. \
-                 libvirtd is restarted; the machines keep running.",
+                 libvirtd is restarted; the VMs keep running.",
                 &[],
             ),
             Self::Adopt(vm) => {

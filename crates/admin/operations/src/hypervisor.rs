@@ -17,8 +17,8 @@ use hafen_vm_definition::{VmDefinition, Hypervisor, IdentitySeed, Requirement};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{Failure, Inquiry};
-pub use disks::{DiskQuestion, Footprint, Overlay, Part};
+use crate::{Failure, HostRequest};
+pub use disks::{DiskRequest, Footprint, Overlay, Part};
 pub use identify::identify_elsewhere;
 
 /// The level of requests that this release supports. It grows with each release that adds some. The previous release has 0.
@@ -34,10 +34,10 @@ pub const COPY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// A request to a host. Each variant names the type of its reply, if it has one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Question {
-    /// [`Facts`]
+pub enum HypervisorRequest {
+    /// [`HypervisorFacts`]
     Facts,
-    /// The VMs that the hypervisor has, and those defined in these files: `Vec<Found>`.
+    /// The VMs that the hypervisor has, and those defined in these files: `Vec<ReportedVm>`.
     Guests(Vec<String>),
     /// Put an empty file of this name beside each path that must be shared.
     Mark(Vec<Requirement>, String),
@@ -68,7 +68,7 @@ pub enum Question {
     /// Remove this file.
     Remove(String),
     /// A request about the host itself.
-    Host(Inquiry),
+    Host(HostRequest),
     /// Connect to a resource's console. After the reply, the session carries the console's bytes.
     Console(String, ConsoleKind),
     /// The domains of these resources and files: `Vec<Option<DomainId>>`.
@@ -80,12 +80,12 @@ pub enum Question {
     /// Pause this instance of a resource's VM, which the cluster did not start.
     Pause(String, u64),
     /// A request about disks.
-    Disks(DiskQuestion),
+    Disks(DiskRequest),
 }
 
-impl Question {
+impl HypervisorRequest {
     fn is_slow(&self) -> bool {
-        matches!(self, Self::Make(_) | Self::Grow(..) | Self::Host(Inquiry::Mend(_)))
+        matches!(self, Self::Make(_) | Self::Grow(..) | Self::Host(HostRequest::ApplyFix(_)))
     }
 }
 
@@ -106,7 +106,7 @@ pub struct NewFile {
 
 /// A host's capacity and capabilities.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Facts {
+pub struct HypervisorFacts {
     /// The memory that VMs may use.
     pub memory_mib: u64,
     /// The number of CPU threads.
@@ -124,7 +124,7 @@ pub struct Facts {
     pub level: u32,
 }
 
-impl Facts {
+impl HypervisorFacts {
     /// Whether the host supports all requests of this release.
     #[must_use]
     pub fn is_current(&self) -> bool {
@@ -134,7 +134,7 @@ impl Facts {
 
 /// A VM that a host reports.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Found {
+pub struct ReportedVm {
     /// The domain's name.
     pub name: String,
     /// Whether it runs there, or is paused.
@@ -190,7 +190,7 @@ impl Session {
         Ok(Self { host: host.to_owned(), stream: BufReader::new(client.hypervisor(host)?) })
     }
 
-    pub(crate) fn ask<T: DeserializeOwned>(&mut self, question: &Question) -> Result<T, Failure> {
+    pub(crate) fn ask<T: DeserializeOwned>(&mut self, question: &HypervisorRequest) -> Result<T, Failure> {
         match self.exchange::<Result<T, String>>(question) {
             Ok(answer) => answer.map_err(|why| Failure::Machine(format!("{}: {why}", self.host))),
             Err(_) => {
@@ -204,7 +204,7 @@ impl Session {
         }
     }
 
-    fn exchange<T: DeserializeOwned>(&mut self, question: &Question) -> io::Result<T> {
+    fn exchange<T: DeserializeOwned>(&mut self, question: &HypervisorRequest) -> io::Result<T> {
         let stream = self.stream.get_mut();
         stream.set_write_timeout(Some(ANSWER_TIMEOUT))?;
         stream.set_read_timeout(Some(if question.is_slow() { COPY_TIMEOUT } else { ANSWER_TIMEOUT }))?;

@@ -8,12 +8,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::Event;
-use hafen_operations::{Act, Picture};
+use hafen_operations::{OfferedAction, ClusterSnapshot};
 use ratatui::crossterm::event::{self, Event as Input};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::feed::{Events, Feed};
-use crate::screen::{Answer, Ask, Screen};
+use crate::screen::{ScreenReply, ScreenRequest, Screen};
 use crate::{View, draw};
 
 /// Time to wait for a key before checking for messages.
@@ -25,23 +25,23 @@ const LOOK_INTERVAL_MINIMUM: Duration = Duration::from_millis(400);
 /// Time between attempts to reach a daemon.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Time after a signal until the process exits even if the screen has not closed. Reading from a vanished terminal never ends.
-const END_PATIENCE: Duration = Duration::from_secs(2);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Limit of the messages handled before checking for keys again.
 const MESSAGES_MAXIMUM: usize = 2000;
 
 /// A message from a background thread to the UI loop.
 enum Message {
-    Seen(Box<Picture>),
+    Seen(Box<ClusterSnapshot>),
     Lost(String),
     /// The event stream restarts from its beginning.
     EventsBegin,
     Happened(Box<Event>),
-    Answered(Answer),
+    Answered(ScreenReply),
 }
 
 /// A command for the polling thread.
-enum Order {
-    Ask(Ask),
+enum PollCommand {
+    Ask(ScreenRequest),
     /// An event arrived, so take a new snapshot.
     Look,
 }
@@ -59,17 +59,17 @@ pub fn run(feed: Box<dyn Feed>, view: View, interval: Duration) -> io::Result<()
     let (order, orders) = mpsc::channel();
     let again = order.clone();
     let looks = Arc::new(AtomicBool::new(true));
-    let alive = Alive(Arc::clone(&looks));
+    let alive = AliveGuard(Arc::clone(&looks));
     thread::Builder::new().name("look".to_owned()).spawn(move || {
         let _alive = alive;
-        Looker { feed, interval, tell, order: again, follows: Arc::default() }.run(&orders);
+        Poller { feed, interval, tell, order: again, follows: Arc::default() }.run(&orders);
     })?;
     // This installs a panic hook, which restores the terminal before any thread's panic message is printed.
     let mut terminal = ratatui::try_init()?;
     let goes_on = || match (is_over.load(Ordering::SeqCst), looks.load(Ordering::SeqCst)) {
         (true, _) => Ok(false),
         (false, true) => Ok(true),
-        (false, false) => Err(looker_ended()),
+        (false, false) => Err(poller_ended()),
     };
     let ended = show(&mut terminal, Screen::new(view), &messages, &order, goes_on);
     is_shown.store(false, Ordering::SeqCst);
@@ -78,9 +78,9 @@ pub fn run(feed: Box<dyn Feed>, view: View, interval: Duration) -> io::Result<()
 }
 
 /// Clears a flag when its thread ends, also by a panic. The UI would otherwise keep drawing over the panic message.
-struct Alive(Arc<AtomicBool>);
+struct AliveGuard(Arc<AtomicBool>);
 
-impl Drop for Alive {
+impl Drop for AliveGuard {
     fn drop(&mut self) {
         self.0.store(false, Ordering::SeqCst);
     }
@@ -105,7 +105,7 @@ fn end_on_signals(is_over: Arc<AtomicBool>, is_shown: Arc<AtomicBool>) -> io::Re
             waiting.join_next().await;
         });
         is_over.store(true, Ordering::SeqCst);
-        thread::sleep(END_PATIENCE);
+        thread::sleep(EXIT_TIMEOUT);
         if is_shown.load(Ordering::SeqCst) {
             std::process::exit(0);
         }
@@ -117,7 +117,7 @@ fn show(
     terminal: &mut ratatui::DefaultTerminal,
     mut screen: Screen,
     messages: &Receiver<Message>,
-    order: &Sender<Order>,
+    order: &Sender<PollCommand>,
     goes_on: impl Fn() -> io::Result<bool>,
 ) -> io::Result<()> {
     let (mut at_once, mut is_stale) = (true, true);
@@ -131,8 +131,8 @@ fn show(
         if event::poll(TICK)? {
             match event::read()? {
                 Input::Key(key) => match screen.handle(key) {
-                    Some(Ask::Quit) => return Ok(()),
-                    Some(ask) => order.send(Order::Ask(ask)).map_err(|_| looker_ended())?,
+                    Some(ScreenRequest::Quit) => return Ok(()),
+                    Some(ask) => order.send(PollCommand::Ask(ask)).map_err(|_| poller_ended())?,
                     None => {}
                 },
                 Input::Resize(..) => {}
@@ -148,21 +148,21 @@ fn show(
                     is_stale |= take(&mut screen, message);
                 }
                 Err(mpsc::TryRecvError::Empty) => break,
-                Err(mpsc::TryRecvError::Disconnected) => return Err(looker_ended()),
+                Err(mpsc::TryRecvError::Disconnected) => return Err(poller_ended()),
             }
         }
     }
     Ok(())
 }
 
-fn looker_ended() -> io::Error {
-    io::Error::other("the thread that looks at the cluster has ended")
+fn poller_ended() -> io::Error {
+    io::Error::other("the thread that polls the cluster has ended")
 }
 
 /// Applies a message to the screen. Returns whether a redraw may be needed.
 fn take(screen: &mut Screen, message: Message) -> bool {
     match message {
-        Message::Seen(picture) => screen.show(*picture),
+        Message::Seen(snapshot) => screen.show(*snapshot),
         Message::Lost(why) => screen.lose(why),
         Message::EventsBegin => screen.forget_events(),
         Message::Happened(event) => screen.happened(*event),
@@ -172,24 +172,24 @@ fn take(screen: &mut Screen, message: Message) -> bool {
 }
 
 /// The polling thread. It takes snapshots periodically, after events and on request.
-struct Looker {
+struct Poller {
     feed: Box<dyn Feed>,
     interval: Duration,
     tell: Sender<Message>,
-    order: Sender<Order>,
+    order: Sender<PollCommand>,
     /// Whether a thread follows the events.
     follows: Arc<AtomicBool>,
 }
 
-impl Looker {
+impl Poller {
     /// Polls the cluster until the screen is closed.
-    fn run(mut self, orders: &Receiver<Order>) {
+    fn run(mut self, orders: &Receiver<PollCommand>) {
         loop {
             let began = Instant::now();
-            let seen = self.feed.look();
+            let seen = self.feed.snapshot();
             let pause = if seen.is_ok() { self.interval } else { RETRY_INTERVAL.min(self.interval) };
             let message = match seen {
-                Ok(picture) => Message::Seen(Box::new(picture)),
+                Ok(snapshot) => Message::Seen(Box::new(snapshot)),
                 Err(why) => Message::Lost(why),
             };
             let is_there = matches!(message, Message::Seen(_));
@@ -205,53 +205,53 @@ impl Looker {
     }
 
     /// Handles requests until the next snapshot is due.
-    fn rest(&mut self, orders: &Receiver<Order>, not_before: Instant, latest: Instant) -> Result<(), ()> {
+    fn rest(&mut self, orders: &Receiver<PollCommand>, not_before: Instant, latest: Instant) -> Result<(), ()> {
         let mut due = latest;
         loop {
             let left = due.max(not_before).saturating_duration_since(Instant::now());
             match orders.recv_timeout(left) {
-                Ok(Order::Ask(ask)) => {
+                Ok(PollCommand::Ask(ask)) => {
                     if let Some(answer) = self.answer(ask) {
                         self.tell.send(Message::Answered(answer)).map_err(drop)?;
                     }
                     due = Instant::now();
                 }
-                Ok(Order::Look) => due = Instant::now(),
+                Ok(PollCommand::Look) => due = Instant::now(),
                 Err(RecvTimeoutError::Timeout) => return Ok(()),
                 Err(RecvTimeoutError::Disconnected) => return Err(()),
             }
         }
     }
 
-    fn answer(&mut self, ask: Ask) -> Option<Answer> {
+    fn answer(&mut self, ask: ScreenRequest) -> Option<ScreenReply> {
         Some(match ask {
-            Ask::Quit | Ask::Look => return None,
-            Ask::Explain { resource } => {
+            ScreenRequest::Quit | ScreenRequest::Look => return None,
+            ScreenRequest::Explain { resource } => {
                 let text = self.feed.explain(&resource);
-                Answer::Explained { resource, text }
+                ScreenReply::Explained { resource, text }
             }
-            Ask::Preview(act) => {
+            ScreenRequest::Preview(act) => {
                 let lines = match &act {
-                    Act::Move { resource, host } => self.feed.preview_move(resource, host),
-                    Act::CleanUp { resource } => self.feed.preview_clean_up(resource),
-                    Act::Acknowledge { resource } => Ok(vec![
+                    OfferedAction::Move { resource, host } => self.feed.preview_move(resource, host),
+                    OfferedAction::CleanUp { resource } => self.feed.preview_clean_up(resource),
+                    OfferedAction::Acknowledge { resource } => Ok(vec![
                         format!("{resource} ran on two hosts at once. Both may have written to its disks."),
                         "Check the disks first: see `hafen alarm ack --help`.".to_owned(),
                     ]),
-                    Act::ForgetFencings { host } => {
+                    OfferedAction::ForgetFencings { host } => {
                         Ok(vec![format!("The fencing history of {host} is deleted on all hosts.")])
                     }
                 };
-                Answer::Previewed { act, lines }
+                ScreenReply::Previewed { act, lines }
             }
-            Ask::Act(act) => {
-                let said = match &act {
-                    Act::Move { resource, host } => self.feed.make_move(resource, host),
-                    Act::CleanUp { resource } => self.feed.clean_up(resource),
-                    Act::Acknowledge { resource } => self.feed.acknowledge(resource),
-                    Act::ForgetFencings { host } => self.feed.forget_fencings(host),
+            ScreenRequest::Act(act) => {
+                let output = match &act {
+                    OfferedAction::Move { resource, host } => self.feed.make_move(resource, host),
+                    OfferedAction::CleanUp { resource } => self.feed.clean_up(resource),
+                    OfferedAction::Acknowledge { resource } => self.feed.acknowledge(resource),
+                    OfferedAction::ForgetFencings { host } => self.feed.forget_fencings(host),
                 };
-                Answer::Acted { act, said }
+                ScreenReply::Acted { act, output }
             }
         })
     }
@@ -271,16 +271,16 @@ impl Looker {
             pass_on(events, &tell, &order);
             follows.store(false, Ordering::SeqCst);
             // The daemon may be gone. The next snapshot detects that.
-            let _ = order.send(Order::Look);
+            let _ = order.send(PollCommand::Look);
         });
         started.map(drop).map_err(drop)
     }
 }
 
-fn pass_on(events: Events, tell: &Sender<Message>, order: &Sender<Order>) {
+fn pass_on(events: Events, tell: &Sender<Message>, order: &Sender<PollCommand>) {
     for event in events {
         let Ok(event) = event else { return };
-        if tell.send(Message::Happened(Box::new(event))).is_err() || order.send(Order::Look).is_err() {
+        if tell.send(Message::Happened(Box::new(event))).is_err() || order.send(PollCommand::Look).is_err() {
             return;
         }
     }

@@ -112,7 +112,7 @@ impl ApiError {
     }
 
     pub(crate) fn preview_outdated() -> Self {
-        let text = "This would lead to something else now than what was looked at: look again";
+        let text = "The outcome has changed since the preview. Review it again";
         Self::new(StatusCode::CONFLICT, RefusalCode::Outcome, text)
     }
 

@@ -1,4 +1,5 @@
 //! Serves the static files of the web UI. They are built from `ui/` and embedded in the executable.
+//! The output of `./dev pages` is committed, so that `cargo build` needs no Node.js.
 
 use axum::http::header::{CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};

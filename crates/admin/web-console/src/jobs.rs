@@ -1,4 +1,6 @@
 //! Background jobs for work that takes longer than a request, such as writing a disk. They continue when the browser is closed.
+//!
+//! Changes of VMs and fixes that change hosts do more than edit the configuration, so they are jobs with their own preview, not proposals.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,7 +10,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::locked;
 
 /// Limit of concurrent jobs.
@@ -35,11 +37,11 @@ impl Jobs {
         &self,
         user: &str,
         work: impl FnOnce() -> Result<Vec<String>, String> + Send + 'static,
-    ) -> Result<Job, Refused> {
+    ) -> Result<Job, ApiError> {
         let mut all = locked(&self.0);
         if all.values().filter(|(_, job)| job.succeeded.is_none()).count() >= RUNNING_MAXIMUM {
-            let text = format!("{RUNNING_MAXIMUM} changes of machines are under way: wait for one of them");
-            return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, text));
+            let text = format!("{RUNNING_MAXIMUM} changes of VMs are under way: wait for one of them");
+            return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, text));
         }
         let number = all.last_key_value().map_or(1, |(last, _)| last + 1);
         let ended =

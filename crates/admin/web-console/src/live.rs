@@ -1,5 +1,8 @@
 //! Keeps a live snapshot of the cluster for each user with an open page. All pages of a user share it and its connections to the
 //! daemon. Pages get only the differences, and one that reconnects resumes where it left off.
+//!
+//! A heartbeat is sent each second. Without it, a page warns and disables its actions. Times are sent as `@MILLISECONDS`, since
+//! only the page knows the local time zone.
 
 use std::collections::{HashMap, VecDeque};
 use std::error::Error;
@@ -15,8 +18,8 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::sync::broadcast;
 
-use crate::hour::Hour;
-use crate::past::is_told;
+use crate::cpu_history::CpuHistory;
+use crate::past::is_shown;
 use crate::view::View;
 use crate::worker::Worker;
 use crate::{Connect, locked};
@@ -53,7 +56,7 @@ pub(crate) struct Live {
     connect: Connect,
     worker: Worker,
     feeds: Arc<Feeds>,
-    hour: Arc<Mutex<Hour>>,
+    hour: Arc<Mutex<CpuHistory>>,
 }
 
 type Feeds = Mutex<HashMap<String, Arc<Feed>>>;
@@ -62,14 +65,14 @@ type Feeds = Mutex<HashMap<String, Arc<Feed>>>;
 pub(crate) struct Feed {
     state: Mutex<State>,
     pages: broadcast::Sender<Bytes>,
-    hour: Arc<Mutex<Hour>>,
+    hour: Arc<Mutex<CpuHistory>>,
 }
 
 struct State {
     /// Number of the latest change. It starts at the feed's creation time, so that no other feed has the same numbers.
     sequence: u64,
     /// The snapshot as JSON text, which takes far less memory than a tree. Empty before the first one.
-    picture: Bytes,
+    snapshot: Bytes,
     /// The VMs for which pages draw CPU graphs.
     curves: Vec<String>,
     recent: VecDeque<(u64, Bytes)>,
@@ -97,7 +100,7 @@ impl Default for State {
     fn default() -> Self {
         Self {
             sequence: now_ms(),
-            picture: Bytes::new(),
+            snapshot: Bytes::new(),
             curves: Vec::new(),
             recent: VecDeque::new(),
             heard_ms: 0,
@@ -110,9 +113,9 @@ impl Default for State {
 impl Live {
     pub(crate) fn new(connect: Connect) -> Self {
         let (feeds, hour) = (Arc::<Feeds>::default(), Arc::default());
-        let (own, noted, told) = (Arc::clone(&connect), Arc::clone(&hour), Arc::downgrade(&feeds));
+        let (own, noted, weak_feeds) = (Arc::clone(&connect), Arc::clone(&hour), Arc::downgrade(&feeds));
         std::thread::spawn(move || {
-            while note_minute(&own, &noted, &told) {
+            while note_minute(&own, &noted, &weak_feeds) {
                 // Hosts report their VMs' usage only some seconds after they start, so retry sooner.
                 std::thread::sleep(if locked(&noted).is_blank() { LOOK_INTERVAL } else { MINUTE });
             }
@@ -137,7 +140,7 @@ impl Live {
 }
 
 /// Samples the VMs' CPU usage, even while no page is open. Returns false once the server is gone.
-fn note_minute(connect: &Connect, hour: &Mutex<Hour>, feeds: &Weak<Feeds>) -> bool {
+fn note_minute(connect: &Connect, hour: &Mutex<CpuHistory>, feeds: &Weak<Feeds>) -> bool {
     let status = connect(ANSWER_TIMEOUT).and_then(|mut client| client.status()).ok();
     let machines = status.as_ref().map(|status| {
         let machines = status.resources.iter().filter(|report| report.virtual_machine);
@@ -156,7 +159,7 @@ impl Feed {
         let state = locked(&self.state);
         let missed = after.and_then(|after| state.since(after));
         let first =
-            missed.unwrap_or_else(|| if state.picture.is_empty() { Vec::new() } else { state.whole() });
+            missed.unwrap_or_else(|| if state.snapshot.is_empty() { Vec::new() } else { state.whole() });
         let hour = state.curves().and_then(|names| self.whole_hour(names));
         (first.into_iter().chain(hour).chain([state.pulse()]).collect(), self.pages.subscribe())
     }
@@ -175,36 +178,36 @@ impl Feed {
     }
 
     /// Returns the current snapshot. `None` before the first one, and while refreshing fails.
-    pub(crate) fn picture(&self) -> Option<Bytes> {
+    pub(crate) fn snapshot(&self) -> Option<Bytes> {
         let state = locked(&self.state);
-        (!state.picture.is_empty() && state.failure.is_none()).then(|| state.picture.clone())
+        (!state.snapshot.is_empty() && state.failure.is_none()).then(|| state.snapshot.clone())
     }
 
     /// Stores a new snapshot, and sends the differences to the pages.
-    fn show(&self, picture: Map<String, Value>) {
+    fn show(&self, snapshot: Map<String, Value>) {
         let mut state = locked(&self.state);
-        let difference = difference(&serde_json::from_slice(&state.picture).unwrap_or_default(), &picture);
-        let is_first = state.picture.is_empty();
+        let difference = difference(&serde_json::from_slice(&state.snapshot).unwrap_or_default(), &snapshot);
+        let is_first = state.snapshot.is_empty();
         if difference.is_empty() {
             return;
         }
         state.sequence += 1;
         let machines =
-            picture.get("machines").and_then(Value::as_object).filter(|all| all.len() <= CURVES_MAXIMUM);
+            snapshot.get("machines").and_then(Value::as_object).filter(|all| all.len() <= CURVES_MAXIMUM);
         state.curves = machines.into_iter().flat_map(Map::keys).cloned().collect();
-        state.picture = Value::Object(picture).to_string().into();
+        state.snapshot = Value::Object(snapshot).to_string().into();
         let sequence = state.sequence;
-        let told = if is_first {
+        let diff = if is_first {
             state.whole().concat().into()
         } else {
             frame("change", Some(sequence), &difference)
         };
-        state.recent.push_back((sequence, told.clone()));
+        state.recent.push_back((sequence, diff.clone()));
         while state.recent.len() > RECENT_MAXIMUM || state.recent_bytes() > RECENT_BYTES_MAXIMUM {
             state.recent.pop_front();
         }
         // There may be no subscriber.
-        let _ = self.pages.send(told);
+        let _ = self.pages.send(diff);
         if let Some(hour) = state.curves().filter(|_| is_first).and_then(|names| self.whole_hour(names)) {
             let _ = self.pages.send(hour);
         }
@@ -224,7 +227,7 @@ impl State {
     /// Returns the event with the full snapshot. It is in pieces, so that all pages share the large one.
     fn whole(&self) -> Vec<Bytes> {
         let head = format!("id: {}\nevent: picture\ndata: ", self.sequence);
-        vec![head.into(), self.picture.clone(), Bytes::from_static(b"\n\n")]
+        vec![head.into(), self.snapshot.clone(), Bytes::from_static(b"\n\n")]
     }
 
     fn curves(&self) -> Option<&[String]> {
@@ -232,7 +235,7 @@ impl State {
     }
 
     fn recent_bytes(&self) -> usize {
-        self.recent.iter().map(|(_, told)| told.len()).sum()
+        self.recent.iter().map(|(_, diff)| diff.len()).sum()
     }
 
     /// Returns the changes after number `after`. `None` if they are not all kept.
@@ -240,7 +243,7 @@ impl State {
         let oldest = self.recent.front()?.0;
         let is_known = after.saturating_add(1) >= oldest && after <= self.sequence;
         let later = self.recent.iter().filter(|(sequence, _)| *sequence > after);
-        is_known.then(|| later.map(|(_, told)| told.clone()).collect())
+        is_known.then(|| later.map(|(_, diff)| diff.clone()).collect())
     }
 
     fn pulse(&self) -> Bytes {
@@ -254,7 +257,7 @@ impl State {
 
 /// Returns the diff that turns `before` into `after`. Removed entries are `null`.
 fn difference(before: &Map<String, Value>, after: &Map<String, Value>) -> Map<String, Value> {
-    let mut told = Map::new();
+    let mut diff = Map::new();
     for (name, new) in after {
         match (before.get(name), new) {
             (Some(old), new) if old == new => {}
@@ -263,12 +266,12 @@ fn difference(before: &Map<String, Value>, after: &Map<String, Value>) -> Map<St
                 let gone = old.keys().filter(|key| !new.contains_key(*key));
                 let entries = changed.map(|(key, value)| (key.clone(), value.clone()));
                 let entries = entries.chain(gone.map(|key| (key.clone(), Value::Null)));
-                told.insert(name.clone(), Value::Object(entries.collect()));
+                diff.insert(name.clone(), Value::Object(entries.collect()));
             }
-            _ => drop(told.insert(name.clone(), new.clone())),
+            _ => drop(diff.insert(name.clone(), new.clone())),
         }
     }
-    told
+    diff
 }
 
 /// Keeps a feed up to date, on its own thread.
@@ -345,7 +348,7 @@ impl Watcher {
             is_due |= is_new || looked_at.is_none_or(|at| at.elapsed() >= interval);
             if is_due && Instant::now() >= not_before {
                 let began = Instant::now();
-                interval = self.look()?;
+                interval = self.refresh()?;
                 (looked_at, is_due) = (Some(Instant::now()), false);
                 not_before = Instant::now() + began.elapsed() * REST_FACTOR;
             } else {
@@ -359,14 +362,14 @@ impl Watcher {
     }
 
     /// Refreshes the snapshot. Returns the time until the next refresh if no event arrives.
-    fn look(&self) -> Result<Duration, Box<dyn Error>> {
+    fn refresh(&self) -> Result<Duration, Box<dyn Error>> {
         let own = self.clone();
         let looked = self.worker.run(move || {
-            let (picture, cib) = Cluster::of_daemon(own.client()?).snapshot()?;
-            let view = View::of(&picture, &cib, own.events.iter().map(Arc::as_ref), &moment);
+            let (snapshot, cib) = Cluster::of_daemon(own.client()?).snapshot()?;
+            let view = View::of(&snapshot, &cib, own.events.iter().map(Arc::as_ref), &moment);
             // A countdown produces no events, so poll faster.
-            let interval = picture.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
-            drop((picture, cib));
+            let interval = snapshot.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
+            drop((snapshot, cib));
             if let Ok(Value::Object(view)) = serde_json::to_value(view) {
                 own.feed.show(view);
             }
@@ -377,8 +380,8 @@ impl Watcher {
 
     /// Stores an event if pages list it. Returns whether it may change the snapshot.
     fn remember(&mut self, event: Event) -> bool {
-        let is_routine = event.kind == EventKind::Result && !is_told(&event);
-        if is_told(&event) {
+        let is_routine = event.kind == EventKind::Result && !is_shown(&event);
+        if is_shown(&event) {
             if self.events.len() >= EVENTS_MAXIMUM {
                 self.events.pop_front();
             }
@@ -428,39 +431,39 @@ mod tests {
     }
 
     #[test]
-    fn pages_are_told_what_differs() {
+    fn pages_receive_only_differences() {
         let one = map(json!({ "machines": { "a": 1, "b": 1 }, "about": { "x": 1, "y": 1 } }));
         let two = map(json!({ "machines": { "a": 1, "c": 1 }, "about": { "x": 2, "y": 1 } }));
-        let told = map(json!({ "machines": { "b": null, "c": 1 }, "about": { "x": 2, "y": 1 } }));
-        assert_eq!(difference(&one, &two), told);
+        let diff = map(json!({ "machines": { "b": null, "c": 1 }, "about": { "x": 2, "y": 1 } }));
+        assert_eq!(difference(&one, &two), diff);
         assert!(difference(&two, &two).is_empty());
     }
 
     #[test]
     fn a_page_goes_on_where_it_was() {
         let feed = feed();
-        assert_eq!(feed.join(None).0.len(), 1, "there is only a pulse before the first picture");
+        assert_eq!(feed.join(None).0.len(), 1, "there is only a pulse before the first snapshot");
         let first = locked(&feed.state).sequence;
         for number in 1..=4 {
             feed.show(map(json!({ "machines": { "a": number } })));
         }
         let id = format!("id: {}\n", first + 4);
-        let (told, mut later) = feed.join(Some(first + 3));
-        assert!(text(&told[0]).starts_with(&(id.clone() + "event: change\n")) && told.len() == 2, "{told:?}");
-        let (told, _) = feed.join(None);
-        assert!(text(&told[0]).starts_with(&(id + "event: picture\n")), "{told:?}");
+        let (diff, mut later) = feed.join(Some(first + 3));
+        assert!(text(&diff[0]).starts_with(&(id.clone() + "event: change\n")) && diff.len() == 2, "{diff:?}");
+        let (diff, _) = feed.join(None);
+        assert!(text(&diff[0]).starts_with(&(id + "event: picture\n")), "{diff:?}");
         // A number from another feed.
-        let (told, _) = feed.join(Some(9));
-        assert!(text(&told[0]).contains("event: picture"), "{told:?}");
+        let (diff, _) = feed.join(Some(9));
+        assert!(text(&diff[0]).contains("event: picture"), "{diff:?}");
         feed.show(map(json!({ "machines": { "a": 4 } })));
         feed.show(map(json!({ "machines": {} })));
-        assert!(text(&later.try_recv().expect("told")).contains(r#"{"machines":{"a":null}}"#));
+        assert!(text(&later.try_recv().expect("a frame")).contains(r#"{"machines":{"a":null}}"#));
         for number in 0..RECENT_MAXIMUM {
             feed.show(map(json!({ "machines": { "a": number } })));
         }
         assert_eq!(locked(&feed.state).recent.len(), RECENT_MAXIMUM);
-        let (told, _) = feed.join(Some(first + 1));
-        assert!(text(&told[0]).contains("event: picture"), "that is too long ago");
+        let (diff, _) = feed.join(Some(first + 1));
+        assert!(text(&diff[0]).contains("event: picture"), "that is too long ago");
         feed.show(map(json!({ "machines": { "a": "x".repeat(RECENT_BYTES_MAXIMUM) } })));
         assert!(locked(&feed.state).recent.is_empty(), "that is too much to keep");
     }

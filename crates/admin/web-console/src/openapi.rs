@@ -16,7 +16,7 @@ use crate::api::{
         session::log_in,
         session::log_out,
         session::session,
-        cluster::picture,
+        cluster::snapshot,
         cluster::live,
         cluster::openapi,
         places::together,
@@ -92,7 +92,7 @@ mod tests {
         let committed = std::fs::read_to_string(path).unwrap_or_default();
         assert!(
             committed == document(),
-            "openapi.json is not that of the code: HAFEN_UPDATE=1 writes it anew"
+            "openapi.json does not match the code. Run with HAFEN_UPDATE=1 to regenerate it"
         );
     }
 }

@@ -37,7 +37,7 @@ impl Advice {
     pub fn text(&self) -> String {
         match self {
             Advice::LookAtNetwork => {
-                "This host sees no other host. Look at its own network first.".to_owned()
+                "This host sees no other host. Check its own network first.".to_owned()
             }
             Advice::ProceedWithout { host } => format!(
                 "Only if you have seen that {host} has no power, and it stays off: `hafen quorum proceed-without {host}`"

@@ -45,7 +45,7 @@ impl FailedDevice {
                 failed.action
             ),
             hint: Fix::RealDrill { host: target.to_owned() }.hint(|drill| {
-format!("Mend it, then prove it with {drill}, or, once {target} is back, accept it with `hafen fence forget {target}`")
+format!("Fix it, then test it with {drill}, or, once {target} is back, accept it with `hafen fence forget {target}`")
 }),
         }
     }
@@ -71,7 +71,7 @@ mod tests {
         assert_eq!(named(&[&failed, &[tried("f1", "status", true)]]), ["f1"], "to read is not to switch");
         assert_eq!(named(&[&failed, &[tried("f1", "reboot", true)]]), [""; 0]);
         assert_eq!(named(&[&[tried("f1", "off", true)], &[tried("f1", "status", false)]]), ["f1"]);
-        let told = failed_devices([("host2", failed.as_slice())].into_iter());
-        assert!(told[0].what.contains("(off of host2: no power)"), "{told:?}");
+        let reported = failed_devices([("host2", failed.as_slice())].into_iter());
+        assert!(reported[0].what.contains("(off of host2: no power)"), "{reported:?}");
     }
 }

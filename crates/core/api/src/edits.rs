@@ -103,7 +103,7 @@ fn patch(cib: &mut Cib, xml: &str) -> Result<(), Failure> {
         PatchError::Base { .. } | PatchError::Digest { .. } => Failure {
             kind: ErrorCode::Changed,
             message: error.to_string(),
-            hint: "read the configuration again and make the change anew".into(),
+            hint: "read the configuration again and repeat the change".into(),
         },
         error => Failure::invalid(error.to_string(), "give a patchset as `crm_diff` prints it"),
     };
@@ -172,7 +172,7 @@ fn set_pair(cib: &mut Cib, owner: NodeId, kind: &str, set_id: &str, name: &str, 
 
 /// Parses the XML of an edit.
 pub fn parse_fragment(xml: &str) -> Result<Document, Failure> {
-    Document::parse(xml).map_err(|error| Failure::invalid(error.to_string(), "mend the XML at that place"))
+    Document::parse(xml).map_err(|error| Failure::invalid(error.to_string(), "fix the XML at that position"))
 }
 
 fn not_found(message: String) -> Failure {

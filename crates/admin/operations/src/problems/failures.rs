@@ -7,11 +7,11 @@ use hafen_fix::Fix;
 use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::PauseReason;
 
-use super::{Act, Problem, Urgency, names, remotes};
-use crate::{Condition, Picture};
+use super::{OfferedAction, Problem, Urgency, names, remotes};
+use crate::{Condition, ClusterSnapshot};
 
-pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
-    let status = &picture.status;
+pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
+    let status = &snapshot.status;
     let is_own = |failure: &&FailedOperation| {
         !status.remote_nodes.iter().any(|node| remotes::is_part_of(node, failure))
     };
@@ -26,7 +26,7 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     for failures in
         alike(status.failed_operations.iter().filter(is_own).filter(|failure| !is_paused(failure)))
     {
-        all.extend(of_failures(picture, &failures, moment));
+        all.extend(of_failures(snapshot, &failures, moment));
     }
 }
 
@@ -49,17 +49,17 @@ fn alike<'f>(failures: impl Iterator<Item = &'f FailedOperation>) -> Vec<Vec<&'f
 
 /// Returns the problem for one group of equal failures.
 fn of_failures(
-    picture: &Picture,
+    snapshot: &ClusterSnapshot,
     failures: &[&FailedOperation],
     moment: &dyn Fn(u64) -> String,
 ) -> Option<Problem> {
     let first = failures.first()?;
-    let mut its = picture.resources.iter().enumerate().filter(|(_, one)| one.history == first.resource);
+    let mut its = snapshot.resources.iter().enumerate().filter(|(_, one)| one.history == first.resource);
     let known = its.next();
     // A failure counts as broken while it still affects the resource. Once that has recovered, it is only a leftover.
     let is_broken = known.into_iter().chain(its).any(|(at, one)| {
         let is_meant = |failure: &&FailedOperation| one.hosts.is_empty() || one.hosts.contains(&failure.host);
-        picture.conditions.get(at) == Some(&Condition::Wrong) && failures.iter().any(is_meant)
+        snapshot.conditions.get(at) == Some(&Condition::Wrong) && failures.iter().any(is_meant)
     });
     let mut details = Vec::new();
     for failure in failures {
@@ -69,7 +69,7 @@ fn of_failures(
         details.push(format!("{place}{when}, after {}{wrote}", readable(failure.took_ms)));
         details.extend(failure.output.lines().map(|line| format!("| {line}")));
     }
-    let idle = picture.idle().map(|(resource, _)| resource).filter(|one| one.history == first.resource);
+    let idle = snapshot.idle().map(|(resource, _)| resource).filter(|one| one.history == first.resource);
     let holds_up: Vec<String> = idle.map(|one| one.id.clone()).collect();
     let hosts: Vec<&str> = failures.iter().map(|failure| failure.host.as_str()).collect();
     let (urgency, condition) = match is_broken || first.task == "stop" || !holds_up.is_empty() {
@@ -80,12 +80,12 @@ fn of_failures(
     let name = known.map(|(_, one)| one.name.clone());
     let cleans = name.as_ref().unwrap_or(&first.resource);
     let waits =
-        picture.waits_for(cleans).map(|what| format!(". {cleans} waits for {what}")).unwrap_or_default();
+        snapshot.waits_for(cleans).map(|what| format!(". {cleans} waits for {what}")).unwrap_or_default();
     let how = how + &waits;
     let hint =
-        Fix::CleanUp { resource: cleans.clone() }.hint(|command| format!("{command} once it is mended"));
+        Fix::CleanUp { resource: cleans.clone() }.hint(|command| format!("{command} once it is fixed"));
     Some(Problem {
-        act: name.clone().map(|resource| Act::CleanUp { resource }),
+        act: name.clone().map(|resource| OfferedAction::CleanUp { resource }),
         since_ms: failures.iter().map(|failure| failure.at.saturating_mul(1000)).min(),
         details,
         holds_up,

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
 use hafen_fix::Fix;
 
-use super::{Act, Problem, Urgency, names};
-use crate::picture::condition_of_host;
-use crate::{Condition, Picture};
+use super::{OfferedAction, Problem, Urgency, names};
+use crate::snapshot::condition_of_host;
+use crate::{Condition, ClusterSnapshot};
 
-pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
-    let status = &picture.status;
+pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
+    let status = &snapshot.status;
     all.extend(last_one(&status.hosts));
     for host in &status.hosts {
         let condition = condition_of_host(host);
@@ -18,16 +18,16 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
             // Without quorum, this host can neither know the other's state nor recover anything. The missing quorum is the
             // problem.
             Condition::Wrong
-                if host.state == NodeState::Unclean && !picture.sees_all() && !is_seen_to(picture, host) => {}
-            Condition::Wrong => all.push(lost(picture, host, moment)),
+                if host.state == NodeState::Unclean && !snapshot.sees_all() && !is_seen_to(snapshot, host) => {}
+            Condition::Wrong => all.push(lost(snapshot, host, moment)),
             Condition::Warn | Condition::Busy => {
                 let is_joining = condition == Condition::Busy;
                 let (urgency, kind) =
-                    if is_joining { (Urgency::Mending, "joining") } else { (Urgency::Risk, "host") };
+                    if is_joining { (Urgency::Recovering, "joining") } else { (Urgency::Risk, "host") };
                 let cause = format!("{} is {}", host.name, host.state);
                 let problem = Problem::new(urgency, condition, kind, cause, &host.reason);
-                let is_away = host.state == NodeState::Offline && picture.sees_all();
-                let fix = if is_away { "Start it, or mend its network: it joins by itself" } else { "" };
+                let is_away = host.state == NodeState::Offline && snapshot.sees_all();
+                let fix = if is_away { "Start it, or fix its network: it joins by itself" } else { "" };
                 all.push(Problem { host: Some(host.name.clone()), fix: fix.to_owned(), ..problem });
             }
             _ => {}
@@ -36,24 +36,24 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     // Only the newest fencing of each host counts. That of a lost host is in the host's row, and an ended one is irrelevant once
     // the host is back.
     let mut seen = BTreeSet::new();
-    for record in picture.fencings.iter().rev() {
+    for record in snapshot.fencings.iter().rev() {
         if !seen.insert(&record.target) || record.outcome == FenceOutcome::Succeeded {
             continue;
         }
-        let host = picture.nodes().find(|host| host.name == record.target);
-        let is_told = host.is_some_and(|host| condition_of_host(host) == Condition::Wrong);
+        let host = snapshot.nodes().find(|host| host.name == record.target);
+        let is_listed = host.is_some_and(|host| condition_of_host(host) == Condition::Wrong);
         let is_back = host.is_some_and(|host| host.state != NodeState::Offline);
-        if is_told || is_back && record.outcome != FenceOutcome::Pending {
+        if is_listed || is_back && record.outcome != FenceOutcome::Pending {
             continue;
         }
         let (condition, cause) = fencing_words(record);
         let is_pending = record.outcome == FenceOutcome::Pending;
-        let urgency = if is_pending { Urgency::Mending } else { Urgency::Leftover };
+        let urgency = if is_pending { Urgency::Recovering } else { Urgency::Leftover };
         let target = record.target.clone();
         all.push(Problem {
             details: fencing_details(record, moment),
             since_ms: Some(record.began_ms),
-            act: (!is_pending).then(|| Act::ForgetFencings { host: target.clone() }),
+            act: (!is_pending).then(|| OfferedAction::ForgetFencings { host: target.clone() }),
             host: Some(target),
             ..Problem::new(urgency, condition, "fencing", cause, "")
         });
@@ -61,10 +61,10 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
 }
 
 /// Whether a lost host is being fenced, or could not be fenced.
-pub(super) fn is_seen_to(picture: &Picture, host: &HostReport) -> bool {
-    let last = picture.fencings.iter().rev().find(|record| record.target == host.name);
+pub(super) fn is_seen_to(snapshot: &ClusterSnapshot, host: &HostReport) -> bool {
+    let last = snapshot.fencings.iter().rev().find(|record| record.target == host.name);
     let is_tried = last.is_some_and(|record| record.outcome != FenceOutcome::Succeeded);
-    let mut gaps = picture.status.protection.iter();
+    let mut gaps = snapshot.status.protection.iter();
     is_tried || gaps.any(|gap| gap.host.as_ref() == Some(&host.name))
 }
 
@@ -83,13 +83,13 @@ fn last_one(hosts: &[HostReport]) -> Option<Problem> {
 }
 
 /// Returns the problem for a host that is gone and not known to be off, or whose daemon is gone.
-pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) -> String) -> Problem {
+pub(super) fn lost(snapshot: &ClusterSnapshot, host: &HostReport, moment: &dyn Fn(u64) -> String) -> Problem {
     let name = &host.name;
-    let status = &picture.status;
+    let status = &snapshot.status;
     let gap = status.protection.iter().find(|gap| gap.host.as_ref() == Some(name));
-    let record = picture.fencings.iter().rev().find(|record| record.target == *name);
+    let record = snapshot.fencings.iter().rev().find(|record| record.target == *name);
     let record = record.filter(|record| record.outcome != FenceOutcome::Succeeded);
-    let its = picture.fencings.iter().rev().filter(|record| record.target == *name);
+    let its = snapshot.fencings.iter().rev().filter(|record| record.target == *name);
     let first_try = its.take_while(|record| record.outcome != FenceOutcome::Succeeded).last();
     let mut why = host.reason.clone();
     if let Some(record) = record {
@@ -97,16 +97,16 @@ pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) ->
         why = if why.is_empty() { words } else { format!("{why}; {words}") };
     }
     // A host that is cut off cannot know that another host's resources are down. Those of a host without a daemon keep running.
-    let down = picture.lost_with(name).filter(|_| picture.sees_all() && host.state != NodeState::DaemonLost);
+    let down = snapshot.lost_with(name).filter(|_| snapshot.sees_all() && host.state != NodeState::DaemonLost);
     let mut holds_up: Vec<String> = down.map(|resource| resource.id.clone()).collect();
     if gap.is_some() {
-        let waits = picture.idle().filter(|(resource, _)| picture.failures_of(resource).next().is_none());
+        let waits = snapshot.idle().filter(|(resource, _)| snapshot.failures_of(resource).next().is_none());
         holds_up.extend(waits.map(|(resource, _)| resource.id.clone()));
     }
     // A daemon that was stopped does not come back by itself.
     let waits = host.state == NodeState::DaemonLost && host.attributes.contains_key(LEFT_RUNNING);
-    let special = record.and_then(|record| special_fix(picture, record));
-    let urgency = if gap.is_some() || waits || special.is_some() { Urgency::Human } else { Urgency::Mending };
+    let special = record.and_then(|record| special_fix(snapshot, record));
+    let urgency = if gap.is_some() || waits || special.is_some() { Urgency::Human } else { Urgency::Recovering };
     let cause = match host.state {
         NodeState::DaemonLost => format!("the daemon of {name} is lost"),
         _ => format!("{name} is lost"),
@@ -122,7 +122,7 @@ pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) ->
 }
 
 /// Returns the next step if no device is broken: an operator has to fence the host, or the device's proof is too weak.
-fn special_fix(picture: &Picture, record: &FenceRecord) -> Option<String> {
+fn special_fix(snapshot: &ClusterSnapshot, record: &FenceRecord) -> Option<String> {
     let target = &record.target;
     if record.outcome == FenceOutcome::TooWeak {
         return Some(format!(
@@ -131,7 +131,7 @@ fn special_fix(picture: &Picture, record: &FenceRecord) -> Option<String> {
         ));
     }
     let agents =
-        picture.status.resources.iter().filter_map(|resource| resource.agent.strip_prefix("stonith:"));
+        snapshot.status.resources.iter().filter_map(|resource| resource.agent.strip_prefix("stonith:"));
     let by =
         record.by.as_ref().filter(|_| agents.collect::<BTreeSet<_>>() == BTreeSet::from(["meatware"]))?;
     Some(format!(

@@ -1,8 +1,8 @@
 //! Key handling.
 
 use hafen_api::{Alarm, FenceOutcome};
-use hafen_operations::Act;
-use hafen_tui::{Answer, Ask, Screen, View};
+use hafen_operations::OfferedAction;
+use hafen_tui::{ScreenReply, ScreenRequest, Screen, View};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use crate::cluster::{Cluster, event};
@@ -21,10 +21,10 @@ fn chosen(screen: &Screen) -> String {
 #[test]
 fn keys_that_end_it() {
     let mut screen = screen_of(&Cluster::healthy());
-    assert_eq!(press(&mut screen, "q"), Some(Ask::Quit));
+    assert_eq!(press(&mut screen, "q"), Some(ScreenRequest::Quit));
     let control_c = KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL);
     press(&mut screen, "/x");
-    assert_eq!(screen.handle(control_c), Some(Ask::Quit), "whatever is open");
+    assert_eq!(screen.handle(control_c), Some(ScreenRequest::Quit), "whatever is open");
 }
 
 #[test]
@@ -36,10 +36,10 @@ fn the_chosen_resource_stays_chosen_when_others_come_and_go() {
     let mut other = Cluster::new(3);
     other.machine("aaa", Some("host1"));
     other.machine("web", Some("host2"));
-    screen.show(other.picture());
+    screen.show(other.snapshot());
     assert_eq!(chosen(&screen), "web");
     cluster.forget("web");
-    screen.show(cluster.picture());
+    screen.show(cluster.snapshot());
     assert_eq!(chosen(&screen), "web");
 }
 
@@ -51,8 +51,8 @@ fn what_is_folded_stays_folded() {
     press(&mut screen, "jjj\n");
     assert_eq!(chosen(&screen), "shop");
     assert!(!seen(&screen, 80, 24).contains("store"));
-    screen.show(cluster.picture());
-    assert!(!seen(&screen, 80, 24).contains("store"), "also with a new picture");
+    screen.show(cluster.snapshot());
+    assert!(!seen(&screen, 80, 24).contains("store"), "also with a new snapshot");
     assert!(!seen(&screen, 80, 24).contains("ping"), "a clone in which nothing is wrong is folded by itself");
     press(&mut screen, " j ");
     let seen = seen(&screen, 80, 24);
@@ -79,7 +79,7 @@ fn what_is_stopped_on_purpose_is_shown_when_it_is_asked_for() {
         "{after}"
     );
     let mut screen = Screen::new(View { with_idle: true, ..View::default() });
-    screen.show(Cluster::healthy().picture());
+    screen.show(Cluster::healthy().snapshot());
     assert!(seen(&screen, 80, 24).contains(" old "), "or from the beginning");
 }
 
@@ -126,9 +126,9 @@ fn a_filter_looks_at_names_states_and_hosts() {
 #[test]
 fn an_explanation_is_asked_for_and_read() {
     let mut screen = screen_of(&Cluster::healthy());
-    assert_eq!(press(&mut screen, "je"), Some(Ask::Explain { resource: "mail".into() }));
+    assert_eq!(press(&mut screen, "je"), Some(ScreenRequest::Explain { resource: "mail".into() }));
     assert_eq!(press(&mut screen, "e"), None, "it is asked for once");
-    screen.answer(Answer::Explained { resource: "mail".into(), text: Ok("Because.".into()) });
+    screen.answer(ScreenReply::Explained { resource: "mail".into(), text: Ok("Because.".into()) });
     assert!(seen(&screen, 80, 24).contains("Because."));
     assert_eq!(press(&mut screen, "q"), None, "back, not out");
     assert_eq!(chosen(&screen), "mail");
@@ -138,11 +138,11 @@ fn an_explanation_is_asked_for_and_read() {
 fn an_answer_that_nobody_waits_for_is_dropped() {
     let mut screen = screen_of(&Cluster::healthy());
     press(&mut screen, "e\u{1b}");
-    screen.answer(Answer::Explained { resource: "db".into(), text: Ok("Because.".into()) });
+    screen.answer(ScreenReply::Explained { resource: "db".into(), text: Ok("Because.".into()) });
     assert!(!seen(&screen, 80, 24).contains("Because."));
     press(&mut screen, "c\u{1b}");
-    let act = Act::CleanUp { resource: "db".into() };
-    screen.answer(Answer::Previewed { act: act.clone(), lines: Ok(vec!["forgets".into()]) });
+    let act = OfferedAction::CleanUp { resource: "db".into() };
+    screen.answer(ScreenReply::Previewed { act: act.clone(), lines: Ok(vec!["forgets".into()]) });
     assert_eq!(press(&mut screen, "y"), None, "nothing that was left is done");
 }
 
@@ -152,17 +152,17 @@ fn a_move_is_made_after_its_preview_and_a_yes_alone() {
     assert_eq!(press(&mut screen, "m"), None);
     let hosts = seen(&screen, 80, 24);
     assert!(!hosts.contains("host1 "), "where it runs it is not moved: {hosts}");
-    let act = Act::Move { resource: "db".into(), host: "host3".into() };
-    assert_eq!(press(&mut screen, "j\n"), Some(Ask::Preview(act.clone())));
+    let act = OfferedAction::Move { resource: "db".into(), host: "host3".into() };
+    assert_eq!(press(&mut screen, "j\n"), Some(ScreenRequest::Preview(act.clone())));
     assert_eq!(press(&mut screen, "y"), None, "not before it is seen what it leads to");
-    screen.answer(Answer::Previewed { act: act.clone(), lines: Ok(vec!["Move db".into()]) });
+    screen.answer(ScreenReply::Previewed { act: act.clone(), lines: Ok(vec!["Move db".into()]) });
     assert_eq!(press(&mut screen, "\n"), None, "Enter is no yes");
     assert_eq!(press(&mut screen, "n"), None);
     assert!(seen(&screen, 80, 24).contains("Cancelled: nothing was changed"));
     press(&mut screen, "mj\n");
-    screen.answer(Answer::Previewed { act: act.clone(), lines: Ok(vec!["Move db".into()]) });
-    assert_eq!(press(&mut screen, "y"), Some(Ask::Act(act.clone())));
-    screen.answer(Answer::Acted { act, said: Ok("A constraint stays.".into()) });
+    screen.answer(ScreenReply::Previewed { act: act.clone(), lines: Ok(vec!["Move db".into()]) });
+    assert_eq!(press(&mut screen, "y"), Some(ScreenRequest::Act(act.clone())));
+    screen.answer(ScreenReply::Acted { act, output: Ok("A constraint stays.".into()) });
     let after = seen(&screen, 80, 24);
     assert!(after.contains("DONE: Move db to host3. A constraint stays."), "{after}");
 }
@@ -170,11 +170,11 @@ fn a_move_is_made_after_its_preview_and_a_yes_alone() {
 #[test]
 fn what_is_refused_is_read_with_its_reason() {
     let mut screen = screen_of(&Cluster::healthy());
-    let act = Act::CleanUp { resource: "db".into() };
-    assert_eq!(press(&mut screen, "c"), Some(Ask::Preview(act.clone())));
-    screen.answer(Answer::Previewed { act: act.clone(), lines: Ok(vec!["forgets".into()]) });
-    assert_eq!(press(&mut screen, "y"), Some(Ask::Act(act.clone())));
-    screen.answer(Answer::Acted { act, said: Err("Permission denied".into()) });
+    let act = OfferedAction::CleanUp { resource: "db".into() };
+    assert_eq!(press(&mut screen, "c"), Some(ScreenRequest::Preview(act.clone())));
+    screen.answer(ScreenReply::Previewed { act: act.clone(), lines: Ok(vec!["forgets".into()]) });
+    assert_eq!(press(&mut screen, "y"), Some(ScreenRequest::Act(act.clone())));
+    screen.answer(ScreenReply::Acted { act, output: Err("Permission denied".into()) });
     let seen = seen(&screen, 80, 24);
     assert!(seen.contains("Clean up db: failed") && seen.contains("Permission denied"), "{seen}");
 }
@@ -194,7 +194,7 @@ fn a_failure_is_cleaned_up_where_it_is_read() {
         }
         press(&mut screen, "j");
     }
-    assert_eq!(asked, Some(Ask::Preview(Act::CleanUp { resource: "mail".into() })));
+    assert_eq!(asked, Some(ScreenRequest::Preview(OfferedAction::CleanUp { resource: "mail".into() })));
 }
 
 #[test]
@@ -206,13 +206,13 @@ fn alarms_and_fencings_are_acknowledged_where_they_are_read() {
     let mut screen = screen_of(&cluster);
     let first = seen(&screen, 80, 24);
     assert!(first.contains("! db ran on host1 and host2 at the same time"), "{first}");
-    let act = Act::Acknowledge { resource: "db".into() };
-    assert_eq!(press(&mut screen, "fc"), Some(Ask::Preview(act.clone())));
-    screen.answer(Answer::Previewed {
+    let act = OfferedAction::Acknowledge { resource: "db".into() };
+    assert_eq!(press(&mut screen, "fc"), Some(ScreenRequest::Preview(act.clone())));
+    screen.answer(ScreenReply::Previewed {
         act: act.clone(),
         lines: Ok(vec!["Have you checked its disks?".into()]),
     });
-    assert_eq!(press(&mut screen, "y"), Some(Ask::Act(act)));
+    assert_eq!(press(&mut screen, "y"), Some(ScreenRequest::Act(act)));
     let mut cluster = Cluster::healthy();
     cluster.fencing("host2", FenceOutcome::Failed, Some("login failed"));
     let back = seen(&screen_of(&cluster), 80, 24);
@@ -221,7 +221,7 @@ fn alarms_and_fencings_are_acknowledged_where_they_are_read() {
     let mut screen = screen_of(&cluster);
     let lost = seen(&screen, 80, 24);
     assert!(lost.contains("login failed"), "{lost}");
-    assert_eq!(press(&mut screen, "ffc"), Some(Ask::Preview(Act::ForgetFencings { host: "host2".into() })));
+    assert_eq!(press(&mut screen, "ffc"), Some(ScreenRequest::Preview(OfferedAction::ForgetFencings { host: "host2".into() })));
 }
 
 #[test]

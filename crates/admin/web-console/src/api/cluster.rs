@@ -64,8 +64,8 @@ pub(crate) async fn live(
     let token = token(&headers).unwrap_or_default().to_owned();
     let page = Page { console, token, first: first.into_iter(), later };
     let body = Body::from_stream(stream::unfold(page, |mut page| async move {
-        let told = page.next().await?;
-        Some((Ok::<Bytes, std::convert::Infallible>(told), page))
+        let frame = page.next().await?;
+        Some((Ok::<Bytes, std::convert::Infallible>(frame), page))
     }));
     ([(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store")], body).into_response()
 }
@@ -81,13 +81,13 @@ struct Page {
 impl Page {
     /// Returns the next server-sent event. `None` ends the stream: the page has fallen too far behind, or its session has ended.
     async fn next(&mut self) -> Option<Bytes> {
-        if let Some(told) = self.first.next() {
-            return Some(told);
+        if let Some(frame) = self.first.next() {
+            return Some(frame);
         }
-        let told = tokio::time::timeout(SESSION_INTERVAL, self.later.recv()).await;
+        let frame = tokio::time::timeout(SESSION_INTERVAL, self.later.recv()).await;
         self.console.sessions().user(&self.token, std::time::Instant::now())?;
-        match told {
-            Ok(told) => told.ok(),
+        match frame {
+            Ok(frame) => frame.ok(),
             // An empty comment of the event stream, as a keep-alive.
             Err(_) => Some(Bytes::from_static(b":\n\n")),
         }

@@ -358,7 +358,7 @@ pub(crate) async fn job(
     user: User,
     Path(number): Path<u64>,
 ) -> Result<Json<Job>, ApiError> {
-    let text = "The console does not know how that has ended: it was restarted. Look at the board";
+    let text = "The console was restarted, so the result of this job is unknown. Check the board";
     console
         .jobs()
         .get(&user.name, number)

@@ -235,7 +235,7 @@ pub(crate) async fn confirm_off(
         let advice = cluster.running()?.status().map_err(Failure::from)?.advice;
         let asks = asks_for(&advice, &host);
         if asks != word.asks.as_deref() {
-            let text = "The cluster asks for something else now: look again";
+            let text = "The cluster now needs a different confirmation. Review the host again";
             return Err(ApiError::new(StatusCode::CONFLICT, RefusalCode::Changed, text));
         }
         let record = if asks == Some(PROCEED) {

@@ -250,7 +250,7 @@ fn agreed(proposed: &ProposalsRequest, outcome: Outcome) -> Result<Outcome, ApiE
         );
     }
     if outcome.stopped > 1 && proposed.stops != Some(outcome.stopped) {
-        return refused(RefusalCode::Stops, "This stops more than one resource: say how many", outcome);
+        return refused(RefusalCode::Stops, "This stops more than one resource. Confirm how many", outcome);
     }
     Ok(outcome)
 }

@@ -94,7 +94,7 @@ async fn carry(console: &Console, token: &str, socket: &mut WebSocket, stream: U
     loop {
         tokio::select! {
             read = stream.read(&mut buffer) => {
-                let Ok(length @ 1..) = read else { return "The machine has ended its console".to_owned() };
+                let Ok(length @ 1..) = read else { return "The VM has closed its console".to_owned() };
                 let message = Message::Binary(Bytes::copy_from_slice(&buffer[..length]));
                 if !matches!(tokio::time::timeout(STALL_TIMEOUT, socket.send(message)).await, Ok(Ok(()))) {
                     return "This page was too slow".to_owned();
@@ -108,7 +108,7 @@ async fn carry(console: &Console, token: &str, socket: &mut WebSocket, stream: U
                     Some(Ok(Message::Close(_)) | Err(_)) | None => return String::new(),
                 };
                 if !matches!(tokio::time::timeout(STALL_TIMEOUT, stream.write_all(&typed)).await, Ok(Ok(()))) {
-                    return "The machine takes no input".to_owned();
+                    return "The VM accepts no input".to_owned();
                 }
             }
             _ = look.tick() => {

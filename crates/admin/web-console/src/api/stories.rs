@@ -105,7 +105,7 @@ fn is_own(cluster: &mut Cluster, host: &str) -> Result<bool, Failure> {
 
 fn happenings(events: &[Event]) -> Vec<LogEntry> {
     let mut stories: BTreeMap<u64, u64> = BTreeMap::new();
-    let (mut told, mut losses) = (Vec::new(), BTreeSet::new());
+    let (mut entries, mut losses) = (Vec::new(), BTreeSet::new());
     let mut unplanned = None;
     for event in events {
         // Of several causes, the loss of a host matters most, and then the last one.
@@ -128,8 +128,8 @@ fn happenings(events: &[Event]) -> Vec<LogEntry> {
         }
         if is_shown(event) || event.kind == EventKind::Plan {
             let has_failed = event.result == Some(EventResult::Failed);
-            told.push(LogEntry {
-                told: event.into(),
+            entries.push(LogEntry {
+                view: event.into(),
                 story,
                 operation: event.operation.clone(),
                 has_failed,
@@ -137,7 +137,7 @@ fn happenings(events: &[Event]) -> Vec<LogEntry> {
             });
         }
     }
-    told
+    entries
 }
 
 /// The last 4,096 events of a host, without routine. By default that is the coordinator, which also has the plans.

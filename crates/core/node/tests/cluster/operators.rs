@@ -132,7 +132,7 @@ fn who_goes_on_without_several_hosts_says_so_of_all_of_them() {
     world.boot(HostId(1));
     world.pass(60_000);
     let first = world.status(1);
-    assert!(first.waiting_for.as_ref().is_some_and(|text| text.contains("Look at its own network first")));
+    assert!(first.waiting_for.as_ref().is_some_and(|text| text.contains("Check its own network first")));
     let named = |status: &hafen_api::StatusReport| {
         let hosts = status.advice.iter().filter_map(|advice| advice.needs_off().map(str::to_string));
         hosts.collect::<Vec<String>>()

@@ -20,7 +20,7 @@ struct Scene {
     resource: String,
     on_host: String,
     on_node: String,
-    said: &'static str,
+    remote_state: &'static str,
 }
 
 impl Scene {
@@ -40,7 +40,7 @@ impl Scene {
             ..StatusReport::default()
         };
         let resource = format!(r#"<primitive id="far" {REMOTE}/>"#);
-        Self { status, resource, on_host: String::new(), on_node: String::new(), said: "true" }
+        Self { status, resource, on_host: String::new(), on_node: String::new(), remote_state: "true" }
     }
 
     fn connected(state: &str, reason: &str) -> Self {
@@ -59,8 +59,8 @@ impl Scene {
         self
     }
 
-    fn picture(&self) -> Picture {
-        let Self { resource, on_host, on_node, said, .. } = self;
+    fn snapshot(&self) -> ClusterSnapshot {
+        let Self { resource, on_host, on_node, remote_state, .. } = self;
         let xml = format!(
             r##"<cib validate-with="pacemaker-4.0" have-quorum="1" dc-uuid="1"><configuration><crm_config/>
             <nodes><node id="1" uname="a"/><node id="far" uname="far" type="remote"/></nodes>
@@ -68,16 +68,16 @@ impl Scene {
             <constraints><rsc_location id="l" rsc="web" node="a" score="-INFINITY"/></constraints></configuration><status>
             <node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="1">
             <lrm_resources>{}{on_host}</lrm_resources></lrm></node_state>
-            <node_state id="far" uname="far" remote_node="true" in_ccm="{}" hafen_remote="{said}"><lrm id="far">
+            <node_state id="far" uname="far" remote_node="true" in_ccm="{}" hafen_remote="{remote_state}"><lrm id="far">
             <lrm_resources>{on_node}</lrm_resources></lrm></node_state></status></cib>"##,
             start("power", r#"class="stonith" type="fence_x""#, 0),
             !on_node.is_empty(),
         );
-        Picture::of(self.status.clone(), &Cib::parse(&xml).expect("a CIB"), Vec::new(), 1_700_000_000)
+        ClusterSnapshot::of(self.status.clone(), &Cib::parse(&xml).expect("a CIB"), Vec::new(), 1_700_000_000)
     }
 
     fn rows(&self) -> Vec<(Urgency, String)> {
-        let all = crate::problems(&self.picture(), &|_| "then".to_owned());
+        let all = crate::problems(&self.snapshot(), &|_| "then".to_owned());
         all.into_iter().map(|one| (one.urgency, one.text_with_fix())).collect()
     }
 }
@@ -93,13 +93,13 @@ fn a_resource_on_a_healthy_node_is_no_problem() {
 fn a_lost_node_is_one_row_with_what_is_down() {
     let scene = Scene::connected("unclean", "it does not answer").failed("monitor");
     let text = "the remote node far is lost: it does not answer. Affected: web. If it stays so, check far and its network";
-    assert_eq!(scene.rows(), [(Urgency::Mending, text.to_owned())]);
+    assert_eq!(scene.rows(), [(Urgency::Recovering, text.to_owned())]);
 }
 
 #[test]
 fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
     let mut scene =
-        Scene { said: "doubted", ..Scene::new("unclean", "no host is connected to it") }.failed("start");
+        Scene { remote_state: "doubted", ..Scene::new("unclean", "no host is connected to it") }.failed("start");
     let web = ResourceReport {
         id: "web".into(),
         state: "unknown".into(),
@@ -107,7 +107,7 @@ fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
         ..ResourceReport::default()
     };
     scene.status.resources.push(web);
-    let (what, fix) = ("far is lost".to_owned(), "Mend its fence device".to_owned());
+    let (what, fix) = ("far is lost".to_owned(), "Fix its fence device".to_owned());
     scene.status.protection.push(ProtectionGap {
         extent: GapExtent::Off,
         what,
@@ -116,7 +116,7 @@ fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
         host: Some("far".into()),
     });
     let text =
-        "the remote node far is lost: no host is connected to it. Affected: web. Mend its fence device";
+        "the remote node far is lost: no host is connected to it. Affected: web. Fix its fence device";
     assert_eq!(scene.rows(), [(Urgency::Human, text.to_owned())]);
 }
 
@@ -126,8 +126,8 @@ fn an_offline_node_that_is_tried_again_is_one_calm_row() {
         Scene { on_host: start("far", REMOTE, 1), ..Scene::new("offline", "its connection is stopped") }
             .failed("start");
     let text = "the remote node far is offline: it does not answer, and is tried again. Affected: web. \
-                Start it, or mend its network: it is connected by itself";
-    assert_eq!(scene.rows(), [(Urgency::Mending, text.to_owned())]);
+                Start it, or fix its network: it reconnects by itself";
+    assert_eq!(scene.rows(), [(Urgency::Recovering, text.to_owned())]);
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn a_guest_node_that_is_off_with_its_machine_names_the_machine() {
     );
     let mut scene = Scene { resource, ..Scene::new("offline", "its connection is stopped") };
     scene.status.remote_nodes[0].machine = Some("vm".into());
-    let text = "the guest node far is offline: its machine vm is configured to be stopped. Affected: web. \
+    let text = "the guest node far is offline: its VM vm is configured to be stopped. Affected: web. \
                 `hafen crm resource start vm` starts it";
     assert_eq!(scene.rows(), [(Urgency::Stuck, text.to_owned())]);
 }
