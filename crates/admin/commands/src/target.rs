@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
+use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, report_waits};
 use hafen_membership::interrupted;
 use hafen_system::Paths;
 
@@ -27,7 +27,7 @@ impl Connection {
 
 /// Connects to the first that applies: the daemons that the program supplies, the socket in `HAFEN_SOCKET`, the local daemon.
 pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
-    tell_waits(true);
+    report_waits(true);
     let timeout = connection.timeout();
     if let Some(daemons) = &connection.daemons {
         return daemons.connect(timeout);
@@ -47,7 +47,7 @@ pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
     Client::connect(own, timeout).map_err(explained)
 }
 
-/// Returns a function that connects anew with each call, for a server. `name` stands for the socket in its errors.
+/// Returns a function that reconnects with each call, for a server. `name` stands for the socket in its errors.
 pub fn connector(
     daemons: Arc<dyn Daemons>,
     name: String,
