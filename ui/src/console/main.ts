@@ -83,7 +83,7 @@ function connect(): void {
   };
   if (kind === 'serial') {
     opened.addEventListener('open', () => {
-      statusLine.textContent = 'It has said nothing yet: press Enter. One person at a time can use it.';
+      statusLine.textContent = 'No output yet: press Enter. One person at a time can use it.';
     });
     opened.addEventListener('message', ({ data }) => {
       isThere();

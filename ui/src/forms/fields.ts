@@ -20,13 +20,13 @@ export const OF_CLONES = [
   field('interleave', 'boolean', 'What depends on it waits only for the instance on its own host.', 'false'),
   field('ordered', 'boolean', 'The instances start one after the other.', 'false'),
   field('promotable', 'boolean', 'Some instances are promoted, such as the primary of DRBD.', 'false'),
-  field('globally-unique', 'boolean', 'Each instance does something else, and is told its number.', 'false'),
+  field('globally-unique', 'boolean', 'Each instance does something else, and receives its number.', 'false'),
   field('clone-max', 'integer', 'How many instances run.', 'one for each host'),
   field('clone-node-max', 'integer', 'How many instances one host runs.', '1'),
   field('clone-min', 'integer', 'So many instances must run before what is ordered after it starts.', '0'),
   field('promoted-max', 'integer', 'How many instances are promoted.', '1'),
   field('promoted-node-max', 'integer', 'How many of them one host runs.', '1'),
-  field('notify', 'boolean', 'The instances are told before and after another starts or stops.', 'false'),
+  field('notify', 'boolean', 'The instances are notified before and after another starts or stops.', 'false'),
 ];
 
 export const OF_OPERATIONS = [

@@ -17,7 +17,7 @@ test('the curve ends at the right, and has gaps', () => {
   expect(path([], 59, 12)).toBe('');
 });
 
-test('it is told in words, too', () => {
+test('it is described in words, too', () => {
   expect(inWords([])).toBe('');
   expect(inWords([3, null, 9])).toBe('CPU in the last 3 min: 3 to 9 %, 6 % on average');
   expect(inWords(Array<number>(MINUTES).fill(2))).toBe('CPU in the last hour: 2 %');

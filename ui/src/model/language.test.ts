@@ -105,32 +105,32 @@ test('secrets are not kept', () => {
 });
 
 test('a constraint is a sentence that says the same again, or else stays text', () => {
-  const said = (text: string) => {
+  const described = (text: string) => {
     const sentence = sentenceOf(parse(text));
     if (sentence) expect(sentenceOf(wordsOf(sentence))).toEqual(sentence);
     return sentence && inWords(sentence);
   };
-  shown.flatMap(statements).forEach(({ words }) => said(print(words)));
-  expect(said('location l a -inf: n1')).toBe('a never runs on n1.');
-  expect(said('location l a rule -inf: not_defined pingd or pingd number:lte 0')).toBe(
+  shown.flatMap(statements).forEach(({ words }) => described(print(words)));
+  expect(described('location l a -inf: n1')).toBe('a never runs on n1.');
+  expect(described('location l a rule -inf: not_defined pingd or pingd number:lte 0')).toBe(
     'a never runs on hosts where pingd is not set or pingd is at most 0.',
   );
-  expect(said('colocation c inf: a b:Promoted')).toBe('a runs only where the promoted b runs.');
-  expect(said('colocation c inf: a b c')).toBe('a, b and c run together.');
-  expect(said('colocation c 1000000: a b node-attribute=site')).toBe(
+  expect(described('colocation c inf: a b:Promoted')).toBe('a runs only where the promoted b runs.');
+  expect(described('colocation c inf: a b c')).toBe('a, b and c run together.');
+  expect(described('colocation c 1000000: a b node-attribute=site')).toBe(
     'a runs only where b runs (on any host with the same site).',
   );
-  expect(said('location l a rule $role=Master -inf: date lt 2020-01-01')).toBe(
+  expect(described('location l a rule $role=Master -inf: date lt 2020-01-01')).toBe(
     'The promoted a never runs on hosts where it is before 2020-01-01.',
   );
-  expect(said('location l a 0: n1')).toBe('a does not mind n1.');
-  expect(said('order o Serialize: a b')).toBe('Never at the same time: start a and start b.');
-  expect(said('order o a:promote b:start')).toBe('First promote a, then start b: always.');
+  expect(described('location l a 0: n1')).toBe('a does not mind n1.');
+  expect(described('order o Serialize: a b')).toBe('Never at the same time: start a and start b.');
+  expect(described('order o a:promote b:start')).toBe('First promote a, then start b: always.');
   for (const text of [
     'order o ( a b ) c',
     'location l /a.*/ 1: n1',
     'location l a rule date spec hours=9',
     'location l a rule defined x rule defined y',
   ])
-    expect(said(text)).toBeNull();
+    expect(described(text)).toBeNull();
 });

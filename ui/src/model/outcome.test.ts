@@ -32,13 +32,13 @@ test('who cannot leave is named first', () => {
 
 test('the tray tells it in a line', () => {
   const changes = [{ words: 'Clean up the failures of wiki', command: null }];
-  const told = inLine({ ...outcome(0, line('starts', 'wiki', { to: 'host2' })), changes });
-  expect(told).toBe('Clean up the failures of wiki. wiki starts on host2. Nothing is interrupted.');
+  const text = inLine({ ...outcome(0, line('starts', 'wiki', { to: 'host2' })), changes });
+  expect(text).toBe('Clean up the failures of wiki. wiki starts on host2. Nothing is interrupted.');
   const restart = { ...outcome(1, line('restarts', 'wiki')), changes: [{ words: 'Restart wiki', command: null }] };
   expect(inLine(restart)).toBe('Restart wiki. One that runs is interrupted.');
 });
 
-test('each is told with its way', () => {
+test('each is described with its way', () => {
   const way = { from: 'host1', to: 'host2' };
   expect(place(line('moves-live', 'wiki', way))).toBe('from host1 to host2');
   expect(place(line('restarts', 'mail', way))).toBe('from host1 to host2, stopped meanwhile');

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { folded, touched } from './past';
 import type { Past } from './types';
 
-test('what is repeated is told once', () => {
+test('what is repeated is described once', () => {
   const event = (number: number, text: string): Past => ({
     number,
     text,
@@ -20,7 +20,7 @@ test('what is repeated is told once', () => {
   expect(folded([event(600_000, 'fails'), event(1, 'fails')], 9)).toHaveLength(2);
 });
 
-test('changes are told without the words of XML', () => {
+test('changes are described without the words of XML', () => {
   expect(
     touched(['new nvpair a', 'new rsc_location cli-prefer-web', 'deleted rsc_order o', 'new primitive vm1']),
   ).toEqual(['new vm1', 'new option a', 'moved web', 'deleted order o']);

@@ -30,10 +30,10 @@ test('each part is a sentence', () => {
 });
 
 test('a long cause is cut at its first pause', () => {
-  const long = `The fence device failed (off of host2: ${'x'.repeat(90)}). Mend it`;
+  const long = `The fence device failed (off of host2: ${'x'.repeat(90)}). Repair it`;
   const { cause, rest } = inSentences(problem({ cause: long }));
   expect(cause).toBe('The fence device failed');
-  expect(rest).toEqual([`off of host2: ${'x'.repeat(90)}.`, 'Mend it.']);
+  expect(rest).toEqual([`off of host2: ${'x'.repeat(90)}.`, 'Repair it.']);
 });
 
 test('a move does not warn of itself, but a constraint that stays does', () => {

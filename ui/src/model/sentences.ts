@@ -209,7 +209,7 @@ function followsFromOrder(sentence: Sentence): string {
     ? areStarts
       ? 'They stop in the reverse order.'
       : 'The opposite actions go in the reverse order.'
-    : 'Nothing is said of the opposite actions.';
+    : 'The opposite actions are not ordered.';
   if (strength(sentence) === 'Optional') return `${last?.name} does not depend on ${first?.name}. ${back}`;
   const restarts = areStarts && isSymmetrical ? ` If ${first?.name} restarts, so does ${last?.name}.` : '';
   return `If the cluster cannot ${first?.action} ${first?.name}, it does not ${last?.action} ${last?.name}.${restarts} ${back}`;

@@ -15,11 +15,11 @@ test('a machine is down from the fencing of its host until it starts, and not du
     event(5, 'fence-result', 'b'),
     event(6, 'result', 'a', 'vm', 'start'),
   ];
-  const told = lanes(events, 0, 9000).map(({ name, stretches }) => [
+  const actual = lanes(events, 0, 9000).map(({ name, stretches }) => [
     name,
     ...stretches.map((one) => `${one.from / 1000} ${one.state} ${one.word}`),
   ]);
-  expect(told).toEqual([
+  expect(actual).toEqual([
     ['b', '0 runs ', '4 unknown lost', '5 off fenced'],
     ['vm', '0 runs a', '2 runs b', '4 unknown may still run on b', '5 down lost with b', '6 runs a'],
   ]);

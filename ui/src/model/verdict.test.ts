@@ -23,15 +23,15 @@ test('an answer is what one wants to know first', () => {
 });
 
 test('several get one answer', () => {
-  const told = (here: string[], fit: string[], stay: string[], isHeld = false) =>
+  const answer = (here: string[], fit: string[], stay: string[], isHeld = false) =>
     answerTogether({ host: 'host2', here, fit, stay: stay.map((resource) => ({ resource, why: [] })) }, isHeld);
-  expect(told(['a', 'b'], [], [])).toBe('They run here');
-  expect(told([], ['a', 'b'], [])).toBe('Yes, all 2');
-  expect(told(['a'], ['b'], [])).toBe('Yes, the other one');
-  expect(told([], ['a', 'b'], ['c'])).toBe('2 of 3');
-  expect(told([], [], ['a', 'b'])).toBe('None of them');
-  expect(told(['a'], [], ['b'])).toBe('None of the others');
-  expect(told([], ['a', 'b'], [], true)).toBe('Only if they are held there');
+  expect(answer(['a', 'b'], [], [])).toBe('They run here');
+  expect(answer([], ['a', 'b'], [])).toBe('Yes, all 2');
+  expect(answer(['a'], ['b'], [])).toBe('Yes, the other one');
+  expect(answer([], ['a', 'b'], ['c'])).toBe('2 of 3');
+  expect(answer([], [], ['a', 'b'])).toBe('None of them');
+  expect(answer(['a'], [], ['b'])).toBe('None of the others');
+  expect(answer([], ['a', 'b'], [], true)).toBe('Only if they are held there');
 });
 
 test('who is interrupted by a move is named', () => {

@@ -125,9 +125,8 @@
         <h2>Go and look first{location ? `: ${location}` : ''}. Pull all plugs if in doubt.</h2>
         {#if found?.asks === 'proceed-without'}
           <p>
-            <b>The cluster goes on without its vote.</b> It must stay off until the others have quorum without it; what
-            only {name}
-            was told is given up.
+            <b>The cluster goes on without its vote.</b> It must stay off until the others have quorum without it.
+            Changes that only {name} received are lost.
           </p>
         {/if}
         <fieldset>

@@ -77,7 +77,7 @@
           </a>
         {:else if problem.proposal}
           {const proposal = $derived(problem.proposal)}
-          <button onclick={() => desk.propose(proposal)}>{LABELS[proposal.change] ?? 'Mend it'}</button>
+          <button onclick={() => desk.propose(proposal)}>{LABELS[proposal.change] ?? 'Fix it'}</button>
         {:else if problem.acknowledges}
           <button onclick={() => acknowledge(problem)}>Take note</button>
         {:else if button?.proposal || (!problem.resource && !problem.host && button)}

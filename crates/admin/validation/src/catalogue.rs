@@ -40,7 +40,7 @@ pub struct Installed(Arc<Shared>);
 
 impl Installed {
     /// Starts to list the agents in the background.
-    pub fn look() -> Self {
+    pub fn scan() -> Self {
         let shared = Arc::new(Shared::default());
         let of_thread = Arc::clone(&shared);
         std::thread::spawn(move || {
@@ -102,13 +102,13 @@ impl hafen_crm_language::Catalogue for Installed {
 
     fn metadata(&self, agent: &str) -> Option<Arc<AgentMetadata>> {
         self.ask(agent);
-        let said = self.0.wait(|known| match known.requests.get(agent) {
+        let known_metadata = self.0.wait(|known| match known.requests.get(agent) {
             Some(MetadataRequest::Known(metadata)) => Some(metadata.clone()),
             Some(MetadataRequest::Pending) => None,
             // Not requested: too many requests were running, or the name is invalid.
             None => Some(None),
         });
-        said.flatten()
+        known_metadata.flatten()
     }
 }
 
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_missing_agent_has_no_metadata() {
-        let installed = Installed::look();
+        let installed = Installed::scan();
         assert!(installed.metadata("ocf:nobody:has-this").is_none());
         assert!(installed.metadata("no agent's name").is_none());
     }

@@ -6,7 +6,7 @@ use hafen_client::ClientError;
 pub(super) fn error_text(error: &ClientError) -> String {
     match error {
         ClientError::TimedOut { after, .. } => format!(
-            "the daemon did not answer within {} s. It may be waiting for quorum or for other hosts: look with `hafen status`",
+            "the daemon did not answer within {} s. It may be waiting for quorum or for other hosts: check with `hafen status`",
             after.as_secs_f32()
         ),
         other => other.to_string(),

@@ -6,7 +6,7 @@ use hafen_api::{AttributeMode, AttributeReport, ErrorCode, Reply, Request};
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::xml::escaped_value;
 use hafen_client::{Client, ClientError};
-use hafen_operations::{Cluster, Failure, Transient};
+use hafen_operations::{Cluster, Failure, TransientChange};
 use regex_lite::Regex;
 
 use super::options::{ParsedArgs, Operand, CommandSpec, flag, old, valued};
@@ -23,7 +23,7 @@ const SPEC: CommandSpec = CommandSpec {
         flag('Y', "update-delay", "Set only how long values wait (needs --delay)"),
         flag('Q', "query", "Show the value on this host, on that of --node, or on all with --all"),
         flag('D', "delete", "Empty the value"),
-        flag('R', "refresh", "Accepted: every change is already told to all hosts"),
+        flag('R', "refresh", "No effect: every change is already sent to all hosts"),
         valued(
             'd',
             "delay",
@@ -120,7 +120,7 @@ fn update(
     let outer = super::crm_node::attribute_host();
     for name in &names {
         let (host, value) = (given.value(&['N']).or(outer.as_deref()), value.as_deref());
-        let made = cluster.set_transient(&Transient { host, name, value, dampen_ms, mode });
+        let made = cluster.set_transient(&TransientChange { host, name, value, dampen_ms, mode });
         made.map_err(|failure| match failure {
             Failure::Daemon(error) => told(Some(name), &error),
             other => other.into(),

@@ -55,7 +55,7 @@ const SPEC: CommandSpec = CommandSpec {
         flag('n', "no-children", "With -Q: without the children"),
         flag('c', "allow-create", "With -M: add what is missing"),
         flag(SCORE, "score", "With -M: take NAME++ and NAME+=N as sums (as it is anyway)"),
-        flag('f', "force", "Do what is dangerous"),
+        flag('f', "force", "Allow dangerous actions"),
         OptionSpec {
             letter: 'S',
             name: "show-access",
@@ -218,7 +218,7 @@ fn digest(given: &ParsedArgs, command: char) -> Result<Printed, Failed> {
 /// Upgrades the configuration to the newest schema, for the crm shell.
 pub(super) fn upgrade_now() -> ExitCode {
     let _acting = guard::acting_on(None, true);
-    output::tell(SPEC.name, || {
+    output::run_and_print(SPEC.name, || {
         let mut source = Source::open().map_err(|failed| not_opened(failed, Some(INIT_FAILED)))?;
         upgrade(&mut source).map_err(|failed| called(failed, 'u'))
     })

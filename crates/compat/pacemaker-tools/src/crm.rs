@@ -1,4 +1,7 @@
 //! `crm`: the cluster shell. Commands are grouped in levels, and come from a terminal, a file or the command line.
+//!
+//! The levels are tables in `levels.rs`. `resource` and `node` call the functions behind Pacemaker's tools, not their command lines.
+//! `cluster` and `corosync` map to `hafen` commands.
 
 mod cib;
 mod cibstatus;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use hafen_cib::PairIds;
 use hafen_cib::xml::escaped_value;
-use hafen_operations::{Attribute, Failure, Holder, Scope};
+use hafen_operations::{Attribute, Failure, AttributeOwner, Scope};
 use regex_lite::Regex;
 
 use super::option_lists::{CLUSTER_LIST, list};
@@ -192,8 +192,8 @@ pub(super) fn scope_named(word: &str) -> Result<Scope, Failed> {
 }
 
 /// Performs an operation for the crm shell, and prints the result as this tool does.
-pub(super) fn tell(wanted: &Wanted<'_>, deed: Deed<'_>) -> ExitCode {
-    output::tell(SPEC.name, || perform(wanted, deed, &mut Source::open()?))
+pub(super) fn perform_and_print(wanted: &Wanted<'_>, deed: Deed<'_>) -> ExitCode {
+    output::run_and_print(SPEC.name, || perform(wanted, deed, &mut Source::open()?))
 }
 
 /// Shows, sets or deletes attributes.
@@ -218,7 +218,7 @@ pub(super) fn is_unset(failed: &Failed) -> bool {
 }
 
 /// Resolves the owner of the attributes. The default host is the local one.
-fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<Holder, Failed> {
+fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<AttributeOwner, Failed> {
     let outer = crm_node::attribute_host();
     let host = match wanted.host.or(outer.as_deref()) {
         _ if !wanted.scope.is_of_host() => String::new(),
@@ -238,7 +238,7 @@ fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<Holder, Failed> {
 
 /// Returns the matching attributes. Transient ones come from the daemon, as last set, if there is one. All others come from the
 /// CIB.
-fn found(wanted: &Wanted<'_>, holder: &Holder, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
+fn found(wanted: &Wanted<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
     let mut found = match (wanted.scope, &holder.host, source.daemon()) {
         (Scope::Transient, Some(host), Some(client)) => {
             let reports = attrd_updater::values(client, wanted.name)?;
@@ -262,7 +262,7 @@ pub(super) fn attributes(wanted: &Wanted<'_>, source: &mut Source) -> Result<Vec
     found(wanted, &holder, source)
 }
 
-fn query(wanted: &Wanted<'_>, holder: &Holder, source: &mut Source) -> Result<Printed, Failed> {
+fn query(wanted: &Wanted<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
     let mut found = found(wanted, holder, source)?;
     if let (true, Some(name), Some(value)) = (found.is_empty(), wanted.name, wanted.default) {
         found.push(set_in_passing(name.to_owned(), value.to_owned()));
@@ -297,7 +297,7 @@ fn on_one_line(value: &str) -> String {
 /// Returns the names of the attributes to change.
 fn names(
     wanted: &Wanted<'_>,
-    holder: &Holder,
+    holder: &AttributeOwner,
     source: &mut Source,
     what: &str,
 ) -> Result<Vec<String>, Failed> {
@@ -321,14 +321,14 @@ pub(super) fn ambiguous(name: &str, found: &[(String, String)]) -> String {
     format!("Multiple attributes match name={name}\n{}", lines.collect::<String>())
 }
 
-fn failed(holder: &Holder, failure: Failure) -> Failed {
+fn failed(holder: &AttributeOwner, failure: Failure) -> Failed {
     match holder.scope {
         Scope::Transient => output::failed_operation("the CIB", failure),
         _ => failure.into(),
     }
 }
 
-fn update(wanted: &Wanted<'_>, value: &str, holder: &Holder, source: &mut Source) -> Result<Printed, Failed> {
+fn update(wanted: &Wanted<'_>, value: &str, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
     for name in names(wanted, holder, source, "update")? {
         match source.cluster(SPEC.name).set_attribute(holder, wanted.ids, &name, value) {
             Ok(()) => {}
@@ -356,7 +356,7 @@ fn update(wanted: &Wanted<'_>, value: &str, holder: &Holder, source: &mut Source
     Ok(Printed::default())
 }
 
-fn delete(wanted: &Wanted<'_>, holder: &Holder, source: &mut Source) -> Result<Printed, Failed> {
+fn delete(wanted: &Wanted<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
     let mut printed = Printed::default();
     let scope = wanted.scope.section();
     let what = if holder.host.is_some() { "attribute" } else { "option" };

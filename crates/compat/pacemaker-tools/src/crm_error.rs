@@ -12,12 +12,12 @@ use codes::{Code, EXIT_CODES, LEGACY_CODES, RETURN_CODES, SYSTEM_ERRORS};
 
 const SPEC: CommandSpec = CommandSpec {
     name: "crm_error",
-    about: "Tells what a number means that Pacemaker's tools or functions return",
+    about: "Explains the exit statuses and return codes of Pacemaker",
     options: &[
-        flag('n', "name", "Tell its name, too"),
-        flag('l', "list", "Tell all (so it is when no number is given)"),
-        flag('X', "exit", "They are exit statuses"),
-        flag('r', "rc", "They are what functions return today"),
+        flag('n', "name", "Also show the code's name"),
+        flag('l', "list", "List all codes (the default without a number)"),
+        flag('X', "exit", "Interpret as exit statuses"),
+        flag('r', "rc", "Interpret as function return codes"),
     ],
     examples: "Examples:\n  crm_error -X 105\n  crm_error -l -r -n",
 };

@@ -17,7 +17,7 @@ const OPTIONS: &[OptionSpec] = &[
     flag('D', "delete", "Forget the failures of the resource"),
     valued('r', "resource", "RESOURCE", "The resource"),
     valued('n', "operation", "OPERATION", "Only failures of this operation"),
-    valued('I', "interval", "INTERVAL", "The operation's interval (with -n; 0 where nothing is said)"),
+    valued('I', "interval", "INTERVAL", "The operation's interval (with -n; default 0)"),
     valued('N', "node", "NODE", "The host; without it this one"),
     flag('q', "quiet", "Only the value"),
     old('Q', "quiet-old", Operand::None),

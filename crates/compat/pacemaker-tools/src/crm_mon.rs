@@ -76,7 +76,7 @@ const SPEC: CommandSpec = CommandSpec {
         flag(HTML_CGI, "html-cgi", "Begin with the headers of an answer to a browser"),
         valued(HTML_STYLE, "html-stylesheet", "URI", "A stylesheet of one's own"),
         valued(HTML_TITLE, "html-title", "TITLE", "The page's title"),
-        flag('Q', "quiet", "Say less"),
+        flag('Q', "quiet", "Print less"),
         old('x', "xml-file", Operand::Required("FILE")),
         // Pending operations are always shown.
         old('j', "pending", Operand::None),
@@ -155,7 +155,7 @@ fn watch(given: &ParsedArgs, words: &[String]) -> Result<ExitCode, Failed> {
     let once = given.has('1') || source::file().is_some() || !without_end;
     // A one-shot run sees no events, so these options are harmless there.
     if !once && ['E', 'e', 'W'].into_iter().any(|letter| given.has(letter)) {
-        let text = "programs are told of events by alerts of the configuration, not by -E, -e and -W";
+        let text = "-E, -e and -W are not supported. Configure alerts to notify programs of events";
         return Err(Failed::new(CrmExit::Unimplemented, text));
     }
     if given.has('d') && !once && std::env::var_os(IN_BACKGROUND).is_none() {

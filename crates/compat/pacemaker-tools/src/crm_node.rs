@@ -24,7 +24,7 @@ const SPEC: CommandSpec = CommandSpec {
         valued('N', "name-for-id", "ID", "The name of the host with that number"),
         valued('R', "remove", "NAME", "Forget a host that is no longer configured (needs --force)"),
         flag('f', "force", "Do it although it is dangerous"),
-        flag('Q', "quiet", "Say less"),
+        flag('Q', "quiet", "Print less"),
         // Corosync is the only cluster layer.
         old('C', "corosync", Operand::None),
     ],
@@ -154,7 +154,7 @@ pub(crate) fn is_listed(name: &str) -> bool {
 
 /// Removes a host's node entry, for the crm shell.
 pub(super) fn forget(name: &str) -> ExitCode {
-    output::tell(SPEC.name, || {
+    output::run_and_print(SPEC.name, || {
         let client = output::connect().map_err(|error| output::failed_request(CONTROLLER, &error))?;
         remove(name, client).map(|()| Printed::default())
     })

@@ -13,7 +13,7 @@ use std::ops::Deref;
 use std::process::ExitCode;
 
 use hafen_cib::Cib;
-use hafen_operations::{Named, Restart, known_host};
+use hafen_operations::{ResourceLookup, Restart, known_host};
 use hafen_pacemaker_formats::ResourceQuery;
 use hafen_scheduler::{Options, resource_statuses_with};
 use hafen_terminal::guard;
@@ -83,18 +83,18 @@ const OPTIONS: &[OptionSpec] = &[
     flag('e', "expired", "Only what has expired (with -U)"),
     valued('u', "lifetime", "DURATION", "How long it holds: an ISO 8601 duration such as PT1H (with -M, -B)"),
     flag(PROMOTED, "promoted", "Only the promoted role (with -M, -B, -U)"),
-    flag('C', "cleanup", "Forget failures (-n, -I: of one operation), and look afresh"),
-    flag('R', "refresh", "Forget the whole history, and look afresh"),
-    flag('F', "fail", "Take a resource as failed on a host (-r, -N)"),
-    flag(FORCE_START, "force-start", "Start it here, past the cluster"),
-    flag(FORCE_STOP, "force-stop", "Stop it here, past the cluster"),
-    flag(FORCE_PROMOTE, "force-promote", "Promote it here, past the cluster"),
-    flag(FORCE_DEMOTE, "force-demote", "Demote it here, past the cluster"),
+    flag('C', "cleanup", "Forget failures (-n, -I: of one operation), and probe again"),
+    flag('R', "refresh", "Forget the whole history, and probe again"),
+    flag('F', "fail", "Mark a resource as failed on a host (-r, -N)"),
+    flag(FORCE_START, "force-start", "Start it here, bypassing the cluster"),
+    flag(FORCE_STOP, "force-stop", "Stop it here, bypassing the cluster"),
+    flag(FORCE_PROMOTE, "force-promote", "Promote it here, bypassing the cluster"),
+    flag(FORCE_DEMOTE, "force-demote", "Demote it here, bypassing the cluster"),
     OptionSpec {
         letter: FORCE_CHECK,
         name: "force-check",
         operand: Operand::Optional("LEVEL"),
-        help: "Look here how it is, past the cluster",
+        help: "Check its state here, bypassing the cluster",
     },
     OptionSpec {
         letter: VALIDATE,
@@ -119,7 +119,7 @@ const OPTIONS: &[OptionSpec] = &[
     flag(LIST_PROVIDERS, "list-ocf-providers", "The providers of OCF agents"),
     valued(LIST_AGENTS, "list-agents", "STANDARD[:PROVIDER]", "The agents of a standard"),
     valued(LIST_ALTERNATIVES, "list-ocf-alternatives", "AGENT", "The providers of an OCF agent"),
-    valued(SHOW_METADATA, "show-metadata", "AGENT", "What an agent says of itself"),
+    valued(SHOW_METADATA, "show-metadata", "AGENT", "Show an agent's metadata"),
     valued(LIST_OPTIONS, "list-options", "TYPE", "The options that there are: primitive or fencing"),
     flag(ALL, "all", "Advanced and deprecated ones, too (with --list-options)"),
     valued('N', "node", "HOST", "The host"),
@@ -127,8 +127,8 @@ const OPTIONS: &[OptionSpec] = &[
     valued('n', "operation", "OPERATION", "Only failures of this operation (with -C)"),
     valued('I', "interval", "INTERVAL", "Its interval, if it recurs (with -C -n)"),
     valued('T', "timeout", "DURATION", "How long to wait at most (with --wait, --restart, --force-...)"),
-    flag('f', "force", "Do it although something speaks against it"),
-    flag('Q', "quiet", "Say less"),
+    flag('f', "force", "Override safety checks"),
+    flag('Q', "quiet", "Print less"),
     old('H', "host-uname", Operand::Required("HOST")),
     old('\u{1a}', "master", Operand::None),
 ];
@@ -190,7 +190,7 @@ pub(super) fn perform(
     act: impl FnOnce(&mut Source) -> Result<Printed, Failed>,
 ) -> ExitCode {
     let _acting = guard::acting_on(resource, false);
-    output::tell(SPEC.name, || act(&mut Source::open()?).map_err(in_own_words))
+    output::run_and_print(SPEC.name, || act(&mut Source::open()?).map_err(in_own_words))
 }
 
 /// Rewords a permission error as Pacemaker's `crm_resource` does.
@@ -318,15 +318,15 @@ fn by_agent(command: char, given: &ParsedArgs) -> Option<Result<Printed, Failed>
 
 /// The selected resource, within the list of all resources, and the selected host.
 pub(super) struct Wanted {
-    named: Named,
+    named: ResourceLookup,
     host: Option<String>,
     options: Options,
 }
 
 impl Deref for Wanted {
-    type Target = Named;
+    type Target = ResourceLookup;
 
-    fn deref(&self) -> &Named {
+    fn deref(&self) -> &ResourceLookup {
         &self.named
     }
 }
@@ -342,7 +342,7 @@ impl Wanted {
         hafen_cib::upgrade::upgrade(&mut cib);
         let options = source.options();
         let all = resource_statuses_with(&cib, output::now(), options);
-        let named = Named::among(all, resource.unwrap_or_default(), false);
+        let named = ResourceLookup::among(all, resource.unwrap_or_default(), false);
         if resource.is_some() {
             named.resource()?;
         }
@@ -354,7 +354,7 @@ impl Wanted {
         let is_configuration = matches!(command, 'q' | 'w' | 'g' | 'p' | 'd');
         let name = given.value(&['r']);
         let all = resource_statuses_with(cib, output::now(), options);
-        let named = Named::among(all, name.unwrap_or_default(), is_configuration);
+        let named = ResourceLookup::among(all, name.unwrap_or_default(), is_configuration);
         if name.is_some() && !matches!(command, 'D' | 'O' | 'o' | 'F') {
             named.resource()?;
         }

@@ -13,9 +13,9 @@ use super::source::{Source, not_opened};
 
 const SPEC: CommandSpec = CommandSpec {
     name: "crm_rule",
-    about: "Tells whether rules of the configuration are in effect",
+    about: "Checks whether rules of the configuration are in effect",
     options: &[
-        flag('c', "check", "Tell it of the rules that -r names"),
+        flag('c', "check", "Check the rules that -r names"),
         valued('r', "rule", "ID", "A rule; may be given more than once"),
         valued('d', "date", "DATE", "At this date instead of now"),
         valued('X', "xml-text", "XML", "In this CIB (-: in the one on standard input)"),

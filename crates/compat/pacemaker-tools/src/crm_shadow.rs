@@ -13,20 +13,20 @@ use super::{cibadmin, crm_diff};
 
 const SPEC: CommandSpec = CommandSpec {
     name: "crm_shadow",
-    about: "Keeps copies of the configuration, to which all tools turn while CIB_shadow names one",
+    about: "Keeps copies of the configuration. All tools use the one that CIB_shadow names",
     options: &[
-        flag('w', "which", "Tell which copy is active"),
+        flag('w', "which", "Show which copy is active"),
         flag('p', "display", "Print the active copy"),
         flag('d', "diff", "Print how the active copy differs from the cluster's"),
-        flag('F', "file", "Tell where the active copy is"),
+        flag('F', "file", "Show the path of the active copy"),
         valued('c', "create", "NAME", "Make a copy of the cluster's configuration"),
         valued('e', "create-empty", "NAME", "Make an empty configuration"),
         valued('C', "commit", "NAME", "Make a copy the cluster's configuration (with -f)"),
         valued('D', "delete", "NAME", "Delete a copy (with -f)"),
         flag('E', "edit", "Edit the active copy with $EDITOR"),
-        valued('r', "reset", "NAME", "Make a copy anew from the cluster's configuration (with -f)"),
-        valued('s', "switch", "NAME", "Tell how to turn to another copy"),
-        flag('f', "force", "Do what is dangerous"),
+        valued('r', "reset", "NAME", "Recreate a copy from the cluster's configuration (with -f)"),
+        valued('s', "switch", "NAME", "Show how to switch to another copy"),
+        flag('f', "force", "Allow dangerous actions"),
         flag('b', "batch", "Start no shell"),
         flag('a', "all", "With -C: the status, too"),
         OptionSpec {

@@ -18,9 +18,9 @@ const SPEC: CommandSpec = CommandSpec {
         flag('p', "xml-pipe", "The one on standard input"),
         valued('X', "xml-text", "XML", "This one"),
         valued('S', "save-xml", "FILE", "Save it there"),
-        flag('q', "quiet", "Say by the exit status alone whether it is valid"),
+        flag('q', "quiet", "Report the result only in the exit status"),
     ],
-    examples: "With -V each error is told; with -VV also what else is found, each with its line and what to do about it.\n\n\
+    examples: "-V prints each error. -VV also prints the other findings, each with its line and a hint.\n\n\
                Examples:\n  crm_verify -L -V\n  crm_verify -x cib.xml -VV",
 };
 

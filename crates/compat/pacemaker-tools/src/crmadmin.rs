@@ -18,7 +18,7 @@ const OPTIONS: &[OptionSpec] = &[
         'S',
         "status",
         "NODE",
-        "How the controller of that host stands: S_IDLE when nothing is left to do",
+        "The state of that host's controller: S_IDLE when nothing is left to do",
     ),
     flag('P', "pacemakerd", "Whether the cluster's daemon runs on this host"),
     flag('D', "dc_lookup", "The host that coordinates"),

@@ -1,4 +1,6 @@
 //! Shell: Pacemaker's command-line tools. Each is a program of its own by `argv[0]`, and a subcommand of `hafen`.
+//!
+//! crmsh and pcs run unchanged on these tools, except for commands that need pcsd, and crmsh's `crm cluster`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 #[macro_use]

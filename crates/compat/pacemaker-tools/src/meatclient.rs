@@ -23,8 +23,8 @@ pub(super) fn run(words: &[String]) -> ExitCode {
             "-w" => asks = false,
             "-h" | "--help" => {
                 outln!(
-                    "Tells the cluster that a host that it waits for (stonith:meatware) is off\n\n{USAGE}\n\n  \
-                     -c node  the host, as it stands in the log\n  -w       do not ask (for scripts)\n\n\
+                    "Confirms that a host that waits for fencing (stonith:meatware) is off\n\n{USAGE}\n\n  \
+                     -c node  the host, as named in the log\n  -w       do not ask (for scripts)\n\n\
                      Example:\n  meatclient -c host2"
                 );
                 return ExitCode::SUCCESS;

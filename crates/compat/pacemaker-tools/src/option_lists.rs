@@ -202,7 +202,7 @@ fn daemon(daemon: &Told, words: &[String]) -> ExitCode {
             ExitCode::SUCCESS
         }
         _ => {
-            eprintln!("{}: its work is done by hafen's own daemon; it only tells its metadata", daemon.name);
+            eprintln!("{}: its work is done by hafen's own daemon; it only prints its metadata", daemon.name);
             ExitCode::from(CrmExit::Usage as u8)
         }
     }

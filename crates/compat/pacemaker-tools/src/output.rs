@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_api::ErrorCode;
 use hafen_cib::xml::{escaped_content, escaped_value};
-use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
+use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, report_waits};
 use hafen_operations::{Failure, read_plain};
 
 use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, CommandSpec};
@@ -337,7 +337,7 @@ pub(super) fn hafen() -> std::io::Result<Command> {
 }
 
 /// Runs applet code for another program such as the crm shell, prints the result as text, and returns the exit status.
-pub(super) fn tell(applet: &str, act: impl FnOnce() -> Result<Printed, Failed>) -> ExitCode {
+pub(super) fn run_and_print(applet: &str, act: impl FnOnce() -> Result<Printed, Failed>) -> ExitCode {
     let outcome = patiently(act);
     let (printed, exit) = match &outcome {
         Ok(printed) => (printed, CrmExit::Ok),
@@ -352,9 +352,9 @@ pub(super) fn tell(applet: &str, act: impl FnOnce() -> Result<Printed, Failed>) 
 
 /// Runs `act`, with messages about waits enabled if standard error is a terminal. Pacemaker's tools print none to scripts.
 fn patiently<T>(act: impl FnOnce() -> T) -> T {
-    tell_waits(std::io::stderr().is_terminal());
+    report_waits(std::io::stderr().is_terminal());
     let outcome = act();
-    tell_waits(false);
+    report_waits(false);
     outcome
 }
 

@@ -8,7 +8,7 @@ use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old};
 use super::output::{self, CrmExit, Failed, Printed, VERSION};
 
 const OPTIONS: &[OptionSpec] = &[
-    flag('F', "features", "The version, and what it stands for"),
+    flag('F', "features", "The versions of Pacemaker and Hafen"),
     flag('S', "shutdown", "This host's resources stop or move, and it leaves the cluster"),
     old('f', "foreground", Operand::None),
     old('p', "pid-file", Operand::Required("FILE")),

@@ -1,4 +1,7 @@
 //! Selects the CIB that a tool reads and changes: a file (`CIB_file`), a shadow copy (`CIB_shadow`), or the daemon's.
+//!
+//! All tools in a process share the selection, so a running shell can switch copies. A change is sent to the daemon as a patchset
+//! against the version that was read, and is retried if another change came first.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::FileTypeExt;

@@ -25,7 +25,7 @@ const OPTIONS: &[OptionSpec] = &[
         'C',
         "confirm",
         "HOST",
-        "Vouch that a host is off. If it still runs, both write to the same disks",
+        "Confirm that a host is off. If it still runs, both write to the same disks",
     ),
     valued(
         'H',
@@ -39,18 +39,18 @@ const OPTIONS: &[OptionSpec] = &[
     valued('s', "list-targets", "DEVICE", "The hosts that a device can fence"),
     valued('Q', "query", "DEVICE", "Whether a device answers, by the exit status"),
     flag('I', "list-installed", "The fence agents of this host"),
-    flag('M', "metadata", "What an agent says of itself (with -a)"),
+    flag('M', "metadata", "Show an agent's metadata (with -a)"),
     flag('K', "validate", "Whether an agent takes the parameters given by -o (with -a)"),
     valued('a', "agent", "AGENT", "The fence agent"),
     valued('o', "option", "NAME=VALUE", "A parameter (with -K)"),
     valued('e', "env-option", "NAME", "A parameter whose value is in OCF_RESKEY_NAME (with -K)"),
     valued('t', "timeout", "SECONDS", "How long to wait for the end"),
     valued(TOLERANCE, "tolerance", "SECONDS", "Nothing is done if the same succeeded less than that ago"),
-    valued('T', "tag", "TAG", "Who asks, for the record"),
+    valued('T', "tag", "TAG", "The requester's name in the history"),
     flag('c', "cleanup", "With -H: forget it"),
     flag('b', "broadcast", "Accepted: all hosts have the same record"),
     flag('n', "as-node-id", "With -h: HOST is the host's number"),
-    flag('q', "quiet", "Say less"),
+    flag('q', "quiet", "Print less"),
     old('y', "delay", Operand::Required("SECONDS")),
     old('v', "device", Operand::Required("DEVICE")),
     old('i', "index", Operand::Required("LEVEL")),
@@ -123,12 +123,12 @@ fn cluster(tag: Option<&str>, client: Client) -> Cluster {
 /// Reboots a host by fencing, for the crm shell, which has asked for confirmation already.
 pub(super) fn reboot(host: &str) -> ExitCode {
     let limit = Duration::from_secs(TIMEOUT_S);
-    output::tell(SPEC.name, || cut(host, Fence::Reboot, limit, cluster(None, connected()?)))
+    output::run_and_print(SPEC.name, || cut(host, Fence::Reboot, limit, cluster(None, connected()?)))
 }
 
 /// Confirms that a host is off, for the crm shell.
 pub(super) fn confirm_off(host: &str) -> ExitCode {
-    output::tell(SPEC.name, || confirm(None, host))
+    output::run_and_print(SPEC.name, || confirm(None, host))
 }
 
 fn to_failed(failure: Failure) -> Failed {

@@ -186,7 +186,7 @@ fn a_failed_rollback_names_the_command_that_completes_it() {
         std::thread::sleep(std::time::Duration::from_millis(100));
     }
     let stderr = stderr.join().expect("no panic");
-    let hint = "`hafen crm_resource --resource r --meta --delete-parameter target-role` sets it right";
+    let hint = "To fix this, run `hafen crm_resource --resource r --meta --delete-parameter target-role`";
     assert!(stderr.contains("r is left with the target role `stopped`") && stderr.contains(hint), "{stderr}");
     assert!(!child.wait().expect("ended").success());
 }

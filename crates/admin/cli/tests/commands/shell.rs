@@ -233,7 +233,7 @@ fn resources_and_nodes_are_changed_by_the_tools() {
     assert!(cluster.done("node show node2").contains("standby=on"));
     cluster.done("node attribute node1 set rack a1");
     assert!(cluster.done("node attribute node1 show rack").contains("value=a1"));
-    assert!(cluster.crm("node fence node1").err.contains("say --yes"));
+    assert!(cluster.crm("node fence node1").err.contains("with --yes"));
     let output = cluster.crm("resource");
     assert_eq!(output.status, 0, "a level alone is none: {output:?}");
     assert_eq!(cluster.crm("nonsense").status, 1);
@@ -279,7 +279,7 @@ fn what_would_take_everything_away_is_no_mistake_of_a_file() {
         ("configure load replace saved.xml", "this is XML"),
         ("configure show stonith-node1 nothing", "object nothing does not exist"),
         ("node standby", "it needs the name of a host"),
-        ("cluster leave", "say --yes"),
+        ("cluster leave", "with --yes"),
     ] {
         let output = cluster.crm(words);
         assert!(output.status == 1 && output.err.contains(expected), "{words}: {output:?}");

@@ -314,7 +314,7 @@ fn preferences_are_kept_in_a_file() {
     cluster.done("options set output color-always");
     assert!(cluster.done("configure show d").starts_with("\u{1b}[1mprimitive\u{1b}[0m d "));
     cluster.done("options output plain");
-    assert!(cluster.crm("configure erase").err.contains("say --yes"));
+    assert!(cluster.crm("configure erase").err.contains("with --yes"));
     // Commands that cut power or erase everything cannot be confirmed permanently by an option.
     assert!(cluster.crm("options set yes on").err.contains("there is no option yes"));
     cluster.done("options set wait on");
@@ -344,7 +344,7 @@ fn the_cluster_as_a_whole_is_for_hafen_itself() {
         ("cluster start", "systemctl start corosync hafen"),
         ("cluster stop", "crm node standby HOST"),
         ("cluster run uptime", "ssh HOST COMMAND"),
-        ("cluster remove node2", "say --yes"),
+        ("cluster remove node2", "with --yes"),
         ("cluster add node3", "hafen join"),
         ("cluster wait_for_startup 0", "a number of seconds"),
         ("corosync set totem.token 5", "hafen quorum tune --apply"),
@@ -370,7 +370,7 @@ fn corosync_conf_is_read() {
     let text = "totem {\n    version: 2\n}\nnodelist {\n    node {\n        ring0_addr: 10.0.0.1\n    }\n    \
         node {\n        ring0_addr: 10.0.0.2\n    }\n}\nlogging {\n    logfile: LOG\n}\n";
     let log = cluster.path("corosync.log");
-    fs::write(&log, "it said so\n").expect("written");
+    fs::write(&log, "a log line\n").expect("written");
     fs::write(&file, text.replace("LOG", &log.to_string_lossy())).expect("written");
     let corosync = |words: &[&str]| {
         let output = Command::new(env!("CARGO_BIN_EXE_hafen"))
@@ -385,7 +385,7 @@ fn corosync_conf_is_read() {
     };
     assert_eq!(corosync(&["get", "nodelist.node.ring0_addr"]).0, "10.0.0.1\n10.0.0.2\n");
     assert_eq!(corosync(&["get", "totem"]).0, "version: 2\n");
-    assert_eq!(corosync(&["log"]).0, "it said so\n");
+    assert_eq!(corosync(&["log"]).0, "a log line\n");
     assert!(corosync(&["show"]).0.starts_with("totem {\n    version: 2\n"));
     let (_, err, done) = corosync(&["get", "totem.nothing"]);
     assert!(!done && err.contains("there is nothing at totem.nothing"), "{err}");

@@ -61,10 +61,10 @@ impl Manager {
             let other = ObjectPath::try_from("/org/freedesktop/systemd1/job/9999").expect("a path");
             Self::job_removed(&emitter, 9999, other, "other.service".into(), "failed".into())
                 .await
-                .expect("told");
+                .expect("the signal is sent");
             tokio::time::sleep(JOB).await;
             shared.lock().expect("the state").units.insert(unit.clone(), state.to_owned());
-            Self::job_removed(&emitter, number, ended.into(), unit, result.into()).await.expect("told");
+            Self::job_removed(&emitter, number, ended.into(), unit, result.into()).await.expect("the signal is sent");
         });
         Ok(job)
     }

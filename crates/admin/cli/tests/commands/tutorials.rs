@@ -159,7 +159,7 @@ fn lines_of_tutorials_do_the_same() {
                 );
             }
             Some(_) if is_same => {
-                let _ = writeln!(differences, "$ {command}\nis said to differ, and does not");
+                let _ = writeln!(differences, "$ {command}\nis marked as differing, and does not");
             }
             _ => {}
         }

@@ -234,17 +234,17 @@ fn add_programs(cluster: &Cluster) {
     let add = "hafen alert add command /tmp/tell";
     cluster.expect(add, 1, "was not found");
     cluster.expect(
-        "printf '#!/bin/sh\n{ id -u; echo \"$*\"; env; cat; } >/tmp/told' >/tmp/tell; chmod 700 /tmp/tell",
+        "printf '#!/bin/sh\n{ id -u; echo \"$*\"; env; cat; } >/tmp/sent' >/tmp/tell; chmod 700 /tmp/tell",
         0,
         "",
     );
     cluster.expect(add, 1, "permission denied");
     cluster.expect("hafen alert add command /bin/false", 1, "exit status: 1");
     cluster.expect(&format!("chmod 755 /tmp/tell; {add}"), 0, "Added");
-    let output = cluster.expect("cat /tmp/told", 0, "HAFEN_ALERT_SUBJECT=[");
+    let output = cluster.expect("cat /tmp/sent", 0, "HAFEN_ALERT_SUBJECT=[");
     assert!(!output.starts_with("0\n") && output.contains(r#""status":"test""#), "{output}");
     cluster.expect("hafen alert add mail root --sendmail /tmp/tell --name local", 0, "Added");
-    assert!(cluster.expect("cat /tmp/told", 0, "\n-i -- root\n").contains("\nTo: root\n"));
+    assert!(cluster.expect("cat /tmp/sent", 0, "\n-i -- root\n").contains("\nTo: root\n"));
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn beside_another_cluster_the_hints_address_the_demo() {
     let hint = lines.find(|line| line.contains("events --follow")).unwrap_or_default();
     let words = hint.split_whitespace().skip(1).take_while(|word| *word != "--follow");
     let output = Command::new(EXECUTABLE).args(words).env("HAFEN_SOCKET", &other).output();
-    hafen_sys::kill_process(demo.id(), hafen_sys::Signal::TERM).expect("it is told to end");
+    hafen_sys::kill_process(demo.id(), hafen_sys::Signal::TERM).expect("the signal is sent");
     lines.for_each(drop);
     demo.wait().expect("it ends");
     let output = output.expect("it runs");

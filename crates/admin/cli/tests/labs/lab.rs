@@ -144,12 +144,12 @@ fn alerts_are_sent_once() {
     }
     let place = LabFolder::new();
     let (lab, _lease) = up(&place, hosts(2));
-    let program = "mkdir -m 777 /tmp/told; printf '#!/bin/sh\n{ id -u; env; } | tr \"\\n\" \" \" >/tmp/told/$CRM_alert_node_sequence\n' \
-                   >/tmp/told/alert.sh; chmod 755 /tmp/told/alert.sh";
+    let program = "mkdir -m 777 /tmp/sent; printf '#!/bin/sh\n{ id -u; env; } | tr \"\\n\" \" \" >/tmp/sent/$CRM_alert_node_sequence\n' \
+                   >/tmp/sent/alert.sh; chmod 755 /tmp/sent/alert.sh";
     for host in ["host1", "host2"] {
         shell(&lab, host, program);
     }
-    let alert = "<alert id=\"a\" path=\"/tmp/told/alert.sh\"><instance_attributes id=\"i\"><nvpair id=\"ia\" name=\"color\" \
+    let alert = "<alert id=\"a\" path=\"/tmp/sent/alert.sh\"><instance_attributes id=\"i\"><nvpair id=\"ia\" name=\"color\" \
                  value=\"blue\"/></instance_attributes><select><select_attributes/><select_nodes/></select>\
                  <recipient id=\"r\" value=\"me\"/></alert>";
     let request = hafen_api::Edit::Create { section: "alerts".to_owned(), xml: alert.to_owned() };
@@ -167,19 +167,19 @@ fn alerts_are_sent_once() {
     let has_sample = hafen_test_support::require_file(&sample);
     if has_sample {
         let copy = format!(
-            "cp {} /tmp/told/sample.sh; chmod 755 /tmp/told/sample.sh; touch /tmp/told/log; chmod 666 /tmp/told/log",
+            "cp {} /tmp/sent/sample.sh; chmod 755 /tmp/sent/sample.sh; touch /tmp/sent/log; chmod 666 /tmp/sent/log",
             sample.display()
         );
         shell(&lab, "host2", &copy);
-        let alert = "<alert id=\"s\" path=\"/tmp/told/sample.sh\"><select><select_attributes/></select>\
-                     <recipient id=\"sr\" value=\"/tmp/told/log\"/></alert>";
+        let alert = "<alert id=\"s\" path=\"/tmp/sent/sample.sh\"><select><select_attributes/></select>\
+                     <recipient id=\"sr\" value=\"/tmp/sent/log\"/></alert>";
         let request = hafen_api::Edit::Create { section: "alerts".to_owned(), xml: alert.to_owned() };
         change(&request);
     }
     shell(&lab, "host2", &format!("{EXECUTABLE} crm_attribute -N host2 -l reboot -n pingd -v 100"));
     let output = (0..60).find_map(|_| {
         std::thread::sleep(Duration::from_millis(250));
-        let text = shell(&lab, "host2", "cat /tmp/told/[0-9]* 2>/dev/null");
+        let text = shell(&lab, "host2", "cat /tmp/sent/[0-9]* 2>/dev/null");
         text.contains("CRM_alert_attribute_value=100").then_some(text)
     });
     let output = output.expect("the host that it is about tells it");
@@ -196,16 +196,16 @@ fn alerts_are_sent_once() {
     }
     let logged = (0..40).any(|_| {
         std::thread::sleep(Duration::from_millis(250));
-        shell(&lab, "host2", "cat /tmp/told/log")
+        shell(&lab, "host2", "cat /tmp/sent/log")
             .contains("Attribute 'pingd' on node 'host2' was updated to '100'")
     });
-    assert!(logged || !has_sample, "{}", shell(&lab, "host2", "cat /tmp/told/log"));
+    assert!(logged || !has_sample, "{}", shell(&lab, "host2", "cat /tmp/sent/log"));
     assert!(!output.starts_with("0 "), "not as root: {output}");
-    assert_eq!(shell(&lab, "host1", "grep -l pingd /tmp/told/[0-9]* 2>/dev/null"), "", "and nobody else");
+    assert_eq!(shell(&lab, "host1", "grep -l pingd /tmp/sent/[0-9]* 2>/dev/null"), "", "and nobody else");
     lab.power().off("host2").expect("off");
     let output = (0..120).find_map(|_| {
         std::thread::sleep(Duration::from_millis(250));
-        let text = shell(&lab, "host1", "cat /tmp/told/[0-9]* 2>/dev/null");
+        let text = shell(&lab, "host1", "cat /tmp/sent/[0-9]* 2>/dev/null");
         text.contains("CRM_alert_desc=lost").then_some(text)
     });
     assert!(output.is_some_and(|output| output.contains("CRM_alert_node=host2") && output.contains("CRM_alert_kind=node")));

@@ -165,7 +165,7 @@ fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str, fo
         "ocf:linbit:drbd" | "heartbeat:drbddisk" => "it is in the package drbd-utils".to_owned(),
         "ocf:pacemaker:controld" | "ocf:ocfs2:o2cb" => "it is in the package hafen-pacemaker".to_owned(),
         name if hafen_cib::old_names::is_old(name) => {
-            "it is an old agent: once it is committed, `hafen config translate` says what replaces it"
+            "it is an old agent: once it is committed, `hafen config translate` shows what replaces it"
                 .to_owned()
         }
         _ => near,

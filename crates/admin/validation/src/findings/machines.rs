@@ -16,7 +16,7 @@ fn duplicates(cib: &Cib) -> Vec<String> {
         let others = marks.filter_map(|mark| owners.insert(mark, id.clone()));
         if let Some(other) = others.filter(|other| *other != id).min() {
             all.push(format!(
-                "{id}: {other} has the same name or file, so this machine can run twice. To change its agent, use `hafen vm adopt`"
+                "{id}: {other} has the same name or file, so this VM can run twice. To change its agent, use `hafen vm adopt`"
             ));
         }
     }
@@ -35,7 +35,7 @@ fn faults(cib: &Cib) -> Vec<String> {
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
         let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
         if holders.any(|one| matches!(one.name(), "clone" | "master")) {
-            all.push(format!("{id}: in a clone, this machine runs on several hosts at once, which destroys a disk that they share"));
+            all.push(format!("{id}: in a clone, this VM runs on several hosts at once, which destroys a disk that they share"));
         }
     }
     for constraint in cib.constraints().into_iter().flat_map(Element::children) {
@@ -78,7 +78,7 @@ pub(crate) fn harm(before: &Cib, after: &Cib) -> Vec<String> {
                 .zip(before.resource(id))
                 .is_some_and(|(now, was)| now.meta(DEFINITION).is_none() && was.meta(DEFINITION).is_some())
         {
-            all.push(format!("{id}: without its `definition`, this machine cannot start again"));
+            all.push(format!("{id}: without its `definition`, this VM cannot start again"));
         }
         let is_same = |other: &str| {
             after
@@ -87,7 +87,7 @@ pub(crate) fn harm(before: &Cib, after: &Cib) -> Vec<String> {
                 .is_some_and(|(now, was)| now.instance_attributes() == was.instance_attributes())
         };
         if !stays && vm.should_run && new.iter().any(|other| is_same(&other.id)) {
-            all.push(format!("{id}: stop this machine before it gets another name. The cluster would take the two for different machines"));
+            all.push(format!("{id}: stop this VM before it gets another name. The cluster would treat the two names as different VMs"));
         }
     }
     all

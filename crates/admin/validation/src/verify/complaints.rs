@@ -80,7 +80,7 @@ impl Complaints {
                     "Support for the {old} role is deprecated and will be removed in a future release. Use {today} \
                      instead."
                 );
-                let hint = format!("say {today}");
+                let hint = format!("use {today}");
                 self.warn_once(old, (element, hint.as_str()), text);
             }
         }
@@ -211,7 +211,7 @@ fn nodes(cib: &Cib, found: &mut Complaints) {
             );
             found.warn_once(
                 DISCOVERY,
-                (pair, "say resource-discovery of location constraints instead"),
+                (pair, "use resource-discovery of location constraints instead"),
                 text,
             );
         }

@@ -134,7 +134,7 @@ pub(crate) async fn complete(
     Json(CompletionRequest { text }): Json<CompletionRequest>,
 ) -> Result<Json<Completion>, ApiError> {
     let found = console.work(&user, move |cluster| {
-        static INSTALLED: LazyLock<Installed> = LazyLock::new(Installed::look);
+        static INSTALLED: LazyLock<Installed> = LazyLock::new(Installed::scan);
         let found = hafen_crm_language::complete(&text, &cluster.cib(false)?, &*INSTALLED);
         let words = found
             .candidates

@@ -302,7 +302,7 @@ fn imported(shell: &Shell, file: &str) -> Result<String, ExitCode> {
         let mut source = source::Source::open_real().map_err(|failed| shell.report_failure(&failed))?;
         let Some(client) = source.daemon() else {
             let text =
-                format!("there is no file {file}, and a file that stands for a cluster has no transitions");
+                format!("there is no file {file}, and a CIB file has no transitions");
             return Err(shell.failed(&text));
         };
         return client

@@ -1,4 +1,5 @@
-//! Commits a draft: previews its effects first, and does not overwrite concurrent changes.
+//! Commits a draft: previews its effects first, and does not overwrite concurrent changes. Those are merged object by object,
+//! and a conflict rejects the commit.
 
 use std::process::ExitCode;
 

@@ -36,7 +36,7 @@ fn picture(shell: &Shell, text: &str, file: &str, form: &str) -> Outcome {
     let mut child = child.map_err(|error| {
         let why = output::reason(&error);
         shell.failed(&format!(
-            "graphviz (dot) draws pictures, and does not start: {why}. `graph FILE.dot` writes what it reads"
+            "graphviz (dot) is needed for images, and does not start: {why}. `graph FILE.dot` writes the graph as text"
         ))
     })?;
     // Write errors are ignored: if `dot` exits early, it prints the reason itself.

@@ -145,9 +145,9 @@ pub(super) fn info(shell: &mut Shell, _words: &[String]) -> Outcome {
         Err(failed) => return Err(shell.report_failure(&failed)),
     };
     let hosts: Vec<&str> = past.witnesses.iter().map(|witness| witness.host.as_str()).collect();
-    outln!("Told by:     the daemons' logs of {}", hosts.join(", "));
+    outln!("Source:      the daemons' logs of {}", hosts.join(", "));
     if !past.silent.is_empty() {
-        outln!("Not told by: {} (each host has its own log: look there)", past.silent.join(", "));
+        outln!("No log from: {} (run this command there to read it)", past.silent.join(", "));
     }
     let ends = past.entries.first().zip(past.entries.last());
     let span = ends.map_or_else(String::new, |(first, last)| {
@@ -430,7 +430,7 @@ fn picture(past: &Past, moment_ms: u64) -> Result<String, Failed> {
     let known = before.into_iter().find_map(|one| past.input(one).ok().map(|xml| (one, xml)));
     let Some((transition, xml)) = known else {
         let text = format!(
-            "nothing tells how the cluster was at {}: no transition before it is kept",
+            "the cluster's state at {} is unknown: no transition before it is kept",
             moment(moment_ms)
         );
         return Err(Failed::usage(text));

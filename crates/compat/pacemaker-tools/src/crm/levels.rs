@@ -165,7 +165,7 @@ pub(super) static CONFIGURE: Level = Level {
         )
         .more(
             "Without a file, the graph is printed as text for `dot`. A file that ends in png,\n\
-             svg or pdf becomes a picture, if graphviz is installed.",
+             svg or pdf becomes an image, if graphviz is installed.",
         ),
         command(&["schema"], "", "Show the schema of the configuration", values::schema),
         command(&["upgrade"], "[force]", "Upgrade the configuration to the newest schema", values::upgrade),

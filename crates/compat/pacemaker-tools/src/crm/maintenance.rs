@@ -65,7 +65,7 @@ fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
 /// Shows or sets the cluster option `maintenance-mode`.
 pub(super) fn of_cluster(deed: Deed<'_>) -> Outcome {
     let wanted = Wanted { default: Some("false"), ..Wanted::new(Scope::Cluster, "maintenance-mode") };
-    told(crm_attribute::tell(&wanted, deed))
+    told(crm_attribute::perform_and_print(&wanted, deed))
 }
 
 fn action(shell: &mut Shell, words: &[String]) -> Outcome {

@@ -13,7 +13,7 @@ use hafen_analysis::{MoveRequest, MoveOutcome, has_arrived, leaves, settle};
 use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
-use hafen_operations::{Move, Passing};
+use hafen_operations::{Move, TemporaryConstraint};
 use hafen_scheduler::leftovers;
 use hafen_terminal::interrupt::Interrupt;
 use hafen_terminal::{guard, interrupt};
@@ -50,7 +50,7 @@ struct Wish<'w> {
     force: bool,
 }
 
-fn wish(words: &[String], now: u64) -> Option<Wish<'_>> {
+fn parse_arguments(words: &[String], now: u64) -> Option<Wish<'_>> {
     let (id, rest) = words.split_first()?;
     let mut wish = Wish { id, host: None, lifetime: None, timeout: None, once: false, force: false };
     let mut rest = rest.iter();
@@ -101,7 +101,7 @@ impl Wish<'_> {
         let until = self.lifetime.as_deref().map(end_of).transpose();
         let until = until.map_err(|failed| shell.report_failure(&failed))?;
         let wish =
-            hafen_operations::Wish { promoted: false, until, keeps: is_forced, bans_present: is_forced };
+            hafen_operations::MoveOptions { promoted: false, until, keeps: is_forced, bans_present: is_forced };
         let mut source = shell.source()?;
         let cluster = source.cluster(APPLET);
         let planned = match self.host.filter(|_| !is_ban) {
@@ -129,19 +129,19 @@ fn present(shell: &Shell) -> Result<Cib, ExitCode> {
 }
 
 pub(super) fn move_(shell: &mut Shell, words: &[String]) -> Outcome {
-    let Some(wish) = wish(words, output::now()) else {
+    let Some(wish) = parse_arguments(words, output::now()) else {
         return shell
             .fail("it is `move ID [HOST] [LIFETIME] [--until TIME] [--once [--timeout TIME]] [force]`");
     };
     match (wish.once, wish.timeout) {
         (true, _) => once(shell, &wish),
-        (false, Some(_)) => shell.fail("`--timeout` says how long `--once` waits, and goes with it alone"),
+        (false, Some(_)) => shell.fail("`--timeout` is valid only with `--once`"),
         (false, None) => constrain(shell, &wish, false),
     }
 }
 
 pub(super) fn ban(shell: &mut Shell, words: &[String]) -> Outcome {
-    let wish = wish(words, output::now()).filter(|wish| !wish.once && wish.timeout.is_none());
+    let wish = parse_arguments(words, output::now()).filter(|wish| !wish.once && wish.timeout.is_none());
     let Some(wish) = wish else { return shell.fail("it is `ban ID [HOST] [LIFETIME] [--until TIME]`") };
     constrain(shell, &wish, true)
 }
@@ -263,7 +263,7 @@ impl Once<'_> {
         // Catch Ctrl-C from here on, so that a constraint is never left behind without a message.
         let interrupt = Interrupt::new();
         wish.make(self.shell, planned)?;
-        let placed = Passing::new(self.moving.clone(), &self.present()?);
+        let placed = TemporaryConstraint::new(self.moving.clone(), &self.present()?);
         let MoveRequest { resource: id, host, .. } = self.moving.clone();
         outln!("{} is placed for the move alone; {id} moves to {host} ...", self.names());
         let end = self.wait(&interrupt);
@@ -364,7 +364,7 @@ impl Once<'_> {
     }
 
     /// Removes the constraints. Returns `false` if they stay because they were changed in the meantime.
-    fn take_away(&mut self, placed: &Passing) -> Result<bool, ExitCode> {
+    fn take_away(&mut self, placed: &TemporaryConstraint) -> Result<bool, ExitCode> {
         let taken = self.source.change_unguarded("crm", |cib| Ok(placed.remove_from(cib)));
         taken.map_err(|failed| {
             self.say_what_stays();
@@ -374,7 +374,7 @@ impl Once<'_> {
 
     /// Finishes a move after arrival. Checks again that the resource would stay, because the cluster may have changed since the
     /// first check.
-    fn arrived(&mut self, placed: &Passing, interrupt: &Interrupt) -> Outcome {
+    fn arrived(&mut self, placed: &TemporaryConstraint, interrupt: &Interrupt) -> Outcome {
         let MoveRequest { resource: id, host, .. } = self.moving.clone();
         let cib = self.present()?;
         if let Ok(Some(why)) = leaves(&cib, output::now(), &self.moving) {
@@ -413,7 +413,7 @@ impl Once<'_> {
             format!("runs on {}", hosts.join(", "))
         };
         Ok(format!(
-            ", it {place} (`hafen crm status` and `hafen crm history resource {}` tell what happened)",
+            ", it {place} (`hafen crm status` and `hafen crm history resource {}` show what happened)",
             self.moving.resource
         ))
     }
@@ -446,21 +446,21 @@ mod tests {
             ("vm1 host2 --until yesterday", Some("host2"), Some("yesterday")),
         ] {
             let words = words(text);
-            let wish = wish(&words, NOW).expect(text);
+            let wish = parse_arguments(&words, NOW).expect(text);
             assert_eq!((wish.host, wish.lifetime.as_deref()), (host, lifetime), "{text}");
             assert!(!wish.once && !wish.force);
         }
         for text in
             ["vm1 a b", "vm1 a --until", "vm1 a --onces", "vm1 a --once --timeout", "vm1 a --timeout soon"]
         {
-            assert!(wish(&words(text), NOW).is_none(), "{text}");
+            assert!(parse_arguments(&words(text), NOW).is_none(), "{text}");
         }
     }
 
     #[test]
     fn once_may_have_a_timeout() {
         let words = words("vm1 --once host2 --timeout 5m force");
-        let wish = wish(&words, NOW).expect("all of it is known");
+        let wish = parse_arguments(&words, NOW).expect("all of it is known");
         assert!(wish.once && wish.force);
         assert_eq!((wish.host, wish.timeout), (Some("host2"), Some(Duration::from_secs(300))));
     }

@@ -169,7 +169,7 @@ fn of_host(host: &str, scope: Scope, change: Change<'_>) -> Outcome {
         Change::Show(name) => (name, Deed::Show),
         Change::Delete(name) => (name, Deed::Delete),
     };
-    told(crm_attribute::tell(&Wanted::of(scope, host, name), deed))
+    told(crm_attribute::perform_and_print(&Wanted::of(scope, host, name), deed))
 }
 
 pub(super) fn fence(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -182,7 +182,7 @@ pub(super) fn clearstate(shell: &mut Shell, words: &[String]) -> Outcome {
     let [host] = words else { return shell.fail("`clearstate` needs a host") };
     shell.agree(
         &format!("Is {host} off? What it ran will be started elsewhere."),
-        &format!("this says that {host} is off, and what it ran is started elsewhere"),
+        &format!("this confirms that {host} is off, and its resources are started elsewhere"),
     )?;
     told(stonith_admin::confirm_off(host))
 }

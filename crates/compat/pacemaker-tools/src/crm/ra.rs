@@ -177,7 +177,7 @@ pub(super) fn validate(shell: &mut Shell, words: &[String]) -> Outcome {
     let agent = agent(shell, &[name])?;
     let name = (agent.class.as_str(), agent.provider.as_deref(), agent.kind.as_str());
     let validated = || agent_calls::validate(name, pairs, &Call::new(Task::Validate));
-    told(output::tell(crm_resource::NAME, validated))
+    told(output::run_and_print(crm_resource::NAME, validated))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use hafen_api::FailuresOf;
 use hafen_cib::values::parse_duration_ms;
-use hafen_operations::{Cluster, Forget, ResourceValue, Restart, Scope, ValueOf};
+use hafen_operations::{Cluster, CleanupScope, ResourceValue, Restart, Scope, ValueKind};
 use hafen_validation::{Findings, tags};
 
 use super::shell::{Outcome, Shell, told};
@@ -99,7 +99,7 @@ pub(super) fn constraints(shell: &mut Shell, words: &[String]) -> Outcome {
 
 /// Clears the given failures, or the whole operation history if `failures` is `None`.
 fn forget(resource: Option<&str>, host: Option<&str>, failures: Option<FailuresOf>) -> Outcome {
-    let what = Forget { host: host.map(str::to_owned), failures, alone: false };
+    let what = CleanupScope { host: host.map(str::to_owned), failures, alone: false };
     crm_resource(resource, |source| actions::clean_up(resource, &what, false, source))
 }
 
@@ -155,19 +155,19 @@ pub(super) enum Change<'w> {
     Delete(&'w str),
 }
 
-fn value(shell: &Shell, words: &[String], of: ValueOf) -> Outcome {
+fn value(shell: &Shell, words: &[String], of: ValueKind) -> Outcome {
     value_of(shell, words, |id, change| {
         // The user may not know that changing a parameter restarts the resource, so the guard does not treat it as intended.
-        let named = Some(id).filter(|_| of == ValueOf::Meta || matches!(change, Change::Show(_)));
+        let named = Some(id).filter(|_| of == ValueKind::Meta || matches!(change, Change::Show(_)));
         crm_resource(named, |source| match change {
-            Change::Set(name, value) if of == ValueOf::Parameter && is_of_container(id, name, source)? => {
+            Change::Set(name, value) if of == ValueKind::Parameter && is_of_container(id, name, source)? => {
                 Err(Failed::usage(format!(
                     "{name} is no parameter of the bundle: use `configure set {id}.{name} {value}`"
                 )))
             }
             Change::Set(name, value) => {
                 let wanted = ResourceValue::new(id, of, name);
-                if of == ValueOf::Parameter && !shell.settings.force {
+                if of == ValueKind::Parameter && !shell.settings.force {
                     refuse_wrong_parameter(&wanted, value, source.cib(false)?)?;
                 }
                 parameters::set(&wanted, value, source)
@@ -200,15 +200,15 @@ fn is_of_container(id: &str, name: &str, source: &mut Source) -> Result<bool, Fa
 }
 
 pub(super) fn param(shell: &mut Shell, words: &[String]) -> Outcome {
-    value(shell, words, ValueOf::Parameter)
+    value(shell, words, ValueKind::Parameter)
 }
 
 pub(super) fn meta(shell: &mut Shell, words: &[String]) -> Outcome {
-    value(shell, words, ValueOf::Meta)
+    value(shell, words, ValueKind::Meta)
 }
 
 pub(super) fn utilization(shell: &mut Shell, words: &[String]) -> Outcome {
-    value(shell, words, ValueOf::Utilization)
+    value(shell, words, ValueKind::Utilization)
 }
 
 pub(super) fn failcount(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -217,10 +217,10 @@ pub(super) fn failcount(shell: &mut Shell, words: &[String]) -> Outcome {
             return shell.fail(&format!("`{interval}` is no interval: write 10s"));
         };
         let name = crm_failcount::attribute(id, Some((operation, interval_ms)));
-        told(crm_attribute::tell(&Attribute::of(Scope::Transient, host, &name), Deed::Set(value)))
+        told(crm_attribute::perform_and_print(&Attribute::of(Scope::Transient, host, &name), Deed::Set(value)))
     };
     let crm_failcount = |act: &dyn Fn(&mut Source) -> Result<Printed, Failed>| {
-        told(output::tell(crm_failcount::NAME, || act(&mut Source::open()?)))
+        told(output::run_and_print(crm_failcount::NAME, || act(&mut Source::open()?)))
     };
     let forget = |id: &str, host: &str| {
         crm_failcount(&|source| crm_failcount::reset(id, Some(host), &FailuresOf::All, source))

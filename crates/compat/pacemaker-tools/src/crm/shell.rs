@@ -231,7 +231,7 @@ impl Shell {
         match self.settings.force || self.ask(question) {
             true => Ok(()),
             false if self.can_ask() => self.fail("nothing was done"),
-            false => self.fail(&format!("{deed}: say --yes")),
+            false => self.fail(&format!("{deed}: confirm with --yes")),
         }
     }
 

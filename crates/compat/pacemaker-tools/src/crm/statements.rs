@@ -1,4 +1,5 @@
-//! Applies typed or scripted statements to the draft. In a script, invalid statements are skipped.
+//! Applies typed or scripted statements to the draft. In a script, invalid statements are skipped, as in crmsh.
+//! A failure to select a shadow copy aborts the script, because the rest is meant for that copy.
 
 use std::process::ExitCode;
 

@@ -81,7 +81,7 @@ fn editor(shell: &mut Shell) -> rustyline::Result<Editor<Typing<'_>, FileHistory
         .completion_show_all_if_ambiguous(true)
         .build();
     let mut editor = Editor::with_config(config)?;
-    editor.set_helper(Some(Typing { shell: RefCell::new(shell), agents: Installed::look() }));
+    editor.set_helper(Some(Typing { shell: RefCell::new(shell), agents: Installed::scan() }));
     Ok(editor)
 }
 

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use hafen_client::{Client, ClientError, Waiting};
-use hafen_operations::{Attendant, Cause, ResourceValue, Restart, Restored, Step, Stop, Unfinished, ValueOf};
+use hafen_operations::{RestartObserver, RestartErrorCause, ResourceValue, Restart, RollbackOutcome, RestartProgress, StopSetting, RestartError, ValueKind};
 use hafen_terminal::guard::{self, GuardSettings};
 use hafen_terminal::interrupt::{self, Interrupt};
 
@@ -43,19 +43,19 @@ impl Caller<'_> {
     }
 }
 
-impl Attendant for Caller<'_> {
+impl RestartObserver for Caller<'_> {
     fn connect(&mut self) -> Result<Client, ClientError> {
         output::connect()
     }
 
-    fn hears(&mut self, step: &Step<'_>) {
-        let value = ResourceValue::new(self.resource, ValueOf::Meta, "target-role");
+    fn on_progress(&mut self, step: &RestartProgress<'_>) {
+        let value = ResourceValue::new(self.resource, ValueKind::Meta, "target-role");
         match step {
-            Step::Role(change, Some(role)) => self.tell(parameters::told_of_set(&value, change, role)),
-            Step::Role(change, None) => self.tell(parameters::told_of_deletion(&value, change)),
-            Step::Stopping(resources) => self.announce("stop", resources),
-            Step::Starting(resources) => self.announce("start again", resources),
-            Step::WaitingFor(what) => self.waiting.is_for(*what),
+            RestartProgress::Role(change, Some(role)) => self.tell(parameters::told_of_set(&value, change, role)),
+            RestartProgress::Role(change, None) => self.tell(parameters::told_of_deletion(&value, change)),
+            RestartProgress::Stopping(resources) => self.announce("stop", resources),
+            RestartProgress::Starting(resources) => self.announce("start again", resources),
+            RestartProgress::WaitingFor(what) => self.waiting.is_for(*what),
         }
     }
 
@@ -63,7 +63,7 @@ impl Attendant for Caller<'_> {
         self.interrupt.pause(time)
     }
 
-    fn puts_right(&mut self) {
+    fn on_rollback(&mut self) {
         // A second signal also ends the rollback.
         self.interrupt.forget();
         self.silence = Some(guard::install_settings(GuardSettings { yes: true, ..GuardSettings::default() }));
@@ -86,63 +86,63 @@ pub(crate) fn restart(restart: &Restart<'_>, quiet: bool, source: &mut Source) -
     Ok(caller.printed)
 }
 
-fn failed(restart: &Restart<'_>, unfinished: Unfinished) -> Failed {
+fn failed(restart: &Restart<'_>, unfinished: RestartError) -> Failed {
     let name = restart.resource;
     let cause = unfinished.cause.map(|cause| said(restart, cause));
     let (stop, why) = match (unfinished.restored, cause) {
-        (Restored::Left(stop, why), cause) => {
+        (RollbackOutcome::Left(stop, why), cause) => {
             let why = output::failed_operation("controller", why);
             let mut notes = cause.map_or_else(Vec::new, |cause| cause.complaints(SPEC.name));
             notes.extend(why.complaints(SPEC.name));
             (stop, Failed { notes, ..Failed::silent(why.exit) })
         }
-        (Restored::TakenBack, Some(mut cause)) => {
+        (RollbackOutcome::TakenBack, Some(mut cause)) => {
             cause.notes.push(format!("What stopped {name} is taken back: it starts again"));
             return cause;
         }
         (_, cause) => return cause.unwrap_or_else(|| Failed::silent(CrmExit::Error)),
     };
     let (left, hint) = left(&stop, name);
-    let text = format!("{left}, and does not start again by itself: `{hint}` sets it right");
+    let text = format!("{left}, and does not start again by itself. To fix this, run `{hint}`");
     Failed { text: Some(text), ..why }
 }
 
 /// Describes a stop that could not be rolled back, and returns the command that undoes it.
-fn left(stop: &Stop, resource: &str) -> (String, String) {
+fn left(stop: &StopSetting, resource: &str) -> (String, String) {
     let command = format!("hafen crm_resource --resource {resource}");
     match stop {
-        Stop::Role(name, before) => {
+        StopSetting::Role(name, before) => {
             let hint = match before.get(name) {
                 Some(value) => format!("--meta --set-parameter target-role --parameter-value {value}"),
                 None => "--meta --delete-parameter target-role".to_owned(),
             };
             (format!("{name} is left with the target role `stopped`"), format!("{command} {hint}"))
         }
-        Stop::Ban(host) => {
+        StopSetting::Ban(host) => {
             (format!("{resource} is left banned from {host}"), format!("{command} --clear --node {host}"))
         }
     }
 }
 
-fn said(restart: &Restart<'_>, cause: Cause) -> Failed {
+fn said(restart: &Restart<'_>, cause: RestartErrorCause) -> Failed {
     let name = restart.resource;
     match cause {
-        Cause::NotActive => {
+        RestartErrorCause::NotActive => {
             let place = restart.host.map_or_else(|| "anywhere".to_owned(), |host| format!("on {host}"));
             let note = format!("{name} is not running {place} and so cannot be restarted");
             impossible(vec![note], CrmExit::NoSuchObject)
         }
-        Cause::Unmanaged => {
+        RestartErrorCause::Unmanaged => {
             impossible(vec!["Unmanaged resources cannot be restarted.".to_owned()], CrmExit::NotNow)
         }
-        Cause::Failed(failure) => failure.into(),
-        Cause::TimedOut => timed_out(),
-        Cause::Remaining(count, reasons) => {
+        RestartErrorCause::Failed(failure) => failure.into(),
+        RestartErrorCause::TimedOut => timed_out(),
+        RestartErrorCause::Remaining(count, reasons) => {
             let text = format!("Could not complete restart of {name}, {count} resources remaining");
             let reasons = reasons.into_iter().map(|(id, reason)| format!(" * {id}: {reason}"));
             impossible(std::iter::once(text).chain(reasons).collect(), CrmExit::Timeout)
         }
-        Cause::Ended => {
+        RestartErrorCause::Ended => {
             Failed::new(CrmExit::Interrupted, format!("interrupted: this waits no longer for {name}"))
         }
     }

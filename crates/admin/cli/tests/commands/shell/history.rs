@@ -135,7 +135,7 @@ fn a_frame_of_time_holds_for_what_comes_after_it() {
     let text = String::from_utf8(child.wait_with_output().expect("it ends").stdout).expect("text");
     let (before, after) = text.split_once("Told by:").expect("info was printed");
     assert_eq!(before.lines().count(), 4, "{text}");
-    assert!(after.contains("the daemons' logs of host1") && after.contains("Not told by: host2"), "{text}");
+    assert!(after.contains("the daemons' logs of host1") && after.contains("No log from: host2"), "{text}");
     assert!(after.contains("Transitions: 3, with the input of 1"), "{text}");
     assert!(after.contains("from 2023-11-14 22:20:00.000 to 2023-11-14 22:21:00.000"), "{text}");
     assert!(after.contains("transition 2 has 2 steps"), "0 is the last one of that time: {text}");

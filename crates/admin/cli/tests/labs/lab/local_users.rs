@@ -38,8 +38,8 @@ fn locks_and_connections_are_not_taken_away() {
     // One user tries to take all available connections.
     let output = sh(&format!(
         "for n in $(seq 130); do {MEMBER} {EXECUTABLE} events --follow >/dev/null 2>&1 & all=\"$all $!\"; done; \
-         for n in $(seq 240); do {MEMBER} {EXECUTABLE} status >/run/told 2>&1 || break; sleep 0.25; done; \
-         {EXECUTABLE} status >/run/of-root 2>&1; echo \"root: $?\"; cat /run/told; kill $all"
+         for n in $(seq 240); do {MEMBER} {EXECUTABLE} status >/run/printed 2>&1 || break; sleep 0.25; done; \
+         {EXECUTABLE} status >/run/of-root 2>&1; echo \"root: $?\"; cat /run/printed; kill $all"
     ));
     assert!(output.starts_with("root: 0"), "{output} {}", sh("cat /run/of-root"));
     assert!(output.contains("you have 32 connections"), "{output}");

@@ -108,9 +108,9 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
     // Ctrl-C ends only the wait, not the move.
     shell(&lab, "host3", "touch /run/slow");
     let script = format!(
-        "{EXECUTABLE} crm resource move d host3 --once >/run/told 2>&1 & p=$!\n\
-         for i in $(seq 600); do grep -q 'd moves to host3' /run/told && break; sleep 0.1; done\n\
-         kill -INT $p; wait $p; echo \"[$?]\"; cat /run/told"
+        "{EXECUTABLE} crm resource move d host3 --once >/run/printed 2>&1 & p=$!\n\
+         for i in $(seq 600); do grep -q 'd moves to host3' /run/printed && break; sleep 0.1; done\n\
+         kill -INT $p; wait $p; echo \"[$?]\"; cat /run/printed"
     );
     let output = shell(&lab, "host1", &script);
     assert!(output.starts_with("[130]") && output.contains("interrupted: d goes on moving to host3"), "{output}");
@@ -173,7 +173,7 @@ fn the_history_of_a_cluster_is_read() {
         text(&output.stdout)
     };
     let info = history(&["info"]);
-    assert!(info.contains("logs of host1, host2, host3") && !info.contains("Not told by"), "{info}");
+    assert!(info.contains("logs of host1, host2, host3") && !info.contains("No log from"), "{info}");
     let listed = history(&["transitions"]);
     assert!(listed.lines().count() >= 2 && listed.contains(" steps, is complete ["), "{listed}");
     // The move was planned when its constraint was added. Find that transition by replaying the saved inputs.
@@ -197,5 +197,5 @@ fn the_history_of_a_cluster_is_read() {
     let joined = history(&["node", "host3"]);
     assert!(joined.contains("host3") && !joined.contains(" result "), "{joined}");
     let here = inside("history info");
-    assert!(here.contains("logs of host1\nNot told by: host2, host3"), "{here}");
+    assert!(here.contains("logs of host1\nNo log from: host2, host3"), "{here}");
 }

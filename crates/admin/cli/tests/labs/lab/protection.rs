@@ -27,7 +27,7 @@ fn protection_that_is_off_is_what_status_begins_with() {
         std::thread::sleep(Duration::from_millis(250));
         hafen("crm configure property maintenance-mode=true").contains("maintenance mode is on")
     });
-    assert!(changed, "whoever changes it is told");
+    assert!(changed, "the change prints a warning");
     for line in ["status", "budget"] {
         until(line, "NOT PROTECTED: maintenance mode is on");
     }

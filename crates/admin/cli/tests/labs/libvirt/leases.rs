@@ -40,7 +40,7 @@ pub(crate) fn on_a_file() -> Option<()> {
     }
     assert!(!check(&fixture).contains("holds no lease"));
     fixture.signal("host1", &["virtlockd"], hafen_sys::Signal::KILL);
-    crate::fixture::until("the lost lease is told", || {
+    crate::fixture::until("the lost lease is reported", || {
         check(&fixture).contains("on host1, virtlockd holds no lease of vm1")
     });
     fixture.wait_for_output("hafen status", "virtlockd does not run", true);

@@ -49,7 +49,7 @@ fn order(element: Element<'_>, found: &mut Complaints) {
                     instead)";
         found.warn_once(
             "score",
-            (element, "say kind=\"Mandatory\" or kind=\"Optional\" instead"),
+            (element, "use kind=\"Mandatory\" or kind=\"Optional\" instead"),
             text.to_owned(),
         );
     }

@@ -135,7 +135,7 @@ pub(super) fn failure_timeouts(cib: &Cib, instances: &[Instance<'_>], found: &mu
                 readable(timeout),
                 instance.name
             );
-            let hint = "leave one of the two out: who blocks a resource wants to look at it";
+            let hint = "remove one of the two, so that a blocked resource stays as it is for inspection";
             found.add(false, Some((instance.resource.element(), hint)), text);
         }
     }
