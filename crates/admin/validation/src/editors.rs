@@ -9,7 +9,7 @@ use hafen_cib::metadata::AgentMetadata;
 use hafen_cib::views::Resource;
 
 use super::findings::Findings;
-use super::findings::machines::harm;
+use super::findings::vms::harm;
 use crate::agents::{CLASSES, all, block_on};
 use crate::{fence_metadata, own_agents};
 
@@ -30,7 +30,7 @@ pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
             asked.map_err(|_| format!("{agent} cannot be asked now"))?.map_err(|error| error.to_string())?
         }
     };
-    let text = if agent.class == AgentClass::Stonith { fence_metadata::as_told(&text) } else { text };
+    let text = if agent.class == AgentClass::Stonith { fence_metadata::rewrite_like_fencer(&text) } else { text };
     AgentMetadata::parse(&text).map_err(|error| format!("the metadata of {agent} cannot be read: {error}"))
 }
 

@@ -12,7 +12,7 @@ const OWN_ACTIONS: [&str; 2] = ["stop", "start"];
 const OWN_TIMEOUT: &str = "20s";
 
 /// Returns the rewritten metadata. Text that is not XML is returned unchanged.
-pub fn as_told(xml: &str) -> String {
+pub fn rewrite_like_fencer(xml: &str) -> String {
     let Ok(mut document) = Document::parse(xml) else { return xml.to_owned() };
     complete(&mut document);
     let mut text = String::new();
@@ -68,11 +68,11 @@ fn write(text: &mut String, element: Element<'_>, depth: usize) {
 
 #[cfg(test)]
 mod tests {
-    use super::as_told;
+    use super::rewrite_like_fencer;
 
     #[test]
     fn what_the_cluster_fills_in_is_not_required() {
-        let told = as_told(
+        let rewritten = rewrite_like_fencer(
             "<?xml version=\"1.0\" ?>\n<resource-agent name=\"fence_x\"><longdesc>a &amp; b</longdesc><parameters>\
              <parameter name=\"plug\" unique=\"0\" required=\"1\" obsoletes=\"port\"><content type=\"string\"/></parameter>\
              <parameter name=\"ip\" required=\"1\"/></parameters><actions><action name=\"start\"/></actions></resource-agent>",
@@ -83,7 +83,7 @@ mod tests {
                         <content type=\"string\"/>\n    </parameter>\n    <parameter name=\"ip\" required=\"1\"/>\n  \
                         </parameters>\n  <actions>\n    <action name=\"start\"/>\n    \
                         <action name=\"stop\" timeout=\"20s\"/>\n  </actions>\n</resource-agent>\n";
-        assert_eq!(told, expected);
-        assert_eq!(as_told("no XML"), "no XML");
+        assert_eq!(rewritten, expected);
+        assert_eq!(rewrite_like_fencer("no XML"), "no XML");
     }
 }

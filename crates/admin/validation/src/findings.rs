@@ -2,7 +2,7 @@
 
 mod agents;
 mod constraints;
-pub(crate) mod machines;
+pub(crate) mod vms;
 pub(crate) mod values;
 
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ impl Findings {
         let mut found = Self { errors: new_errors(before, after), warnings: Vec::new() };
         found
             .errors
-            .extend(machines::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
+            .extend(vms::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
         found.errors.extend(constraints::errors(before, after));
         agents::check(before, after, force_hint, &mut found);
         // New findings about names, values and references are only warnings.
@@ -45,7 +45,7 @@ impl Findings {
         let unreadable = |cib: &Cib| Self { errors: values::errors(cib), warnings: values::warnings(cib) };
         found.extend_with_new(unreadable(after), &unreadable(before));
         found.warnings.extend(constraints::warnings(before, after));
-        found.warnings.extend(machines::harm(before, after).iter().map(|harm| format!("warning: {harm}")));
+        found.warnings.extend(vms::harm(before, after).iter().map(|harm| format!("warning: {harm}")));
         found
     }
 
@@ -60,9 +60,9 @@ impl Findings {
         let known: BTreeSet<(&str, &str)> = meta_names(before).map(|(id, name, _)| (id, name)).collect();
         for (id, name, options) in meta_names(after).filter(|(id, name, _)| !known.contains(&(id, name))) {
             // Skip names that have a warning already, such as deprecated ones with their replacements.
-            let is_told = self.warnings.iter().any(|warning| warning.contains(name));
+            let is_reported = self.warnings.iter().any(|warning| warning.contains(name));
             if options::find(options, name).is_some()
-                || is_told
+                || is_reported
                 || [
                     hafen_vm_config::DEFINITION,
                     hafen_operations::OLD_STORAGE,

@@ -11,7 +11,7 @@ use complaints::complaints;
 /// Returns the errors that should block a change, worded as by `crm_verify -VV`. Warnings, errors with a weaker fallback, and the
 /// state of hosts do not count.
 pub fn errors(cib: &Cib) -> Vec<String> {
-    let report = judge(cib.document().clone());
+    let report = check_document(cib.document().clone());
     let counts = |complaint: &&Complaint| complaint.is_error && !complaint.is_weakened && !complaint.of_state;
     if !report.invalid || report.conforms && !report.complaints.iter().any(|one| counts(&one)) {
         return Vec::new();
@@ -41,7 +41,7 @@ pub struct Report {
 }
 
 /// Checks a configuration against its schema, and as the scheduler reads it.
-pub fn judge(document: Document) -> Report {
+pub fn check_document(document: Document) -> Report {
     let mut report = Report::default();
     let cib = match Cib::from_document(document) {
         Ok(cib) => cib,

@@ -96,7 +96,7 @@ fn update(
     value: Option<String>,
     given: &ParsedArgs,
 ) -> Result<Printed, Failed> {
-    let told = |name: Option<&str>, error: &ClientError| match error.kind() {
+    let to_failure = |name: Option<&str>, error: &ClientError| match error.kind() {
         ErrorCode::NoDaemon => {
             let (name, value) = (name.unwrap_or("(null)"), value.as_deref().unwrap_or("(null)"));
             let text = format!("Could not update {name}={value}: Connection refused (111)");
@@ -104,7 +104,7 @@ fn update(
         }
         _ => output::failed_request(MANAGER, error),
     };
-    let mut client = output::connect().map_err(|error| told(name, &error))?;
+    let mut client = output::connect().map_err(|error| to_failure(name, &error))?;
     let names = match (name, given.value(&['P'])) {
         (Some(name), _) => vec![name.to_owned()],
         (None, pattern) => matching(&mut client, pattern.unwrap_or_default())?,
@@ -122,7 +122,7 @@ fn update(
         let (host, value) = (given.value(&['N']).or(outer.as_deref()), value.as_deref());
         let made = cluster.set_transient(&TransientChange { host, name, value, dampen_ms, mode });
         made.map_err(|failure| match failure {
-            Failure::Daemon(error) => told(Some(name), &error),
+            Failure::Daemon(error) => to_failure(Some(name), &error),
             other => other.into(),
         })?;
     }

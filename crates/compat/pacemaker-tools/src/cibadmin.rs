@@ -15,7 +15,7 @@ use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, va
 use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 pub(super) use operations::as_pacemaker_applies;
-use operations::{Change, Refusal, Renewed, Target};
+use operations::{Change, Refusal, ReplacedPart, Target};
 pub(super) use query::elements;
 
 /// Option letter of `--score`.
@@ -234,7 +234,7 @@ fn upgrade(source: &mut Source) -> Result<Printed, Failed> {
             // An upgrade raises `admin_epoch` and resets the other version numbers.
             let admin_epoch = cib.version().admin_epoch.saturating_add(1);
             cib.set_version(Version { admin_epoch, epoch: 1, num_updates: 1 });
-            operations::count(&before, cib, Renewed::Nothing);
+            operations::count(&before, cib, ReplacedPart::Nothing);
         }
         Ok(Printed::default())
     })?;
@@ -294,7 +294,7 @@ fn carry_out(
         if cib.version() < before.version() {
             return Err(refused(&Refusal::Older));
         }
-        let changed = renewed != Renewed::Nothing || cib.root().to_xml() != before.root().to_xml();
+        let changed = renewed != ReplacedPart::Nothing || cib.root().to_xml() != before.root().to_xml();
         // A user's filtered view of the live CIB may lack referenced objects. If it was invalid before, the daemon validates.
         let whole = |cib: &Cib| file || conforms(cib);
         if changed && !conforms(cib) && whole(&before) {

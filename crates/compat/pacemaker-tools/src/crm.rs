@@ -43,7 +43,7 @@ use shell::{Mode, Settings, Shell};
 use hafen_terminal::interrupt;
 
 use super::output::CrmExit;
-use super::source::Chosen;
+use super::source::SelectedCib;
 
 /// Exit status for a wrong option of `crm` or an unreadable input file, as in crmsh.
 const USAGE_ERROR: u8 = 2;
@@ -136,13 +136,13 @@ pub(super) fn run(words: &[String]) -> ExitCode {
         }
     }
     if shadow.as_deref() == Some(LIVE) {
-        super::source::choose(Chosen::Live);
+        super::source::choose(SelectedCib::Live);
     } else if let Some(name) = shadow {
         if !super::source::shadow_file(&name).exists() {
             eprintln!("crm: there is no shadow copy {name}: `hafen crm cib new {name}` makes one");
             return ExitCode::FAILURE;
         }
-        super::source::choose(Chosen::Shadow(name));
+        super::source::choose(SelectedCib::Shadow(name));
     }
     interrupt::listen();
     // If the arguments name only levels, the shell enters them and reads its commands there.

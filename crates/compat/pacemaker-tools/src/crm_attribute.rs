@@ -86,7 +86,7 @@ const HOST: [char; 3] = ['N', 'U', 'u'];
 
 /// Selection of attributes, from the command line or from another tool.
 #[derive(Clone, Debug)]
-pub(super) struct Wanted<'a> {
+pub(super) struct AttributeSelector<'a> {
     pub(super) scope: Scope,
     /// `None` means the local host.
     pub(super) host: Option<&'a str>,
@@ -102,13 +102,13 @@ pub(super) struct Wanted<'a> {
 
 /// Operation on an attribute.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Deed<'a> {
+pub(super) enum AttributeAction<'a> {
     Show,
     Set(&'a str),
     Delete,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> AttributeSelector<'a> {
     pub(super) fn new(scope: Scope, name: &'a str) -> Self {
         let (host, pattern, ids, default) = (None, None, PairIds::default(), None);
         Self { scope, host, name: Some(name), pattern, ids, default, quiet: false }
@@ -138,7 +138,7 @@ fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
         return Err(Failed::usage("--wait= must be one of 'no', 'local', 'cluster'"));
     }
     let promotion = given.has('p').then(|| promotion_score(given)).transpose()?;
-    let wanted = Wanted {
+    let wanted = AttributeSelector {
         scope: scope(given)?,
         host: given.value(&HOST),
         name: promotion.as_deref().or_else(|| given.value(&['n'])),
@@ -147,12 +147,12 @@ fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
         default: given.value(&['d']),
         quiet: given.has('q') || given.has('Q'),
     };
-    let deed = match given.last(&['G', 'v', 'D']) {
-        Some('D') => Deed::Delete,
-        Some('v') => Deed::Set(given.value(&['v']).unwrap_or_default()),
-        _ => Deed::Show,
+    let action = match given.last(&['G', 'v', 'D']) {
+        Some('D') => AttributeAction::Delete,
+        Some('v') => AttributeAction::Set(given.value(&['v']).unwrap_or_default()),
+        _ => AttributeAction::Show,
     };
-    perform(&wanted, deed, &mut Source::open()?)
+    perform(&wanted, action, &mut Source::open()?)
 }
 
 /// Returns the name of the attribute that holds a resource's promotion score.
@@ -192,17 +192,17 @@ pub(super) fn scope_named(word: &str) -> Result<Scope, Failed> {
 }
 
 /// Performs an operation for the crm shell, and prints the result as this tool does.
-pub(super) fn perform_and_print(wanted: &Wanted<'_>, deed: Deed<'_>) -> ExitCode {
-    output::run_and_print(SPEC.name, || perform(wanted, deed, &mut Source::open()?))
+pub(super) fn perform_and_print(wanted: &AttributeSelector<'_>, action: AttributeAction<'_>) -> ExitCode {
+    output::run_and_print(SPEC.name, || perform(wanted, action, &mut Source::open()?))
 }
 
 /// Shows, sets or deletes attributes.
-pub(super) fn perform(wanted: &Wanted<'_>, deed: Deed<'_>, source: &mut Source) -> Result<Printed, Failed> {
+pub(super) fn perform(wanted: &AttributeSelector<'_>, action: AttributeAction<'_>, source: &mut Source) -> Result<Printed, Failed> {
     let holder = holder(wanted, source)?;
-    match deed {
-        Deed::Show => query(wanted, &holder, source),
-        Deed::Set(value) => update(wanted, value, &holder, source),
-        Deed::Delete => delete(wanted, &holder, source),
+    match action {
+        AttributeAction::Show => query(wanted, &holder, source),
+        AttributeAction::Set(value) => update(wanted, value, &holder, source),
+        AttributeAction::Delete => delete(wanted, &holder, source),
     }
 }
 
@@ -218,7 +218,7 @@ pub(super) fn is_unset(failed: &Failed) -> bool {
 }
 
 /// Resolves the owner of the attributes. The default host is the local one.
-fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<AttributeOwner, Failed> {
+fn holder(wanted: &AttributeSelector<'_>, source: &mut Source) -> Result<AttributeOwner, Failed> {
     let outer = crm_node::attribute_host();
     let host = match wanted.host.or(outer.as_deref()) {
         _ if !wanted.scope.is_of_host() => String::new(),
@@ -238,7 +238,7 @@ fn holder(wanted: &Wanted<'_>, source: &mut Source) -> Result<AttributeOwner, Fa
 
 /// Returns the matching attributes. Transient ones come from the daemon, as last set, if there is one. All others come from the
 /// CIB.
-fn found(wanted: &Wanted<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
+fn found(wanted: &AttributeSelector<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
     let mut found = match (wanted.scope, &holder.host, source.daemon()) {
         (Scope::Transient, Some(host), Some(client)) => {
             let reports = attrd_updater::values(client, wanted.name)?;
@@ -257,12 +257,12 @@ fn set_in_passing(name: String, value: String) -> Attribute {
 }
 
 /// Returns the matching attributes, for another tool.
-pub(super) fn attributes(wanted: &Wanted<'_>, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
+pub(super) fn attributes(wanted: &AttributeSelector<'_>, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
     let holder = holder(wanted, source)?;
     found(wanted, &holder, source)
 }
 
-fn query(wanted: &Wanted<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
+fn query(wanted: &AttributeSelector<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
     let mut found = found(wanted, holder, source)?;
     if let (true, Some(name), Some(value)) = (found.is_empty(), wanted.name, wanted.default) {
         found.push(set_in_passing(name.to_owned(), value.to_owned()));
@@ -296,7 +296,7 @@ fn on_one_line(value: &str) -> String {
 
 /// Returns the names of the attributes to change.
 fn names(
-    wanted: &Wanted<'_>,
+    wanted: &AttributeSelector<'_>,
     holder: &AttributeOwner,
     source: &mut Source,
     what: &str,
@@ -328,7 +328,7 @@ fn failed(holder: &AttributeOwner, failure: Failure) -> Failed {
     }
 }
 
-fn update(wanted: &Wanted<'_>, value: &str, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
+fn update(wanted: &AttributeSelector<'_>, value: &str, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
     for name in names(wanted, holder, source, "update")? {
         match source.cluster(SPEC.name).set_attribute(holder, wanted.ids, &name, value) {
             Ok(()) => {}
@@ -356,7 +356,7 @@ fn update(wanted: &Wanted<'_>, value: &str, holder: &AttributeOwner, source: &mu
     Ok(Printed::default())
 }
 
-fn delete(wanted: &Wanted<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
+fn delete(wanted: &AttributeSelector<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
     let mut printed = Printed::default();
     let scope = wanted.scope.section();
     let what = if holder.host.is_some() { "attribute" } else { "option" };

@@ -24,7 +24,7 @@ const SPEC: CommandSpec = CommandSpec {
 
 /// Kind of code to look up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Scale {
+enum CodeKind {
     Exit,
     Return,
     Legacy,
@@ -32,7 +32,7 @@ enum Scale {
 
 const OK: Code = Code { number: 0, name: "pcmk_rc_ok", meaning: "OK" };
 
-impl Scale {
+impl CodeKind {
     fn all(self) -> Vec<Code> {
         match self {
             Self::Exit => EXIT_CODES.to_vec(),
@@ -66,9 +66,9 @@ pub(super) fn run(words: &[String]) -> ExitCode {
 #[expect(clippy::unnecessary_wraps, reason = "as all applets")]
 fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let scale = match (given.has('r'), given.has('X')) {
-        (true, _) => Scale::Return,
-        (_, true) => Scale::Exit,
-        _ => Scale::Legacy,
+        (true, _) => CodeKind::Return,
+        (_, true) => CodeKind::Exit,
+        _ => CodeKind::Legacy,
     };
     let named = given.has('n');
     let mut printed = Printed::default();

@@ -19,7 +19,7 @@ use hafen_tui::View;
 use super::crm_node::own_host;
 use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
-use super::source::{self, Chosen, Source};
+use super::source::{self, SelectedCib, Source};
 use super::stonith_admin::history;
 
 /// Stand-in letters for options that have only a long name.
@@ -138,7 +138,7 @@ fn interval(given: &ParsedArgs) -> Result<u64, Failed> {
 
 fn watch(given: &ParsedArgs, words: &[String]) -> Result<ExitCode, Failed> {
     if let Some(file) = given.value(&['x']) {
-        source::choose(Chosen::File(file.into()));
+        source::choose(SelectedCib::File(file.into()));
     }
     let form = form(given)?;
     let asked = asked(given, form).and_then(|asked| Ok((asked, interval(given)?)));
@@ -253,13 +253,13 @@ fn go_to_background(given: &ParsedArgs, words: &[String]) -> Result<ExitCode, Fa
 }
 
 /// Display options.
-struct Asked {
+struct DisplayOptions {
     view: MonitorView,
     /// Whether to list all fencings, instead of only the newest of similar ones.
     every_fencing: bool,
 }
 
-fn asked(given: &ParsedArgs, form: Form) -> Result<Asked, Failed> {
+fn asked(given: &ParsedArgs, form: Form) -> Result<DisplayOptions, Failed> {
     let in_xml = matches!(form, Form::Xml | Form::OldXml);
     let chosen = sections::chosen(given, in_xml, form == Form::Html)?;
     let view = MonitorView {
@@ -279,10 +279,10 @@ fn asked(given: &ParsedArgs, form: Form) -> Result<Asked, Failed> {
         host: None,
         options: Options::default(),
     };
-    Ok(Asked { view, every_fencing: chosen.every_fencing })
+    Ok(DisplayOptions { view, every_fencing: chosen.every_fencing })
 }
 
-fn draw(form: Form, asked: &Asked) -> Result<Printed, Failed> {
+fn draw(form: Form, asked: &DisplayOptions) -> Result<Printed, Failed> {
     let mut source = Source::open().map_err(unreachable)?;
     let mut cib = source.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);

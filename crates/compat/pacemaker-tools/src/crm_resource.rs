@@ -260,7 +260,7 @@ fn on_source(command: char, given: &ParsedArgs, source: &mut Source) -> Result<P
     }
     let mut cib = source.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
-    let wanted = Wanted::find(given, &cib, command, source.options())?;
+    let wanted = ResourceSelection::find(given, &cib, command, source.options())?;
     let call = |task| agent_calls::of_resource(&Call::given(task, given), &wanted, &cib);
     match command {
         'L' => Ok(queries::resources(&wanted, &cib)),
@@ -317,13 +317,13 @@ fn by_agent(command: char, given: &ParsedArgs) -> Option<Result<Printed, Failed>
 }
 
 /// The selected resource, within the list of all resources, and the selected host.
-pub(super) struct Wanted {
+pub(super) struct ResourceSelection {
     named: ResourceLookup,
     host: Option<String>,
     options: Options,
 }
 
-impl Deref for Wanted {
+impl Deref for ResourceSelection {
     type Target = ResourceLookup;
 
     fn deref(&self) -> &ResourceLookup {
@@ -331,7 +331,7 @@ impl Deref for Wanted {
     }
 }
 
-impl Wanted {
+impl ResourceSelection {
     /// Reads the CIB, and resolves the resource and the host in it.
     pub(super) fn open(
         resource: Option<&str>,
@@ -362,14 +362,14 @@ impl Wanted {
         let wanted = Self { named, host: host.map(str::to_owned), options };
         // Remote nodes and guest nodes need no entry among the configured nodes.
         let is_implied = |host: &&str| {
-            options.remote_nodes && matches!(command, 'Y' | 'O' | 'o') && wanted.inquiry(cib).has_node(host)
+            options.remote_nodes && matches!(command, 'Y' | 'O' | 'o') && wanted.query(cib).has_node(host)
         };
         host.filter(|host| !is_implied(host)).map_or(Ok(()), |host| known_host(cib, host))?;
         Ok(wanted)
     }
 
     /// Returns the cluster state of `cib`, for further queries.
-    fn inquiry<'a>(&self, cib: &'a Cib) -> ResourceQuery<'a> {
+    fn query<'a>(&self, cib: &'a Cib) -> ResourceQuery<'a> {
         ResourceQuery::of(cib, output::now(), self.options)
     }
 }

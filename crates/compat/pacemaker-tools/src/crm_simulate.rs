@@ -11,12 +11,12 @@ use super::output;
 /// Runs the applet. `words` includes the program name.
 pub(crate) fn run(words: Vec<OsString>) -> ExitCode {
     let words = words.into_iter().skip(1).map(|word| word.to_string_lossy().into_owned());
-    ExitCode::from(crm_simulate::main(words, &mut World))
+    ExitCode::from(crm_simulate::main(words, &mut SystemIo))
 }
 
-struct World;
+struct SystemIo;
 
-impl Shell for World {
+impl Shell for SystemIo {
     fn read(&mut self, source: &Source) -> Result<Vec<u8>, ReadError> {
         let read = match source {
             Source::Live => return live(),

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_cib::PairIds;
 use hafen_operations::Scope;
 
-use super::crm_attribute::{self, Deed, Wanted};
+use super::crm_attribute::{self, AttributeAction, AttributeSelector};
 use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
@@ -39,33 +39,33 @@ pub(super) fn run(words: &[String]) -> ExitCode {
 
 fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     let source = &mut Source::open().map_err(Failed::of_crm_attribute)?;
-    let wanted = |scope| Wanted {
+    let wanted = |scope| AttributeSelector {
         host: given.value(&['N', 'U']),
         ids: PairIds { set: None, pair: given.value(&['i']) },
         quiet: given.has('q') || given.has('Q'),
-        ..Wanted::new(scope, "standby")
+        ..AttributeSelector::new(scope, "standby")
     };
-    let mut perform = |wanted: &Wanted<'_>, deed| {
-        crm_attribute::perform(wanted, deed, source).map_err(Failed::of_crm_attribute)
+    let mut perform = |wanted: &AttributeSelector<'_>, action| {
+        crm_attribute::perform(wanted, action, source).map_err(Failed::of_crm_attribute)
     };
     let scope =
         given.value(&['l']).map(crm_attribute::scope_named).transpose().map_err(Failed::of_crm_attribute)?;
     match (given.last(&['G', 'v', 'D']), scope) {
         (Some('v'), scope) => {
             let value = given.value(&['v']).unwrap_or_default();
-            perform(&wanted(scope.unwrap_or(Scope::Host)), Deed::Set(value))
+            perform(&wanted(scope.unwrap_or(Scope::Host)), AttributeAction::Set(value))
         }
         // Delete the permanent attribute first, then the transient one.
         (Some('D'), None) => {
-            let mut printed = perform(&wanted(Scope::Host), Deed::Delete)?;
-            printed.append(perform(&wanted(Scope::Transient), Deed::Delete)?);
+            let mut printed = perform(&wanted(Scope::Host), AttributeAction::Delete)?;
+            printed.append(perform(&wanted(Scope::Transient), AttributeAction::Delete)?);
             Ok(printed)
         }
-        (Some('D'), Some(scope)) => perform(&wanted(scope), Deed::Delete),
-        (_, Some(scope)) => perform(&wanted(scope), Deed::Show),
-        (_, None) => match perform(&wanted(Scope::Host), Deed::Show) {
+        (Some('D'), Some(scope)) => perform(&wanted(scope), AttributeAction::Delete),
+        (_, Some(scope)) => perform(&wanted(scope), AttributeAction::Show),
+        (_, None) => match perform(&wanted(Scope::Host), AttributeAction::Show) {
             Err(failed) if crm_attribute::is_unset(&failed) => {
-                perform(&Wanted { default: Some("off"), ..wanted(Scope::Transient) }, Deed::Show)
+                perform(&AttributeSelector { default: Some("off"), ..wanted(Scope::Transient) }, AttributeAction::Show)
             }
             outcome => outcome,
         },

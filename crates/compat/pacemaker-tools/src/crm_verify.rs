@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use hafen_cib::Document;
-use hafen_validation::verify::{Complaint, judge};
+use hafen_validation::verify::{Complaint, check_document};
 
 use super::options::{ParsedArgs, OUTPUT_AS, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
@@ -53,7 +53,7 @@ fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     }
     let verbosity = given.options.iter().filter(|(letter, _)| *letter == 'V').count();
     let verbosity = if given.value(&[OUTPUT_AS]) == Some("xml") { verbosity.max(1) } else { verbosity };
-    let report = judge(document);
+    let report = check_document(document);
     if verbosity > 0 {
         report.lost.iter().for_each(|line| eprintln!("warning: {line}"));
         report.noticed.iter().for_each(|line| eprintln!("{line}"));

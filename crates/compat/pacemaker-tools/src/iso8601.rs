@@ -59,7 +59,7 @@ fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
     }
     let mut span = None;
     if let Some(text) = given.value(&['D']) {
-        let read = Lasting::parse(text).ok_or_else(|| invalid("duration", text, &printed))?;
+        let read = CalendarDuration::parse(text).ok_or_else(|| invalid("duration", text, &printed))?;
         let words = read.words();
         printed
             .add(&format!("Duration: {words}"), &format!("<duration>{}</duration>", escaped_value(&words)));
@@ -125,20 +125,20 @@ fn written(given: &ParsedArgs, moment: Seconds, offset: Seconds) -> String {
 }
 
 /// A time and its UTC offset.
-type Placed = (Seconds, Seconds);
+type TimeWithOffset = (Seconds, Seconds);
 
 /// Parses a period: two dates, or a date and a duration.
-fn period(text: &str, now: Seconds) -> Option<(Placed, Placed)> {
+fn period(text: &str, now: Seconds) -> Option<(TimeWithOffset, TimeWithOffset)> {
     let (first, second) = text.split_once('/')?;
     let date = |text: &str| Some((date::parse(text, now)?, date::offset(text)));
     if first.starts_with('P') {
-        let (end, span) = (date(second)?, Lasting::parse(first)?.span());
+        let (end, span) = (date(second)?, CalendarDuration::parse(first)?.span());
         let back = Span { years: -span.years, months: -span.months, seconds: -span.seconds };
         return Some(((back.after(end.0), end.1), end));
     }
     let start = date(first)?;
     let end = match second.starts_with('P') {
-        true => (Lasting::parse(second)?.span().after(start.0), start.1),
+        true => (CalendarDuration::parse(second)?.span().after(start.0), start.1),
         false => date(second)?,
     };
     Some((start, end))
@@ -146,14 +146,14 @@ fn period(text: &str, now: Seconds) -> Option<(Placed, Placed)> {
 
 /// A duration with its calendar units kept separate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Lasting {
+struct CalendarDuration {
     years: i64,
     months: i64,
     days: i64,
     seconds: i64,
 }
 
-impl Lasting {
+impl CalendarDuration {
     fn parse(text: &str) -> Option<Self> {
         let mut rest = text.trim_end().strip_prefix('P')?;
         let (mut read, mut in_time) = (Self::default(), false);

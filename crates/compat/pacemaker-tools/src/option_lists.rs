@@ -130,7 +130,7 @@ fn content(option: &OptionMetadata, word: &str, margin: &str) -> String {
 }
 
 /// A Pacemaker daemon whose metadata other programs query.
-struct Told {
+struct DaemonMetadata {
     name: &'static str,
     title: &'static str,
     about: &'static str,
@@ -141,25 +141,25 @@ fn of(daemon: Daemon) -> Vec<&'static OptionMetadata> {
     CLUSTER.iter().filter(|option| option.daemon == daemon).collect()
 }
 
-const BASED: Told = Told {
+const BASED: DaemonMetadata = DaemonMetadata {
     name: "pacemaker-based",
     title: "Options of the CIB's manager",
     about: "Options of the cluster that concern the configuration",
     options: || of(Daemon::Based),
 };
-const CONTROLD: Told = Told {
+const CONTROLD: DaemonMetadata = DaemonMetadata {
     name: "pacemaker-controld",
     title: "Options of the controller",
     about: "Options of the cluster that concern membership and how plans are carried out",
     options: || of(Daemon::Controld),
 };
-const SCHEDULERD: Told = Told {
+const SCHEDULERD: DaemonMetadata = DaemonMetadata {
     name: "pacemaker-schedulerd",
     title: "Options of the scheduler",
     about: "Options of the cluster that concern its plans",
     options: || of(Daemon::Schedulerd),
 };
-const FENCED: Told = Told {
+const FENCED: DaemonMetadata = DaemonMetadata {
     name: "pacemaker-fenced",
     title: "Parameters of all fence devices",
     about: "Instance attributes of all stonith resources, which the cluster reads itself",
@@ -182,7 +182,7 @@ pub(super) fn run_fenced(words: &[String]) -> ExitCode {
     daemon(&FENCED, words)
 }
 
-fn daemon(daemon: &Told, words: &[String]) -> ExitCode {
+fn daemon(daemon: &DaemonMetadata, words: &[String]) -> ExitCode {
     match words.first().map(String::as_str) {
         Some("metadata") => {
             out!("{}", metadata(daemon));
@@ -213,7 +213,7 @@ pub(super) fn metadata_of(name: &str) -> Option<String> {
     [&BASED, &CONTROLD, &SCHEDULERD, &FENCED].into_iter().find(|daemon| daemon.name == name).map(metadata)
 }
 
-fn metadata(daemon: &Told) -> String {
+fn metadata(daemon: &DaemonMetadata) -> String {
     let text = |element: &str, margin: &str, text: &str| {
         format!("{margin}<{element} lang=\"en\">\n{margin}  {}\n{margin}</{element}>\n", escaped_value(text))
     };

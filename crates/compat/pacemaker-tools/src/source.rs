@@ -26,7 +26,7 @@ pub(super) struct Source(Cluster);
 
 /// The CIB that this process works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Chosen {
+pub(super) enum SelectedCib {
     /// The one that the environment selects.
     Environment,
     /// The cluster or `CIB_file`, even if the environment names a shadow copy.
@@ -38,10 +38,10 @@ pub(super) enum Chosen {
 }
 
 /// The current selection. The shell changes it when it switches shadow copies, and `crm_mon` for `--xml-file`.
-static CHOSEN: Mutex<Chosen> = Mutex::new(Chosen::Environment);
+static CHOSEN: Mutex<SelectedCib> = Mutex::new(SelectedCib::Environment);
 
 /// Selects another CIB for this process, and returns the previous selection.
-pub(super) fn choose(chosen: Chosen) -> Chosen {
+pub(super) fn choose(chosen: SelectedCib) -> SelectedCib {
     std::mem::replace(&mut *CHOSEN.lock().unwrap_or_else(PoisonError::into_inner), chosen)
 }
 
@@ -52,7 +52,7 @@ fn variable(name: &str) -> Option<std::ffi::OsString> {
 
 /// Returns the file to use instead of the live CIB, if one is selected or the environment names one.
 pub(super) fn file() -> Option<PathBuf> {
-    if let Chosen::File(path) = &*CHOSEN.lock().unwrap_or_else(PoisonError::into_inner) {
+    if let SelectedCib::File(path) = &*CHOSEN.lock().unwrap_or_else(PoisonError::into_inner) {
         return Some(path.clone());
     }
     shadow().map(|name| shadow_file(&name)).or_else(|| variable("CIB_file").map(PathBuf::from))
@@ -61,9 +61,9 @@ pub(super) fn file() -> Option<PathBuf> {
 /// Returns the name of the shadow copy in use.
 pub(super) fn shadow() -> Option<String> {
     match &*CHOSEN.lock().unwrap_or_else(PoisonError::into_inner) {
-        Chosen::Environment => variable("CIB_shadow").map(|name| name.to_string_lossy().into_owned()),
-        Chosen::Live | Chosen::File(_) => None,
-        Chosen::Shadow(name) => Some(name.clone()),
+        SelectedCib::Environment => variable("CIB_shadow").map(|name| name.to_string_lossy().into_owned()),
+        SelectedCib::Live | SelectedCib::File(_) => None,
+        SelectedCib::Shadow(name) => Some(name.clone()),
     }
 }
 

@@ -347,7 +347,7 @@ fn metadata(given: &ParsedArgs) -> Result<Printed, Failed> {
         let notes = vec!["Can't get fence agent meta-data: No such device".to_owned()];
         Failed { notes, ..Failed::silent(CrmExit::NoSuchObject) }
     })?;
-    let xml = fence_metadata::as_told(&xml);
+    let xml = fence_metadata::rewrite_like_fencer(&xml);
     Ok(Printed {
         text: format!("{}\n", xml.trim_end()),
         xml: format!("  <metadata><![CDATA[{xml}]]></metadata>\n"),

@@ -51,7 +51,7 @@ pub(super) fn check(before: &Cib, after: &Cib, force_hint: &str, found: &mut Fin
             if of_before.contains(&name) && !is_here() {
                 return None;
             }
-            said(id, &agent, force_hint, found)
+            load_metadata(id, &agent, force_hint, found)
         });
         let Some(metadata) = metadata else { continue };
         let of =
@@ -88,7 +88,7 @@ fn resources(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
 
 /// Returns an agent's metadata, if available. A missing agent is reported as an error of the resource, and unreadable metadata as
 /// a warning.
-fn said(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) -> Option<AgentMetadata> {
+fn load_metadata(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) -> Option<AgentMetadata> {
     if is_built_in(agent) {
         return None;
     }
@@ -120,7 +120,7 @@ fn said(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) -> 
     }
     let asked = block_on(Agents::default().metadata(agent)).ok()?;
     let text = asked.map_err(|error| error.to_string()).map(|text| match agent.class {
-        AgentClass::Stonith => fence_metadata::as_told(&text),
+        AgentClass::Stonith => fence_metadata::rewrite_like_fencer(&text),
         _ => text,
     });
     let parsed = text.and_then(|text| AgentMetadata::parse(&text).map_err(|error| error.to_string()));

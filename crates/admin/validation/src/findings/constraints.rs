@@ -173,16 +173,16 @@ mod tests {
             ("colocation c inf: unit disk:Promoted", [false, true]),
             ("order o Mandatory: disk:promote lun:start ip:start", [true, false]),
         ] {
-            let said = apart_from_drbd(&san(text)).join("\n");
-            assert_eq!(["`colocation", "`order"].map(|kind| said.contains(kind)), lacks, "{text}: {said}");
+            let reported = apart_from_drbd(&san(text)).join("\n");
+            assert_eq!(["`colocation", "`order"].map(|kind| reported.contains(kind)), lacks, "{text}: {reported}");
         }
     }
 
     #[test]
     fn the_advice_ends_the_warnings_and_is_given_once() {
         let bare = san("group g lun ip");
-        let said = warnings(&Cib::new(), &bare);
-        let advice: Vec<&str> = said.iter().filter_map(|line| line.split('`').nth(1)).collect();
+        let reported = warnings(&Cib::new(), &bare);
+        let advice: Vec<&str> = reported.iter().filter_map(|line| line.split('`').nth(1)).collect();
         assert_eq!((advice.len(), warnings(&bare, &bare).len()), (2, 0));
         assert_eq!(warnings(&Cib::new(), &san(&format!("group g lun ip\n{}", advice.join("\n")))), [""; 0]);
     }

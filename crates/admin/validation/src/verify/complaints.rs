@@ -45,7 +45,7 @@ fn now() -> u64 {
 struct Complaints {
     all: Vec<Complaint>,
     /// The kinds of one-time warnings that have been reported.
-    told: BTreeSet<&'static str>,
+    reported_kinds: BTreeSet<&'static str>,
 }
 
 impl Complaints {
@@ -67,7 +67,7 @@ impl Complaints {
 
     /// Adds a warning, unless one of this kind has been reported.
     fn warn_once(&mut self, kind: &'static str, place: (Element<'_>, &str), text: String) {
-        if self.told.insert(kind) {
+        if self.reported_kinds.insert(kind) {
             self.add(false, Some(place), text);
         }
     }
@@ -169,8 +169,8 @@ fn unclean(cib: &Cib, found: &mut Complaints) {
     };
     let mut any = false;
     for node in shown.root().descendants().filter(|element| element.name() == "node") {
-        let says = |name: &str, value: &str| node.attribute(name) == Some(value);
-        if says("unclean", "true") && says("online", "false") {
+        let has_value = |name: &str, value: &str| node.attribute(name) == Some(value);
+        if has_value("unclean", "true") && has_value("online", "false") {
             let name = node.attribute("name").unwrap_or_default();
             found.add(false, None, format!("Node {name} is unclean but cannot be fenced"));
             any = true;

@@ -57,7 +57,7 @@ impl Refusal {
 
 /// Part of the CIB that was replaced. A replacement raises the version even if the content is identical.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Renewed {
+pub(super) enum ReplacedPart {
     Nothing,
     /// A part of the configuration.
     Configured,
@@ -65,7 +65,7 @@ pub(super) enum Renewed {
     Other,
 }
 
-impl Renewed {
+impl ReplacedPart {
     fn inside(parent: Element<'_>) -> Self {
         let mut around = std::iter::successors(Some(parent), |element| element.parent());
         if around.any(|element| element.name() == "configuration") { Self::Configured } else { Self::Other }
@@ -74,27 +74,27 @@ impl Renewed {
 
 /// Raises the version as Pacemaker does for a file: `epoch` if the configuration changed or a part of it was replaced,
 /// `num_updates` for any other change.
-pub(super) fn count(before: &Cib, after: &mut Cib, renewed: Renewed) {
+pub(super) fn count(before: &Cib, after: &mut Cib, renewed: ReplacedPart) {
     let configuration = |cib: &Cib| cib.configuration().map(|configuration| configuration.to_xml());
     let version = after.version();
-    if renewed == Renewed::Configured || configuration(before) != configuration(after) {
+    if renewed == ReplacedPart::Configured || configuration(before) != configuration(after) {
         after.bump_epoch();
-    } else if renewed == Renewed::Other || before.root().to_xml() != after.root().to_xml() {
+    } else if renewed == ReplacedPart::Other || before.root().to_xml() != after.root().to_xml() {
         after.set_version(Version { num_updates: version.num_updates.saturating_add(1), ..version });
     }
 }
 
 impl Change<'_> {
-    pub(super) fn make(&self, command: char, cib: &mut Cib) -> Result<Renewed, Refusal> {
+    pub(super) fn make(&self, command: char, cib: &mut Cib) -> Result<ReplacedPart, Refusal> {
         match command {
             'B' => {
                 let version = cib.version();
                 cib.set_version(Version { epoch: version.epoch.saturating_add(1), ..version });
-                return Ok(Renewed::Nothing);
+                return Ok(ReplacedPart::Nothing);
             }
             'E' => {
                 erase(cib);
-                return Ok(Renewed::Nothing);
+                return Ok(ReplacedPart::Nothing);
             }
             'P' => return self.patch(cib),
             _ => {}
@@ -105,14 +105,14 @@ impl Change<'_> {
         let input = self.input.ok_or(Refusal::Invalid)?.root();
         match command {
             'C' => self.create(cib, input),
-            'M' => self.modify(cib, input).map(|()| Renewed::Nothing),
+            'M' => self.modify(cib, input).map(|()| ReplacedPart::Nothing),
             'R' => self.replace(cib, input),
-            _ => self.delete(cib, input).map(|()| Renewed::Nothing),
+            _ => self.delete(cib, input).map(|()| ReplacedPart::Nothing),
         }
     }
 
-    fn patch(&self, cib: &mut Cib) -> Result<Renewed, Refusal> {
-        let Some(input) = self.input else { return Ok(Renewed::Nothing) };
+    fn patch(&self, cib: &mut Cib) -> Result<ReplacedPart, Refusal> {
+        let Some(input) = self.input else { return Ok(ReplacedPart::Nothing) };
         if input.root().name() != "diff" || input.root().attribute("format") != Some("2") {
             return Err(Refusal::Invalid);
         }
@@ -138,10 +138,10 @@ impl Change<'_> {
             PatchError::Base { .. } => Refusal::Older,
             _ => Refusal::Patch,
         })?;
-        Ok(Renewed::Nothing)
+        Ok(ReplacedPart::Nothing)
     }
 
-    fn by_path(&self, command: char, path: &str, cib: &mut Cib) -> Result<Renewed, Refusal> {
+    fn by_path(&self, command: char, path: &str, cib: &mut Cib) -> Result<ReplacedPart, Refusal> {
         let found: Vec<NodeId> = match query::elements(cib, path) {
             Ok(elements) => elements.into_iter().map(Element::node).collect(),
             // For Debian's `cibadmin`, an invalid XPath matches nothing, and deleting nothing is not an error.
@@ -161,10 +161,10 @@ impl Change<'_> {
                 }
                 cib.document_mut().remove(*node);
             }
-            return Ok(Renewed::Nothing);
+            return Ok(ReplacedPart::Nothing);
         }
         let input = self.input.ok_or(Refusal::Invalid)?.root();
-        let mut renewed = Renewed::Nothing;
+        let mut renewed = ReplacedPart::Nothing;
         for node in found {
             if command == 'M' {
                 let inside = matching(cib.document().element(*node), input).ok_or(Refusal::Missing)?;
@@ -175,7 +175,7 @@ impl Change<'_> {
             let Some(parent) = element.parent().map(Element::node) else { return Err(Refusal::Invalid) };
             cib.document_mut().remove(*node);
             cib.document_mut().append_copy(parent, input);
-            renewed = Renewed::inside(cib.document().element(parent));
+            renewed = ReplacedPart::inside(cib.document().element(parent));
         }
         Ok(renewed)
     }
@@ -194,13 +194,13 @@ impl Change<'_> {
         top.and_then(|top| top.child(name)).unwrap_or(input)
     }
 
-    fn create(&self, cib: &mut Cib, input: Element<'_>) -> Result<Renewed, Refusal> {
+    fn create(&self, cib: &mut Cib, input: Element<'_>) -> Result<ReplacedPart, Refusal> {
         let input = self.input_of(input);
         let name = match self.target {
             // Without a section, create behaves like modify.
-            Target::Whole => return self.modify(cib, input).map(|()| Renewed::Nothing),
+            Target::Whole => return self.modify(cib, input).map(|()| ReplacedPart::Nothing),
             Target::Section(name) if input.name() != "cib" => name,
-            Target::Section(_) => return self.modify(cib, input).map(|()| Renewed::Nothing),
+            Target::Section(_) => return self.modify(cib, input).map(|()| ReplacedPart::Nothing),
             Target::XPath(_) => return Err(Refusal::Schema),
         };
         let section = find_section(cib, name).map(Element::node);
@@ -216,7 +216,7 @@ impl Change<'_> {
             }
             cib.document_mut().append_copy(section, element);
         }
-        Ok(Renewed::Nothing)
+        Ok(ReplacedPart::Nothing)
     }
 
     /// Returns the element below which a change searches: the target section or the root. `None` if the section is missing.
@@ -244,14 +244,14 @@ impl Change<'_> {
         Ok(())
     }
 
-    fn replace(&self, cib: &mut Cib, input: Element<'_>) -> Result<Renewed, Refusal> {
+    fn replace(&self, cib: &mut Cib, input: Element<'_>) -> Result<ReplacedPart, Refusal> {
         let input = self.input_of(input);
         if input.name() == "cib" {
             if Version::of(input) < cib.version() {
                 return Err(Refusal::Older);
             }
             cib.document_mut().replace_root(input);
-            return Ok(Renewed::Nothing);
+            return Ok(ReplacedPart::Nothing);
         }
         let top = match self.target {
             Target::Section(name) if name != input.name() => self.top(cib).ok_or(Refusal::Invalid)?,
@@ -263,7 +263,7 @@ impl Change<'_> {
         let position = element.position();
         cib.document_mut().remove(found);
         cib.document_mut().insert_copy(parent, position, input);
-        Ok(Renewed::inside(cib.document().element(parent)))
+        Ok(ReplacedPart::inside(cib.document().element(parent)))
     }
 
     fn delete(&self, cib: &mut Cib, input: Element<'_>) -> Result<(), Refusal> {

@@ -78,11 +78,11 @@ fn found(cib: &Cib, given: &ParsedArgs) -> Result<String, Failed> {
 ///
 /// The error holds a text if the XPath uses an unsupported feature. It is `None` if the XPath is invalid or yields no node set.
 pub(in super::super) fn elements<'a>(cib: &'a Cib, path: &str) -> Result<Vec<Element<'a>>, Option<String>> {
-    let told = |error: hafen_cib::xpath::XPathError| match error.is_unsupported() {
+    let to_failure = |error: hafen_cib::xpath::XPathError| match error.is_unsupported() {
         true => Some(error.to_string()),
         false => None,
     };
-    let nodes = XPath::parse(path).map_err(told)?.select(cib.document()).map_err(told)?;
+    let nodes = XPath::parse(path).map_err(to_failure)?.select(cib.document()).map_err(to_failure)?;
     let element = |node: &XPathNode<'a>| match node {
         XPathNode::Element(element) => *element,
         XPathNode::Root(_) => cib.root(),

@@ -14,7 +14,7 @@ use super::shell::{Mode, Outcome, Shell};
 use crate::crm_shadow;
 use crate::options::ParsedArgs;
 use crate::output::{self, CrmExit, Failed};
-use crate::source::{self, Chosen};
+use crate::source::{self, SelectedCib};
 
 /// Option letters of `crm_shadow`.
 const CREATE: char = 'c';
@@ -82,7 +82,7 @@ fn unchanged(shell: &Shell) -> Outcome {
 }
 
 /// Switches to another shadow copy or to the live cluster, and discards the draft.
-fn turn(shell: &mut Shell, chosen: Chosen) {
+fn turn(shell: &mut Shell, chosen: SelectedCib) {
     shell.forget_draft();
     source::choose(chosen);
 }
@@ -137,7 +137,7 @@ pub(super) fn new(shell: &mut Shell, words: &[String]) -> Outcome {
 
 /// Switches to a newly created shadow copy and prints a message.
 fn begin(shell: &mut Shell, name: &str) -> Outcome {
-    turn(shell, Chosen::Shadow(name.to_owned()));
+    turn(shell, SelectedCib::Shadow(name.to_owned()));
     match shell.mode {
         // A one-shot shell exits here, so explain how to select the copy.
         Mode::Once => outln!("copy {name} is made: `hafen crm -c {name}` works on it"),
@@ -149,10 +149,10 @@ fn begin(shell: &mut Shell, name: &str) -> Outcome {
 pub(super) fn use_(shell: &mut Shell, words: &[String]) -> Outcome {
     let (names, _) = split(words, &["withstatus"]);
     let chosen = match names.as_slice() {
-        [] | ["live"] => Chosen::Live,
+        [] | ["live"] => SelectedCib::Live,
         [name] => {
             known(shell, name)?;
-            Chosen::Shadow((*name).to_owned())
+            SelectedCib::Shadow((*name).to_owned())
         }
         _ => return shell.fail("`use` takes one copy, or nothing for the cluster"),
     };
@@ -223,7 +223,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
         mistakes.iter().for_each(|mistake| eprintln!("{mistake}"));
         return shell.fail(&format!("copy {name} has errors: `commit {name} force` applies it anyway"));
     }
-    let before = source::choose(Chosen::Live);
+    let before = source::choose(SelectedCib::Live);
     // Without a known base, or with force, the copy replaces the cluster's CIB instead of being merged.
     let outcome = match base_of(&name).filter(|_| !force) {
         Some(base) => merge_live(shell, &name, &base, &copy),
@@ -237,7 +237,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
 
 fn replace_live(shell: &Shell, name: &str, copy: &Cib) -> Outcome {
     confirmed(shell, copy)?;
-    let _said = guard::install_settings(GuardSettings { yes: true, is_forced: shell.settings.force, ..GuardSettings::default() });
+    let _guard = guard::install_settings(GuardSettings { yes: true, is_forced: shell.settings.force, ..GuardSettings::default() });
     crm_shadow(shell, COMMIT, name)
 }
 

@@ -119,11 +119,11 @@ fn keep(shell: &mut Shell, cib: &Cib) -> Outcome {
     }
 }
 
-/// Injects a change into the simulated status, and records its description `told` for `show changed`.
-fn pretend(shell: &mut Shell, words: &[&str], told: String) -> Outcome {
+/// Injects a change into the simulated status, and records its description `description` for `show changed`.
+fn pretend(shell: &mut Shell, words: &[&str], description: String) -> Outcome {
     let file = file(shell)?;
     crm_simulate(&[&["-x", &file, "-I", &file, "--output-to=/dev/null"], words].concat())?;
-    shell.status.changes.push(told);
+    shell.status.changes.push(description);
     Ok(())
 }
 

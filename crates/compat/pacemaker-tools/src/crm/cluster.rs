@@ -12,7 +12,7 @@ use hafen_system::{Host, Paths};
 
 use super::maintenance;
 use super::shell::{Outcome, Shell};
-use crate::crm_attribute::Deed;
+use crate::crm_attribute::AttributeAction;
 use crate::output;
 
 /// Corosync's configuration file, and the environment variable that overrides its path for Corosync too.
@@ -150,9 +150,9 @@ pub(super) fn copy(shell: &mut Shell, words: &[String]) -> Outcome {
 
 pub(super) fn maintain(shell: &mut Shell, words: &[String]) -> Outcome {
     match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        [] => maintenance::of_cluster(Deed::Show),
-        ["on"] => maintenance::of_cluster(Deed::Set("true")),
-        ["off"] => maintenance::of_cluster(Deed::Set("false")),
+        [] => maintenance::of_cluster(AttributeAction::Show),
+        ["on"] => maintenance::of_cluster(AttributeAction::Set("true")),
+        ["off"] => maintenance::of_cluster(AttributeAction::Set("false")),
         _ => shell.fail("it is `maintenance [on | off]`"),
     }
 }
@@ -166,7 +166,7 @@ pub(super) fn wait_for_startup(shell: &mut Shell, words: &[String]) -> Outcome {
     };
     let Some(seconds) = seconds else { return shell.fail("it takes a number of seconds, a day at most") };
     let end = Instant::now() + Duration::from_secs(seconds);
-    hafen_client::tell_waits(true);
+    hafen_client::report_waits(true);
     let _waiting = hafen_client::Waiting::new("this host's daemon to see a coordinator");
     loop {
         let answer = output::connect().and_then(|mut client| client.status());

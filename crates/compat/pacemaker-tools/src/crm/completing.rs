@@ -36,7 +36,7 @@ pub(super) fn complete(cib: &mut Cib, new: &BTreeSet<String>) {
 fn complete_clone(cib: &mut Cib, id: &str) {
     let Some(clone) = cib.document().by_id(id) else { return };
     let Some(member) = clone.child("primitive").and_then(|member| member.id()) else { return };
-    let says = |name: &str| {
+    let is_set = |name: &str| {
         let own = clone.children_named("meta_attributes");
         let own = own.filter_map(|set| match set.attribute("id-ref") {
             Some(id) => cib.document().by_id(id),
@@ -45,8 +45,8 @@ fn complete_clone(cib: &mut Cib, id: &str) {
         own.flat_map(Element::descendants).any(|pair| pair.attribute("name") == Some(name))
     };
     let missing = [
-        ("promotable", !says("promotable") && clone.name() == "clone" && has_roles(cib, member)),
-        ("interleave", !says("interleave")),
+        ("promotable", !is_set("promotable") && clone.name() == "clone" && has_roles(cib, member)),
+        ("interleave", !is_set("interleave")),
     ];
     let holder = clone.node();
     let set = format!("{id}-meta_attributes");

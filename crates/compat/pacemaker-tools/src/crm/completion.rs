@@ -36,13 +36,13 @@ const FILTERS: [(&str, &str); 4] = [
 
 /// Data that completion draws on.
 #[derive(Clone, Copy)]
-pub(super) struct Known<'k> {
+pub(super) struct CompletionData<'k> {
     pub(super) cib: &'k Cib,
     pub(super) agents: &'k dyn Catalogue,
 }
 
 /// Syntactic position of the cursor in a line.
-pub(super) enum At<'l> {
+pub(super) enum CursorPosition<'l> {
     /// At a command or sublevel of this level.
     Word(&'static Level),
     /// In a statement that begins at this byte offset.
@@ -75,48 +75,48 @@ fn split(line: &str) -> (Vec<(usize, &str)>, usize) {
 }
 
 /// Returns the position at the end of a line typed at `level`, and the byte offset of the last word.
-pub(super) fn at<'l>(level: &'static Level, line: &'l str) -> (At<'l>, usize) {
+pub(super) fn at<'l>(level: &'static Level, line: &'l str) -> (CursorPosition<'l>, usize) {
     let (words, start) = split(line);
     let mut level = level;
     for (index, (place, word)) in words.iter().enumerate() {
         let rest = || words.iter().skip(index + 1).map(|(_, word)| *word).collect();
         if std::ptr::eq(level, &CONFIGURE) && hafen_crm_language::grammar::find(word).is_some() {
-            return (At::Statement(*place), start);
+            return (CursorPosition::Statement(*place), start);
         }
         if let Some(command) = level.command(word) {
-            return (At::Command(level, command, rest()), start);
+            return (CursorPosition::Command(level, command, rest()), start);
         }
         match (level.level(word), *word) {
             (Some(next), _) => level = next,
             (None, "help" | "?" | "h") => {
                 let inner = words.get(index + 1).and_then(|(_, word)| level.level(word));
-                return (At::Help(inner.unwrap_or(level)), start);
+                return (CursorPosition::Help(inner.unwrap_or(level)), start);
             }
-            (None, "cd") => return (At::Word(level), start),
-            _ => return (At::Nowhere, start),
+            (None, "cd") => return (CursorPosition::Word(level), start),
+            _ => return (CursorPosition::Nowhere, start),
         }
     }
-    (At::Word(level), start)
+    (CursorPosition::Word(level), start)
 }
 
 /// Returns the completions for the end of a line typed at `level`.
-pub(super) fn complete(level: &'static Level, line: &str, known: Known<'_>) -> Completion {
+pub(super) fn complete(level: &'static Level, line: &str, known: CompletionData<'_>) -> Completion {
     let (place, start) = at(level, line);
     let part = line.get(start..).unwrap_or("");
     let candidates = match place {
-        At::Statement(from) => {
+        CursorPosition::Statement(from) => {
             let text = line.get(from..).unwrap_or("");
             let mut found = hafen_crm_language::complete(text, known.cib, known.agents);
             found.span = Span { start: found.span.start + from, end: found.span.end + from };
             return found;
         }
         _ if part.contains(['"', '\'', '\\']) => Vec::new(),
-        At::Word(level) => words_of(level, true),
-        At::Help(level) => words_of(level, false),
-        At::Command(level, command, words) => {
-            Behind { level, command, words: &words, part, known }.following()
+        CursorPosition::Word(level) => words_of(level, true),
+        CursorPosition::Help(level) => words_of(level, false),
+        CursorPosition::Command(level, command, words) => {
+            ArgumentContext { level, command, words: &words, part, known }.following()
         }
-        At::Nowhere => Vec::new(),
+        CursorPosition::Nowhere => Vec::new(),
     };
     let candidates = candidates.into_iter().filter(|one| one.text.starts_with(part)).collect();
     Completion { span: Span { start, end: line.len() }, candidates }
@@ -138,16 +138,16 @@ fn words_of(level: &Level, everywhere: bool) -> Vec<Candidate> {
 
 /// Context for completing a command's next argument.
 #[derive(Clone, Copy)]
-struct Behind<'b> {
+struct ArgumentContext<'b> {
     level: &'static Level,
     command: &'static Command,
     words: &'b [&'b str],
     /// The part of the next argument that is typed already.
     part: &'b str,
-    known: Known<'b>,
+    known: CompletionData<'b>,
 }
 
-impl Behind<'_> {
+impl ArgumentContext<'_> {
     fn following(self) -> Vec<Candidate> {
         let tokens = usage::next(self.command.usage, self.words);
         let candidates = |token: usage::Token<'static>| match token.is_placeholder() {
@@ -159,8 +159,8 @@ impl Behind<'_> {
 
     /// Returns the candidates for a placeholder of a usage string.
     fn meant(self, placeholder: &str) -> Vec<Candidate> {
-        let Known { cib, agents } = self.known;
-        let told = |(word, about): &(&str, &str)| candidate(*word, *about);
+        let CompletionData { cib, agents } = self.known;
+        let to_candidate = |(word, about): &(&str, &str)| candidate(*word, *about);
         match placeholder {
             "ID" | "OLD" if std::ptr::eq(self.level, &CONFIGURE) => objects(cib, |_| true),
             "ID" => objects(cib, |word| RESOURCES.contains(&word)),
@@ -172,7 +172,7 @@ impl Behind<'_> {
             "AGENT" => agents.agents().into_iter().map(|(agent, about)| candidate(agent, about)).collect(),
             "CLASS" => CLASSES.map(|class| candidate(class, "a class of agents")).to_vec(),
             "PROVIDER" => providers(agents),
-            "LIFETIME" => LIFETIMES.iter().map(told).collect(),
+            "LIFETIME" => LIFETIMES.iter().map(to_candidate).collect(),
             "LEVEL" => ROOT.levels.iter().map(|one| candidate(one.word, one.help)).collect(),
             "TYPE" => types(agents),
             "OPERATION" => self.in_statement("operations"),
@@ -195,7 +195,7 @@ impl Behind<'_> {
 
     /// Completes `NAME=VALUE` parameters of the agent that the first argument names.
     fn parameters(self) -> Vec<Candidate> {
-        let Known { cib, agents } = self.known;
+        let CompletionData { cib, agents } = self.known;
         let Some(agent) = self.words.first() else { return Vec::new() };
         hafen_crm_language::complete(&format!("primitive new {agent} params {}", self.part), cib, agents)
             .candidates
@@ -206,7 +206,7 @@ impl Behind<'_> {
 
     /// Completes the names of cluster options.
     fn properties(self) -> Vec<Candidate> {
-        let Known { cib, agents } = self.known;
+        let CompletionData { cib, agents } = self.known;
         let found = hafen_crm_language::complete(&format!("property {}", self.part), cib, agents).candidates;
         let name = |one: Candidate| Some(candidate(one.text.strip_suffix('=')?, one.about));
         found.into_iter().filter_map(name).collect()
@@ -214,7 +214,7 @@ impl Behind<'_> {
 
     /// Completes names and values in the `list` of the object that the first argument names, as in that object's statement.
     fn in_statement(self, list: &str) -> Vec<Candidate> {
-        let Known { cib, agents } = self.known;
+        let CompletionData { cib, agents } = self.known;
         let Some(id) = self.words.first() else { return Vec::new() };
         let of_resource = std::ptr::eq(self.level, &RESOURCE);
         let head = match (list, agent_of(cib, id).ok()) {

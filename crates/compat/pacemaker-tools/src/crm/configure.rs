@@ -60,14 +60,14 @@ fn takes_form(words: &[String]) -> (Form, &[String]) {
 }
 
 /// The format and the objects that a command's arguments select.
-struct Chosen {
+struct Selection {
     form: Form,
     filter: Filter,
     /// One comment line for each object deleted in the draft. Empty unless `changed` is among the arguments.
     deleted: String,
 }
 
-fn chosen(shell: &mut Shell, words: &[String]) -> Result<Chosen, ExitCode> {
+fn chosen(shell: &mut Shell, words: &[String]) -> Result<Selection, ExitCode> {
     let (form, words) = takes_form(words);
     let draft = shell.draft()?;
     let mut wanted: Vec<String> = Vec::new();
@@ -88,7 +88,7 @@ fn chosen(shell: &mut Shell, words: &[String]) -> Result<Chosen, ExitCode> {
         }
     }
     let filter = Filter::parse(wanted.iter().map(String::as_str)).map_err(|error| shell.failed(&error.0))?;
-    Ok(Chosen { form, filter, deleted })
+    Ok(Selection { form, filter, deleted })
 }
 
 /// Formats the objects that the arguments select.
@@ -97,7 +97,7 @@ fn text(shell: &mut Shell, words: &[String]) -> Result<String, ExitCode> {
     written(shell, &chosen)
 }
 
-fn written(shell: &mut Shell, chosen: &Chosen) -> Result<String, ExitCode> {
+fn written(shell: &mut Shell, chosen: &Selection) -> Result<String, ExitCode> {
     let cib = &shell.draft()?.work;
     Ok(match chosen.form {
         Form::Text => hafen_crm_language::show(cib, &chosen.filter),
@@ -320,7 +320,7 @@ fn needs_terminal(editor: &str) -> bool {
 }
 
 /// Replaces the selected objects with a text. Objects missing from the text are deleted.
-fn replace(shell: &mut Shell, name: &str, text: &str, chosen: &Chosen, keeps_comments: bool) -> Outcome {
+fn replace(shell: &mut Shell, name: &str, text: &str, chosen: &Selection, keeps_comments: bool) -> Outcome {
     let whole = chosen.filter.is_everything();
     let text = match chosen.form {
         Form::Xml if whole => return take_xml(shell, name, text, Mode::Replace),

@@ -7,7 +7,7 @@ use super::shell::{Outcome, Shell};
 use crate::output;
 
 /// File extensions that are rendered with Graphviz.
-const PICTURES: [&str; 4] = ["png", "svg", "pdf", "ps"];
+const IMAGE_FORMATS: [&str; 4] = ["png", "svg", "pdf", "ps"];
 
 pub(super) fn graph(shell: &mut Shell, words: &[String]) -> Outcome {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
@@ -23,14 +23,14 @@ pub(super) fn graph(shell: &mut Shell, words: &[String]) -> Outcome {
             out!("{text}");
             Ok(())
         }
-        (Some(file), Some(form)) if PICTURES.contains(&form) => picture(shell, &text, file, form),
+        (Some(file), Some(form)) if IMAGE_FORMATS.contains(&form) => write_image(shell, &text, file, form),
         (Some(file), _) => crate::source::replace(file.as_ref(), &text)
             .or_else(|error| shell.fail(&format!("{file}: {}", output::reason(&error)))),
     }
 }
 
 /// Renders the graph with Graphviz's `dot`.
-fn picture(shell: &Shell, text: &str, file: &str, form: &str) -> Outcome {
+fn write_image(shell: &Shell, text: &str, file: &str, form: &str) -> Outcome {
     let child =
         Command::new("dot").arg(format!("-T{form}")).arg("-o").arg(file).stdin(Stdio::piped()).spawn();
     let mut child = child.map_err(|error| {

@@ -11,7 +11,7 @@ use hafen_pacemaker_formats::crm_simulate;
 use jiff::{Span, Timestamp, tz::TimeZone};
 use regex_lite::RegexBuilder;
 
-use self::past::{Entry, Past, Transition};
+use self::past::{Entry, RecordedHistory, Transition};
 use super::shell::{Outcome, Shell};
 use crate::output::{self, Failed};
 use crate::source;
@@ -23,7 +23,7 @@ const RESOURCE_KINDS: [EventKind; 4] =
 /// The cached history and the selected time frame.
 #[derive(Default)]
 pub(super) struct State {
-    past: Option<Past>,
+    past: Option<RecordedHistory>,
     /// Start of the time frame, in milliseconds since 1970.
     from_ms: Option<u64>,
     to_ms: Option<u64>,
@@ -34,13 +34,13 @@ impl State {
         self.from_ms.is_none_or(|from| wall_ms >= from) && self.to_ms.is_none_or(|to| wall_ms <= to)
     }
 
-    fn past(&mut self) -> Result<&Past, Failed> {
+    fn past(&mut self) -> Result<&RecordedHistory, Failed> {
         if self.past.is_none() {
             if source::file().is_some() {
                 let text = "a file has no history: the daemons have it (unset CIB_file and CIB_shadow)";
                 return Err(Failed::usage(text));
             }
-            self.past = Some(Past::read()?);
+            self.past = Some(RecordedHistory::read()?);
         }
         self.past.as_ref().ok_or_else(|| Failed::usage("nothing is on record"))
     }
@@ -144,7 +144,7 @@ pub(super) fn info(shell: &mut Shell, _words: &[String]) -> Outcome {
         Ok(past) => past,
         Err(failed) => return Err(shell.report_failure(&failed)),
     };
-    let hosts: Vec<&str> = past.witnesses.iter().map(|witness| witness.host.as_str()).collect();
+    let hosts: Vec<&str> = past.sources.iter().map(|log_source| log_source.host.as_str()).collect();
     outln!("Source:      the daemons' logs of {}", hosts.join(", "));
     if !past.silent.is_empty() {
         outln!("No log from: {} (run this command there to read it)", past.silent.join(", "));
@@ -164,7 +164,7 @@ pub(super) fn info(shell: &mut Shell, _words: &[String]) -> Outcome {
 }
 
 /// Prints the events within the time frame that `wanted` accepts.
-fn print(shell: &mut Shell, wanted: impl Fn(&Entry, &Past) -> bool) -> Outcome {
+fn print(shell: &mut Shell, wanted: impl Fn(&Entry, &RecordedHistory) -> bool) -> Outcome {
     if let Err(failed) = shell.history.past() {
         return Err(shell.report_failure(&failed));
     }
@@ -418,12 +418,12 @@ pub(super) fn at(shell: &mut Shell, words: &[String]) -> Outcome {
         return shell.fail("`at` needs a time: 15:30, \"2026-11-26 15:30\", or 2h for two hours ago");
     }
     let moment_ms = done(shell, time(&words.join(" ")))?;
-    let text = shell.history.past().and_then(|past| picture(past, moment_ms));
+    let text = shell.history.past().and_then(|past| status_at(past, moment_ms));
     out!("{}", done(shell, text)?);
     Ok(())
 }
 
-fn picture(past: &Past, moment_ms: u64) -> Result<String, Failed> {
+fn status_at(past: &RecordedHistory, moment_ms: u64) -> Result<String, Failed> {
     // Times are given in whole seconds, so include the whole second.
     let end = moment_ms.saturating_add(999);
     let before = past.transitions.iter().rev().filter(|one| one.plan.wall_ms <= end);

@@ -4,9 +4,9 @@ use hafen_cib::values::parse_boolean;
 use hafen_operations::Scope;
 
 use super::levels::{Level, command};
-use super::shell::{Outcome, Shell, shown_by, told};
+use super::shell::{Outcome, Shell, shown_by, outcome_of};
 use super::{node, switching};
-use crate::crm_attribute::{self, Deed, Wanted};
+use crate::crm_attribute::{self, AttributeAction, AttributeSelector};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 
@@ -49,7 +49,7 @@ fn off(shell: &mut Shell, words: &[String]) -> Outcome {
 /// Switches maintenance on or off for the cluster, a host or a resource.
 fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
     let name = match words {
-        [] => return of_cluster(Deed::Set(if is_on { "true" } else { "false" })),
+        [] => return of_cluster(AttributeAction::Set(if is_on { "true" } else { "false" })),
         [name] => name,
         _ => return shell.fail("it takes one resource or one host, or nothing for the whole cluster"),
     };
@@ -63,9 +63,9 @@ fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
 }
 
 /// Shows or sets the cluster option `maintenance-mode`.
-pub(super) fn of_cluster(deed: Deed<'_>) -> Outcome {
-    let wanted = Wanted { default: Some("false"), ..Wanted::new(Scope::Cluster, "maintenance-mode") };
-    told(crm_attribute::perform_and_print(&wanted, deed))
+pub(super) fn of_cluster(action: AttributeAction<'_>) -> Outcome {
+    let wanted = AttributeSelector { default: Some("false"), ..AttributeSelector::new(Scope::Cluster, "maintenance-mode") };
+    outcome_of(crm_attribute::perform_and_print(&wanted, action))
 }
 
 fn action(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -85,8 +85,8 @@ fn action(shell: &mut Shell, words: &[String]) -> Outcome {
     if !is_on(cib.crm_config(), "maintenance-mode") && !is_on(cib.document().by_id(id), "maintenance") {
         return shell.fail(&format!("{id} is not in maintenance: `maintenance on` first"));
     }
-    told(crm_resource::perform(Some(id), |source| {
-        let (wanted, cib) = crm_resource::Wanted::open(Some(id), None, source)?;
+    outcome_of(crm_resource::perform(Some(id), |source| {
+        let (wanted, cib) = crm_resource::ResourceSelection::open(Some(id), None, source)?;
         agent_calls::of_resource(&Call::new(*task), &wanted, &cib)
     }))
 }

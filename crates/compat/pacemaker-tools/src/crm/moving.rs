@@ -41,7 +41,7 @@ const ABSENT_LOOKS: u32 = 120;
 const WORDS_MAXIMUM: u32 = 40;
 
 /// Parsed arguments of `move` or `ban`. Host and lifetime may come in either order: a lifetime is an ISO 8601 duration.
-struct Wish<'w> {
+struct MoveArguments<'w> {
     id: &'w str,
     host: Option<&'w str>,
     lifetime: Option<String>,
@@ -50,26 +50,26 @@ struct Wish<'w> {
     force: bool,
 }
 
-fn parse_arguments(words: &[String], now: u64) -> Option<Wish<'_>> {
+fn parse_arguments(words: &[String], now: u64) -> Option<MoveArguments<'_>> {
     let (id, rest) = words.split_first()?;
-    let mut wish = Wish { id, host: None, lifetime: None, timeout: None, once: false, force: false };
+    let mut arguments = MoveArguments { id, host: None, lifetime: None, timeout: None, once: false, force: false };
     let mut rest = rest.iter();
     while let Some(word) = rest.next() {
         match word.as_str() {
-            "force" | "--force" => wish.force = true,
+            "force" | "--force" => arguments.force = true,
             // Hafen's extensions to crmsh's syntax.
-            "--once" => wish.once = true,
-            "--until" => wish.lifetime = Some(until(rest.next()?, now)),
+            "--once" => arguments.once = true,
+            "--until" => arguments.lifetime = Some(until(rest.next()?, now)),
             "--timeout" => {
                 let milliseconds = parse_duration_ms(rest.next()?).filter(|milliseconds| *milliseconds > 0);
-                wish.timeout = Some(Duration::from_millis(milliseconds?));
+                arguments.timeout = Some(Duration::from_millis(milliseconds?));
             }
-            word if is_lifetime(word) && wish.lifetime.is_none() => wish.lifetime = Some(word.to_owned()),
-            word if wish.host.is_none() && !word.starts_with('-') => wish.host = Some(word),
+            word if is_lifetime(word) && arguments.lifetime.is_none() => arguments.lifetime = Some(word.to_owned()),
+            word if arguments.host.is_none() && !word.starts_with('-') => arguments.host = Some(word),
             _ => return None,
         }
     }
-    Some(wish)
+    Some(arguments)
 }
 
 /// Whether a word is an ISO 8601 duration (`PT2H`, `P1D`).
@@ -94,19 +94,19 @@ fn until(word: &str, now: u64) -> String {
     }
 }
 
-impl Wish<'_> {
+impl MoveArguments<'_> {
     /// Plans the constraints for the request, given the resource's current location.
     fn planned(&self, shell: &Shell, is_ban: bool) -> Result<Move, ExitCode> {
         let is_forced = self.force || shell.settings.force;
         let until = self.lifetime.as_deref().map(end_of).transpose();
         let until = until.map_err(|failed| shell.report_failure(&failed))?;
-        let wish =
+        let move_options =
             hafen_operations::MoveOptions { promoted: false, until, keeps: is_forced, bans_present: is_forced };
         let mut source = shell.source()?;
         let cluster = source.cluster(APPLET);
         let planned = match self.host.filter(|_| !is_ban) {
-            Some(host) => cluster.planned_move(self.id, host, &wish),
-            None => cluster.planned_ban(self.id, self.host, &wish),
+            Some(host) => cluster.planned_move(self.id, host, &move_options),
+            None => cluster.planned_ban(self.id, self.host, &move_options),
         };
         planned.map_err(|failure| shell.report_failure(&failure.into()))
     }
@@ -129,32 +129,32 @@ fn present(shell: &Shell) -> Result<Cib, ExitCode> {
 }
 
 pub(super) fn move_(shell: &mut Shell, words: &[String]) -> Outcome {
-    let Some(wish) = parse_arguments(words, output::now()) else {
+    let Some(arguments) = parse_arguments(words, output::now()) else {
         return shell
             .fail("it is `move ID [HOST] [LIFETIME] [--until TIME] [--once [--timeout TIME]] [force]`");
     };
-    match (wish.once, wish.timeout) {
-        (true, _) => once(shell, &wish),
+    match (arguments.once, arguments.timeout) {
+        (true, _) => once(shell, &arguments),
         (false, Some(_)) => shell.fail("`--timeout` is valid only with `--once`"),
-        (false, None) => constrain(shell, &wish, false),
+        (false, None) => constrain(shell, &arguments, false),
     }
 }
 
 pub(super) fn ban(shell: &mut Shell, words: &[String]) -> Outcome {
-    let wish = parse_arguments(words, output::now()).filter(|wish| !wish.once && wish.timeout.is_none());
-    let Some(wish) = wish else { return shell.fail("it is `ban ID [HOST] [LIFETIME] [--until TIME]`") };
-    constrain(shell, &wish, true)
+    let arguments = parse_arguments(words, output::now()).filter(|arguments| !arguments.once && arguments.timeout.is_none());
+    let Some(arguments) = arguments else { return shell.fail("it is `ban ID [HOST] [LIFETIME] [--until TIME]`") };
+    constrain(shell, &arguments, true)
 }
 
 /// Creates the constraints, and prints them with their lifetime and the command that removes them.
-fn constrain(shell: &Shell, wish: &Wish<'_>, is_ban: bool) -> Outcome {
-    let planned = wish.planned(shell, is_ban)?;
+fn constrain(shell: &Shell, arguments: &MoveArguments<'_>, is_ban: bool) -> Outcome {
+    let planned = arguments.planned(shell, is_ban)?;
     let no_effect = planned.moving().and_then(|moving| {
         let mut with = present(shell).ok()?;
         planned.put(&mut with);
         no_effect(shell, &with, &moving)
     });
-    wish.make(shell, &planned)?;
+    arguments.make(shell, &planned)?;
     let ids = planned.ids();
     let cib = present(shell)?;
     outln!("{}", if ids.len() == 1 { "This created a constraint:" } else { "This created constraints:" });
@@ -180,9 +180,9 @@ fn in_crm(cib: &Cib, ids: &[String]) -> String {
 }
 
 /// Moves a resource with a temporary constraint, removed on arrival. Refuses if the resource would not arrive or not stay.
-fn once(shell: &Shell, wish: &Wish<'_>) -> Outcome {
-    let Some(host) = wish.host else { return shell.fail("`--once` needs the host to move to") };
-    let planned = wish.planned(shell, false)?;
+fn once(shell: &Shell, arguments: &MoveArguments<'_>) -> Outcome {
+    let Some(host) = arguments.host else { return shell.fail("`--once` needs the host to move to") };
+    let planned = arguments.planned(shell, false)?;
     let Some(moving) = planned.moving() else { return shell.fail("`--once` needs the host to move to") };
     let cib = present(shell)?;
     let mut with = cib.clone();
@@ -213,8 +213,8 @@ fn once(shell: &Shell, wish: &Wish<'_>) -> Outcome {
              moves it",
         );
     }
-    let limit = wish.timeout.unwrap_or(WAIT_MAXIMUM);
-    Once { shell, moving, expected, source, deadline: Instant::now() + limit }.run(wish, &planned)
+    let limit = arguments.timeout.unwrap_or(WAIT_MAXIMUM);
+    OneTimeMove { shell, moving, expected, source, deadline: Instant::now() + limit }.run(arguments, &planned)
 }
 
 /// Fails with `text`, and prints the scores that explain the refusal.
@@ -249,7 +249,7 @@ enum End {
 }
 
 /// A move with `--once` in progress.
-struct Once<'s> {
+struct OneTimeMove<'s> {
     shell: &'s Shell,
     moving: MoveRequest,
     /// The resources that must run on the target for the move to be complete.
@@ -258,11 +258,11 @@ struct Once<'s> {
     deadline: Instant,
 }
 
-impl Once<'_> {
-    fn run(&mut self, wish: &Wish<'_>, planned: &Move) -> Outcome {
+impl OneTimeMove<'_> {
+    fn run(&mut self, arguments: &MoveArguments<'_>, planned: &Move) -> Outcome {
         // Catch Ctrl-C from here on, so that a constraint is never left behind without a message.
         let interrupt = Interrupt::new();
-        wish.make(self.shell, planned)?;
+        arguments.make(self.shell, planned)?;
         let placed = TemporaryConstraint::new(self.moving.clone(), &self.present()?);
         let MoveRequest { resource: id, host, .. } = self.moving.clone();
         outln!("{} is placed for the move alone; {id} moves to {host} ...", self.names());
@@ -294,10 +294,10 @@ impl Once<'_> {
 
     /// Reads the current CIB. On failure, reports the constraints that remain.
     fn present(&self) -> Result<Cib, ExitCode> {
-        present(self.shell).inspect_err(|_| self.say_what_stays())
+        present(self.shell).inspect_err(|_| self.report_remaining_constraints())
     }
 
-    fn say_what_stays(&self) {
+    fn report_remaining_constraints(&self) {
         eprintln!("{} stays: `hafen crm resource clear {}` removes it", self.names(), self.moving.resource);
     }
 
@@ -306,7 +306,7 @@ impl Once<'_> {
     }
 
     /// Fetches the CIB and the cluster status.
-    fn look(&mut self) -> Result<(Cib, StatusReport), Failed> {
+    fn poll(&mut self) -> Result<(Cib, StatusReport), Failed> {
         let mut cib = self.source.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
         let client = self.source.daemon().ok_or_else(|| Failed::silent(CrmExit::Disconnected))?;
@@ -317,9 +317,9 @@ impl Once<'_> {
     /// Waits until the resource has arrived and the cluster has settled, or until the move has failed.
     fn wait(&mut self, interrupt: &Interrupt) -> End {
         let (mut idle, mut absent, mut words) = (0, 0, 0);
-        let mut told = String::new();
+        let mut last_message = String::new();
         loop {
-            match self.look() {
+            match self.poll() {
                 Ok((cib, status)) => {
                     absent = 0;
                     let is_there = has_arrived(&cib, output::now(), &self.moving, &self.expected);
@@ -330,11 +330,11 @@ impl Once<'_> {
                         Some(_) if is_there && is_late => return End::Arrived,
                         Some(what) => {
                             idle = 0;
-                            if what != told && words < WORDS_MAXIMUM {
+                            if what != last_message && words < WORDS_MAXIMUM {
                                 outln!("  {what}");
                                 words += 1;
                             }
-                            told = what;
+                            last_message = what;
                         }
                     }
                     if idle > IDLE_LOOKS {
@@ -367,7 +367,7 @@ impl Once<'_> {
     fn take_away(&mut self, placed: &TemporaryConstraint) -> Result<bool, ExitCode> {
         let taken = self.source.change_unguarded("crm", |cib| Ok(placed.remove_from(cib)));
         taken.map_err(|failed| {
-            self.say_what_stays();
+            self.report_remaining_constraints();
             self.shell.report_failure(&failed)
         })
     }
@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_and_a_lifetime_are_told_apart() {
+    fn a_host_and_a_lifetime_are_distinguished() {
         for (text, host, lifetime) in [
             ("vm1", None, None),
             ("vm1 host2", Some("host2"), None),
@@ -446,9 +446,9 @@ mod tests {
             ("vm1 host2 --until yesterday", Some("host2"), Some("yesterday")),
         ] {
             let words = words(text);
-            let wish = parse_arguments(&words, NOW).expect(text);
-            assert_eq!((wish.host, wish.lifetime.as_deref()), (host, lifetime), "{text}");
-            assert!(!wish.once && !wish.force);
+            let arguments = parse_arguments(&words, NOW).expect(text);
+            assert_eq!((arguments.host, arguments.lifetime.as_deref()), (host, lifetime), "{text}");
+            assert!(!arguments.once && !arguments.force);
         }
         for text in
             ["vm1 a b", "vm1 a --until", "vm1 a --onces", "vm1 a --once --timeout", "vm1 a --timeout soon"]
@@ -460,8 +460,8 @@ mod tests {
     #[test]
     fn once_may_have_a_timeout() {
         let words = words("vm1 --once host2 --timeout 5m force");
-        let wish = parse_arguments(&words, NOW).expect("all of it is known");
-        assert!(wish.once && wish.force);
-        assert_eq!((wish.host, wish.timeout), (Some("host2"), Some(Duration::from_secs(300))));
+        let arguments = parse_arguments(&words, NOW).expect("all of it is known");
+        assert!(arguments.once && arguments.force);
+        assert_eq!((arguments.host, arguments.timeout), (Some("host2"), Some(Duration::from_secs(300))));
     }
 }

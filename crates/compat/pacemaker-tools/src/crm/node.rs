@@ -8,8 +8,8 @@ use hafen_operations::{HostMode, Scope, known_host};
 
 use super::cluster;
 use super::resource::{Change, value_of};
-use super::shell::{Outcome, Shell, shown_by, told};
-use crate::crm_attribute::{self, Deed, Wanted};
+use super::shell::{Outcome, Shell, shown_by, outcome_of};
+use crate::crm_attribute::{self, AttributeAction, AttributeSelector};
 use crate::stonith_admin;
 
 /// Keywords of `crm status`, and the `crm_mon` options that they map to.
@@ -164,18 +164,18 @@ pub(super) fn transient(shell: &mut Shell, words: &[String]) -> Outcome {
 
 /// Shows or changes an attribute of a host.
 fn of_host(host: &str, scope: Scope, change: Change<'_>) -> Outcome {
-    let (name, deed) = match change {
-        Change::Set(name, value) => (name, Deed::Set(value)),
-        Change::Show(name) => (name, Deed::Show),
-        Change::Delete(name) => (name, Deed::Delete),
+    let (name, action) = match change {
+        Change::Set(name, value) => (name, AttributeAction::Set(value)),
+        Change::Show(name) => (name, AttributeAction::Show),
+        Change::Delete(name) => (name, AttributeAction::Delete),
     };
-    told(crm_attribute::perform_and_print(&Wanted::of(scope, host, name), deed))
+    outcome_of(crm_attribute::perform_and_print(&AttributeSelector::of(scope, host, name), action))
 }
 
 pub(super) fn fence(shell: &mut Shell, words: &[String]) -> Outcome {
     let [host] = words else { return shell.fail("`fence` needs a host") };
     shell.agree(&format!("Cut the power of {host}?"), &format!("this cuts the power of {host}"))?;
-    told(stonith_admin::reboot(host))
+    outcome_of(stonith_admin::reboot(host))
 }
 
 pub(super) fn clearstate(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -184,7 +184,7 @@ pub(super) fn clearstate(shell: &mut Shell, words: &[String]) -> Outcome {
         &format!("Is {host} off? What it ran will be started elsewhere."),
         &format!("this confirms that {host} is off, and its resources are started elsewhere"),
     )?;
-    told(stonith_admin::confirm_off(host))
+    outcome_of(stonith_admin::confirm_off(host))
 }
 
 pub(super) fn delete(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -192,7 +192,7 @@ pub(super) fn delete(shell: &mut Shell, words: &[String]) -> Outcome {
     if crate::crm_node::is_listed(host) {
         return cluster::remove(shell, &[host.clone(), "--yes".to_owned()]);
     }
-    told(crate::crm_node::forget(host))
+    outcome_of(crate::crm_node::forget(host))
 }
 
 pub(super) fn list(shell: &mut Shell, words: &[String]) -> Outcome {

@@ -34,7 +34,7 @@ enum Values {
     Words(&'static [&'static str]),
 }
 
-struct Known {
+struct SettingSpec {
     name: &'static str,
     values: Values,
     default: &'static str,
@@ -47,26 +47,26 @@ const OUTPUT: &str = "output";
 const WAIT: &str = "wait";
 const YES_OR_NO: &[&str] = &["yes", "no"];
 
-const KNOWN: [Known; 4] = [
-    Known {
+const KNOWN: [SettingSpec; 4] = [
+    SettingSpec {
         name: EDITOR,
         values: Values::Program,
         default: "",
         help: "What `edit` runs; without it $VISUAL, $EDITOR or vi",
     },
-    Known {
+    SettingSpec {
         name: PAGER,
         values: Values::Program,
         default: "",
         help: "What shows texts that are longer than the screen; without it $PAGER or less; none",
     },
-    Known {
+    SettingSpec {
         name: OUTPUT,
         values: Values::Words(&["plain", "color", "color-always"]),
         default: "color",
         help: "Whether words of the configuration are in colour: on terminals (color), always, or never (plain)",
     },
-    Known {
+    SettingSpec {
         name: WAIT,
         values: Values::Words(YES_OR_NO),
         default: "no",
@@ -82,7 +82,7 @@ fn plain(name: &str) -> &str {
     }
 }
 
-fn known(name: &str) -> Result<&'static Known, String> {
+fn known(name: &str) -> Result<&'static SettingSpec, String> {
     let name = plain(name);
     KNOWN.iter().find(|known| known.name == name).ok_or_else(|| {
         let near = hafen_crm_language::nearest(name, KNOWN.iter().map(|known| known.name));
@@ -362,7 +362,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_read_and_what_is_wrong_is_told_by_line() {
+    fn errors_in_a_file_are_reported_by_line() {
         let mut preferences = Preferences::default();
         let wrong = preferences.read(
             "# mine\neditor = vim -u NONE\ncore.wait=true\n\npagr = less\noutput = red\ncolor.style = plain\nyes\n",

@@ -9,7 +9,7 @@ use hafen_validation::agents::{CLASSES, all};
 use hafen_validation::editors;
 
 use super::ra_info;
-use super::shell::{Outcome, Shell, told};
+use super::shell::{Outcome, Shell, outcome_of};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 use crate::{option_lists, output};
@@ -177,7 +177,7 @@ pub(super) fn validate(shell: &mut Shell, words: &[String]) -> Outcome {
     let agent = agent(shell, &[name])?;
     let name = (agent.class.as_str(), agent.provider.as_deref(), agent.kind.as_str());
     let validated = || agent_calls::validate(name, pairs, &Call::new(Task::Validate));
-    told(output::run_and_print(crm_resource::NAME, validated))
+    outcome_of(output::run_and_print(crm_resource::NAME, validated))
 }
 
 #[cfg(test)]

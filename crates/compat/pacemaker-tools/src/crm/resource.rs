@@ -8,17 +8,17 @@ use hafen_cib::values::parse_duration_ms;
 use hafen_operations::{Cluster, CleanupScope, ResourceValue, Restart, Scope, ValueKind};
 use hafen_validation::{Findings, tags};
 
-use super::shell::{Outcome, Shell, told};
-use crate::crm_attribute::{self, Deed, Wanted as Attribute};
+use super::shell::{Outcome, Shell, outcome_of};
+use crate::crm_attribute::{self, AttributeAction, AttributeSelector as Attribute};
 use crate::crm_failcount;
 use crate::crm_resource::actions::{self, WAIT_MAXIMUM};
-use crate::crm_resource::{self, Wanted, moves, parameters, queries, restart};
+use crate::crm_resource::{self, ResourceSelection, moves, parameters, queries, restart};
 use crate::output::{self, Failed, Printed};
 use crate::source::Source;
 
 /// Runs an action on one resource, or on all for `None`, with the behaviour of `crm_resource`.
 fn crm_resource(resource: Option<&str>, act: impl FnOnce(&mut Source) -> Result<Printed, Failed>) -> Outcome {
-    told(crm_resource::perform(resource, act))
+    outcome_of(crm_resource::perform(resource, act))
 }
 
 /// Acts on a resource, or on each one of a tag. If the cluster cannot be read, `act` reports that.
@@ -34,7 +34,7 @@ fn texts(words: &[String]) -> Vec<&str> {
 pub(super) fn status(_shell: &mut Shell, words: &[String]) -> Outcome {
     if words.is_empty() {
         return crm_resource(None, |source| {
-            let (wanted, cib) = Wanted::open(None, None, source)?;
+            let (wanted, cib) = ResourceSelection::open(None, None, source)?;
             Ok(queries::resources(&wanted, &cib))
         });
     }
@@ -43,7 +43,7 @@ pub(super) fn status(_shell: &mut Shell, words: &[String]) -> Outcome {
 
 fn located(id: &str) -> Outcome {
     crm_resource(Some(id), |source| {
-        let (wanted, _) = Wanted::open(Some(id), None, source)?;
+        let (wanted, _) = ResourceSelection::open(Some(id), None, source)?;
         queries::locate(&wanted, false, false, source)
     })
 }
@@ -92,7 +92,7 @@ pub(super) fn locate(shell: &mut Shell, words: &[String]) -> Outcome {
 pub(super) fn constraints(shell: &mut Shell, words: &[String]) -> Outcome {
     let [id] = words else { return shell.fail("`constraints` needs the id of a resource") };
     crm_resource(Some(id), |source| {
-        let (wanted, cib) = Wanted::open(Some(id), None, source)?;
+        let (wanted, cib) = ResourceSelection::open(Some(id), None, source)?;
         queries::constraints(&wanted, &cib, false, false)
     })
 }
@@ -217,10 +217,10 @@ pub(super) fn failcount(shell: &mut Shell, words: &[String]) -> Outcome {
             return shell.fail(&format!("`{interval}` is no interval: write 10s"));
         };
         let name = crm_failcount::attribute(id, Some((operation, interval_ms)));
-        told(crm_attribute::perform_and_print(&Attribute::of(Scope::Transient, host, &name), Deed::Set(value)))
+        outcome_of(crm_attribute::perform_and_print(&Attribute::of(Scope::Transient, host, &name), AttributeAction::Set(value)))
     };
     let crm_failcount = |act: &dyn Fn(&mut Source) -> Result<Printed, Failed>| {
-        told(output::run_and_print(crm_failcount::NAME, || act(&mut Source::open()?)))
+        outcome_of(output::run_and_print(crm_failcount::NAME, || act(&mut Source::open()?)))
     };
     let forget = |id: &str, host: &str| {
         crm_failcount(&|source| crm_failcount::reset(id, Some(host), &FailuresOf::All, source))
@@ -252,7 +252,7 @@ pub(super) fn operations(shell: &mut Shell, words: &[String]) -> Outcome {
         _ => return shell.fail("it is `operations [ID] [HOST]`"),
     };
     crm_resource(resource, |source| {
-        let (wanted, cib) = Wanted::open(None, host, source)?;
+        let (wanted, cib) = ResourceSelection::open(None, host, source)?;
         Ok(queries::operations(resource, &wanted, &cib, true))
     })
 }

@@ -121,8 +121,8 @@ pub(super) fn text(name: &str, mut bytes: Vec<u8>) -> Result<String, ExitCode> {
         bytes.drain(..MARK.len());
     }
     let text = String::from_utf8(bytes).map_err(|error| {
-        let told = hafen_crm_language::wrong_encoding(name, error.as_bytes());
-        eprint!("{}", told.unwrap_or_else(|| format!("{name}: error: this text is not UTF-8\n")));
+        let message = hafen_crm_language::wrong_encoding(name, error.as_bytes());
+        eprint!("{}", message.unwrap_or_else(|| format!("{name}: error: this text is not UTF-8\n")));
         ExitCode::FAILURE
     })?;
     Ok(hafen_crm_language::plain_text(&text).into_owned())

@@ -56,14 +56,14 @@ pub(super) struct Settings {
 
 /// The configuration for completion. A thread reads it while the user types the first words.
 #[derive(Default)]
-enum Seen {
+enum CompletionCib {
     #[default]
     Nothing,
     Coming(JoinHandle<Option<Cib>>),
     There(Cib),
 }
 
-impl Seen {
+impl CompletionCib {
     fn get(&mut self) -> Option<&Cib> {
         if let Self::Coming(_) = self
             && let Self::Coming(reading) = std::mem::take(self)
@@ -88,7 +88,7 @@ pub(super) struct Shell {
     path: Vec<&'static Level>,
     draft: Option<WorkingCopy>,
     /// The configuration for completion while a line is typed.
-    seen: Seen,
+    seen: CompletionCib,
     /// Statements that are read but not yet applied to the draft, padded to keep their line numbers.
     pub(super) pending: String,
     /// Numbers of the script lines that were skipped, each with whether a part of it was applied.
@@ -119,7 +119,7 @@ impl Shell {
             mode,
             path: vec![&ROOT],
             draft: None,
-            seen: Seen::default(),
+            seen: CompletionCib::default(),
             pending: String::new(),
             left_out: BTreeMap::new(),
             name: "crm".to_owned(),
@@ -156,10 +156,10 @@ impl Shell {
     }
 
     /// Starts reading the configuration in the background, for completion.
-    pub(super) fn look(&mut self) {
+    pub(super) fn prefetch_cib(&mut self) {
         if self.draft.is_none() {
             let read = || Source::open().and_then(|mut source| source.cib(false)).ok();
-            self.seen = Seen::Coming(std::thread::spawn(read));
+            self.seen = CompletionCib::Coming(std::thread::spawn(read));
         }
     }
 
@@ -247,7 +247,7 @@ impl Shell {
     /// Runs a logical line, which starts at line `number` and may have continuation lines.
     pub(super) fn run_line(&mut self, number: usize, text: &str) -> Result<Flow, ExitCode> {
         self.line = number;
-        self.seen = Seen::default();
+        self.seen = CompletionCib::default();
         let joined = text.replace("\\\n", " ");
         let first = joined.split_whitespace().next().unwrap_or("");
         if first.is_empty() || first.starts_with('#') {
@@ -420,7 +420,7 @@ impl Shell {
 
     /// Waits until the cluster is idle.
     pub(super) fn wait(&self) -> Outcome {
-        told(crm_resource::perform(None, |source| actions::wait(actions::WAIT_MAXIMUM, source)))
+        outcome_of(crm_resource::perform(None, |source| actions::wait(actions::WAIT_MAXIMUM, source)))
     }
 }
 
@@ -431,7 +431,7 @@ pub(super) fn report_mistakes(mistakes: &[Diagnostic], name: &str, text: &str) -
 }
 
 /// Converts the exit status of a tool, which has printed its own messages, to an `Outcome`.
-pub(super) fn told(exit: ExitCode) -> Outcome {
+pub(super) fn outcome_of(exit: ExitCode) -> Outcome {
     match exit {
         ExitCode::SUCCESS => Ok(()),
         exit => Err(exit),
@@ -440,7 +440,7 @@ pub(super) fn told(exit: ExitCode) -> Outcome {
 
 /// Runs one of Pacemaker's tools with these arguments.
 pub(super) fn shown_by(tool: fn(&[String]) -> ExitCode, words: &[&str]) -> Outcome {
-    told(tool(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>()))
+    outcome_of(tool(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>()))
 }
 
 #[cfg(test)]

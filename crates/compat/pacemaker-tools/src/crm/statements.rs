@@ -20,7 +20,7 @@ enum Refusal {
     /// The statements are invalid. The diagnostics are not printed yet.
     Mistakes(Vec<Diagnostic>),
     /// Another error, which is printed already.
-    Told(ExitCode),
+    Reported(ExitCode),
 }
 
 impl Shell {
@@ -30,7 +30,7 @@ impl Shell {
         while !text.trim().is_empty() {
             match self.try_apply(&text) {
                 Ok(()) => return Ok(()),
-                Err(Refusal::Told(exit)) => return Err(exit),
+                Err(Refusal::Reported(exit)) => return Err(exit),
                 Err(Refusal::Mistakes(mistakes)) => {
                     let exit = report_mistakes(&mistakes, &self.source_name(), &text);
                     let rest = self.without(&text, &mistakes);
@@ -48,7 +48,7 @@ impl Shell {
     pub(super) fn apply(&mut self, text: &str) -> Outcome {
         self.try_apply(text).map_err(|refusal| match refusal {
             Refusal::Mistakes(mistakes) => report_mistakes(&mistakes, &self.source_name(), text),
-            Refusal::Told(exit) => exit,
+            Refusal::Reported(exit) => exit,
         })
     }
 
@@ -60,14 +60,14 @@ impl Shell {
     fn try_apply(&mut self, text: &str) -> Result<(), Refusal> {
         let statements = hafen_crm_language::parse(text).map_err(Refusal::Mistakes)?;
         let is_script = self.mode == Mode::Script;
-        let draft = self.draft().map_err(Refusal::Told)?;
+        let draft = self.draft().map_err(Refusal::Reported)?;
         let there: Vec<Diagnostic> =
             statements.iter().filter_map(|statement| already(draft, statement)).collect();
         if let Some(first) = there.first() {
             if is_script {
                 return Err(Refusal::Mistakes(there));
             }
-            return Err(Refusal::Told(self.failed(&first.message)));
+            return Err(Refusal::Reported(self.failed(&first.message)));
         }
         let (hosts, statements): (Vec<Statement>, Vec<Statement>) =
             statements.into_iter().partition(|statement| known_host(&draft.work, statement).is_some());

@@ -48,7 +48,7 @@ fn switch_role(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
     let cib = shell.read(false)?;
     let is_promotable = |id: &str| {
         let resource = cib.resource(id)?;
-        let told = resource.configured_meta("promotable", NO_RULES).and_then(parse_boolean);
+        let configured = resource.configured_meta("promotable", NO_RULES).and_then(parse_boolean);
         let is_old = |element: Element<'_>| element.name() == "master";
         let element = resource.element();
         let within = element.parent().is_some_and(is_old);
@@ -59,7 +59,7 @@ fn switch_role(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
             .into_iter()
             .flatten()
             .any(|one| one.name() == "bundle" && one.children().any(counts));
-        Some(told.unwrap_or(false) || is_old(element) || within || in_bundle)
+        Some(configured.unwrap_or(false) || is_old(element) || within || in_bundle)
     };
     let ids = tags::expand(&cib, words.iter().map(String::as_str));
     if let Some(other) = ids.iter().find(|id| is_promotable(id) == Some(false)) {

@@ -18,7 +18,7 @@ use rustyline::history::FileHistory;
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 
-use super::completion::{self, At, Known};
+use super::completion::{self, CursorPosition, CompletionData};
 use super::script;
 use super::shell::{Flow, Outcome, Shell};
 
@@ -41,7 +41,7 @@ pub(super) fn run(shell: &mut Shell) -> Outcome {
     }
     loop {
         if let Some(typing) = editor.helper_mut() {
-            typing.shell.get_mut().look();
+            typing.shell.get_mut().prefetch_cib();
         }
         let prompt = editor.helper().map_or_else(String::new, |typing| typing.shell.borrow().prompt());
         // A terminal without line editing delivers Ctrl-C as a signal. It must only discard the line there too.
@@ -73,7 +73,7 @@ pub(super) fn run(shell: &mut Shell) -> Outcome {
     }
 }
 
-fn editor(shell: &mut Shell) -> rustyline::Result<Editor<Typing<'_>, FileHistory>> {
+fn editor(shell: &mut Shell) -> rustyline::Result<Editor<EditorHelper<'_>, FileHistory>> {
     let config = Config::builder()
         .max_history_size(HISTORY_LINES_MAXIMUM)?
         .history_ignore_space(true)
@@ -81,7 +81,7 @@ fn editor(shell: &mut Shell) -> rustyline::Result<Editor<Typing<'_>, FileHistory
         .completion_show_all_if_ambiguous(true)
         .build();
     let mut editor = Editor::with_config(config)?;
-    editor.set_helper(Some(Typing { shell: RefCell::new(shell), agents: Installed::scan() }));
+    editor.set_helper(Some(EditorHelper { shell: RefCell::new(shell), agents: Installed::scan() }));
     Ok(editor)
 }
 
@@ -108,24 +108,24 @@ fn holds_secret(line: &str) -> bool {
 }
 
 /// The line editor's helper for completion, hints and continuation lines.
-struct Typing<'s> {
+struct EditorHelper<'s> {
     shell: RefCell<&'s mut Shell>,
     agents: Installed,
 }
 
-impl Typing<'_> {
+impl EditorHelper<'_> {
     /// Calls `act` with the current level and the data for completion.
-    fn with<T>(&self, act: impl FnOnce(&'static super::levels::Level, Known<'_>) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&'static super::levels::Level, CompletionData<'_>) -> T) -> T {
         let mut shell = self.shell.borrow_mut();
         let level = shell.level();
         match shell.known() {
-            Some(cib) => act(level, Known { cib, agents: &self.agents }),
-            None => act(level, Known { cib: &Cib::new(), agents: &self.agents }),
+            Some(cib) => act(level, CompletionData { cib, agents: &self.agents }),
+            None => act(level, CompletionData { cib: &Cib::new(), agents: &self.agents }),
         }
     }
 }
 
-impl Completer for Typing<'_> {
+impl Completer for EditorHelper<'_> {
     type Candidate = Pair;
 
     fn complete(&self, line: &str, pos: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
@@ -163,7 +163,7 @@ impl Hint for Usage {
     }
 }
 
-impl Hinter for Typing<'_> {
+impl Hinter for EditorHelper<'_> {
     type Hint = Usage;
 
     fn hint(&self, line: &str, pos: usize, _: &Context<'_>) -> Option<Usage> {
@@ -172,8 +172,8 @@ impl Hinter for Typing<'_> {
         }
         let level = self.shell.borrow().level();
         match completion::at(level, line).0 {
-            At::Command(_, command, words) if words.is_empty() => Some(Usage(command.usage.to_owned())),
-            At::Statement(from) => {
+            CursorPosition::Command(_, command, words) if words.is_empty() => Some(Usage(command.usage.to_owned())),
+            CursorPosition::Statement(from) => {
                 // Prefetch the agent's metadata, so that it is ready for completion.
                 let words: Vec<&str> = line.get(from..)?.split_whitespace().collect();
                 if let ["primitive" | "rsc_template", _, agent] = words.as_slice() {
@@ -186,20 +186,20 @@ impl Hinter for Typing<'_> {
     }
 }
 
-impl Highlighter for Typing<'_> {
+impl Highlighter for EditorHelper<'_> {
     fn highlight_hint<'h>(&self, hint: &'h str) -> Cow<'h, str> {
         Cow::Owned(format!("\x1b[2m{hint}\x1b[0m"))
     }
 }
 
-impl Validator for Typing<'_> {
+impl Validator for EditorHelper<'_> {
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
         let goes_on = script::goes_on(context.input());
         Ok(if goes_on { ValidationResult::Incomplete } else { ValidationResult::Valid(None) })
     }
 }
 
-impl Helper for Typing<'_> {}
+impl Helper for EditorHelper<'_> {}
 
 #[cfg(test)]
 mod tests {
@@ -221,10 +221,10 @@ mod tests {
     #[test]
     fn few_candidates_are_explained_and_many_are_not() {
         let one = |text: &str| Candidate { text: text.to_owned(), about: "x".repeat(100) };
-        let told = pairs(&[one("a"), one("long=")]);
-        assert_eq!(told[0].display.chars().count(), COLUMNS);
-        assert!(told[0].display.starts_with("a      xxx"));
-        assert_eq!((told[0].replacement.as_str(), told[1].replacement.as_str()), ("a ", "long="));
+        let listed = pairs(&[one("a"), one("long=")]);
+        assert_eq!(listed[0].display.chars().count(), COLUMNS);
+        assert!(listed[0].display.starts_with("a      xxx"));
+        assert_eq!((listed[0].replacement.as_str(), listed[1].replacement.as_str()), ("a ", "long="));
         let many: Vec<Candidate> = (0..100).map(|number| one(&format!("n{number}"))).collect();
         assert_eq!(pairs(&many)[7].display, "n7");
     }

@@ -16,14 +16,14 @@ const FOLDER: &str = "trace_dir";
 const FOLDER_DEFAULT: &str = "/var/lib/heartbeat/trace_ra";
 
 /// Parsed arguments that select operations of a resource.
-struct Meant<'w> {
+struct OperationSelector<'w> {
     id: &'w str,
     operation: Option<&'w str>,
     interval_ms: Option<u64>,
     folder: Option<&'w str>,
 }
 
-fn meant<'w>(shell: &Shell, words: &'w [String], usage: &str) -> Result<Meant<'w>, ExitCode> {
+fn meant<'w>(shell: &Shell, words: &'w [String], usage: &str) -> Result<OperationSelector<'w>, ExitCode> {
     let wrong = || shell.failed(&format!("it is `{usage}`"));
     let mut words = words.iter().map(String::as_str);
     let id = words.next().ok_or_else(wrong)?;
@@ -39,7 +39,7 @@ fn meant<'w>(shell: &Shell, words: &'w [String], usage: &str) -> Result<Meant<'w
         (_, Some(text)) => Some(parse_duration_ms(text).ok_or_else(wrong)?),
     };
     let operation = operation.map(|name| if name == "probe" { "monitor" } else { name });
-    Ok(Meant { id, operation, interval_ms, folder })
+    Ok(OperationSelector { id, operation, interval_ms, folder })
 }
 
 pub(super) fn trace(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -102,7 +102,7 @@ fn interval_ms(operation: Element<'_>) -> u64 {
     operation.attribute("interval").and_then(parse_duration_ms).unwrap_or(0)
 }
 
-fn fits(operation: Element<'_>, meant: &Meant<'_>) -> bool {
+fn fits(operation: Element<'_>, meant: &OperationSelector<'_>) -> bool {
     meant.operation.is_none_or(|name| operation.attribute("name") == Some(name))
         && meant.interval_ms.is_none_or(|interval| interval_ms(operation) == interval)
 }
@@ -117,7 +117,7 @@ fn title(operation: Element<'_>) -> String {
     }
 }
 
-fn begin(cib: &mut Cib, meant: &Meant<'_>) -> Result<Vec<String>, String> {
+fn begin(cib: &mut Cib, meant: &OperationSelector<'_>) -> Result<Vec<String>, String> {
     let found = resource(cib, meant.id)?;
     let holder = found.node();
     let mut traced: Vec<NodeId> =
@@ -162,7 +162,7 @@ fn mark(cib: &mut Cib, operation: NodeId, folder: Option<&str>) {
     }
 }
 
-fn end(cib: &mut Cib, meant: &Meant<'_>) -> Result<Vec<String>, String> {
+fn end(cib: &mut Cib, meant: &OperationSelector<'_>) -> Result<Vec<String>, String> {
     let found = resource(cib, meant.id)?;
     let is_of_trace = |pair: &Element<'_>| {
         pair.name() == "nvpair" && matches!(pair.attribute("name"), Some(TRACE | FOLDER))
@@ -188,8 +188,8 @@ fn end(cib: &mut Cib, meant: &Meant<'_>) -> Result<Vec<String>, String> {
         empty.into_iter().for_each(|set| document.remove(set));
         // An operation with no other settings was added only for tracing, so remove it.
         let left = document.element(operation);
-        let says = left.attributes().any(|(name, _)| !matches!(name, "id" | "name" | "interval"));
-        if !says && interval_ms(left) == 0 && left.children().next().is_none() {
+        let has_settings = left.attributes().any(|(name, _)| !matches!(name, "id" | "name" | "interval"));
+        if !has_settings && interval_ms(left) == 0 && left.children().next().is_none() {
             document.remove(operation);
         }
     }
@@ -220,8 +220,8 @@ mod tests {
         cib
     }
 
-    fn of<'w>(id: &'w str, operation: Option<&'w str>, interval_ms: Option<u64>) -> Meant<'w> {
-        Meant { id, operation, interval_ms, folder: None }
+    fn of<'w>(id: &'w str, operation: Option<&'w str>, interval_ms: Option<u64>) -> OperationSelector<'w> {
+        OperationSelector { id, operation, interval_ms, folder: None }
     }
 
     /// The expected results are those of crmsh for the same configuration.
@@ -253,7 +253,7 @@ mod tests {
     #[test]
     fn one_of_several_is_traced_no_more() {
         let mut changed = cib();
-        begin(&mut changed, &Meant { folder: Some("/tmp/x"), ..of("d", None, None) }).expect("it is there");
+        begin(&mut changed, &OperationSelector { folder: Some("/tmp/x"), ..of("d", None, None) }).expect("it is there");
         assert_eq!(end(&mut changed, &of("d", Some("start"), None)), Ok(vec!["start".to_owned()]));
         let left = changed.to_xml();
         assert_eq!(left.matches("name=\"trace_dir\" value=\"/tmp/x\"").count(), 2, "{left}");

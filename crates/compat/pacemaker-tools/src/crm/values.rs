@@ -6,12 +6,12 @@ use hafen_cib::values::{parse_boolean, parse_duration_ms};
 use hafen_cib::{Cib, Element, NodeId, SCHEMA};
 use hafen_validation::primitives::{action_of, agent_of, primitive, time};
 
-use super::shell::{Outcome, Shell, told};
+use super::shell::{Outcome, Shell, outcome_of};
 use super::{configure, ra};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 use crate::output;
-use crate::source::{self, Chosen};
+use crate::source::{self, SelectedCib};
 
 pub(super) fn set(shell: &mut Shell, words: &[String]) -> Outcome {
     let [path, value] = words else {
@@ -80,7 +80,7 @@ pub(super) fn upgrade(shell: &mut Shell, words: &[String]) -> Outcome {
         return shell.fail("there are changes that are not committed: `commit` or `refresh` first");
     }
     shell.forget_draft();
-    told(crate::cibadmin::upgrade_now())
+    outcome_of(crate::cibadmin::upgrade_now())
 }
 
 /// Has the agent validate a resource as it is in the draft, without a commit.
@@ -89,9 +89,9 @@ pub(super) fn validate_all(shell: &mut Shell, words: &[String]) -> Outcome {
     let text = shell.draft()?.work.root().to_xml() + "\n";
     let file = configure::tempfile(&text, "xml")
         .map_err(|error| shell.failed(&format!("no file for the agent: {}", output::reason(&error))))?;
-    let before = source::choose(Chosen::File(file.path().to_owned()));
-    let outcome = told(crm_resource::perform(Some(id), |source| {
-        let (wanted, cib) = crm_resource::Wanted::open(Some(id), None, source)?;
+    let before = source::choose(SelectedCib::File(file.path().to_owned()));
+    let outcome = outcome_of(crm_resource::perform(Some(id), |source| {
+        let (wanted, cib) = crm_resource::ResourceSelection::open(Some(id), None, source)?;
         agent_calls::of_resource(&Call::new(Task::Validate), &wanted, &cib)
     }));
     source::choose(before);
@@ -165,12 +165,12 @@ fn advise(cib: &mut Cib, id: &str, metadata: &AgentMetadata) -> Vec<String> {
     let mut notes = Vec::new();
     for (node, title, advised, had) in wanted {
         let enough = had.as_deref().and_then(parse_duration_ms).is_some_and(|had| had >= advised);
-        let told = had.map_or_else(String::new, |had| format!(" (was {had})"));
+        let previous = had.map_or_else(String::new, |had| format!(" (was {had})"));
         if enough {
             continue;
         }
         cib.document_mut().set_attribute(node, "timeout", &time(advised));
-        notes.push(format!("{id}: {title}: timeout {}{told}", time(advised)));
+        notes.push(format!("{id}: {title}: timeout {}{previous}", time(advised)));
     }
     if missing.is_empty() {
         return notes;

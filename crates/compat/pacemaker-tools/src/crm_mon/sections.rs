@@ -24,17 +24,17 @@ const DEFAULT: Sections = SUMMARY
     .with(Sections::FENCING_PENDING);
 
 /// The selected sections and their settings.
-pub(super) struct Chosen {
+pub(super) struct SectionSelection {
     pub(super) sections: Sections,
     pub(super) ban_prefix: String,
     /// Whether to list all fencings, instead of only the newest of similar ones.
     pub(super) every_fencing: bool,
 }
 
-pub(super) fn chosen(given: &ParsedArgs, in_xml: bool, in_html: bool) -> Result<Chosen, Failed> {
+pub(super) fn chosen(given: &ParsedArgs, in_xml: bool, in_html: bool) -> Result<SectionSelection, Failed> {
     let all = if in_xml || in_html { Sections::ALL } else { Sections::ALL.without(Sections::OPTIONS) };
     let default = if in_xml { Sections::ALL } else { DEFAULT };
-    let mut chosen = Chosen { sections: default, ban_prefix: String::new(), every_fencing: in_xml };
+    let mut chosen = SectionSelection { sections: default, ban_prefix: String::new(), every_fencing: in_xml };
     for (letter, value) in &given.options {
         let value = value.as_deref().unwrap_or_default();
         let add = match letter {
@@ -78,7 +78,7 @@ pub(super) fn chosen(given: &ParsedArgs, in_xml: bool, in_html: bool) -> Result<
 }
 
 fn apply(
-    chosen: &mut Chosen,
+    chosen: &mut SectionSelection,
     name: &str,
     include: bool,
     all: Sections,

@@ -158,12 +158,12 @@ fn stashed() -> Vec<String> {
 /// Runs one of Hafen's own tools and returns its output.
 fn own(words: &[&str]) -> String {
     match output::hafen() {
-        Ok(mut program) => said(program.args(words)),
+        Ok(mut program) => output_of(program.args(words)),
         Err(error) => format!("{error}\n"),
     }
 }
 
-fn said(command: &mut Command) -> String {
+fn output_of(command: &mut Command) -> String {
     match command.stdin(Stdio::null()).output() {
         Ok(output) => {
             let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -179,7 +179,7 @@ fn journal(span: &Span) -> String {
     command.args(["--no-pager", "-q", "-o", "short-iso"]);
     command.args([format!("--since=@{}", span.from), format!("--until=@{}", span.to)]);
     command.args(["-u", "hafen*", "-u", "corosync*", "-u", "pacemaker*"]);
-    said(&mut command)
+    output_of(&mut command)
 }
 
 fn tail(path: &Path) -> String {
@@ -221,7 +221,7 @@ fn sysinfo() -> String {
         part(uname.machine())
     );
     info += &text("/etc/os-release");
-    info += &said(Command::new("corosync").arg("-v"));
+    info += &output_of(Command::new("corosync").arg("-v"));
     info
 }
 
@@ -229,6 +229,6 @@ fn sysstats() -> String {
     let text = |path: &str| format!("{path}:\n{}\n", fs::read_to_string(path).unwrap_or_default());
     let files = ["/proc/uptime", "/proc/loadavg", "/proc/meminfo", "/proc/mounts", "/proc/net/dev"];
     let mut stats: String = files.iter().map(|path| text(path)).collect();
-    stats += &said(Command::new("df").arg("-k"));
+    stats += &output_of(Command::new("df").arg("-k"));
     stats
 }

@@ -7,12 +7,12 @@ use hafen_api::FailuresOf;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_client::{Client, ClientError, Waiting};
-use hafen_operations::{Failure, Forget};
+use hafen_operations::{Failure, CleanupScope};
 
 use super::super::options::ParsedArgs;
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
-use super::{SPEC, Wanted};
+use super::{SPEC, ResourceSelection};
 
 /// Default timeout for waiting.
 pub(crate) const WAIT_MAXIMUM: Duration = Duration::from_secs(3600);
@@ -35,11 +35,11 @@ pub(super) fn connected(source: &mut Source) -> Result<&mut Client, Failed> {
 /// Clears failures or the whole operation history. The cluster then probes the affected resources again.
 pub(crate) fn clean_up(
     resource: Option<&str>,
-    what: &Forget,
+    what: &CleanupScope,
     quiet: bool,
     source: &mut Source,
 ) -> Result<Printed, Failed> {
-    let (wanted, cib) = Wanted::open(resource, what.host.as_deref(), source)?;
+    let (wanted, cib) = ResourceSelection::open(resource, what.host.as_deref(), source)?;
     let place = what.host.as_deref().unwrap_or("all nodes");
     let mut printed = Printed::default();
     let cleaned = source.cluster(SPEC.name).forget(resource, what);
@@ -68,9 +68,9 @@ pub(crate) fn clean_up(
 }
 
 /// Returns what the options ask to clear.
-pub(super) fn forgetting(command: char, given: &ParsedArgs) -> Result<Forget, Failed> {
+pub(super) fn forgetting(command: char, given: &ParsedArgs) -> Result<CleanupScope, Failed> {
     let host = given.value(&['N', 'H']).map(str::to_owned);
-    Ok(Forget { host, failures: failures(command, given)?, alone: given.has('f') })
+    Ok(CleanupScope { host, failures: failures(command, given)?, alone: given.has('f') })
 }
 
 /// Returns the failures that the options select. `None` means the whole history.
@@ -95,19 +95,19 @@ fn failures(command: char, given: &ParsedArgs) -> Result<Option<FailuresOf>, Fai
 }
 
 /// Appends the reasons why the resource may still not run.
-fn add_check(printed: &mut Printed, wanted: &Wanted, cib: &Cib) {
+fn add_check(printed: &mut Printed, wanted: &ResourceSelection, cib: &Cib) {
     let Ok(resource) = wanted.resource() else { return };
-    let told = wanted.inquiry(cib).check(&resource.id);
-    printed.text += &told.text;
-    printed.xml += &format!("  {}", told.xml);
+    let report = wanted.query(cib).check(&resource.id);
+    printed.text += &report.text;
+    printed.xml += &format!("  {}", report.xml);
 }
 
 /// Marks a resource as failed on a host.
-pub(super) fn fail(given: &ParsedArgs, wanted: &Wanted, source: &mut Source) -> Result<Printed, Failed> {
+pub(super) fn fail(given: &ParsedArgs, wanted: &ResourceSelection, source: &mut Source) -> Result<Printed, Failed> {
     connected(source)?;
     let name = given.value(&['r']).unwrap_or_default();
     let host = wanted.host.as_deref().unwrap_or_default();
-    let failed = source.cluster(SPEC.name).take_as_failed(name, host);
+    let failed = source.cluster(SPEC.name).mark_failed(name, host);
     failed.map(|()| Printed::default()).map_err(|failure| match failure {
         Failure::NoSuchResource(_) => {
             impossible(vec![format!("Resource {name} not found")], CrmExit::NoSuchObject)

@@ -14,7 +14,7 @@ use super::super::options::{ParsedArgs, OUTPUT_AS};
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::{crm_node, source};
 use super::actions::impossible;
-use super::{AGENT, CLASS, FORCE_CHECK, PARAMETER, PROVIDER, VALIDATE, Wanted};
+use super::{AGENT, CLASS, FORCE_CHECK, PARAMETER, PROVIDER, VALIDATE, ResourceSelection};
 
 /// Timeout of an agent that is called without a resource.
 const TIMEOUT_MS: u64 = 20_000;
@@ -81,7 +81,7 @@ impl<'a> Call<'a> {
 }
 
 /// Calls the agent of a resource.
-pub(crate) fn of_resource(how: &Call<'_>, wanted: &Wanted, cib: &Cib) -> Result<Printed, Failed> {
+pub(crate) fn of_resource(how: &Call<'_>, wanted: &ResourceSelection, cib: &Cib) -> Result<Printed, Failed> {
     let resource = wanted.resource()?;
     let (task, action) = how.task.names();
     if !(resource.is_primitive || resource.is_clone) {
@@ -101,7 +101,7 @@ pub(crate) fn of_resource(how: &Call<'_>, wanted: &Wanted, cib: &Cib) -> Result<
         );
         return Err(impossible(vec![note], CrmExit::Unsafe));
     }
-    let call = wanted.inquiry(cib).agent_call(&resource.id, task);
+    let call = wanted.query(cib).agent_call(&resource.id, task);
     let unknown = || impossible(Vec::new(), CrmExit::Unimplemented);
     let mut call = call.ok_or_else(unknown)?;
     let overrides = super::queries::pairs(how.overrides)?;
@@ -117,7 +117,7 @@ pub(crate) fn of_resource(how: &Call<'_>, wanted: &Wanted, cib: &Cib) -> Result<
 }
 
 /// Whether the cluster has a resource running on another host than this one.
-fn is_active_elsewhere(wanted: &Wanted) -> bool {
+fn is_active_elsewhere(wanted: &ResourceSelection) -> bool {
     let here = source::Source::open().ok().and_then(|mut source| crm_node::own_host(source.daemon()?).ok());
     wanted.active().iter().any(|(host, _)| here.as_ref().is_none_or(|here| *host != here.name))
 }

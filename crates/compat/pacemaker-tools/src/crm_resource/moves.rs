@@ -1,12 +1,12 @@
 //! `--move`, `--ban` and `--clear`, with the messages of Pacemaker's tool.
 
-use hafen_operations::{Move, Wish, clear_moves};
+use hafen_operations::{Move, MoveOptions, clear_moves};
 use jiff::{Span, Timestamp, tz::TimeZone};
 
 use super::super::options::ParsedArgs;
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
-use super::{PROMOTED, SPEC, Wanted};
+use super::{PROMOTED, SPEC, ResourceSelection};
 
 /// Returns the warning for a ban: it holds until it is removed.
 fn warning(resource: &str, role: &str, host: &str) -> String {
@@ -35,17 +35,17 @@ pub(crate) fn end_of(text: &str) -> Result<i64, Failed> {
 }
 
 /// Plans the constraints of a move or ban, given the resource's current location.
-fn planned(command: char, given: &ParsedArgs, wanted: &Wanted) -> Result<Move, Failed> {
+fn planned(command: char, given: &ParsedArgs, wanted: &ResourceSelection) -> Result<Move, Failed> {
     let is_forced = given.has('f');
-    let wish = Wish {
+    let move_options = MoveOptions {
         promoted: given.has(PROMOTED) || given.has('\u{1a}'),
         until: given.value(&['u']).map(end_of).transpose()?,
         keeps: is_forced,
         bans_present: is_forced,
     };
     Ok(match (command, wanted.host.as_deref()) {
-        ('M', Some(host)) => Move::to(wanted, host, &wish)?,
-        (_, host) => Move::away(wanted, host, &wish)?,
+        ('M', Some(host)) => Move::to(wanted, host, &move_options)?,
+        (_, host) => Move::away(wanted, host, &move_options)?,
     })
 }
 
@@ -59,7 +59,7 @@ pub(crate) fn move_text(planned: &Move) -> String {
 pub(super) fn make(
     command: char,
     given: &ParsedArgs,
-    wanted: &Wanted,
+    wanted: &ResourceSelection,
     source: &mut Source,
 ) -> Result<Printed, Failed> {
     let planned = planned(command, given, wanted)?;
@@ -75,7 +75,7 @@ pub(crate) fn clear(
     expired: bool,
     source: &mut Source,
 ) -> Result<Printed, Failed> {
-    let (wanted, _) = Wanted::open(Some(resource), host, source)?;
+    let (wanted, _) = ResourceSelection::open(Some(resource), host, source)?;
     let name = wanted.resource()?.name.clone();
     let over_at = expired.then(|| i64::try_from(output::now()).unwrap_or(i64::MAX));
     let ids = source.change(SPEC.name, |cib| Ok(clear_moves(cib, &name, host, over_at)))?;

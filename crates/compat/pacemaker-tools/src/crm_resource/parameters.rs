@@ -3,22 +3,22 @@
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, PairIds};
 use hafen_operations::{
-    ChangedValue, Failure, Instead, Named, ResourceValue, ValueChange, ValueOf, resource_element,
+    ChangedValue, Failure, RedirectedTarget, ResourceLookup, ResourceValue, ValueChange, ValueKind, resource_element,
 };
 
 use super::super::crm_attribute::ambiguous;
 use super::super::options::ParsedArgs;
 use super::super::output::{CrmExit, Failed, Printed, now};
 use super::super::source::{NOT_VALID, Source};
-use super::{ELEMENT, RECURSIVE, SPEC, Wanted};
+use super::{ELEMENT, RECURSIVE, SPEC, ResourceSelection};
 
 /// Returns the value that the options select. `name` is the option that holds its name.
 pub(super) fn value<'a>(given: &'a ParsedArgs, name: char) -> ResourceValue<'a> {
     let of = match (given.has(ELEMENT), given.has('m'), given.has('z')) {
-        (true, ..) => ValueOf::Element,
-        (_, true, _) => ValueOf::Meta,
-        (.., true) => ValueOf::Utilization,
-        _ => ValueOf::Parameter,
+        (true, ..) => ValueKind::Element,
+        (_, true, _) => ValueKind::Meta,
+        (.., true) => ValueKind::Utilization,
+        _ => ValueKind::Parameter,
     };
     ResourceValue {
         ids: PairIds { set: given.value(&['s']), pair: given.value(&['i']) },
@@ -36,10 +36,10 @@ pub(super) fn value<'a>(given: &'a ParsedArgs, name: char) -> ResourceValue<'a> 
 pub(crate) fn show(value: &ResourceValue<'_>, source: &mut Source) -> Result<Printed, Failed> {
     let mut cib = source.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
-    get(value, &Named::find(&cib, now(), value.resource, true), &cib)
+    get(value, &ResourceLookup::find(&cib, now(), value.resource, true), &cib)
 }
 
-pub(super) fn get(value: &ResourceValue<'_>, named: &Named, cib: &Cib) -> Result<Printed, Failed> {
+pub(super) fn get(value: &ResourceValue<'_>, named: &ResourceLookup, cib: &Cib) -> Result<Printed, Failed> {
     let (name, resource) = (value.name, named.resource()?);
     let mut answer = Failed::silent(CrmExit::Ok);
     if resource.is_clone && named.active().len() > 1 {
@@ -66,7 +66,7 @@ fn failed(value: &ResourceValue<'_>, failure: Failure) -> Failed {
     // Debian's `crm_resource` prints the list once for each of its lookups.
     let times = match (value.exactly, value.of) {
         (true, _) => 1,
-        (false, ValueOf::Meta | ValueOf::Utilization) => 3,
+        (false, ValueKind::Meta | ValueKind::Utilization) => 3,
         (false, _) => 2,
     };
     let printed = Printed { text: listed(&name, &found).repeat(times), ..Printed::default() };
@@ -84,10 +84,10 @@ fn listed(name: &str, found: &[(String, String)]) -> String {
 fn introduction(value: &ResourceValue<'_>, change: &ValueChange, what: &str) -> String {
     let (name, resource) = (value.name, value.resource);
     let instead = match &change.instead {
-        Some(Instead::Member(member)) => format!(
+        Some(RedirectedTarget::Member(member)) => format!(
             "A value for '{name}' already exists in child '{member}', performing {what} on that instead of '{resource}'\n"
         ),
-        Some(Instead::Clone(clone)) => {
+        Some(RedirectedTarget::Clone(clone)) => {
             format!("Performing {what} of '{name}' on '{clone}', the parent of '{resource}'\n")
         }
         None => String::new(),
@@ -96,7 +96,7 @@ fn introduction(value: &ResourceValue<'_>, change: &ValueChange, what: &str) -> 
 }
 
 /// Formats the output for a value that was set.
-pub(super) fn told_of_set(value: &ResourceValue<'_>, change: &ValueChange, to: &str) -> Printed {
+pub(super) fn describe_set(value: &ResourceValue<'_>, change: &ValueChange, to: &str) -> Printed {
     let mut printed = Printed { text: introduction(value, change, "update"), ..Printed::default() };
     let (name, sets) = (value.name, value.of.sets());
     for ChangedValue { resource, element, pair } in &change.made {
@@ -120,7 +120,7 @@ pub(super) fn told_of_set(value: &ResourceValue<'_>, change: &ValueChange, to: &
 }
 
 /// Formats the output for a value that was deleted.
-pub(super) fn told_of_deletion(value: &ResourceValue<'_>, change: &ValueChange) -> Printed {
+pub(super) fn describe_deletion(value: &ResourceValue<'_>, change: &ValueChange) -> Printed {
     let name = value.name;
     let line = |made: &ChangedValue| match &made.pair {
         Some(pair) => format!("Deleted '{}' option: id={} name={name}\n", made.resource, pair.id),
@@ -132,12 +132,12 @@ pub(super) fn told_of_deletion(value: &ResourceValue<'_>, change: &ValueChange) 
 
 pub(crate) fn set(value: &ResourceValue<'_>, to: &str, source: &mut Source) -> Result<Printed, Failed> {
     let change = source.cluster(SPEC.name).set_value(value, to).map_err(|failure| failed(value, failure))?;
-    Ok(told_of_set(value, &change, to))
+    Ok(describe_set(value, &change, to))
 }
 
 pub(crate) fn delete(value: &ResourceValue<'_>, source: &mut Source) -> Result<Printed, Failed> {
     let change = source.cluster(SPEC.name).delete_value(value).map_err(|failure| failed(value, failure))?;
-    let printed = told_of_deletion(value, &change);
+    let printed = describe_deletion(value, &change);
     match change.is_missing {
         // The members' values are deleted despite the error.
         true => Err(Failed {
@@ -150,7 +150,7 @@ pub(crate) fn delete(value: &ResourceValue<'_>, source: &mut Source) -> Result<P
 
 pub(super) fn delete_resource(
     given: &ParsedArgs,
-    wanted: &Wanted,
+    wanted: &ResourceSelection,
     source: &mut Source,
 ) -> Result<Printed, Failed> {
     let Some(tag) = given.value(&['t']) else {

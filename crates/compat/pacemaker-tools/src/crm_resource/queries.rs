@@ -11,11 +11,11 @@ use hafen_scheduler::ResourceStatus;
 use super::super::options::ParsedArgs;
 use super::super::output::{CrmExit, Failed, Printed};
 use super::super::source::Source;
-use super::Wanted;
+use super::ResourceSelection;
 
-pub(super) fn list(wanted: &Wanted, cib: &Cib) -> Printed {
-    let inquiry = wanted.inquiry(cib);
-    let ids = inquiry.primitives();
+pub(super) fn list(wanted: &ResourceSelection, cib: &Cib) -> Printed {
+    let query = wanted.query(cib);
+    let ids = query.primitives();
     let items: String =
         ids.iter().map(|id| format!("  <item name=\"resource\">{}</item>\n", escaped_value(id))).collect();
     let mut printed = Printed::default();
@@ -26,7 +26,7 @@ pub(super) fn list(wanted: &Wanted, cib: &Cib) -> Printed {
 
 /// Prints where a resource runs. DRBD's agents parse these lines, including the text after the host's name.
 pub(crate) fn locate(
-    wanted: &Wanted,
+    wanted: &ResourceSelection,
     quiet: bool,
     is_xml: bool,
     source: &mut Source,
@@ -61,16 +61,16 @@ pub(crate) fn locate(
 }
 
 /// Explains where else the resource may run, if this host has no quorum and does not see all hosts.
-fn unseen(wanted: &Wanted, source: &mut Source) -> Option<String> {
+fn unseen(wanted: &ResourceSelection, source: &mut Source) -> Option<String> {
     let reports = source.daemon()?.status().ok()?.resources;
     let report = reports.into_iter().find(|report| report.id == wanted.name)?;
     (report.state == ResourceState::Unknown).then_some(report.reason)
 }
 
 /// Prints a resource's state and its XML. With `expanded`, its template is merged in.
-pub(super) fn xml(wanted: &Wanted, cib: &Cib, expanded: bool) -> Result<Printed, Failed> {
+pub(super) fn xml(wanted: &ResourceSelection, cib: &Cib, expanded: bool) -> Result<Printed, Failed> {
     let resource = wanted.resource()?;
-    let state = wanted.inquiry(cib).state(&resource.id);
+    let state = wanted.query(cib).state(&resource.id);
     let element = configured(cib, resource, expanded);
     let text = format!("{}Resource XML:\n{element}", state.text);
     let xml = state.xml + &format!("<xml><![CDATA[{element}]]></xml>\n");
@@ -150,28 +150,28 @@ fn add_operations(document: &mut Document, own: NodeId, inherited: Element<'_>) 
 }
 
 /// Converts a report to the tool's output.
-fn printed(told: QueryOutput) -> Printed {
-    Printed { text: told.text, xml: indented(&told.xml, 2) }
+fn printed(report: QueryOutput) -> Printed {
+    Printed { text: report.text, xml: indented(&report.xml, 2) }
 }
 
 /// Lists all resources with their state.
-pub(crate) fn resources(wanted: &Wanted, cib: &Cib) -> Printed {
-    printed(wanted.inquiry(cib).resources())
+pub(crate) fn resources(wanted: &ResourceSelection, cib: &Cib) -> Printed {
+    printed(wanted.query(cib).resources())
 }
 
 /// Lists the operation history. It records the instances of an anonymous clone only under their common name.
-pub(crate) fn operations(resource: Option<&str>, wanted: &Wanted, cib: &Cib, all: bool) -> Printed {
-    printed(wanted.inquiry(cib).operations(resource, wanted.host.as_deref(), all))
+pub(crate) fn operations(resource: Option<&str>, wanted: &ResourceSelection, cib: &Cib, all: bool) -> Printed {
+    printed(wanted.query(cib).operations(resource, wanted.host.as_deref(), all))
 }
 
-pub(crate) fn constraints(wanted: &Wanted, cib: &Cib, all: bool, is_forced: bool) -> Result<Printed, Failed> {
+pub(crate) fn constraints(wanted: &ResourceSelection, cib: &Cib, all: bool, is_forced: bool) -> Result<Printed, Failed> {
     let id = &wanted.resource()?.id;
-    Ok(printed(wanted.inquiry(cib).constraints(id, all, is_forced)))
+    Ok(printed(wanted.query(cib).constraints(id, all, is_forced)))
 }
 
-pub(super) fn why(wanted: &Wanted, cib: &Cib) -> Printed {
+pub(super) fn why(wanted: &ResourceSelection, cib: &Cib) -> Printed {
     let id = wanted.resource().ok().map(|resource| resource.id.as_str());
-    printed(wanted.inquiry(cib).why(id, wanted.host.as_deref()))
+    printed(wanted.query(cib).why(id, wanted.host.as_deref()))
 }
 
 /// Parses `NAME=VALUE` arguments.
@@ -184,10 +184,10 @@ pub(super) fn pairs(words: &[String]) -> Result<Vec<(String, String)>, Failed> {
 }
 
 /// Prints the digests of a resource's parameters, with any overrides from the command line applied.
-pub(super) fn digests(given: &ParsedArgs, wanted: &Wanted, cib: &Cib) -> Result<Printed, Failed> {
+pub(super) fn digests(given: &ParsedArgs, wanted: &ResourceSelection, cib: &Cib) -> Result<Printed, Failed> {
     let node = wanted.host.as_deref().unwrap_or_default();
     let overrides = pairs(&given.words)?;
-    let told = wanted.inquiry(cib).digests(&wanted.resource()?.id, node, &overrides);
+    let report = wanted.query(cib).digests(&wanted.resource()?.id, node, &overrides);
     let none = || Failed::new(CrmExit::Unimplemented, "Error performing operation: Unimplemented");
-    told.map(printed).ok_or_else(none)
+    report.map(printed).ok_or_else(none)
 }

@@ -7,7 +7,7 @@ use hafen_operations::resource_element;
 use hafen_scheduler::ResourceStatus;
 
 use super::super::output::Printed;
-use super::Wanted;
+use super::ResourceSelection;
 
 /// Flag bits that are set for every resource. The bits below depend on the resource.
 const ALWAYS: u32 = 0x8100;
@@ -21,7 +21,7 @@ const IN_MAINTENANCE: u32 = 0x400_0000;
 const WITHOUT_QUORUM: u32 = 0x1000_0000;
 const WITH_QUORUM: u32 = 0x2000_0000;
 
-pub(super) fn list(wanted: &Wanted, cib: &Cib) -> Printed {
+pub(super) fn list(wanted: &ResourceSelection, cib: &Cib) -> Printed {
     let mut text = String::new();
     for resource in &wanted.all {
         let element = resource_element(cib, &resource.name);

@@ -14,7 +14,7 @@ use super::actions::{impossible, timed_out};
 use super::{SPEC, parameters};
 
 /// Observer of a restart: prints its progress, and lets the user cancel it with Ctrl-C.
-struct Caller<'a> {
+struct ProgressPrinter<'a> {
     resource: &'a str,
     /// Whether to suppress the progress messages.
     quiet: bool,
@@ -26,9 +26,9 @@ struct Caller<'a> {
     silence: Option<guard::SettingsScope>,
 }
 
-impl Caller<'_> {
+impl ProgressPrinter<'_> {
     /// Prints progress at once, because the restart takes time. If the output is closed, the restart continues.
-    fn tell(&mut self, printed: Printed) {
+    fn print(&mut self, printed: Printed) {
         if !self.quiet {
             let mut stdout = std::io::stdout().lock();
             let _ = stdout.write_all(printed.text.as_bytes()).and_then(|()| stdout.flush());
@@ -39,11 +39,11 @@ impl Caller<'_> {
     fn announce(&mut self, what: &str, resources: &[String]) {
         let list: String = resources.iter().map(|name| format!(" * {name}\n")).collect();
         let text = format!("Waiting for {} resources to {what}:\n{list}", resources.len());
-        self.tell(Printed { text, xml: String::new() });
+        self.print(Printed { text, xml: String::new() });
     }
 }
 
-impl RestartObserver for Caller<'_> {
+impl RestartObserver for ProgressPrinter<'_> {
     fn connect(&mut self) -> Result<Client, ClientError> {
         output::connect()
     }
@@ -51,8 +51,8 @@ impl RestartObserver for Caller<'_> {
     fn on_progress(&mut self, step: &RestartProgress<'_>) {
         let value = ResourceValue::new(self.resource, ValueKind::Meta, "target-role");
         match step {
-            RestartProgress::Role(change, Some(role)) => self.tell(parameters::told_of_set(&value, change, role)),
-            RestartProgress::Role(change, None) => self.tell(parameters::told_of_deletion(&value, change)),
+            RestartProgress::Role(change, Some(role)) => self.print(parameters::describe_set(&value, change, role)),
+            RestartProgress::Role(change, None) => self.print(parameters::describe_deletion(&value, change)),
             RestartProgress::Stopping(resources) => self.announce("stop", resources),
             RestartProgress::Starting(resources) => self.announce("start again", resources),
             RestartProgress::WaitingFor(what) => self.waiting.is_for(*what),
@@ -73,7 +73,7 @@ impl RestartObserver for Caller<'_> {
 /// Restarts a resource. Unless `quiet` is set, prints each step as it happens.
 pub(crate) fn restart(restart: &Restart<'_>, quiet: bool, source: &mut Source) -> Result<Printed, Failed> {
     interrupt::listen();
-    let mut caller = Caller {
+    let mut caller = ProgressPrinter {
         resource: restart.resource,
         quiet,
         printed: Printed::default(),
@@ -88,7 +88,7 @@ pub(crate) fn restart(restart: &Restart<'_>, quiet: bool, source: &mut Source) -
 
 fn failed(restart: &Restart<'_>, unfinished: RestartError) -> Failed {
     let name = restart.resource;
-    let cause = unfinished.cause.map(|cause| said(restart, cause));
+    let cause = unfinished.cause.map(|cause| failure_of(restart, cause));
     let (stop, why) = match (unfinished.restored, cause) {
         (RollbackOutcome::Left(stop, why), cause) => {
             let why = output::failed_operation("controller", why);
@@ -124,7 +124,7 @@ fn left(stop: &StopSetting, resource: &str) -> (String, String) {
     }
 }
 
-fn said(restart: &Restart<'_>, cause: RestartErrorCause) -> Failed {
+fn failure_of(restart: &Restart<'_>, cause: RestartErrorCause) -> Failed {
     let name = restart.resource;
     match cause {
         RestartErrorCause::NotActive => {

@@ -38,8 +38,8 @@ fn order(element: Element<'_>, found: &mut Complaints) {
     if element.name() != "rsc_order" {
         return;
     }
-    let says = |name: &str, value: bool| element.attribute(name).and_then(parse_boolean) == Some(value);
-    if says("require-all", false) {
+    let has_value = |name: &str, value: bool| element.attribute(name).and_then(parse_boolean) == Some(value);
+    if has_value("require-all", false) {
         let text = "Support for require-all in ordering constraints is deprecated and will be removed in a future \
                     release (use clone-min clone meta-attribute instead)";
         found.warn_once("require-all", (element, "set clone-min of the clone instead"), text.to_owned());
@@ -53,7 +53,7 @@ fn order(element: Element<'_>, found: &mut Complaints) {
             text.to_owned(),
         );
     }
-    if element.attribute("kind") == Some("Serialize") && says("symmetrical", true) {
+    if element.attribute("kind") == Some("Serialize") && has_value("symmetrical", true) {
         let mut sets: Vec<&str> = element.children_named("resource_set").filter_map(Element::id).collect();
         let id = element.id().unwrap_or_default();
         if sets.is_empty() {
@@ -80,7 +80,7 @@ fn names(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     if let Some(name) = named.iter().find(|name| !is_known(element, name, all)) {
         unknown(element, name, found);
         let text = format!("Ignoring constraint '{id}' because '{name}' is not a valid resource or tag");
-        return found.add(true, Some((element, NAME_MEND)), text);
+        return found.add(true, Some((element, NAME_HINT)), text);
     }
     let several = |name: &&str| {
         element.document().by_id(name).is_some_and(|named| matches!(named.name(), "tag" | "template"))
@@ -105,7 +105,7 @@ fn members(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     let text = format!(
         "Ignoring resource sets for constraint '{id}' because '{name}' is not a valid resource or tag"
     );
-    found.add(true, Some((member, NAME_MEND)), text);
+    found.add(true, Some((member, NAME_HINT)), text);
     match element.name() {
         "rsc_colocation" => {
             let text = format!("Ignoring {name} and later resources in set {set}: No such resource");
@@ -116,7 +116,7 @@ fn members(element: Element<'_>, all: &[Instance<'_>], found: &mut Complaints) {
     }
 }
 
-const NAME_MEND: &str = "name the clone or bundle around it, or a resource that there is";
+const NAME_HINT: &str = "name the clone or bundle around it, or a resource that there is";
 
 /// Whether a constraint may refer to `name`. A resource inside a clone or bundle is known only by its instances' names, unless
 /// the history has an entry under its plain name.

@@ -298,10 +298,10 @@ fn unique(instance: &Instance<'_>, found: &mut Complaints) {
     if !instance.is_primitive || matches!(class, "ocf" | "stonith" | "") {
         return;
     }
-    let says = clone.configured_meta("globally-unique", NO_RULES).and_then(parse_boolean);
+    let configured = clone.configured_meta("globally-unique", NO_RULES).and_then(parse_boolean);
     let several = || clone.meta("clone-node-max").and_then(Score::parse) > Score::parse("1");
     // If `globally-unique` is only implied by `clone-node-max`, just the first instance is reported.
-    if says.unwrap_or_else(|| instance.number == 0 && several()) {
+    if configured.unwrap_or_else(|| instance.number == 0 && several()) {
         let text = format!(
             "Ignoring globally-unique for {} because {class} resources such as {} can be used only as anonymous clones",
             clone.id(),
@@ -313,7 +313,7 @@ fn unique(instance: &Instance<'_>, found: &mut Complaints) {
 
 /// Returns the scheduler's log line for each resource that is active on several hosts.
 pub(super) fn active_twice(instances: &[Instance<'_>]) -> Vec<String> {
-    let told = |instance: &Instance<'_>| {
+    let complaint_for = |instance: &Instance<'_>| {
         let meant = match instance.option("multiple-active") {
             Some("block") => "waiting for an administrator",
             _ => "attempting recovery",
@@ -326,7 +326,7 @@ pub(super) fn active_twice(instances: &[Instance<'_>]) -> Vec<String> {
         )
     };
     let active = instances.iter().filter(|instance| instance.is_primitive && instance.hosts > 1);
-    active.filter(|instance| !is_on_its_way(instance)).map(told).collect()
+    active.filter(|instance| !is_on_its_way(instance)).map(complaint_for).collect()
 }
 
 /// Whether a migration is half done: `migrate_to` has succeeded, and there is no `migrate_from`. The resource is then on both

@@ -134,7 +134,7 @@ mod tests {
     const E: &str = r#"<primitive id="e" class="ocf" provider="pacemaker" type="Dummy"/>"#;
 
     #[test]
-    fn differences_are_told_in_words() {
+    fn differences_are_described_in_words() {
         let before = cib(&(D.to_owned() + E), "host1", "online", "1");
         let changed = D.replace("Dummy\"/>", "Dummy\"><meta_attributes id=\"m\"><nvpair id=\"n\" name=\"target-role\" value=\"Stopped\"/></meta_attributes></primitive>");
         let after = cib(&changed, "host2", "offline", "3");

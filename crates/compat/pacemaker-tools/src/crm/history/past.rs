@@ -16,7 +16,7 @@ const SAME_EVENT_MS: u64 = 5000;
 const SAME_PLAN_SECONDS: u64 = 1;
 
 /// A host whose daemon supplied its event log.
-pub(super) struct Witness {
+pub(super) struct LogSource {
     pub(super) host: String,
     socket: PathBuf,
 }
@@ -45,8 +45,8 @@ pub(super) struct Transition {
 }
 
 /// The recorded history, oldest first.
-pub(super) struct Past {
-    pub(super) witnesses: Vec<Witness>,
+pub(super) struct RecordedHistory {
+    pub(super) sources: Vec<LogSource>,
     /// Cluster hosts that supplied no log.
     pub(super) silent: Vec<String>,
     pub(super) entries: Vec<Entry>,
@@ -55,12 +55,12 @@ pub(super) struct Past {
     parts: BTreeMap<String, Vec<String>>,
 }
 
-impl Past {
+impl RecordedHistory {
     /// Fetches the history from the daemons.
     pub(super) fn read() -> Result<Self, Failed> {
         let failed = |error: &hafen_client::ClientError| output::failed_request("the daemon", error);
         let clients = output::connect_all().map_err(|error| failed(&error))?;
-        let (mut witnesses, mut logs, mut silent) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut sources, mut logs, mut silent) = (Vec::new(), Vec::new(), Vec::new());
         let mut parts = BTreeMap::new();
         for mut client in clients {
             let host = own_host(&mut client)?.name;
@@ -75,12 +75,12 @@ impl Past {
             let socket = client.path().to_owned();
             let events = client.events(None, false).map_err(|error| failed(&error))?;
             logs.push(events.collect::<Result<Vec<Event>, _>>().map_err(|error| failed(&error))?);
-            witnesses.push(Witness { host, socket });
+            sources.push(LogSource { host, socket });
         }
-        silent.retain(|host| !witnesses.iter().any(|witness| witness.host == *host));
+        silent.retain(|host| !sources.iter().any(|log_source| log_source.host == *host));
         let mut transitions: Vec<Transition> = logs.iter().flat_map(|log| transitions_of(log)).collect();
         transitions.sort_by_key(|transition| transition.plan.wall_ms);
-        Ok(Self { witnesses, silent, entries: merged(logs), transitions, parts })
+        Ok(Self { sources, silent, entries: merged(logs), transitions, parts })
     }
 
     /// Fetches a transition's saved input from the host that planned it.
@@ -93,9 +93,9 @@ impl Past {
             );
             Failed::new(CrmExit::NoSuchObject, text)
         };
-        let witness = self.witnesses.iter().find(|witness| witness.host == transition.host);
-        let Some(witness) = witness.filter(|_| transition.is_newest) else { return Err(gone()) };
-        let mut client = output::connect_at(&witness.socket)
+        let log_source = self.sources.iter().find(|log_source| log_source.host == transition.host);
+        let Some(log_source) = log_source.filter(|_| transition.is_newest) else { return Err(gone()) };
+        let mut client = output::connect_at(&log_source.socket)
             .map_err(|error| output::failed_request("the daemon", &error))?;
         let xml = client.transition_input(transition.number).map_err(|_| gone())?;
         let planned = transition.plan.wall_ms / 1000;
@@ -207,17 +207,17 @@ mod tests {
             event("h", 7, 50, "plan", "transition 1 has 2 steps"),
         ];
         let found = transitions_of(&log);
-        let told: Vec<_> =
+        let actual: Vec<_> =
             found.iter().map(|one| (one.number, one.failures, one.end.is_some(), one.is_newest)).collect();
-        assert_eq!(told, [(1, 1, true, false), (2, 0, false, true), (1, 0, false, true)]);
+        assert_eq!(actual, [(1, 1, true, false), (2, 0, false, true), (1, 0, false, true)]);
     }
 
     #[test]
-    fn what_several_hosts_logged_is_told_once() {
+    fn an_event_that_several_hosts_logged_is_listed_once() {
         let ours = vec![event("a", 7, 100, "view", "a b"), event("a", 8, 9000, "view", "a b")];
         let theirs = vec![event("b", 3, 90, "view", "a b"), event("b", 4, 95, "joined", "b has joined")];
         let entries = merged(vec![ours, theirs]);
-        let told: Vec<_> = entries.iter().map(|one| (one.event.wall_ms, one.hosts.join("+"))).collect();
-        assert_eq!(told, [(90, "b+a".to_owned()), (95, "b".to_owned()), (9000, "a".to_owned())]);
+        let actual: Vec<_> = entries.iter().map(|one| (one.event.wall_ms, one.hosts.join("+"))).collect();
+        assert_eq!(actual, [(90, "b+a".to_owned()), (95, "b".to_owned()), (9000, "a".to_owned())]);
     }
 }

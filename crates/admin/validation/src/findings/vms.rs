@@ -116,7 +116,7 @@ mod tests {
     fn what_would_run_a_machine_twice_or_never_again_is_named() {
         let vm = "primitive vm ocf:hafen:libvirt params name=vm meta definition=x";
         assert_eq!([harm_of(vm), harm_of("")], ["", ""]);
-        for (text, said) in [
+        for (text, expected) in [
             (format!("{vm}\ngroup g vm\nclone c g"), "several hosts at once"),
             (format!("{vm}\nprimitive old ocf:heartbeat:Xen params name=vm"), "can run twice"),
             (vm.replace(" meta definition=x", ""), "cannot start again"),
@@ -131,7 +131,7 @@ mod tests {
             (format!("{vm}\ncolocation apart -inf: vm vm"), "relative to itself"),
             (format!("{vm} utilization hv_memory=1G"), "must be a whole number"),
         ] {
-            assert!(harm_of(&text).contains(said), "{text}: {}", harm_of(&text));
+            assert!(harm_of(&text).contains(expected), "{text}: {}", harm_of(&text));
         }
     }
 }
