@@ -188,7 +188,7 @@ pub(crate) fn bad_input_changes_nothing() -> Option<()> {
     );
     fixture.try_run("host1", "hafen crm configure property maintenance-mode=true");
     fixture.lab.power().off("host2").expect("off");
-    fixture.refuses("host1", "hafen vm import --all", 75, &["every host must tell"]);
+    fixture.refuses("host1", "hafen vm import --all", 75, &["every host must report"]);
     Some(())
 }
 
