@@ -13,7 +13,7 @@ use crate::ocf::{Invocation, bare_command};
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 
 /// Maps a script's result to an OCF exit code.
-pub(crate) type Reading = fn(&Outcome) -> OcfExitCode;
+pub(crate) type ExitCodeMapping = fn(&Outcome) -> OcfExitCode;
 
 /// Number of lines of a script that are searched for its header.
 const HEADER_LINES_MAXIMUM: usize = 200;

@@ -2,6 +2,8 @@
 //! corosync.conf, and would wait for a ring that never forms. So it asks the other hosts. A host that learns of its own removal
 //! starts nothing, because removed hosts that return together may have a majority of the old list.
 //!
+//! A daemon whose host list is known to be out of date neither advises nor accepts `proceed-without`.
+//!
 //! Also starts the daemon's other background checks, and adds their findings to the status.
 
 use std::collections::BTreeMap;

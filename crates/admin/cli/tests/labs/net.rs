@@ -230,7 +230,7 @@ fn scenario(name: &str) {
     if !can_hold_a_lab() {
         return;
     }
-    let fixture = Scenario::load(name).expect("it is built in").fixture.expect("it has a stand");
+    let fixture = Scenario::load(name).expect("it is built in").fixture.expect("it has a fixture");
     let guest = if fixture.vms > 0 {
         let Some(guest) = guest() else { return };
         Some(guest)

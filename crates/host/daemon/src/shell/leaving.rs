@@ -1,6 +1,9 @@
 //! Shutdown of the daemon. `SIGTERM` drains the host first. `SIGHUP` is not caught: it ends the daemon at once, and the next one
 //! takes over from the executor, as after a crash. The daemon exits successfully only if it was asked to leave. Otherwise the
 //! service manager would not restart it.
+//!
+//! Daemon, executor and VMs share one systemd unit, and systemd signals only the daemon. After a successful exit, `unit-hook` ends
+//! the executor.
 
 use super::*;
 

@@ -73,7 +73,7 @@ fn the_death_of_the_hub_is_reported_once_and_a_new_hub_is_found() {
             assert!(matches!(delivery, Delivery::Lost { .. }), "{delivery:?}");
             reports += 1;
         }
-        assert!(reports <= 2, "each kind of loss is told once, not {reports} times");
+        assert!(reports <= 2, "each kind of loss is reported once, not {reports} times");
         let _hub = tokio::task::spawn_blocking(move || HubThread::start(settings)).await.unwrap();
         let after = view_of(&mut bus, 1).await;
         assert!(after.ring.sequence > before.ring.sequence, "{before:?} {after:?}");

@@ -63,7 +63,7 @@ impl ServiceAnswer {
 }
 
 /// A request and the channel for its reply.
-pub(super) type Order = (ServiceRequest, SyncSender<ServiceAnswer>);
+pub(super) type PendingRequest = (ServiceRequest, SyncSender<ServiceAnswer>);
 
 /// The queue of incoming service requests.
 pub(super) struct Requests {

@@ -17,7 +17,7 @@ const FRAMES_MAXIMUM: usize = 65_536;
 const LEARNED_MAXIMUM: usize = 4_096;
 
 /// A port of the switch: a host's name and a link.
-pub(super) type Place = (String, Link);
+pub(super) type PortId = (String, Link);
 
 /// The frame counters of a port.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

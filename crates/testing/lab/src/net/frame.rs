@@ -16,7 +16,7 @@ const ICMP_ECHO_REPLY: u8 = 0;
 const TIME_TO_LIVE: u8 = 64;
 
 /// A MAC address.
-pub(super) type Hardware = [u8; 6];
+pub(super) type MacAddress = [u8; 6];
 
 /// Returns the destination and the source, or `None` if the frame is shorter than a header.
 pub(super) fn ends(frame: &[u8]) -> Option<(MacAddress, MacAddress)> {

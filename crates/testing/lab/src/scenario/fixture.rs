@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_fixture_is_parsed() {
-        let fixture = parse("hosts 2\nqnetd\nproperty stonith-action=off\nfence-delay 5").expect("a stand");
+        let fixture = parse("hosts 2\nqnetd\nproperty stonith-action=off\nfence-delay 5").expect("a fixture");
         let spec = fixture.spec(None).expect("a spec");
         assert_eq!(spec.all_hosts().count(), 3);
         assert_eq!(spec.net.map(|net| net.fence_delay_seconds), Some(5));
