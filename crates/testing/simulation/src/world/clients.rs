@@ -52,24 +52,24 @@ impl World {
             || view.is_some_and(|view| view.members.len() * 2 > self.hosts.len())
     }
 
-    /// Records a daemon's reply to a client. `word` describes the reply in the log.
+    /// Records a daemon's reply to a client. `summary` describes the reply in the log.
     pub(super) fn client_answered(
         &mut self,
         from: MemberId,
         request: u64,
         outcome: Option<bool>,
-        word: &str,
+        summary: &str,
     ) {
         let now_us = self.now_us;
         let outcome = outcome.filter(|done| !done || self.keeps_what_it_acknowledges(from));
         if let Some(pending) = self.clients.answered(from, request, outcome, now_us) {
             let (key, value) = (&pending.key, describe_value(&pending.value));
             let at = from.host;
-            self.narrate_about(key, format_args!("host{at} answers who wanted {key} to be {value}: {word}"));
+            self.narrate_about(key, format_args!("host{at} answers who wanted {key} to be {value}: {summary}"));
             let waited_ms = (now_us - pending.asked_us) / 1_000;
             self.note(
                 Some(from.host),
-                format_args!("client {request} is answered after {waited_ms} ms: {word}"),
+                format_args!("client {request} is answered after {waited_ms} ms: {summary}"),
             );
         }
     }
