@@ -17,8 +17,8 @@ impl Cluster<'_> {
             }
         }
         let containers: Vec<ResourceId> = self.instances(bundle).collect();
-        let doing = self.doing(&containers);
-        self.create_start_and_stop(bundle, doing);
+        let summary = self.summary(&containers);
+        self.create_start_and_stop(bundle, summary);
         let Some(clone) = self.bundled_clone(bundle) else { return };
         self.create_clone_actions(clone);
         if self.in_promotable(clone) {
