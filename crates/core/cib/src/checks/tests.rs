@@ -116,7 +116,7 @@ fn ids_and_structure() {
     expect(
         &format!("{VM}\n<constraints><rsc_location id=\"l\" rsc=\"vm1\"/></constraints>"),
         4,
-        &["neither where"],
+        &["lacks a node or a score"],
     );
     expect(
         "<resources><primitive id=\"a\" class=\"lsb\" type=\"x\"><operations><op id=\"1\" name=\"monitor\" interval=\"60s\"/>\n<op id=\"2\" name=\"monitor\" interval=\"1min\"/></operations></primitive></resources>",
