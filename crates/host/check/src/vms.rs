@@ -19,7 +19,7 @@ const EXPIRY_NOTICE_DAYS: i64 = 30;
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let survey = &situation.vms;
     let mut migrating = situation.cib.as_ref().map(virtual_machines).unwrap_or_default();
-    migrating.retain(|machine| machine.allow_migrate);
+    migrating.retain(|vm| vm.allow_migrate);
     if let Some(cib) = &situation.cib {
         agents(survey, cib, &migrating, lines);
         hafen_operations::pitfalls(cib)
@@ -32,10 +32,10 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     if survey.libvirts().next().is_none() {
         return;
     }
-    let uses_channel = |machine: &VirtualMachine| {
-        let resource = situation.cib.as_ref().and_then(|cib| cib.resource(&machine.id));
+    let uses_channel = |vm: &VirtualMachine| {
+        let resource = situation.cib.as_ref().and_then(|cib| cib.resource(&vm.id));
         let transport = resource.and_then(|resource| resource.instance_attribute("migration_transport"));
-        machine.agent == VmAgent::HafenLibvirt && transport != Some("ssh")
+        vm.agent == VmAgent::HafenLibvirt && transport != Some("ssh")
     };
     let level = if migrating.iter().any(uses_channel) { Level::Error } else { Level::Warning };
     channel(survey, level, lines);
@@ -210,13 +210,13 @@ fn leases(survey: &LibvirtSurvey, lines: &mut CheckResults) {
 
 fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut CheckResults) {
     let ids = |is: &dyn Fn(&VirtualMachine) -> bool| -> Vec<String> {
-        migrating.iter().filter(|machine| is(machine)).map(|machine| machine.id.clone()).collect()
+        migrating.iter().filter(|vm| is(vm)).map(|vm| vm.id.clone()).collect()
     };
     for vm in Adoption::unfinished(cib) {
         let what = format!("the adoption of {vm} is not complete, so it is in maintenance");
         lines.warning(Topic::Vms, what, run(Fix::Adopt { vm: vm.to_owned() }));
     }
-    let old = ids(&|machine| machine.agent == VmAgent::VirtualDomain);
+    let old = ids(&|vm| vm.agent == VmAgent::VirtualDomain);
     if let Some(first) = old.first() {
         lines.warning(
             Topic::Vms,
@@ -229,12 +229,12 @@ fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines
         );
     }
     let immovable: BTreeSet<&String> = survey.hosts.values().flat_map(|facts| &facts.immovable_pv).collect();
-    let may_restart = |machine: &VirtualMachine| {
-        let operation = cib.resource(&machine.id).and_then(|resource| resource.operation("migrate_to", 0));
-        machine.agent == VmAgent::HafenXen
+    let may_restart = |vm: &VirtualMachine| {
+        let operation = cib.resource(&vm.id).and_then(|resource| resource.operation("migrate_to", 0));
+        vm.agent == VmAgent::HafenXen
             && operation.and_then(|one| one.option("on-fail")) == Some("restart")
     };
-    let stuck = ids(&|machine| immovable.contains(&machine.id) && !may_restart(machine));
+    let stuck = ids(&|vm| immovable.contains(&vm.id) && !may_restart(vm));
     if !stuck.is_empty() {
         lines.warning(
             Topic::Vms,

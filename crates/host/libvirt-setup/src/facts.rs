@@ -16,21 +16,21 @@ pub(super) fn gather(host: &Host, vms: &[ManagedVm], targets: &[String]) -> Resu
     let (host, vms) = (host.clone(), vms.to_vec());
     in_time("reading the VMs' definitions", move || {
         let ids = |is: fn(&ManagedVm, &Paths) -> bool| -> Vec<String> {
-            vms.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
+            vms.iter().filter(|vm| is(vm, &host.paths)).map(|vm| vm.id.clone()).collect()
         };
         let pv = Some(ids(ManagedVm::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
-        let mut autostart = BTreeSet::from_iter(ids(|guest, paths| guest.autostart(paths).is_some()));
+        let mut autostart = BTreeSet::from_iter(ids(|vm, paths| vm.autostart(paths).is_some()));
         autostart.extend(xen_autostart::of(&host.paths, &vms)?.into_iter().map(|(vm, _)| vm.id.clone()));
         let mounts = hafen_system::inspect::mounts();
-        let is_locked = |guest: &&ManagedVm| {
-            guest
+        let is_locked = |vm: &&ManagedVm| {
+            vm
                 .disks(&host.paths)
                 .iter()
                 .any(|disk| hafen_site_config::pools::has_lasting_locks(disk, &mounts))
         };
         Ok(VmFacts {
             libvirt,
-            lasting_locks: vms.iter().filter(is_locked).map(|guest| guest.id.clone()).collect(),
+            lasting_locks: vms.iter().filter(is_locked).map(|vm| vm.id.clone()).collect(),
             agents: agents(&host.paths),
             autostart: Vec::from_iter(autostart),
             undefined: ids(ManagedVm::lacks_definition),

@@ -108,8 +108,8 @@ fn restart_if_due(host: &Host, notes: &mut Vec<String>) -> Result<bool, HostErro
     if !libvirtd::restart_is_due(&host.paths) {
         return Ok(false);
     }
-    if let Some((guest, _)) = libvirtd::running_vms(&host.paths).iter().find(|(_, is_busy)| *is_busy) {
-        notes.push(format!("libvirtd is busy with {guest}. It restarts with the new settings after that"));
+    if let Some((vm, _)) = libvirtd::running_vms(&host.paths).iter().find(|(_, is_busy)| *is_busy) {
+        notes.push(format!("libvirtd is busy with {vm}. It restarts with the new settings after that"));
         return Ok(false);
     }
     libvirtd::restart(host).map(|()| true)

@@ -135,11 +135,11 @@ pub(super) fn restart(host: &Host) -> Result<(), HostError> {
 /// Returns the running QEMU VMs, each with whether it has a job that a restart of libvirtd would break, such as a migration or a
 /// backup.
 pub(super) fn running_vms(paths: &Paths) -> Vec<(String, bool)> {
-    let guest = |entry: fs::DirEntry| {
+    let vm = |entry: fs::DirEntry| {
         let name = entry.file_name().to_str()?.strip_suffix(".xml")?.to_owned();
         let status = fs::read_to_string(entry.path()).ok()?;
         let job = status.split_once(" async='");
         Some((name, job.is_some_and(|(_, job)| !job.starts_with("none'"))))
     };
-    fs::read_dir(paths.at("/run/libvirt/qemu")).into_iter().flatten().flatten().filter_map(guest).collect()
+    fs::read_dir(paths.at("/run/libvirt/qemu")).into_iter().flatten().flatten().filter_map(vm).collect()
 }

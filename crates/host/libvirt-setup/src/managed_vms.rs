@@ -149,7 +149,7 @@ pub(super) fn of_cluster(host: &Host) -> Vec<ManagedVm> {
 
 /// Turns libvirt's autostart off for these VMs. Returns a note for each that had it.
 pub(super) fn end_autostart(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<String>, HostError> {
-    let found: Vec<_> = vms.iter().filter_map(|guest| guest.autostart(paths)).collect();
+    let found: Vec<_> = vms.iter().filter_map(|vm| vm.autostart(paths)).collect();
     // Remove all links first: virsh can start libvirtd, which would then read them. The virsh calls only update what a running
     // libvirtd shows.
     found.iter().try_for_each(|(_, _, link)| disk::remove(link))?;
@@ -177,8 +177,8 @@ pub(super) fn end_definitions(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<St
     let uuid =
         |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
     let mut notes = Vec::new();
-    for guest in vms.iter().filter(|guest| guest.file.is_empty()) {
-        let Some((name, own)) = guest.name(paths).zip(guest.domain(paths).as_ref().and_then(uuid)) else {
+    for vm in vms.iter().filter(|vm| vm.file.is_empty()) {
+        let Some((name, own)) = vm.name(paths).zip(vm.domain(paths).as_ref().and_then(uuid)) else {
             continue;
         };
         for (uri, folder) in DEFINITIONS {
