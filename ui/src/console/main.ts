@@ -21,7 +21,7 @@ let kind: Kind = asked.get('kind') === 'screen' ? 'screen' : 'serial';
 const by = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 const [place, statusLine, keys, dialog] = [
   by('place'),
-  by('said'),
+  by('status'),
   by<HTMLSelectElement>('keys'),
   by<HTMLDialogElement>('dialog'),
 ];

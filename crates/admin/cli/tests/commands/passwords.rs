@@ -49,7 +49,7 @@ fn what_holds_a_cib_is_for_its_owner_alone() {
         ("crm_simulate -x cib.xml -S -O after", "after"),
         ("crm_simulate -x cib.xml -S -G graph", "graph"),
         ("crm_simulate -x cib.xml -S -D dot", "dot"),
-        ("crm_attribute -n no-quorum-policy -G --output-to=told", "told"),
+        ("crm_attribute -n no-quorum-policy -G --output-to=printed", "printed"),
     ] {
         run(folder.path(), line);
         assert_eq!(mode(&at(file)), 0o600, "{line}");

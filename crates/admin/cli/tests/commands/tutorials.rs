@@ -136,7 +136,7 @@ fn lines_of_tutorials_do_the_same() {
         return record(&stage, &lines, cib);
     }
     let recorded = fs::read_to_string(format!("{FOLDER}/recorded")).expect("what Debian's did");
-    assert_eq!(recorded.lines().count(), lines.len(), "HAFEN_RECORD=tutorials writes it anew");
+    assert_eq!(recorded.lines().count(), lines.len(), "HAFEN_RECORD=tutorials records it again");
     let (mut differences, mut agreeing) = (String::new(), 0);
     for (Line { command, differs }, theirs) in lines.iter().zip(recorded.lines()) {
         let (status, patchset) = theirs.split_once(' ').expect("a status and a patchset");

@@ -113,7 +113,7 @@ fn a_time_shows_the_cluster_as_it_was() {
     );
     assert!(then.contains("From then until 2023-11-14 22:20:01.000:"), "{then}");
     assert!(then.contains("status 1 (broken)") && !then.contains("22:20:03"), "{then}");
-    assert!(refused(&["at", "2023-11-14 22:15"]).contains("nothing tells how the cluster was"));
+    assert!(refused(&["at", "2023-11-14 22:15"]).contains("is unknown: no transition before it is kept"));
     assert!(refused(&["at", "sometime"]).contains("is not a valid time"));
     assert!(refused(&["at"]).contains("needs a time"));
 }
@@ -133,7 +133,7 @@ fn a_frame_of_time_holds_for_what_comes_after_it() {
         .expect("it starts");
     std::io::Write::write_all(&mut child.stdin.take().expect("piped"), script.as_bytes()).expect("written");
     let text = String::from_utf8(child.wait_with_output().expect("it ends").stdout).expect("text");
-    let (before, after) = text.split_once("Told by:").expect("info was printed");
+    let (before, after) = text.split_once("Source:").expect("info was printed");
     assert_eq!(before.lines().count(), 4, "{text}");
     assert!(after.contains("the daemons' logs of host1") && after.contains("No log from: host2"), "{text}");
     assert!(after.contains("Transitions: 3, with the input of 1"), "{text}");

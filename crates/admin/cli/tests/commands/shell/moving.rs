@@ -160,7 +160,7 @@ fn once_needs_a_host_and_a_cluster() {
     assert!(refused(&cluster, "resource move x node2 --once").contains("Resource 'x' not found"));
     assert!(refused(&cluster, "resource move d node1 --once").contains("already exists"));
     assert!(refused(&cluster, "resource ban d node2 --once").contains("it is `ban ID"));
-    assert!(refused(&cluster, "resource move d node2 --timeout 5m").contains("goes with it alone"));
+    assert!(refused(&cluster, "resource move d node2 --timeout 5m").contains("is valid only with `--once`"));
 }
 
 /// Returns the shell's output at a terminal.

@@ -231,7 +231,7 @@ fn the_cluster_does_not_notice_what_happens_to_the_console() {
     };
     let mut first = listen();
     let mut begin = [0; 2_000];
-    first.read_exact(&mut begin).expect("a picture");
+    first.read_exact(&mut begin).expect("a snapshot");
     assert!(String::from_utf8_lossy(&begin).contains("event: picture"));
     // A hundred clients that never read their event streams.
     let pages: Vec<TcpStream> = (0..100).map(|_| listen()).collect();
