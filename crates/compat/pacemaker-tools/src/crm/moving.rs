@@ -235,7 +235,7 @@ fn turns_back(why: &Explanation, from: &[String], host: &str) -> String {
 }
 
 /// Outcome of waiting for a move.
-enum End {
+enum WaitResult {
     /// The resource runs on the target.
     Arrived,
     /// The cluster is idle, and the resource does not run on the target.
@@ -269,8 +269,8 @@ impl OneTimeMove<'_> {
         let end = self.wait(&interrupt);
         let left = format!("{} stays: `hafen crm resource clear {id}` removes it", self.names());
         match end {
-            End::Arrived => self.arrived(&placed, &interrupt),
-            End::Elsewhere => {
+            WaitResult::Arrived => self.arrived(&placed, &interrupt),
+            WaitResult::Elsewhere => {
                 // If the constraint stayed, it would move the resource unexpectedly later, for example after a cleanup.
                 let is_gone = self.take_away(&placed)?;
                 let gone = if is_gone { "is removed" } else { "was changed by somebody else, and stays" };
@@ -281,11 +281,11 @@ impl OneTimeMove<'_> {
                 ))
             }
             // Keep the constraint: the resource may be moving, and would turn back without it.
-            End::TooLong => {
+            WaitResult::TooLong => {
                 self.shell.fail(&format!("{id} does not run on {host} yet, and this waits no longer; {left}"))
             }
-            End::Alone(why) => self.shell.fail(&format!("{why}; {left}")),
-            End::Interrupted => {
+            WaitResult::Alone(why) => self.shell.fail(&format!("{why}; {left}")),
+            WaitResult::Interrupted => {
                 let _ = self.shell.fail(&format!("interrupted: {id} goes on moving to {host}; {left}"));
                 Err(ExitCode::from(interrupt::EXIT))
             }
@@ -315,7 +315,7 @@ impl OneTimeMove<'_> {
     }
 
     /// Waits until the resource has arrived and the cluster has settled, or until the move has failed.
-    fn wait(&mut self, interrupt: &Interrupt) -> End {
+    fn wait(&mut self, interrupt: &Interrupt) -> WaitResult {
         let (mut idle, mut absent, mut words) = (0, 0, 0);
         let mut last_message = String::new();
         loop {
@@ -325,9 +325,9 @@ impl OneTimeMove<'_> {
                     let is_there = has_arrived(&cib, output::now(), &self.moving, &self.expected);
                     let is_late = Instant::now() >= self.deadline;
                     match status.waiting_for {
-                        None if is_there => return End::Arrived,
+                        None if is_there => return WaitResult::Arrived,
                         None => idle += 1,
-                        Some(_) if is_there && is_late => return End::Arrived,
+                        Some(_) if is_there && is_late => return WaitResult::Arrived,
                         Some(what) => {
                             idle = 0;
                             if what != last_message && words < WORDS_MAXIMUM {
@@ -338,17 +338,17 @@ impl OneTimeMove<'_> {
                         }
                     }
                     if idle > IDLE_LOOKS {
-                        return End::Elsewhere;
+                        return WaitResult::Elsewhere;
                     }
                     if is_late {
-                        return End::TooLong;
+                        return WaitResult::TooLong;
                     }
                 }
                 // The daemon may have been restarted, so reconnect.
                 Err(failed) => {
                     absent += 1;
                     if absent > ABSENT_LOOKS || Instant::now() >= self.deadline {
-                        return End::Alone(
+                        return WaitResult::Alone(
                             failed.text.unwrap_or_else(|| "the daemon does not answer".to_owned()),
                         );
                     }
@@ -358,7 +358,7 @@ impl OneTimeMove<'_> {
                 }
             }
             if interrupt.pause(LOOK_INTERVAL) {
-                return End::Interrupted;
+                return WaitResult::Interrupted;
             }
         }
     }
@@ -392,12 +392,12 @@ impl OneTimeMove<'_> {
             ));
         }
         match self.wait(interrupt) {
-            End::Elsewhere => self.shell.fail(&format!(
+            WaitResult::Elsewhere => self.shell.fail(&format!(
                 "{} is removed, and {id} left {host} again{}: `hafen explain {id}` says why",
                 self.names(),
                 self.resource_statuses()?
             )),
-            End::Arrived | End::TooLong | End::Interrupted | End::Alone(_) => {
+            WaitResult::Arrived | WaitResult::TooLong | WaitResult::Interrupted | WaitResult::Alone(_) => {
                 outln!("{id} runs on {host}; {} is removed.", self.names());
                 Ok(())
             }
