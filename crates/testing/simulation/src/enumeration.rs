@@ -294,7 +294,7 @@ impl Model {
             };
             let sites = state.iter().enumerate().map(|(id, number)| {
                 let Host { claims, standing, .. } = self.host(*number);
-                Site { id, claims, standing: *standing, is_probed: true }
+                Site { id, claims, state: *standing, is_probed: true }
             });
             let Ok(permit) = admit(job, at, &rule, sites) else { continue };
             let ordered = self.changed(state, at, Change::Ordered(job), |host| {

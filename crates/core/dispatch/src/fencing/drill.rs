@@ -121,7 +121,7 @@ impl Drills {
         let mut todo = Vec::new();
         for check in ready {
             // A check that ends without running an agent has found no targets.
-            if let (_, CheckProgress::Run(operation)) = self.running_check(check, here, Purpose::Learn) {
+            if let (_, CheckProgress::Run(operation)) = self.begin_check(check, here, Purpose::Learn) {
                 todo.push(DeviceAction::Run(operation));
             }
         }
@@ -129,7 +129,7 @@ impl Drills {
     }
 
     /// Begins a check of one device, and keeps it while it is in progress.
-    fn running_check(&mut self, check: DeviceCheck, here: &str, purpose: Purpose) -> (u64, CheckProgress) {
+    fn begin_check(&mut self, check: DeviceCheck, here: &str, purpose: Purpose) -> (u64, CheckProgress) {
         self.last_number += 1;
         let number = self.last_number;
         let facts = self.agents.get(&check.device.agent).cloned().flatten();
@@ -160,7 +160,7 @@ impl Drills {
             if only.is_some_and(|only| !is_meant(only)) {
                 continue;
             }
-            match self.running_check(check, here, Purpose::Drill(only.map(str::to_owned))) {
+            match self.begin_check(check, here, Purpose::Drill(only.map(str::to_owned))) {
                 (number, CheckProgress::Run(operation)) => {
                     drill.running_checks.insert(number);
                     todo.push(DeviceAction::Run(operation));

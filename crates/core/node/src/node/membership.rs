@@ -1,4 +1,4 @@
-//! Who is in the cluster: the link to the bus, views, the election, quorum, and what is known of absent hosts.
+//! Membership: the link to the bus, views, the election, quorum, and what is known of absent hosts.
 
 mod election;
 mod hello;

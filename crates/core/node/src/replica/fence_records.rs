@@ -22,6 +22,7 @@ impl Replica {
         let theirs = self.fencings.values().filter(|start| start.target == target).cloned().collect();
         self.void_fencings(
             |start| start.target == target,
+            // Every replica writes this text into its state, so it must be the same as in the previous release.
             |_, start| format!("somebody vouched before it ended that {} is off", start.target_uname),
         );
         theirs

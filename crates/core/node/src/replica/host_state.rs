@@ -28,7 +28,7 @@ pub enum HostState {
     },
 }
 
-/// What can happen to a host.
+/// An event that changes a host's state.
 #[derive(Debug, Clone)]
 pub(crate) enum HostEvent {
     /// A new view has its daemon.

@@ -142,6 +142,7 @@ impl Replica {
                 && runs.get(&start.target).is_some_and(|run| *run != start.target_incarnation)
         };
         self.void_fencings(is_outdated, |_, start| {
+            // Every replica writes this text into its state, so it must be the same as in the previous release.
             format!("others were with {} later: its watchdog's time begins anew", start.target_uname)
         })
     }

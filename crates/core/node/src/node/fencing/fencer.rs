@@ -48,7 +48,7 @@ impl ResultTimer {
     }
 }
 
-/// What holds only until the view or the coordinator changes.
+/// State that holds only until the view or the coordinator changes.
 #[derive(Debug, Default)]
 struct ViewScopedState {
     /// By the ID of the fencing.

@@ -9,7 +9,7 @@ use crate::node::state::alarms::DoubleProbes;
 use crate::node::state::attributes::Dampings;
 use crate::node::state::term::TermProposal;
 
-/// What this member has sent, and is timing, as the coordinator. A new coordinator begins with the default.
+/// The coordinator's sent messages and running timers. A new coordinator begins with the default.
 #[derive(Debug, Default)]
 pub(crate) struct Duties {
     pub(crate) term: TermProposal,
