@@ -1,10 +1,10 @@
 //! Full-screen views: help, explanations, host selection, and the preview of an action.
 
-use hafen_operations::{Act, Condition, condition_of_host, word_of_host};
+use hafen_operations::{OfferedAction, Condition, condition_of_host, host_state_label};
 use ratatui::style::{Modifier, Style};
 
-use super::{Paper, first};
-use crate::look;
+use super::{LineWriter, first};
+use crate::theme;
 use crate::screen::Screen;
 use crate::text;
 
@@ -33,12 +33,12 @@ const HELP: [&str; 22] = [
     "A move adds a constraint. To remove it: `hafen crm resource clear ID`",
 ];
 
-fn bar(paper: &mut Paper<'_>, title: &str) {
+fn bar(paper: &mut LineWriter<'_>, title: &str) {
     paper.put(title, Style::new().add_modifier(Modifier::REVERSED | Modifier::BOLD));
 }
 
 /// Draws styled lines, starting at the scroll position.
-fn scrolled(screen: &Screen, paper: &mut Paper<'_>, lines: &[(String, Condition)], keys: &str) {
+fn scrolled(screen: &Screen, paper: &mut LineWriter<'_>, lines: &[(String, Condition)], keys: &str) {
     let page = paper.free().saturating_sub(1).max(1);
     let top = screen.top.get().min(lines.len().saturating_sub(page));
     screen.top.set(top);
@@ -51,7 +51,7 @@ fn scrolled(screen: &Screen, paper: &mut Paper<'_>, lines: &[(String, Condition)
     };
     paper.put_last(&place, Style::new().add_modifier(Modifier::REVERSED));
     for (line, look) in lines.iter().skip(top).take(page) {
-        paper.put(line, look::style(*look));
+        paper.put(line, theme::style(*look));
     }
 }
 
@@ -60,39 +60,39 @@ fn plain(lines: &[impl AsRef<str>], columns: usize) -> Vec<(String, Condition)> 
     wrapped.map(|line| (line, Condition::Plain)).collect()
 }
 
-pub(super) fn help(screen: &Screen, paper: &mut Paper<'_>) {
+pub(super) fn help(screen: &Screen, paper: &mut LineWriter<'_>) {
     bar(paper, "Keys");
     let lines = plain(&HELP, paper.columns());
     scrolled(screen, paper, &lines, "q back");
 }
 
-pub(super) fn text(screen: &Screen, paper: &mut Paper<'_>, title: &str, lines: &[String]) {
+pub(super) fn text(screen: &Screen, paper: &mut LineWriter<'_>, title: &str, lines: &[String]) {
     bar(paper, title);
     let lines = plain(lines, paper.columns());
     scrolled(screen, paper, &lines, "q back");
 }
 
 /// Draws the list of target hosts for a move.
-pub(super) fn hosts(screen: &Screen, paper: &mut Paper<'_>, resource: &str, hosts: &[String], at: usize) {
+pub(super) fn hosts(screen: &Screen, paper: &mut LineWriter<'_>, resource: &str, hosts: &[String], at: usize) {
     bar(paper, &format!("Move {resource} to which host?"));
     let page = paper.free().saturating_sub(1);
     let top = first(screen, at, hosts.len(), page);
     paper.put_last("Enter select  Esc back", Style::new().add_modifier(Modifier::REVERSED));
     for (place, name) in hosts.iter().enumerate().skip(top).take(page) {
         let host =
-            screen.picture.as_ref().and_then(|picture| picture.nodes().find(|host| host.name == *name));
+            screen.snapshot.as_ref().and_then(|snapshot| snapshot.nodes().find(|host| host.name == *name));
         let look = host.map_or(Condition::Warn, condition_of_host);
-        let state = host.map_or_else(|| "gone".to_owned(), word_of_host);
+        let state = host.map_or_else(|| "gone".to_owned(), host_state_label);
         let reason = host.map_or("", |host| host.reason.as_str());
         let mark = if place == at { ">" } else { " " };
         let line = format!("{mark}{} {name:<16} {state:<12} {reason}", look.sign());
-        let style = look::style(look);
+        let style = theme::style(look);
         paper.put(&line, if place == at { style.add_modifier(Modifier::REVERSED) } else { style });
     }
 }
 
 /// Draws the preview of an action, and asks for confirmation.
-pub(super) fn confirm(screen: &Screen, paper: &mut Paper<'_>, act: &Act, lines: &[String]) {
+pub(super) fn confirm(screen: &Screen, paper: &mut LineWriter<'_>, act: &OfferedAction, lines: &[String]) {
     bar(paper, &format!("{}?", act.words()));
     let columns = paper.columns();
     let mut shown = Vec::new();
