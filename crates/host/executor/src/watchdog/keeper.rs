@@ -12,7 +12,7 @@ use super::{DisarmOutcome, WatchdogOutcome, WatchdogCommand, Watchdog};
 const ARM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// An order and its result.
-pub(crate) type Ended = (WatchdogCommand, io::Result<WatchdogOutcome>);
+pub(crate) type CommandResult = (WatchdogCommand, io::Result<WatchdogOutcome>);
 
 /// The handle of the thread.
 #[derive(Debug)]

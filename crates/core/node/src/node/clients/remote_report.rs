@@ -44,7 +44,7 @@ impl Node {
             }
             _ => (NodeState::Offline, "its connection is stopped".to_owned()),
         };
-        RemoteReport { name: name.to_owned(), state, reason, host, vm: vm.map(str::to_owned) }
+        RemoteReport { name: name.to_owned(), state, reason, host, machine: vm.map(str::to_owned) }
     }
 
     /// Returns the remote node on which a resource was last seen, if that node's current state is unknown.
