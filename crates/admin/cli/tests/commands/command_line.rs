@@ -142,7 +142,7 @@ fn old_names_in_a_file_are_translated_with_a_note_each() {
     let text = std::fs::read_to_string(&file).expect("read");
     let parts = [r#"epoch="8""#, r#"provider="pacemaker" type="ping""#, r#"type="clvmd""#, "rsc_defaults"];
     assert!(parts.iter().all(|part| text.contains(part)), "{text}");
-    let again = result(&["config", "translate", path]);
+    let again = output_of(&["config", "translate", path]);
     assert!(again.ends_with("0 translated, 1 left to do by hand\n"), "{again}");
     assert_eq!(std::fs::read_to_string(&file).expect("read"), text);
     let output = hafen(&["crm_verify", "-VV", "-x", path]);
