@@ -43,18 +43,18 @@ fn a_wrong_command_line_is_64() {
     for words in
         [&["nonsense"][..], &["vm", "migrate", "vm1"], &["status", "--wach"], &["--timeout", "0", "status"]]
     {
-        let (status, result) = refusal(words);
-        assert_eq!(status, 64, "{words:?}: {result}");
-        assert!(result.contains("--help"), "{result}");
+        let (status, stderr) = refusal(words);
+        assert_eq!(status, 64, "{words:?}: {stderr}");
+        assert!(stderr.contains("--help"), "{stderr}");
     }
 }
 
 #[test]
 fn no_daemon_is_69_and_says_how_to_get_one() {
     for words in [&["status"][..], &["events"], &["vm", "list"], &["config", "show"]] {
-        let (status, result) = refusal(words);
-        assert_eq!(status, 69, "{words:?}: {result}");
-        assert!(result.contains("daemon.sock") && result.contains("hafen lab up"), "{result}");
+        let (status, stderr) = refusal(words);
+        assert_eq!(status, 69, "{words:?}: {stderr}");
+        assert!(stderr.contains("daemon.sock") && stderr.contains("hafen lab up"), "{stderr}");
     }
 }
 
@@ -70,9 +70,9 @@ fn a_host_in_no_cluster_says_how_to_get_into_one() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
         command.args(words).env("HAFEN_LAB", folder.path().join("lab")).env_remove("HAFEN_SOCKET");
         let output = command.output().expect("hafen runs");
-        let result = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         let wanted = "This host is in no cluster. Begin one with `hafen init`, or join one with `hafen join HOST --token TOKEN`.";
-        assert_eq!(result.trim_end(), format!("hafen: {wanted}"), "{words:?}");
+        assert_eq!(stderr.trim_end(), format!("hafen: {wanted}"), "{words:?}");
         assert_eq!(output.status.code(), Some(69), "{words:?}");
     }
 }
@@ -91,8 +91,8 @@ fn a_check_without_root_says_so_and_nothing_else() {
     let mut command = Command::new("setpriv");
     command.args(["--reuid", "nobody", "--regid", "nogroup", "--clear-groups"]).arg(&hafen).arg("check");
     let output = command.output().expect("util-linux has `setpriv`");
-    let result = String::from_utf8_lossy(&output.stderr);
-    assert!(result.starts_with("hafen: Run it as root") && result.lines().count() == 1, "{result}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.starts_with("hafen: Run it as root") && stderr.lines().count() == 1, "{stderr}");
     assert!(output.stdout.is_empty() && output.status.code() == Some(77), "{output:?}");
 }
 
@@ -175,8 +175,8 @@ fn a_site_file_is_read_without_a_cluster() {
     for (text, wanted, part) in [("[hosts\n", 65, "line 1"), ("[hosts]\nhost1 = 11\n", 69, "has no mistakes")]
     {
         std::fs::write(&file, text).expect("written");
-        let (status, result) = refusal(&["site", "plan", file.to_str().expect("text")]);
-        assert!(status == wanted && result.contains(part), "{status}: {result}");
+        let (status, stderr) = refusal(&["site", "plan", file.to_str().expect("text")]);
+        assert!(status == wanted && stderr.contains(part), "{status}: {stderr}");
     }
 }
 
@@ -192,15 +192,15 @@ fn explanations_of_a_file_need_no_daemon() {
     let output = hafen(&["explain", "vm1", "--file", file, "--json"]);
     assert!(String::from_utf8_lossy(&output.stdout).contains("\"planned_on\": \"host2\""));
     for (words, hint) in [(["vmm1", "--host", "host3"], "vm1?"), (["vm1", "--host", "hots3"], "host3?")] {
-        let (status, result) = refusal(&[&["explain", "--file", file][..], &words].concat());
-        assert!(status == 65 && result.contains(hint), "{status}: {result}");
+        let (status, stderr) = refusal(&[&["explain", "--file", file][..], &words].concat());
+        assert!(status == 65 && stderr.contains(hint), "{status}: {stderr}");
     }
     let output =
         Command::new(env!("CARGO_BIN_EXE_hafen")).args(["explain", "vm1"]).env("CIB_file", file).output();
     let text = String::from_utf8_lossy(&output.expect("hafen runs").stdout).into_owned();
     assert!(text.contains("host2"), "{text}");
-    let (status, result) = refusal(&["explain", "vm1", "--at", "7", "-x", file]);
-    assert!(status == 64 && result.contains("--at"), "{status}: {result}");
+    let (status, stderr) = refusal(&["explain", "vm1", "--at", "7", "-x", file]);
+    assert!(status == 64 && stderr.contains("--at"), "{status}: {stderr}");
 }
 
 #[test]
@@ -249,12 +249,12 @@ fn a_file_that_is_no_cib_is_named_with_the_line() {
         let output = output.expect("hafen runs");
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
-    let (status, result) = run_tool(&["cibadmin", "-Q"]);
-    assert!(status == Some(105) && result.contains(&format!("{path}: No such file")), "{result}");
+    let (status, stderr) = run_tool(&["cibadmin", "-Q"]);
+    assert!(status == Some(105) && stderr.contains(&format!("{path}: No such file")), "{stderr}");
     std::fs::write(&file, "<cib>\n <a></b>\n</cib>").expect("written");
     for words in [&["cibadmin", "-Q"][..], &["crm_verify", "-L"], &["crm_verify", "-x", path]] {
-        let (status, result) = run_tool(words);
-        assert!(status == Some(78) && result.contains(&format!("{path}: line 2")), "{words:?}: {result}");
+        let (status, stderr) = run_tool(words);
+        assert!(status == Some(78) && stderr.contains(&format!("{path}: line 2")), "{words:?}: {stderr}");
     }
 }
 
