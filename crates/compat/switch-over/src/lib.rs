@@ -106,7 +106,7 @@ pub fn begin(host: &Host, agents: AgentCheck) -> Result<BTreeMap<String, String>
 /// # Errors
 ///
 /// The token is invalid, Pacemaker's configuration has changed meanwhile, or a service fails to stop or start.
-pub fn join(host: &Host, options: &join::Options) -> Result<(), HostError> {
+pub fn join(host: &Host, options: &join::JoinOptions) -> Result<(), HostError> {
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
     let conf = host.corosync_conf()?;

@@ -35,7 +35,7 @@ pub(super) fn this_host() -> anyhow::Result<Host> {
             "Run it as root: the files and services of a cluster are root's"
         )
     );
-    hafen_client::tell_waits(true);
+    hafen_client::report_waits(true);
     Ok(Host::this(Paths::default())?)
 }
 
@@ -105,7 +105,7 @@ fn seconds(text: &str) -> anyhow::Result<u64> {
 
 pub(super) fn join(arguments: JoinArguments) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
-    let options = join::Options {
+    let options = join::JoinOptions {
         host: arguments.target,
         token: given(arguments.token, arguments.token_file.as_deref())?,
         addresses: arguments.addresses.into_iter().collect(),
@@ -123,7 +123,7 @@ pub(super) fn join(arguments: JoinArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn join_remote(host: &Host, options: &join::Options) -> anyhow::Result<ExitCode> {
+fn join_remote(host: &Host, options: &join::JoinOptions) -> anyhow::Result<ExitCode> {
     let (name, RemoteJoinReport { cluster, is_new, is_guest }) = (&host.name, remote_join::join(host, options)?);
     outln!("{name} is a {} node of the cluster '{cluster}'.", if is_guest { "guest" } else { "remote" });
     if is_new {
