@@ -88,7 +88,7 @@ fn interrupted() {
 }
 
 /// Runs `act` with `activity` as the current activity.
-pub fn while_doing<T>(activity: Activity, act: impl FnOnce() -> T) -> T {
+pub fn during<T>(activity: Activity, act: impl FnOnce() -> T) -> T {
     INTERRUPTED.store(false, Ordering::SeqCst);
     let before = ACTIVITY.swap(activity as u8, Ordering::SeqCst);
     let value = act();
