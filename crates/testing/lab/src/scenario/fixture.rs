@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{LabError, LabSpec, NetSpec};
 
-/// A scenario's fixture, parsed from its file `fixture`.
+/// A scenario's fixture, parsed from its file `stand`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fixture {
     pub hosts: u32,

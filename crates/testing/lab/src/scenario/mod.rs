@@ -45,7 +45,7 @@
 //! both-off ONE OTHER                of two that shoot each other both go off
 //! pause SECONDS                     time passes (only where something must not happen)
 //! ```
-//! A file `fixture` says what such a scenario is played on, an option a line: `hosts N`, `vms N`, `recorders N`, `qnetd`,
+//! The file `stand` holds such a scenario's fixture, one option per line: `hosts N`, `vms N`, `recorders N`, `qnetd`,
 //! `fence-delay SECONDS`, `power-delay MS`, `property NAME=VALUE`, `needs-lan` (all runs only where the gateway answers a ping),
 //! `detection MS`, `seed N`.
 //!
