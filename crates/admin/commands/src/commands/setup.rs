@@ -52,7 +52,7 @@ fn fence_device(text: &str) -> anyhow::Result<Device> {
 }
 
 pub(super) fn init(arguments: InitArguments) -> anyhow::Result<ExitCode> {
-    let options = init::Options {
+    let options = init::InitOptions {
         name: arguments.name,
         bind: arguments.bind,
         links: arguments.links,
