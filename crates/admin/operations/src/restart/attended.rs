@@ -13,7 +13,7 @@ use hafen_scheduler::{Action, ActionKind, ResourceStatus, resource_statuses};
 use super::{is_active, subject};
 use crate::cluster::now;
 use crate::{
-    Cluster, Failure, Move, Named, ResourceValue, ValueChange, ValueOf, Wish, clear_moves, hosts,
+    Cluster, Failure, Move, ResourceLookup, ResourceValue, ValueChange, ValueKind, MoveOptions, clear_moves, hosts,
     resource_element,
 };
 
@@ -30,7 +30,7 @@ const TARGET_ROLE: &str = "target-role";
 #[derive(Debug, Clone, Copy)]
 pub struct Restart<'a> {
     pub resource: &'a str,
-    /// Restart only the instance of a clone on this host.
+    /// The host on which the resource must be running. Of a clone, only the instance there is restarted.
     pub host: Option<&'a str>,
     /// Timeout for the whole restart.
     pub limit: Duration,
@@ -38,7 +38,7 @@ pub struct Restart<'a> {
 
 /// A progress report of a restart.
 #[derive(Debug)]
-pub enum Step<'a> {
+pub enum RestartProgress<'a> {
     /// The target role was set to this value, or deleted: the resource stops, or may start again.
     Role(&'a ValueChange, Option<&'a str>),
     /// These resources are being stopped.
@@ -50,23 +50,23 @@ pub enum Step<'a> {
 }
 
 /// The caller's side of a restart: it reconnects, shows progress, and can cancel.
-pub trait Attendant {
+pub trait RestartObserver {
     /// Opens a new connection to the cluster, since the daemon may have restarted.
     fn connect(&mut self) -> Result<Client, ClientError>;
 
     /// Receives a progress report.
-    fn hears(&mut self, step: &Step<'_>);
+    fn on_progress(&mut self, step: &RestartProgress<'_>);
 
     /// Waits for `time`, and returns whether the user wants to cancel. A cancelled restart first reverts its changes.
     fn pause(&mut self, time: Duration) -> bool;
 
     /// Called when reverting begins. An earlier request to cancel must not cancel the reverting too.
-    fn puts_right(&mut self);
+    fn on_rollback(&mut self);
 }
 
 /// The setting that stops a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Stop {
+pub enum StopSetting {
     /// The target role of this resource. The map holds the previous target roles of the resource, its parents and its children,
     /// by id.
     Role(String, BTreeMap<String, String>),
@@ -76,16 +76,16 @@ pub enum Stop {
 
 /// The error of a restart.
 #[derive(Debug)]
-pub struct Unfinished {
+pub struct RestartError {
     /// The original error. `None` if only reverting failed.
-    pub cause: Option<Cause>,
+    pub cause: Option<RestartErrorCause>,
     /// Whether the setting that stopped the resource was reverted.
-    pub restored: Restored,
+    pub restored: RollbackOutcome,
 }
 
 /// The reason why a restart failed.
 #[derive(Debug)]
-pub enum Cause {
+pub enum RestartErrorCause {
     /// The resource does not run, or not on the given host.
     NotActive,
     /// The resource is unmanaged.
@@ -99,7 +99,7 @@ pub enum Cause {
     Ended,
 }
 
-impl From<Failure> for Cause {
+impl From<Failure> for RestartErrorCause {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
     }
@@ -107,24 +107,24 @@ impl From<Failure> for Cause {
 
 /// The outcome of reverting the setting that stopped a resource.
 #[derive(Debug)]
-pub enum Restored {
+pub enum RollbackOutcome {
     /// There was nothing to revert.
     Untouched,
     /// The setting was reverted, so the resource starts again.
     TakenBack,
     /// The setting is still in effect, because reverting it failed.
-    Left(Stop, Failure),
+    Left(StopSetting, Failure),
 }
 
-impl From<Cause> for Box<Unfinished> {
-    fn from(cause: Cause) -> Self {
-        Self::new(Unfinished { cause: Some(cause), restored: Restored::Untouched })
+impl From<RestartErrorCause> for Box<RestartError> {
+    fn from(cause: RestartErrorCause) -> Self {
+        Self::new(RestartError { cause: Some(cause), restored: RollbackOutcome::Untouched })
     }
 }
 
-impl From<Failure> for Box<Unfinished> {
+impl From<Failure> for Box<RestartError> {
     fn from(failure: Failure) -> Self {
-        Cause::Failed(failure).into()
+        RestartErrorCause::Failed(failure).into()
     }
 }
 
@@ -133,21 +133,24 @@ impl Cluster {
     pub fn restart(
         &mut self,
         restart: &Restart<'_>,
-        attendant: &mut dyn Attendant,
-    ) -> Result<(), Box<Unfinished>> {
+        observer: &mut dyn RestartObserver,
+    ) -> Result<(), Box<RestartError>> {
         let deadline = Instant::now() + restart.limit;
         let (cib, named) = self.named(restart.resource)?;
         let resource = named.resource()?;
         restart.host.map_or(Ok(()), |host| hosts::known(&cib, host))?;
-        let is_there = |(host, _): &(&str, bool)| restart.host.is_none_or(|wanted| wanted == *host);
-        if !named.active().iter().any(is_there) && !is_active(&named.all, &resource.id) {
-            return Err(Cause::NotActive.into());
+        let is_running = match restart.host {
+            Some(host) => runs_on(&named, host),
+            None => !named.active().is_empty() || is_active(&named.all, &resource.id),
+        };
+        if !is_running {
+            return Err(RestartErrorCause::NotActive.into());
         }
         if resource.is_unmanaged {
-            return Err(Cause::Unmanaged.into());
+            return Err(RestartErrorCause::Unmanaged.into());
         }
         self.running()?;
-        let mut run = Run { cluster: self, named: &named, deadline, attendant };
+        let mut run = Run { cluster: self, named: &named, deadline, observer };
         match restart.host {
             Some(host) if named.within_clone().is_some() => run.by_ban(host),
             _ => run.by_role(&cib),
@@ -165,25 +168,31 @@ impl Cluster {
 /// A restart in progress.
 struct Run<'a> {
     cluster: &'a mut Cluster,
-    named: &'a Named,
+    named: &'a ResourceLookup,
     deadline: Instant,
-    attendant: &'a mut dyn Attendant,
+    observer: &'a mut dyn RestartObserver,
 }
 
-fn target_role(named: &Named) -> ResourceValue<'_> {
-    ResourceValue::new(&named.name, ValueOf::Meta, TARGET_ROLE)
+fn target_role(named: &ResourceLookup) -> ResourceValue<'_> {
+    ResourceValue::new(&named.name, ValueKind::Meta, TARGET_ROLE)
+}
+
+/// Whether the named resource, or a part of it, runs on a host.
+fn runs_on(named: &ResourceLookup, host: &str) -> bool {
+    let mut parts = named.all.iter().filter(|part| belongs(&named.all, part, &named.name));
+    named.active().iter().any(|(at, _)| *at == host) || parts.any(|part| part.hosts.iter().any(|at| at == host))
 }
 
 impl Run<'_> {
-    fn by_role(&mut self, cib: &Cib) -> Result<(), Box<Unfinished>> {
+    fn by_role(&mut self, cib: &Cib) -> Result<(), Box<RestartError>> {
         let outer = subject(self.named)?;
         let name = if outer.is_bundle { self.named.name.clone() } else { outer.name.clone() };
         let before = active(&self.named.all, |_| true);
-        let stop = Stop::Role(name.clone(), roles(cib, &name));
+        let stop = StopSetting::Role(name.clone(), roles(cib, &name));
         let mut stops = Vec::new();
         let stopped = self.stop_by_role(&before, &name, &mut stops);
         self.take_back(stop, stopped)?;
-        self.attendant.hears(&Step::Starting(&stops));
+        self.observer.on_progress(&RestartProgress::Starting(&stops));
         self.until(|all| {
             // A failed resource may be active, but does not count as started.
             let running = active(all, |part| !part.has_failed);
@@ -197,13 +206,13 @@ impl Run<'_> {
         before: &BTreeSet<String>,
         name: &str,
         stops: &mut Vec<String>,
-    ) -> Result<(), Cause> {
+    ) -> Result<(), RestartErrorCause> {
         let change = self.cluster.set_value(&target_role(self.named), "stopped")?;
-        self.attendant.hears(&Step::Role(&change, Some("stopped")));
+        self.observer.on_progress(&RestartProgress::Role(&change, Some("stopped")));
         let mut planned = self.cluster.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut planned);
         *stops = stopping(&planned, before, name);
-        self.attendant.hears(&Step::Stopping(stops));
+        self.observer.on_progress(&RestartProgress::Stopping(stops));
         self.until(|all| {
             let running = active(all, |_| true);
             stops.iter().filter(|stop| running.contains(*stop)).cloned().collect()
@@ -211,20 +220,20 @@ impl Run<'_> {
     }
 
     /// Restarts the instance of a clone on one host.
-    fn by_ban(&mut self, host: &str) -> Result<(), Box<Unfinished>> {
+    fn by_ban(&mut self, host: &str) -> Result<(), Box<RestartError>> {
         let name = &self.named.name;
         let count = |all: &[ResourceStatus], counts: &dyn Fn(&ResourceStatus) -> usize| -> usize {
             all.iter().filter(|part| part.is_primitive && belongs(all, part, name)).map(counts).sum()
         };
         let before = count(&self.named.all, &|part| part.hosts.len());
         let left = |is_done: bool| if is_done { Vec::new() } else { vec![name.clone()] };
-        let ban = Move::away(self.named, Some(host), &Wish::default())?;
-        let banned = self.cluster.make_move(&ban).map_err(Cause::from);
+        let ban = Move::away(self.named, Some(host), &MoveOptions::default())?;
+        let banned = self.cluster.make_move(&ban).map_err(RestartErrorCause::from);
         let stopped = banned.and_then(|()| {
             let here = |part: &ResourceStatus| part.hosts.iter().filter(|at| *at == host).count();
             self.until(|all| left(count(all, &here) == 0))
         });
-        self.take_back(Stop::Ban(host.to_owned()), stopped)?;
+        self.take_back(StopSetting::Ban(host.to_owned()), stopped)?;
         // The instance may have started on another host meanwhile.
         let healthy = |part: &ResourceStatus| if part.has_failed { 0 } else { part.hosts.len() };
         self.until(|all| left(count(all, &healthy) >= before))?;
@@ -232,30 +241,30 @@ impl Run<'_> {
     }
 
     /// Reverts the setting that stopped the resource, whether or not the stop succeeded.
-    fn take_back(&mut self, stop: Stop, stopped: Result<(), Cause>) -> Result<(), Box<Unfinished>> {
-        self.attendant.puts_right();
+    fn take_back(&mut self, stop: StopSetting, stopped: Result<(), RestartErrorCause>) -> Result<(), Box<RestartError>> {
+        self.observer.on_rollback();
         let began = Instant::now();
         let why = loop {
             // Reconnect, since the daemon of the old connection may be gone.
-            let connected = self.attendant.connect().map(|client| self.cluster.reconnect(client));
+            let connected = self.observer.connect().map(|client| self.cluster.reconnect(client));
             match connected.map_err(Failure::from).and_then(|()| self.undo(&stop)) {
                 Ok(is_changed) => {
-                    let restored = if is_changed { Restored::TakenBack } else { Restored::Untouched };
-                    return stopped.map_err(|cause| Box::new(Unfinished { cause: Some(cause), restored }));
+                    let restored = if is_changed { RollbackOutcome::TakenBack } else { RollbackOutcome::Untouched };
+                    return stopped.map_err(|cause| Box::new(RestartError { cause: Some(cause), restored }));
                 }
                 Err(failure) if began.elapsed() >= ABSENCE_MAXIMUM || !is_passing(&failure) => break failure,
-                Err(failure) if self.attendant.pause(LOOK_INTERVAL) => break failure,
+                Err(failure) if self.observer.pause(LOOK_INTERVAL) => break failure,
                 Err(_) => {}
             }
         };
-        Err(Box::new(Unfinished { cause: stopped.err(), restored: Restored::Left(stop, why) }))
+        Err(Box::new(RestartError { cause: stopped.err(), restored: RollbackOutcome::Left(stop, why) }))
     }
 
     /// Reverts a stop, and returns whether there was anything to revert.
-    fn undo(&mut self, stop: &Stop) -> Result<bool, Failure> {
+    fn undo(&mut self, stop: &StopSetting) -> Result<bool, Failure> {
         let (name, before) = match stop {
-            Stop::Role(name, before) => (name, before),
-            Stop::Ban(host) => return lift_ban(self.cluster, self.named, host),
+            StopSetting::Role(name, before) => (name, before),
+            StopSetting::Ban(host) => return lift_ban(self.cluster, self.named, host),
         };
         if roles(&self.cluster.cib(false)?, name) == *before {
             return Ok(false);
@@ -270,27 +279,27 @@ impl Run<'_> {
             // Members may have had roles of their own.
             let present = roles(cib, name);
             for (id, role) in before.iter().filter(|(id, role)| present.get(*id) != Some(*role)) {
-                let (sets, set) = (ValueOf::Meta.sets(), format!("{id}-{}", ValueOf::Meta.sets()));
+                let (sets, set) = (ValueKind::Meta.sets(), format!("{id}-{}", ValueKind::Meta.sets()));
                 if let Some(node) = resource_element(cib, id).map(|element| element.node()) {
                     cib.set_pair(node, sets, &set, TARGET_ROLE, role);
                 }
             }
             Ok::<_, Failure>(change)
         })?;
-        self.attendant.hears(&Step::Role(&change, own));
+        self.observer.on_progress(&RestartProgress::Role(&change, own));
         Ok(true)
     }
 
     /// Waits until `left` returns no resources, and the cluster has settled.
-    fn until(&mut self, left: impl Fn(&[ResourceStatus]) -> Vec<String>) -> Result<(), Cause> {
+    fn until(&mut self, left: impl Fn(&[ResourceStatus]) -> Vec<String>) -> Result<(), RestartErrorCause> {
         let (mut is_connected, mut idle, mut heard) = (true, 0, Instant::now());
         loop {
-            match self.look(&mut is_connected) {
+            match self.refresh(&mut is_connected) {
                 Ok((all, status)) => {
                     heard = Instant::now();
                     let remaining = left(&all);
                     let awaited = status.waiting_for.clone().unwrap_or_else(|| remaining.join(", "));
-                    self.attendant.hears(&Step::WaitingFor(&awaited));
+                    self.observer.on_progress(&RestartProgress::WaitingFor(&awaited));
                     let is_settled = status.waiting_for.is_none() && status.coordinator.is_some();
                     if remaining.is_empty() && is_settled {
                         return Ok(());
@@ -298,7 +307,7 @@ impl Run<'_> {
                     idle = if is_settled { idle + 1 } else { 0 };
                     let is_late = Instant::now() >= self.deadline;
                     if remaining.is_empty() && is_late {
-                        return Err(Cause::TimedOut);
+                        return Err(RestartErrorCause::TimedOut);
                     }
                     if idle > IDLE_LOOKS || is_late {
                         return Err(incomplete(&remaining, &all, &status));
@@ -310,19 +319,19 @@ impl Run<'_> {
                 }
                 Err(_) => {
                     is_connected = false;
-                    self.attendant.hears(&Step::WaitingFor("the host's daemon, which does not answer"));
+                    self.observer.on_progress(&RestartProgress::WaitingFor("the host's daemon, which does not answer"));
                 }
             }
-            if self.attendant.pause(LOOK_INTERVAL) {
-                return Err(Cause::Ended);
+            if self.observer.pause(LOOK_INTERVAL) {
+                return Err(RestartErrorCause::Ended);
             }
         }
     }
 
     /// Fetches the resources and the status, after reconnecting if necessary.
-    fn look(&mut self, is_connected: &mut bool) -> Result<(Vec<ResourceStatus>, StatusReport), Failure> {
+    fn refresh(&mut self, is_connected: &mut bool) -> Result<(Vec<ResourceStatus>, StatusReport), Failure> {
         if !*is_connected {
-            let client = self.attendant.connect()?;
+            let client = self.observer.connect()?;
             self.cluster.reconnect(client);
             *is_connected = true;
         }
@@ -332,13 +341,13 @@ impl Run<'_> {
 }
 
 /// Returns the error for resources that have not reached the expected state, with the cluster's reasons.
-fn incomplete(remaining: &[String], all: &[ResourceStatus], status: &StatusReport) -> Cause {
+fn incomplete(remaining: &[String], all: &[ResourceStatus], status: &StatusReport) -> RestartErrorCause {
     let parts = all.iter().filter(|part| remaining.iter().any(|name| belongs(all, part, name)));
     let ids: BTreeSet<&str> = parts.flat_map(|part| [part.id.as_str(), part.history.as_str()]).collect();
     let reports = status.resources.iter().filter(|report| ids.contains(report.id.as_str()));
     let reasons = reports.filter(|report| !report.reason.is_empty());
     let reasons = reasons.map(|report| (report.id.clone(), report.reason.clone()));
-    Cause::Remaining(remaining.len(), reasons.collect())
+    RestartErrorCause::Remaining(remaining.len(), reasons.collect())
 }
 
 /// Whether a retry may succeed: the daemon is unreachable or busy, and has not refused the request.
@@ -366,7 +375,7 @@ fn roles(cib: &Cib, name: &str) -> BTreeMap<String, String> {
     let ids = family.chain(element.descendants()).filter_map(|one| one.id());
     let role = |id| {
         let element = resource_element(cib, id)?;
-        Pairs::of(element, ValueOf::Meta.sets(), None, NO_RULES).get(TARGET_ROLE)
+        Pairs::of(element, ValueKind::Meta.sets(), None, NO_RULES).get(TARGET_ROLE)
     };
     ids.filter_map(|id| Some((id.to_owned(), role(id)?.to_owned()))).collect()
 }
@@ -420,7 +429,7 @@ fn stopped(action: &Action) -> Option<&str> {
 }
 
 /// Removes the ban from a host, and returns whether there was one.
-fn lift_ban(cluster: &mut Cluster, named: &Named, host: &str) -> Result<bool, Failure> {
+fn lift_ban(cluster: &mut Cluster, named: &ResourceLookup, host: &str) -> Result<bool, Failure> {
     // The user may have named an instance (`ping:0`), but the ban uses the name without its number.
     let name = &named.resource()?.name;
     let clear = |cib: &mut Cib| Ok::<_, Failure>(clear_moves(cib, name, Some(host), None));
@@ -443,7 +452,7 @@ mod tests {
         let mut cluster = Cluster::of_draft(cib.expect("a CIB"));
         for name in ["ping:0", "ping", "pings"] {
             let (_, named) = cluster.named(name).expect("a draft");
-            let ban = Move::away(&named, Some("host1"), &Wish::default()).expect(name);
+            let ban = Move::away(&named, Some("host1"), &MoveOptions::default()).expect(name);
             cluster.make_move(&ban).expect("a draft");
             assert!(lift_ban(&mut cluster, &named, "host1").expect("a draft"), "{name}");
             let left = cluster.cib(false).expect("a draft");
