@@ -81,21 +81,18 @@ fn storage(disks: &NewDisks) -> anyhow::Result<Storage> {
 
 /// Builds the spec of a new VM from the options.
 fn spec(options: &VmCreate) -> anyhow::Result<VmSpec> {
-    let is_plain = options.is_plain();
-    let as_given = |path: &Path| path.display().to_string();
+    let path = |path: &Option<PathBuf>| path.as_deref().map(absolute).transpose();
     let kind = match &options.template {
         Some(definition) => VmKind::Template(Box::new(definition.clone())),
-        None if is_plain => VmKind::PlainQemu { migrate_dir: options.migrate_dir.as_deref().map(as_given) },
+        None if options.is_plain() => VmKind::PlainQemu { migrate_dir: path(&options.migrate_dir)? },
         None if options.kvm => VmKind::Hypervisor(Hypervisor::Kvm),
         None if options.xen => VmKind::Hypervisor(Hypervisor::Xl),
         None => VmKind::Detected,
     };
     // The parameters of a plain QEMU machine are stored as they were typed.
-    let resolved = |path: &Path| if is_plain { Ok(as_given(path)) } else { absolute(path) };
-    let path = |path: &Option<PathBuf>| path.as_deref().map(resolved).transpose();
     let disk = |spec: &DiskSpec| match spec {
         DiskSpec::Existing(path, format) => {
-            resolved(Path::new(path)).map(|path| DiskSpec::Existing(path, *format))
+            absolute(path).map(|path| DiskSpec::Existing(path, *format))
         }
         new => Ok(new.clone()),
     };
@@ -292,4 +289,28 @@ pub(super) fn delete(
         (false, false) => outln!("{vm} is deleted. These files are kept:{list}"),
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct CommandLine {
+        #[command(flatten)]
+        options: VmCreate,
+    }
+
+    #[test]
+    fn the_paths_of_a_plain_vm_become_absolute() {
+        let line = "create vm1 --memory 32 --disk ./disk --kernel kernel --initrd initrd --serial /log/serial --migrate-dir shared";
+        let spec = spec(&CommandLine::parse_from(line.split(' ')).options).expect("a spec");
+        let here = |name: &str| Some(std::env::current_dir().expect("a folder").join(name).display().to_string());
+        assert!(matches!(&spec.kind, VmKind::PlainQemu { migrate_dir } if *migrate_dir == here("shared")));
+        assert!(matches!(&spec.disks[..], [DiskSpec::Existing(path, None)] if Some(path) == here("disk").as_ref()));
+        assert_eq!((spec.recipe.kernel, spec.recipe.initrd), (here("kernel"), here("initrd")));
+        assert_eq!(spec.recipe.serial.as_deref(), Some("/log/serial"));
+    }
 }
