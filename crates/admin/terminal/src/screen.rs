@@ -211,7 +211,7 @@ mod tests {
         let failure = FailedOperation {
             resource: "vm".to_owned(),
             host: "host2".to_owned(),
-            task: "start".to_owned(),
+            task: "start".into(),
             rc: 1,
             ..FailedOperation::default()
         };

@@ -115,7 +115,7 @@ pub(super) fn shown(resource: &str, operation: Option<(&str, u64)>, count: Score
 
 fn forget(given: &ParsedArgs, resource: &str) -> Result<Printed, Failed> {
     let failures = match given.value(&['n']) {
-        Some(task) => FailuresOf::Operation { task: task.to_owned(), interval_ms: interval_ms(given) },
+        Some(task) => FailuresOf::Operation { task: task.into(), interval_ms: interval_ms(given) },
         None => FailuresOf::All,
     };
     reset(resource, given.value(&['N', 'U']), &failures, &mut Source::open()?)

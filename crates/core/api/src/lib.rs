@@ -24,6 +24,7 @@ pub use edits::{edited, parse_fragment, without_digests};
 pub use event::{Event, EventKind, EventResult};
 pub use failure::{ErrorCode, Failure};
 pub use fencing::{FenceCheck, FenceOutcome, FenceRecord, FenceTry, ProofLevel};
+pub use hafen_operation_name::OperationName;
 pub use report::{
     Absence, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
     ResourceReport, StatusReport, TransitionReport, UNDER_WAY_MAXIMUM,
@@ -205,8 +206,7 @@ pub enum FailuresOf {
     All,
     /// The failures of one operation.
     Operation {
-        /// `monitor`, `start`, ….
-        task: String,
+        task: OperationName,
         /// 0 for an operation that does not recur.
         interval_ms: u64,
     },

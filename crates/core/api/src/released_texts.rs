@@ -1,4 +1,4 @@
-//! Reads facts from the sentences of events that release 0.1.0 and earlier builds stored or sent without the matching fields.
+//! Reads facts from the sentences of events and warnings that release 0.1.0 and earlier builds stored or sent without the matching fields.
 //!
 //! The wording here is theirs, and must not follow changes of today's messages.
 
@@ -26,6 +26,10 @@ pub(crate) fn has_failed(text: &str) -> bool {
 
 pub(crate) fn is_about_high_load(text: &str) -> bool {
     text.contains("high")
+}
+
+pub(crate) fn is_about_former_host(warning: &str) -> bool {
+    warning.contains("is no longer a member")
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hafen_fix::Fix;
+use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::{Advice, Alarm, NodeState, ResourceState};
@@ -52,6 +53,9 @@ pub struct StatusReport {
     pub leftovers: Vec<String>,
     /// Warnings for the operator (no fencing, full disk, …). The gaps of `protection` come first.
     pub warnings: Vec<String>,
+    /// Those of `warnings` that are about hosts that were removed, but are still in the configuration.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_host_warnings: Vec<String>,
     /// Gaps in the cluster's protection against failures, worst first.
     #[serde(default)]
     pub protection: Vec<ProtectionGap>,
@@ -64,6 +68,14 @@ pub struct StatusReport {
 }
 
 impl StatusReport {
+    /// The warnings about hosts that were removed, but are still in the configuration. The released daemon does not mark them.
+    pub fn warnings_about_former_hosts(&self) -> impl Iterator<Item = &String> {
+        self.warnings.iter().filter(|warning| match self.former_host_warnings.is_empty() {
+            true => crate::released_texts::is_about_former_host(warning),
+            false => self.former_host_warnings.contains(warning),
+        })
+    }
+
     /// The names of all hosts and remote nodes.
     pub fn node_names(&self) -> impl Iterator<Item = &str> {
         let hosts = self.hosts.iter().map(|host| host.name.as_str());
@@ -90,6 +102,14 @@ pub struct ProtectionGap {
     /// The lost host, if the gap is that nothing can fence it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
+}
+
+impl ProtectionGap {
+    /// Whether the gap is that the whole cluster is in maintenance mode.
+    #[must_use]
+    pub fn is_maintenance_mode(&self) -> bool {
+        matches!(&self.remedy, Some(Fix::SetProperty { name, .. }) if name == "maintenance-mode")
+    }
 }
 
 impl std::fmt::Display for ProtectionGap {
@@ -132,13 +152,12 @@ pub struct TransitionReport {
 pub const UNDER_WAY_MAXIMUM: usize = 16;
 
 /// A recorded failure of an operation.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedOperation {
     /// The resource's name in the host's history.
     pub resource: String,
     pub host: String,
-    /// `start`, `monitor`, ….
-    pub task: String,
+    pub task: OperationName,
     /// 0 for an operation that does not recur.
     pub interval_ms: u64,
     /// The agent's exit status.
@@ -153,6 +172,23 @@ pub struct FailedOperation {
     pub at: u64,
     /// How long the agent ran, in milliseconds.
     pub took_ms: u64,
+}
+
+impl Default for FailedOperation {
+    fn default() -> Self {
+        Self {
+            resource: String::new(),
+            host: String::new(),
+            task: OperationName::Monitor,
+            interval_ms: 0,
+            rc: 0,
+            op_status: 0,
+            reason: String::new(),
+            output: String::new(),
+            at: 0,
+            took_ms: 0,
+        }
+    }
 }
 
 /// A host in the status.

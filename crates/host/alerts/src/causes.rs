@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::{Absence, FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
+use hafen_api::{Absence, FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState, OperationName};
 use hafen_operations::{
-    Condition, Picture, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device, names,
+    Condition, ClusterSnapshot, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device, names,
     problems,
 };
 use hafen_scheduler::ResourceStatus;
@@ -96,12 +96,12 @@ fn counted(count: usize) -> String {
 
 /// The cluster at one moment, with its problems.
 pub(crate) struct ClusterProblems<'a> {
-    snapshot: &'a Picture,
+    snapshot: &'a ClusterSnapshot,
     problems: Vec<Problem>,
 }
 
 impl<'a> ClusterProblems<'a> {
-    pub(crate) fn of(snapshot: &'a Picture) -> Self {
+    pub(crate) fn of(snapshot: &'a ClusterSnapshot) -> Self {
         Self { snapshot, problems: problems(snapshot, &utc) }
     }
 
@@ -243,7 +243,7 @@ impl<'a> ClusterProblems<'a> {
         // A stopped instance of a clone is not wrong in itself.
         let cannot_start = |one: &ResourceStatus| {
             let is_wanted = one.hosts.is_empty() && one.marks.is_empty() && !one.is_orphan;
-            is_wanted && self.snapshot.failures_of(one).any(|failure| failure.task == "start")
+            is_wanted && self.snapshot.failures_of(one).any(|failure| failure.task == OperationName::Start)
         };
         self.instances(name).any(|(one, condition)| {
             *condition == Condition::Wrong || one.state == "Starting" || cannot_start(one)
@@ -360,7 +360,7 @@ mod tests {
     use super::*;
 
     /// The remote node `far` is lost, and ran `web`.
-    fn with_lost_node() -> Picture {
+    fn with_lost_node() -> ClusterSnapshot {
         let (name, state, reason) = ("far".into(), "unclean".into(), "it does not answer".into());
         let (resource, host, task) = ("far".into(), "a".into(), "monitor".into());
         let status = StatusReport {
@@ -379,7 +379,7 @@ mod tests {
             ..StatusReport::default()
         };
         let cib = Cib::parse(include_str!("causes/remote-node.xml")).expect("a CIB");
-        Picture::of(status, &cib, Vec::new(), 1_700_000_000)
+        ClusterSnapshot::of(status, &cib, Vec::new(), 1_700_000_000)
     }
 
     #[test]

@@ -17,7 +17,7 @@ use hafen_membership::offer::{self, Outdated};
 use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::renewal::corosync::SwitchWatch;
 use hafen_membership::ring_check;
-use hafen_membership::switch_over_state::{self, MAINTENANCE};
+use hafen_membership::switch_over_state;
 use hafen_system::corosync_links::{self, LinkState};
 use hafen_system::{Host, HostError, Paths};
 
@@ -322,7 +322,8 @@ fn in_switch_over(report: &mut StatusReport) {
         }
     }
     // Ending maintenance mode by hand would get those hosts fenced.
-    for gap in report.protection.iter_mut().filter(|gap| gap.fix.contains(MAINTENANCE)) {
+    for gap in report.protection.iter_mut().filter(|gap| gap.is_maintenance_mode()) {
+        gap.remedy = None;
         let warning = report.warnings.iter_mut().find(|warning| **warning == gap.to_string());
         gap.fix = "Switch all hosts over from Pacemaker, then run `hafen switch-over finish`".to_owned();
         if let Some(warning) = warning {

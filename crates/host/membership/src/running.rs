@@ -227,10 +227,7 @@ fn too_late(host: &Host, late: &[LaggingService]) -> HostError {
     let status = status(host);
     let why = match &status {
         Some(status) if !status.quorate => "This host has no quorum: see 'hafen quorum'. ".to_owned(),
-        Some(status) => {
-            let about = status.warnings.iter().filter(|warning| warning.contains("is no longer a member"));
-            about.map(|warning| format!("{warning} ")).collect()
-        }
+        Some(status) => status.warnings_about_former_hosts().map(|warning| format!("{warning} ")).collect(),
         None => String::new(),
     };
     HostError::unreachable(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_api::FailedOperation;
+use hafen_api::{FailedOperation, OperationName};
 use hafen_fix::Fix;
 use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::PauseReason;
@@ -32,7 +32,7 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> Strin
 
 /// Groups failures that differ only in their host, in order of first occurrence.
 fn alike<'f>(failures: impl Iterator<Item = &'f FailedOperation>) -> Vec<Vec<&'f FailedOperation>> {
-    fn kind(one: &FailedOperation) -> (&str, &str, u64, i32, i32, &str) {
+    fn kind(one: &FailedOperation) -> (&str, &OperationName, u64, i32, i32, &str) {
         (&one.resource, &one.task, one.interval_ms, one.rc, one.op_status, &one.reason)
     }
     let mut places = BTreeMap::new();
@@ -72,7 +72,7 @@ fn of_failures(
     let idle = snapshot.idle().map(|(resource, _)| resource).filter(|one| one.history == first.resource);
     let holds_up: Vec<String> = idle.map(|one| one.id.clone()).collect();
     let hosts: Vec<&str> = failures.iter().map(|failure| failure.host.as_str()).collect();
-    let (urgency, condition) = match is_broken || first.task == "stop" || !holds_up.is_empty() {
+    let (urgency, condition) = match is_broken || first.task == OperationName::Stop || !holds_up.is_empty() {
         true => (Urgency::Stuck, Condition::Wrong),
         false => (Urgency::Leftover, Condition::Warn),
     };
@@ -102,10 +102,10 @@ pub fn failure_words(failure: &FailedOperation) -> String {
 }
 
 fn words_on(failure: &FailedOperation, hosts: &str) -> (String, String) {
-    let task = match (failure.task.as_str(), failure.interval_ms) {
-        ("monitor", 0) => "probe",
-        ("asyncmon", _) => "external check",
-        (task, _) => task,
+    let task = match (&failure.task, failure.interval_ms) {
+        (OperationName::Monitor, 0) => "probe",
+        (OperationName::ReportedFailure, _) => "external check",
+        (task, _) => task.as_str(),
     };
     let how = match failure.op_status {
         0 => format!("{} ({})", exit_status(failure.rc), failure.rc),

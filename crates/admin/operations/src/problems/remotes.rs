@@ -1,6 +1,6 @@
 //! Remote nodes and guest nodes that are lost or offline. The failures of their connections are part of their rows.
 
-use hafen_api::{FailedOperation, FenceOutcome, HostReport, NodeState, RemoteReport};
+use hafen_api::{FailedOperation, FenceOutcome, HostReport, NodeState, OperationName, RemoteReport};
 use hafen_fix::{Fix, Hint};
 
 use super::hosts::{is_seen_to, lost};
@@ -35,8 +35,8 @@ pub(super) fn is_part_of(node: &RemoteReport, failure: &FailedOperation) -> bool
         NodeState::Unclean => is_of_connection || failure.host == node.name,
         // The failures of a guest node's connection do not expire.
         _ if node.machine.is_some() => false,
-        NodeState::Offline => is_of_connection && failure.task != "stop",
-        _ => is_of_connection && failure.task == "start",
+        NodeState::Offline => is_of_connection && failure.task != OperationName::Stop,
+        _ => is_of_connection && failure.task == OperationName::Start,
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use hafen_api::{ErrorCode, StatusReport};
+use hafen_api::{ErrorCode, OperationName, StatusReport};
 use hafen_cib::Cib;
 use hafen_cib::views::{NO_RULES, Pairs};
 use hafen_client::{Client, ClientError};
@@ -423,7 +423,7 @@ fn stopping(cib: &Cib, running: &BTreeSet<String>, own: &str) -> Vec<String> {
 
 fn stopped(action: &Action) -> Option<&str> {
     match &action.kind {
-        ActionKind::Resource { resource, task, .. } if task.as_str() == "stop" => Some(resource.id.as_str()),
+        ActionKind::Resource { resource, task, .. } if *task == OperationName::Stop => Some(resource.id.as_str()),
         _ => None,
     }
 }

@@ -82,7 +82,7 @@ fn failures(command: char, given: &ParsedArgs) -> Result<Option<FailuresOf>, Fai
         None => 0,
     };
     match (command, given.value(&['n'])) {
-        ('C', Some(task)) => Ok(Some(FailuresOf::Operation { task: task.to_owned(), interval_ms })),
+        ('C', Some(task)) => Ok(Some(FailuresOf::Operation { task: task.into(), interval_ms })),
         ('C', None) if given.has('I') => {
             Err(Failed::usage("-I needs the operation whose interval it is: -n"))
         }

@@ -60,7 +60,7 @@ fn the_status_shows_a_failure_with_its_reason_and_output() {
         let wanted = FailedOperation {
             resource: "vm1".to_string(),
             host: one.host.clone(),
-            task: "start".to_string(),
+            task: "start".into(),
             rc: 1,
             output: "what the agent wrote".to_string(),
             at: one.at,

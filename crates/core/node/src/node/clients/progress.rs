@@ -64,7 +64,7 @@ impl Node {
             Some(FailedOperation {
                 resource: id.clone(),
                 host: host.to_owned(),
-                task: failure.task.to_string(),
+                task: failure.task.clone(),
                 interval_ms: failure.interval_ms,
                 rc: failure.rc,
                 op_status: failure.op_status,

@@ -50,6 +50,7 @@ impl Node {
             failed_operations: self.failed_operations(),
             leftovers: self.leftover_lines(),
             warnings,
+            former_host_warnings: self.former_host_warnings(&mut AdviceList::default()),
             protection: gaps,
             alarms: self.open_alarms(),
             advice: advice_list.0,

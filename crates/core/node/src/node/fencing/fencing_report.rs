@@ -170,7 +170,7 @@ impl Node {
 }
 
 pub(super) fn is_of_stop(failure: &FailedOperation) -> bool {
-    OperationName::from(failure.task.as_str()) == OperationName::Stop
+    failure.task == OperationName::Stop
 }
 
 /// Describes a failed operation as the reason for a fencing.

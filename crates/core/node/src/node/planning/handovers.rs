@@ -279,7 +279,7 @@ impl Node {
             FailedOperation {
                 resource: failure.order.resource.clone(),
                 host,
-                task: failure.order.task.to_string(),
+                task: failure.order.task.clone(),
                 interval_ms: 0,
                 rc: failure.rc,
                 op_status: failure.op_status,
