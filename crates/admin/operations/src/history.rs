@@ -9,10 +9,7 @@ use hafen_cib::merge::{Conflict, ObjectChange, merge, touched};
 use hafen_cib::{Cib, Element, Patchset};
 use hafen_vm_config::{DEFINITION, virtual_machine, virtual_machines};
 
-use crate::{Cluster, Failure, conforms};
-
-/// The marker in the origin of a change that undoes another one. The undone version follows it.
-const UNDOES: &str = ", undoes ";
+use crate::{Cluster, Failure, conforms, released_texts};
 
 /// The daemon records a change shortly after it takes effect. These are the limit of reads of the history, and the pause between
 /// them.
@@ -103,7 +100,7 @@ impl Cluster {
         let (later, record) = to_undo(records, version)?;
         let version = &record.version;
         let (before, after) = states_around(present.clone(), later, record)?;
-        self.set_origin(format!("{}{UNDOES}{version}", self.origin()));
+        self.set_origin(released_texts::origin_of_undo(&self.origin(), version));
         self.change(|cib| {
             let (was_valid, vms) = (conforms(cib), virtual_machines(cib));
             let defined: Vec<_> = cib.primitives().filter(|one| one.meta(DEFINITION).is_some()).map(|one| one.id().to_owned()).collect();
@@ -151,7 +148,7 @@ fn in_words(object: &Conflict) -> String {
 
 /// The version of the change that a change undoes.
 fn undoes(record: &ChangeRecord) -> Option<&str> {
-    record.origin.split_once(UNDOES)?.1.split_whitespace().next()
+    released_texts::undone_version(&record.origin)
 }
 
 /// Returns the changes that were undone, each with the version that undid it. If an undo was undone, the original change is in
@@ -174,9 +171,9 @@ fn to_undo<'r>(
     version: Option<&str>,
 ) -> Result<(&'r [ChangeRecord], &'r ChangeRecord), Failure> {
     let undone = undone(records);
-    // The cluster also changes its own configuration. Only a user's change has a name and a colon in its origin.
+    // The cluster also changes its own configuration.
     let is_next = |record: &ChangeRecord| {
-        record.origin.contains(": ")
+        released_texts::is_by_user(&record.origin)
             && undoes(record).is_none()
             && !undone.contains_key(record.version.as_str())
     };

@@ -14,74 +14,75 @@ mod cluster;
 mod commit;
 mod condition;
 mod consent;
-mod considered;
+mod change_preview;
 mod failure;
 mod failures;
 mod fencing;
-mod guests;
-mod hindsight;
+mod vms;
+mod harmful_changes;
 mod history;
 mod hosts;
 pub mod hypervisor;
-mod inquiry;
+mod host_requests;
 mod moves;
-mod passing;
-mod picture;
+mod temporary_constraints;
+mod snapshot;
 mod pitfalls;
 mod pools;
 mod power_cut;
 mod problems;
 mod proposals;
-mod prospects;
+mod move_preview;
+mod released_texts;
 mod resource;
 mod restart;
 mod rewriting;
 mod rights;
 mod switches;
-mod together;
+mod batch_moves;
 mod users;
 mod validity;
 mod values;
 
 pub use adopt::adoption;
-pub use attributes::{Attribute, Holder, Host, Scope};
+pub use attributes::{Attribute, AttributeOwner, Host, Scope};
 pub use budgets::shortening;
 pub use capacity::CapacityReport;
 pub use cluster::{Cluster, read_plain, read_text, read_within, valid_cib};
 pub use commit::merged;
 pub use condition::Condition;
-pub use consent::{Consent, Danger, Unasked, danger, fencings_after_maintenance, named_parts, reconfigured};
-pub use considered::{CarriedOut, Considered, Disputed, Obstacle, Staying};
+pub use consent::{Consent, Danger, AlwaysConsent, danger, fencings_after_maintenance, named_parts, reconfigured};
+pub use change_preview::{AppliedProposals, ChangePreview, ConflictingObject, ProposalError, StayingResource};
 pub use failure::{Failure, Refusal};
-pub use failures::{Forget, forgotten};
-pub use fencing::{Drilled, Fence};
-pub use guests::{
-    DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage, VM_TROUBLES, VmKind,
+pub use failures::{CleanupScope, forgotten};
+pub use fencing::{DrillResult, Fence};
+pub use vms::{
+    DiskSpec, GUESTS_BUSY, Import, VmSpec, OLD_STORAGE, PreparedChange, Resize, Storage, VM_TROUBLES, VmKind,
     is_unfit,
 };
-pub use hindsight::Regret;
+pub use harmful_changes::HarmfulChange;
 pub use history::{ChangedObject, PastChange};
-pub use hosts::{HostMode, POWER_OFF, Transient, known as known_host};
-pub use inquiry::{
-    Detection, Inquiry, Mend, PlanEffect, PlanStep, PlanSummary, Printed, SiteOrder, SitePlan,
+pub use hosts::{HostMode, POWER_OFF, TransientChange, known as known_host};
+pub use host_requests::{
+    DetectionTimes, HostRequest, HostFix, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SiteRequest, SitePlan,
 };
-pub use moves::{Move, Wish, clear_moves};
-pub use passing::Passing;
-pub use picture::{Picture, condition_of_host, is_fence_device, word_of_host};
+pub use moves::{Move, MoveOptions, clear_moves};
+pub use temporary_constraints::TemporaryConstraint;
+pub use snapshot::{ClusterSnapshot, condition_of_host, is_fence_device, host_state_label};
 pub use pitfalls::{HOST_DANGERS, dangers_of, pitfalls};
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{
-    Act, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, names, problems,
+    OfferedAction, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, names, problems,
 };
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};
-pub use prospects::{Outcome, Prospect, Stranded, Way};
-pub use resource::Named;
-pub use restart::{Attendant, Cause, Restart, Restored, Step, Stop, Unfinished};
+pub use move_preview::{MoveEffects, MovePreview, StrandedResources, MoveMethod};
+pub use resource::ResourceLookup;
+pub use restart::{RestartObserver, RestartErrorCause, Restart, RollbackOutcome, RestartProgress, StopSetting, RestartError};
 pub use rewriting::hiding;
 pub use rights::{administers, refuse_beyond_role};
-pub use switches::{Kept, Switch, switch};
-pub use together::Together;
+pub use switches::{UnaffectedMember, Switch, switch};
+pub use batch_moves::BatchMovePreview;
 pub use users::{Accounts, HostAccounts, grant, without_role};
 pub use validity::{conforms, would_start_twice};
-pub use values::{ChangedValue, Instead, ResourceValue, ValueChange, ValueOf, resource_element};
+pub use values::{ChangedValue, RedirectedTarget, ResourceValue, ValueChange, ValueKind, resource_element};
