@@ -74,7 +74,7 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError>
     let token: Token = options.token.parse()?;
     check_name(&host.name)?;
     let pending = interrupted(host, Operation::Join)?;
-    let mut notes = Vec::new();
+    let mut notes = JoinNotes::default();
     if pending.is_none() {
         match Membership::of(host)? {
             Membership::None => nothing_runs(host)?,
@@ -84,7 +84,7 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError>
             }
         }
     } else {
-        notes.push("an earlier 'hafen join' was interrupted; it is completed".to_owned());
+        notes.lines.push("an earlier 'hafen join' was interrupted; it is completed".to_owned());
     }
     if *host.services.manager() == Manager::Nobody {
         host.services.runs(Service::Corosync)?;
@@ -264,7 +264,7 @@ impl JoinContext<'_> {
         &self,
         mut client: PeerClient,
         pending: &mut Pending,
-        notes: &mut Vec<String>,
+        notes: &mut JoinNotes,
     ) -> Result<(), HostError> {
         if pending.read(CERTIFICATE)?.is_some() {
             if let Some(text) = already_admitted(self.token, pending, self.name, self.addresses)? {
@@ -284,7 +284,7 @@ impl JoinContext<'_> {
         {
             return Err(client.unexpected());
         }
-        notes.extend(start::clock_note(self.name, welcome.wall_ms));
+        notes.lines.extend(start::clock_note(self.name, welcome.wall_ms));
         collect(self.host, &welcome, pending, notes)?;
         match client.ask_to_join(&JoinRequest::Confirm(joiner), TIMEOUT)? {
             JoinReply::Admitted { corosync_conf } => {
@@ -350,12 +350,21 @@ fn already_admitted(
     Ok(None)
 }
 
+/// What a join has found so far.
+#[derive(Default)]
+struct JoinNotes {
+    /// The notes for the operator.
+    lines: Vec<String>,
+    /// The synchronised files that differ from the cluster's, and were left alone.
+    differing_files: Vec<String>,
+}
+
 /// Stores the files from the cluster's welcome as pending files.
 fn collect(
     host: &Host,
     welcome: &Welcome,
     pending: &mut Pending,
-    notes: &mut Vec<String>,
+    notes: &mut JoinNotes,
 ) -> Result<(), HostError> {
     let broken = || HostError::unreachable("a file was damaged on its way", "Run 'hafen join' again");
     pending.add(AUTHORITY, welcome.ca.as_bytes(), 0o644)?;
@@ -379,9 +388,10 @@ fn collect(
         synced_files::check_pattern(path)?;
         let bytes = content.bytes().ok_or_else(broken)?;
         match disk::read_optional(&host.paths.at(path))? {
-            Some(own) if own != bytes => notes.push(format!(
-                "{path} differs from that of the cluster and was left alone: see 'hafen files diff {path}'"
-            )),
+            Some(own) if own != bytes => {
+                notes.lines.push(format!("{path} differs from that of the cluster and was left alone: see 'hafen files diff {path}'"));
+                notes.differing_files.push(path.clone());
+            }
             _ => pending.add(path, &bytes, content.mode & 0o777)?,
         }
     }
@@ -391,7 +401,8 @@ fn collect(
 
 /// Installs the pending files and starts the services. All other hosts already list this one, so nothing is rolled back if a
 /// service does not start. The next run tries again.
-fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<JoinReport, HostError> {
+fn complete(host: &Host, pending: Pending, notes: JoinNotes) -> Result<JoinReport, HostError> {
+    let JoinNotes { lines: mut notes, differing_files } = notes;
     if !host.services.runs(Service::Hafen)?
         && let Some(folder) = put_store_aside(&host.paths, "state-of-an-earlier-cluster")?
     {
@@ -422,7 +433,7 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Joi
         digests.extend(state.digest.map(|digest| (state.path, digest)));
     }
     // Files that differ from the cluster's have a note, and are not recorded as agreed.
-    digests.retain(|path, _| !notes.iter().any(|note| note.starts_with(&format!("{path} differs"))));
+    digests.retain(|path, _| !differing_files.contains(path));
     synced_files::agree_here(host, &digests)?;
     pending.finish()?;
     let cluster = conf.cluster_name().unwrap_or_default().to_owned();
