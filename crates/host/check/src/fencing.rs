@@ -121,7 +121,7 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
     let (race, watchdog) = (checks::check_fence_race(cib), checks::check_watchdog(cib, 0));
     for finding in checks::check(cib) {
         let about = |device: &FencingDevice<'_>| {
-            finding.id == device.id() || finding.problem.contains(&format!("`{}`", device.id()))
+            finding.id == device.id() || finding.device.as_deref() == Some(device.id())
         };
         let lacks_delay = race.as_ref() == Some(&finding);
         // With a quorum device, the watchdog needs a longer timeout (see `hosts::watchdogs`), and two hosts do not fence each

@@ -51,7 +51,7 @@ fn parameters<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &
         };
         if let Some(expected) = values.fault(value) {
             let problem = format!("the fence device `{id}` has `{name}` set to `{value}`");
-            checker.error(element, problem, format!("expected {expected}"));
+            checker.device_error(id, element, problem, format!("expected {expected}"));
         }
     }
     targets(checker, device, nodes);
@@ -63,7 +63,8 @@ fn parameters<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &
     delays(checker, device);
     let has_list = ["pcmk_host_list", "pcmk_host_map"].iter().any(|name| device.parameter(name).is_some());
     if device.parameter("pcmk_host_check") == Some("static-list") && !has_list {
-        checker.error(
+        checker.device_error(
+            device.id(),
             pair(device, "pcmk_host_check"),
             format!("the fence device `{id}` looks up its targets in a list, but has none, so it can fence no host"),
             "set `pcmk_host_list` or `pcmk_host_map`, or remove `pcmk_host_check`".to_owned(),
@@ -86,7 +87,8 @@ fn targets<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &[No
     if let Some(map) = device.parameter("pcmk_host_map") {
         match host_map(map) {
             Ok(entries) => named_hosts.extend(entries.into_iter().map(|(name, _)| ("pcmk_host_map", name))),
-            Err(part) => checker.error(
+            Err(part) => checker.device_error(
+                device.id(),
                 pair(device, "pcmk_host_map"),
                 format!("`pcmk_host_map` of the fence device `{id}` cannot be read at `{part}`"),
                 "write HOST:PORT;HOST:PORT, with a backslash before a separator that belongs to a port"
@@ -103,7 +105,8 @@ fn targets<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &[No
     }
     for (parameter, name) in named_hosts {
         if !known.iter().any(|node| node.eq_ignore_ascii_case(&name)) {
-            checker.warning(
+            checker.device_warning(
+                device.id(),
                 pair(device, parameter),
                 format!("`{parameter}` of the fence device `{id}` names `{name}`, which is no host"),
                 nearest(&name, &known, "check the host's name; until such a host joins this has no effect"),
@@ -115,7 +118,8 @@ fn targets<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &[No
 fn delays<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>) {
     let Some(base) = device.parameter("pcmk_delay_base") else { return };
     let Some(base_ms) = delay_base_ms(base, "") else {
-        checker.error(
+        checker.device_error(
+            device.id(),
             pair(device, "pcmk_delay_base"),
             format!("`pcmk_delay_base` of the fence device `{}` cannot be read: `{base}`", device.id()),
             "expected a time such as 5s, or HOST:0s;HOST:5s".to_owned(),
@@ -124,7 +128,8 @@ fn delays<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>) {
     };
     let most = device.parameter("pcmk_delay_max").and_then(parse_duration_ms);
     if most.is_some_and(|most| base_ms > most) {
-        checker.warning(
+        checker.device_warning(
+            device.id(),
             pair(device, "pcmk_delay_max"),
             format!(
                 "`pcmk_delay_base` of the fence device `{}` is larger than its `pcmk_delay_max`",
@@ -182,13 +187,15 @@ fn level_devices(checker: &mut Checker<'_>, level: FencingLevel<'_>, known: &[Fe
         };
         let Some(target) = level.target() else { continue };
         if !device.may_target(target) {
-            checker.warning(
+            checker.device_warning(
+                device.id(),
                 level.element(),
                 format!("{} uses `{id}` for `{target}`, which that device does not list", named(level.element())),
                 format!("add `{target}` to the device's `pcmk_host_list` or `pcmk_host_map`, or use another device"),
             );
         } else if !device.is_enabled() {
-            checker.warning(
+            checker.device_warning(
+                device.id(),
                 level.element(),
                 format!("{} uses the device `{id}`, which is switched off", named(level.element())),
                 "set its target-role to Started".to_owned(),

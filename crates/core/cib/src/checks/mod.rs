@@ -45,6 +45,8 @@ pub struct Finding {
     /// A hint on how to fix the problem.
     pub hint: String,
     pub remedy: Option<Fix>,
+    /// The fence device that a finding about a parameter, a placement or a fencing level concerns.
+    pub device: Option<String>,
 }
 
 impl fmt::Display for Finding {
@@ -161,7 +163,23 @@ impl<'a> Checker<'a> {
         let with_id = std::iter::successors(Some(element), |element| element.parent()).find_map(Element::id);
         let id = with_id.unwrap_or("").to_string();
         let Hint { text: hint, remedy } = hint.into();
-        self.findings.push(Finding { severity, id, line: element.line(), problem, hint, remedy });
+        self.findings.push(Finding { severity, id, line: element.line(), problem, hint, remedy, device: None });
+    }
+
+    fn device_error(&mut self, device: &str, element: Element<'_>, problem: String, hint: impl Into<Hint>) {
+        self.error(element, problem, hint);
+        self.assign_last_to(device);
+    }
+
+    fn device_warning(&mut self, device: &str, element: Element<'_>, problem: String, hint: impl Into<Hint>) {
+        self.warning(element, problem, hint);
+        self.assign_last_to(device);
+    }
+
+    fn assign_last_to(&mut self, device: &str) {
+        if let Some(finding) = self.findings.last_mut() {
+            finding.device = Some(device.to_owned());
+        }
     }
 
     /// The elements of the configuration in document order.

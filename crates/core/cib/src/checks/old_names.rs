@@ -12,6 +12,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         problem: format!("`{}` has {}, which is {} today", note.id, note.was, note.today),
         hint: if note.done { format!("{} does it: {}", Fix::Translate, note.why) } else { note.why },
         remedy: note.done.then_some(Fix::Translate),
+        device: None,
         id: note.id,
         line: note.line,
     }));
