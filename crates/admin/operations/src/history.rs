@@ -100,7 +100,7 @@ impl Cluster {
         let (later, record) = to_undo(records, version)?;
         let version = &record.version;
         let (before, after) = states_around(present.clone(), later, record)?;
-        self.set_origin(released_texts::origin_of_undo(&self.origin(), version));
+        self.set_origin(released_texts::origin_of_undo(self.origin(), version));
         self.change(|cib| {
             let (was_valid, vms) = (conforms(cib), virtual_machines(cib));
             let defined: Vec<_> = cib.primitives().filter(|one| one.meta(DEFINITION).is_some()).map(|one| one.id().to_owned()).collect();

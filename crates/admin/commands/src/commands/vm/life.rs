@@ -89,7 +89,6 @@ fn spec(options: &VmCreate) -> anyhow::Result<VmSpec> {
         None if options.xen => VmKind::Hypervisor(Hypervisor::Xl),
         None => VmKind::Detected,
     };
-    // The parameters of a plain QEMU machine are stored as they were typed.
     let disk = |spec: &DiskSpec| match spec {
         DiskSpec::Existing(path, format) => {
             absolute(path).map(|path| DiskSpec::Existing(path, *format))

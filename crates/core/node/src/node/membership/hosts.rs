@@ -189,8 +189,8 @@ impl Node {
         self.log(events::hosts_changed(change));
     }
 
-    /// Returns the status lines that explain why the host list differs from Corosync's node list.
-    pub(crate) fn host_warnings(&self, advice_list: &mut AdviceList) -> Vec<String> {
+    /// Returns a status line for each host that is still in the configuration, but no longer in Corosync's node list.
+    pub(crate) fn former_host_warnings(&self, advice_list: &mut AdviceList) -> Vec<String> {
         let wanted = self.hosts_wanted();
         let kept = self.replica.configured.iter().filter(|(host, _)| !wanted.contains_key(host));
         let line = |(&host, uname): (&HostId, &String)| {
@@ -212,6 +212,14 @@ impl Node {
                  elsewhere. {way_out}"
             )
         };
+        if wanted.is_empty() { Vec::new() } else { kept.map(line).collect() }
+    }
+
+    /// Returns the status lines that explain why the host list differs from Corosync's node list.
+    pub(crate) fn host_warnings(&self, advice_list: &mut AdviceList) -> Vec<String> {
+        if self.hosts_wanted().is_empty() {
+            return Vec::new();
+        }
         let unknown = self.unknown_hosts().filter(|_| self.is_coordinator() && !self.all_have_ledger());
         let unknown = unknown.map(|(_, uname)| {
             format!(
@@ -219,6 +227,6 @@ impl Node {
                  or promoted. Start {uname}, or upgrade Hafen on the other hosts"
             )
         });
-        if wanted.is_empty() { Vec::new() } else { kept.map(line).chain(unknown).collect() }
+        self.former_host_warnings(advice_list).into_iter().chain(unknown).collect()
     }
 }
