@@ -40,15 +40,13 @@ pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
     let (found, known) =
         (Findings::with_force_hint(before, after, "apply it despite this error"), wrong_values(before));
     let wrong = wrong_values(after).into_iter().filter(|value| !known.contains(value));
-    let bare = |line: String| line.trim_start_matches("error: ").trim_start_matches("warning: ").to_owned();
     let known = of_devices(before);
     let warnings = found
         .warnings
         .into_iter()
-        .map(bare)
         .chain(of_devices(after).into_iter().filter(|text| !known.contains(text)));
     // Harm to VMs is an error here. The crm shell only warns of it, since scripts may rely on that.
-    let errors: Vec<String> = wrong.chain(found.errors).map(bare).chain(harm(before, after)).collect();
+    let errors: Vec<String> = wrong.chain(found.schema_violations).chain(found.errors).chain(harm(before, after)).collect();
     let warnings: BTreeSet<String> =
         warnings.filter(|text| errors.iter().all(|error| !text.starts_with(error.as_str()))).collect();
     (errors, warnings.into_iter().collect())

@@ -15,6 +15,8 @@ use crate::verify;
 /// The findings for a change, one line each. A missing agent takes several lines.
 #[derive(Debug, Default)]
 pub struct Findings {
+    /// Violations of the schema. They count as errors, but are printed without a severity.
+    pub schema_violations: Vec<String>,
     /// Settings that cannot work. Committing them needs force.
     pub errors: Vec<String>,
     /// Settings that may be unintended.
@@ -29,38 +31,60 @@ impl Findings {
 
     /// Like [`Self::of`], with the front end's own words for how to override an error.
     pub(crate) fn with_force_hint(before: &Cib, after: &Cib, force_hint: &str) -> Self {
-        let mut found = Self { errors: new_errors(before, after), warnings: Vec::new() };
-        found
-            .errors
-            .extend(vms::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
+        let mut found = Self::of_verification(before, after);
+        found.errors.extend(vms::new_duplicates(before, after));
         found.errors.extend(constraints::errors(before, after));
         agents::check(before, after, force_hint, &mut found);
         // New findings about names, values and references are only warnings.
         let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.hint);
         let known: BTreeSet<String> = checks::check_writing(before).iter().map(text).collect();
-        let new = checks::check_writing(after).into_iter().filter(|finding| !known.contains(&text(finding)));
-        found.warnings.extend(new.map(|finding| format!("warning: {}", text(&finding))));
-        found.meta_attributes(before, after);
+        let mut new = checks::check_writing(after);
+        new.retain(|finding| !known.contains(&text(finding)));
+        found.warnings.extend(new.iter().map(text));
+        let pairs = new.iter().filter_map(|finding| after.document().by_id(&finding.id)).filter(|element| element.name() == "nvpair");
+        found.meta_attributes(before, after, pairs.filter_map(|pair| pair.attribute("name")).collect());
         found.misspelt_operations(before, after);
-        let unreadable = |cib: &Cib| Self { errors: values::errors(cib), warnings: values::warnings(cib) };
+        let unreadable = |cib: &Cib| Self { errors: values::errors(cib), warnings: values::warnings(cib), ..Self::default() };
         found.extend_with_new(unreadable(after), &unreadable(before));
         found.warnings.extend(constraints::warnings(before, after));
-        found.warnings.extend(vms::harm(before, after).iter().map(|harm| format!("warning: {harm}")));
+        found.warnings.extend(vms::harm(before, after));
         found
+    }
+
+    /// Returns the errors of `crm_verify` that a change adds.
+    fn of_verification(before: &Cib, after: &Cib) -> Self {
+        let mut found = Self::default();
+        found.extend_with_new(verify::errors(after), &verify::errors(before));
+        found
+    }
+
+    /// Returns the schema violations and the other errors.
+    pub fn all_errors(&self) -> impl Iterator<Item = &String> {
+        self.schema_violations.iter().chain(&self.errors)
+    }
+
+    /// Returns all findings as they are printed, errors first.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let errors = self.errors.iter().map(|text| format!("error: {text}"));
+        let warnings = self.warnings.iter().map(|text| format!("warning: {text}"));
+        self.schema_violations.iter().cloned().chain(errors).chain(warnings).collect()
     }
 
     /// Adds the findings that are not in `known`.
     fn extend_with_new(&mut self, found: Self, known: &Self) {
+        self.schema_violations.extend(found.schema_violations.into_iter().filter(|line| !known.schema_violations.contains(line)));
         self.errors.extend(found.errors.into_iter().filter(|line| !known.errors.contains(line)));
         self.warnings.extend(found.warnings.into_iter().filter(|line| !known.warnings.contains(line)));
     }
 
     /// Warns of new meta attributes that nothing reads, in resources, operations and defaults.
-    fn meta_attributes(&mut self, before: &Cib, after: &Cib) {
+    /// `warned` holds the names that have a warning already.
+    fn meta_attributes<'a>(&mut self, before: &Cib, after: &'a Cib, mut warned: BTreeSet<&'a str>) {
         let known: BTreeSet<(&str, &str)> = meta_names(before).map(|(id, name, _)| (id, name)).collect();
         for (id, name, options) in meta_names(after).filter(|(id, name, _)| !known.contains(&(id, name))) {
             // Skip names that have a warning already, such as deprecated ones with their replacements.
-            let is_reported = self.warnings.iter().any(|warning| warning.contains(name));
+            let is_reported = !warned.insert(name);
             if options::find(options, name).is_some()
                 || is_reported
                 || [
@@ -73,12 +97,12 @@ impl Findings {
                 continue;
             }
             if let Some(today) = hafen_crm_language::renamed_meta(name) {
-                self.warnings.push(format!("warning: {id}: `{name}` is called `{today}` today"));
+                self.warnings.push(format!("{id}: `{name}` is called `{today}` today"));
                 continue;
             }
             let near = hafen_crm_language::nearest(name, options.iter().map(|option| option.name));
             let hint = near.map_or_else(String::new, |near| format!(": did you mean `{near}`?"));
-            self.warnings.push(format!("warning: {id}: nothing reads the meta attribute `{name}`{hint}"));
+            self.warnings.push(format!("{id}: nothing reads the meta attribute `{name}`{hint}"));
         }
     }
 
@@ -91,7 +115,7 @@ impl Findings {
                 hafen_crm_language::nearest(name, OPERATION_OPTIONS.iter().map(|option| option.name))
             {
                 self.warnings.push(format!(
-                    "warning: {id}: `{name}` goes to the agent as a parameter: did you mean `{near}`?"
+                    "{id}: `{name}` goes to the agent as a parameter: did you mean `{near}`?"
                 ));
             }
         }
@@ -100,8 +124,7 @@ impl Findings {
 
 /// Returns the errors of `crm_verify` that a change adds.
 pub fn new_errors(before: &Cib, after: &Cib) -> Vec<String> {
-    let known = verify::errors(before);
-    verify::errors(after).into_iter().filter(|error| !known.contains(error)).collect()
+    Findings::of_verification(before, after).lines()
 }
 
 /// Returns the operation's ID and the parameter's name for each instance attribute of an operation.

@@ -10,13 +10,14 @@ use complaints::complaints;
 
 /// Returns the errors that should block a change, worded as by `crm_verify -VV`. Warnings, errors with a weaker fallback, and the
 /// state of hosts do not count.
-pub fn errors(cib: &Cib) -> Vec<String> {
+pub(crate) fn errors(cib: &Cib) -> Findings {
     let report = check_document(cib.document().clone());
     let counts = |complaint: &&Complaint| complaint.is_error && !complaint.is_weakened && !complaint.of_state;
     if !report.invalid || report.conforms && !report.complaints.iter().any(|one| counts(&one)) {
-        return Vec::new();
+        return Findings::default();
     }
-    report.schema.into_iter().chain(report.complaints.iter().filter(counts).map(Complaint::line)).collect()
+    let errors = report.complaints.iter().filter(counts).map(|complaint| complaint.text.clone()).collect();
+    Findings { schema_violations: report.schema, errors, warnings: Vec::new() }
 }
 
 /// The result of verifying a configuration.
@@ -75,7 +76,6 @@ pub fn check_document(document: Document) -> Report {
     }
     report.invalid = !report.conforms || !report.complaints.is_empty();
     report.found = checks::check(&cib).iter().map(|finding| finding.to_string()).collect();
-    report.found.extend(crate::findings::values::errors(&cib));
-    report.found.extend(crate::findings::values::warnings(&cib));
+    report.found.extend(Findings { errors: values::errors(&cib), warnings: values::warnings(&cib), ..Findings::default() }.lines());
     report
 }

@@ -94,7 +94,7 @@ fn load_metadata(id: &str, agent: &AgentName, force_hint: &str, found: &mut Find
     }
     if own_agents::is_own(agent) {
         let text =
-            own_agents::metadata(agent).map_err(|why| found.errors.push(format!("error: {id}: {why}")));
+            own_agents::metadata(agent).map_err(|why| found.errors.push(format!("{id}: {why}")));
         return AgentMetadata::parse(&text.ok()?).ok();
     }
     if agent.class == AgentClass::Systemd {
@@ -114,7 +114,7 @@ fn load_metadata(id: &str, agent: &AgentName, force_hint: &str, found: &mut Find
             return None;
         }
         Err(other) => {
-            found.errors.push(format!("error: {id}: {other}"));
+            found.errors.push(format!("{id}: {other}"));
             return None;
         }
     }
@@ -124,7 +124,7 @@ fn load_metadata(id: &str, agent: &AgentName, force_hint: &str, found: &mut Find
         _ => text,
     });
     let parsed = text.and_then(|text| AgentMetadata::parse(&text).map_err(|error| error.to_string()));
-    parsed.map_err(|error| found.warnings.push(format!("warning: {id}: {error}"))).ok()
+    parsed.map_err(|error| found.warnings.push(format!("{id}: {error}"))).ok()
 }
 
 fn check_unit(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) {
@@ -141,7 +141,7 @@ fn check_unit(id: &str, agent: &AgentName, force_hint: &str, found: &mut Finding
         )),
         Err(error) => found
             .warnings
-            .push(format!("warning: {id}: cannot ask systemd for the unit {}: {error}", agent.kind)),
+            .push(format!("{id}: cannot ask systemd for the unit {}: {error}", agent.kind)),
     }
 }
 
@@ -171,7 +171,7 @@ fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str, fo
         _ => near,
     };
     format!(
-        "error: {id}: the agent {agent} is not installed on this host\n  {place}\n  {near}\n  \
+        "{id}: the agent {agent} is not installed on this host\n  {place}\n  {near}\n  \
          if the hosts that run {id} have {}, {force_hint}",
         agent.kind
     )
@@ -227,7 +227,7 @@ impl Resource<'_> {
                 .children_named("instance_attributes")
                 .any(|set| set.attribute("id-ref").is_some());
         for parameter in self.metadata.parameters.iter().filter(wanted).filter(|_| is_whole) {
-            found.errors.push(format!("error: {id}: the required parameter `{}` is missing", parameter.name));
+            found.errors.push(format!("{id}: the required parameter `{}` is missing", parameter.name));
         }
         let names: Vec<&str> =
             self.metadata.parameters.iter().map(|parameter| parameter.name.as_str()).collect();
@@ -247,12 +247,12 @@ impl Resource<'_> {
                 }
                 _ => near.map_or_else(String::new, |near| format!(": did you mean `{near}`?")),
             };
-            found.errors.push(format!("error: {id}: {} has no parameter `{name}`{hint}", self.agent));
+            found.errors.push(format!("{id}: {} has no parameter `{name}`{hint}", self.agent));
         }
         if own_agents::is_own(self.agent) && is_whole {
             let all = template.into_iter().flat_map(pairs).chain(pairs(self.element));
             let fault = own_agents::fault(self.agent, &all.collect());
-            found.errors.extend(fault.map(|why| format!("error: {id}: {why}")));
+            found.errors.extend(fault.map(|why| format!("{id}: {why}")));
         }
     }
 
@@ -263,7 +263,7 @@ impl Resource<'_> {
             let name = operation.attribute("name").unwrap_or_default();
             let action = action_of(operation, self.metadata);
             if action.is_none() && !ALWAYS.contains(&name) && !self.metadata.actions.is_empty() {
-                found.errors.push(format!("error: {id}: {agent} has no action `{name}`"));
+                found.errors.push(format!("{id}: {agent} has no action `{name}`"));
                 continue;
             }
             if name == "monitor"
@@ -271,7 +271,7 @@ impl Resource<'_> {
             {
                 let advised = action.and_then(|action| action.interval_ms).map(time);
                 let advised = advised.map_or_else(String::new, |time| format!(": the agent advises {time}"));
-                found.errors.push(format!("error: {id}: its monitor has no interval{advised}"));
+                found.errors.push(format!("{id}: its monitor has no interval{advised}"));
             }
             let Some(advised) = action.and_then(|action| action.timeout_ms) else { continue };
             let given = operation.attribute("timeout");
@@ -280,7 +280,7 @@ impl Resource<'_> {
                 .filter(|(_, given)| *given < advised)
             {
                 found.warnings.push(format!(
-                    "warning: {id}: {name} has a timeout of {text}; the agent advises {}",
+                    "{id}: {name} has a timeout of {text}; the agent advises {}",
                     time(advised)
                 ));
             }
@@ -303,7 +303,7 @@ impl Resource<'_> {
             {
                 let (given, advised) = (time(given), time(advised));
                 found.warnings.push(format!(
-                    "warning: {id}: {name} has the default timeout of {given}; the agent advises `op {name} timeout={advised}`"
+                    "{id}: {name} has the default timeout of {given}; the agent advises `op {name} timeout={advised}`"
                 ));
             }
         }
@@ -319,7 +319,7 @@ impl Resource<'_> {
                 self.owners.get(&(agent_parts(self.element), (name, value))).into_iter().flatten();
             if let Some(other) = owners.find(|other| **other != self.id) {
                 let value = if is_secret(name) { MASK } else { value };
-                found.warnings.push(format!("warning: {} and {other} both have {name}={value}", self.id));
+                found.warnings.push(format!("{} and {other} both have {name}={value}", self.id));
             }
         }
     }

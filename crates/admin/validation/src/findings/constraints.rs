@@ -23,7 +23,7 @@ pub(super) fn errors(before: &Cib, after: &Cib) -> Vec<String> {
     let [known, mut all] = [before, after].map(|cib| {
         let error = |one: Element<'_>| {
             let why = Pattern::parse(one.attribute("rsc-pattern")?).err()?;
-            Some(format!("error: {}: its pattern cannot be read: {why}", one.id()?))
+            Some(format!("{}: its pattern cannot be read: {why}", one.id()?))
         };
         cib.constraints().into_iter().flat_map(Element::children).filter_map(error).collect::<Vec<_>>()
     });
@@ -40,7 +40,7 @@ fn without_effect(cib: &Cib) -> Vec<String> {
         };
         let id = element.id()?;
         matches!(sets[..], [set] if !set.sequential()).then(|| {
-            format!("warning: {id}: this constraint has no effect, since its only set is not sequential: remove the parentheses")
+            format!("{id}: this constraint has no effect, since its only set is not sequential: remove the parentheses")
         })
     };
     cib.configured_constraints().filter_map(warning).collect()
@@ -67,12 +67,12 @@ fn apart_from_drbd(cib: &Cib) -> Vec<String> {
         }
         if !colocated.contains(top) {
             all.push(format!(
-                "warning: {id}: it may start where DRBD is not primary: add `colocation {top}-with-drbd inf: {top} {clone}:Promoted`"
+                "{id}: it may start where DRBD is not primary: add `colocation {top}-with-drbd inf: {top} {clone}:Promoted`"
             ));
         }
         if !ordered.contains(top) {
             all.push(format!(
-                "warning: {id}: it may start before DRBD is primary: add `order {top}-after-drbd Mandatory: {clone}:promote {top}:start`"
+                "{id}: it may start before DRBD is primary: add `order {top}-after-drbd Mandatory: {clone}:promote {top}:start`"
             ));
         }
     }
@@ -155,7 +155,7 @@ mod tests {
     fn only_a_new_pattern_that_cannot_be_read_is_an_error() {
         let [good, bad] =
             ["^(ip|lun)", "^(ip"].map(|pattern| san(&format!("location l '/{pattern}/' -inf: host1")));
-        assert_eq!(errors(&good, &bad), ["error: l: its pattern cannot be read: a `(` is not closed"]);
+        assert_eq!(errors(&good, &bad), ["l: its pattern cannot be read: a `(` is not closed"]);
         assert!(errors(&bad, &bad).is_empty() && errors(&bad, &good).is_empty());
     }
 

@@ -4,7 +4,12 @@ use hafen_cib::{Cib, Element, checks};
 use hafen_scheduler::date;
 use hafen_vm_definition::VmDefinition;
 
-const NO_DATE: &str = "is not a date; write one such as 2026-12-31 18:00:00";
+/// A value that is invalid, ignored or misinterpreted.
+struct ValueProblem {
+    text: String,
+    /// Whether it is a date that cannot be parsed. All other problems are warnings.
+    is_error: bool,
+}
 
 /// Returns an error for each VM definition, date and site file that cannot be parsed.
 pub(crate) fn errors(cib: &Cib) -> Vec<String> {
@@ -14,28 +19,25 @@ pub(crate) fn errors(cib: &Cib) -> Vec<String> {
         if matches!((vm.class(), vm.provider(), vm.agent_type()), ("ocf", "hafen", "libvirt" | "xen"))
             && VmDefinition::stored(cib, id).is_some_and(|guest| guest.is_err())
         {
-            all.push(format!("error: {id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
+            all.push(format!("{id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
         }
     }
-    all.extend(
-        problems(cib)
-            .filter(|(_, problem)| *problem == NO_DATE)
-            .map(|(what, problem)| format!("error: {what} {problem}")),
-    );
+    all.extend(problems(cib).filter(|problem| problem.is_error).map(|problem| problem.text));
     if hafen_site_config::Site::stored(cib).is_err() {
-        all.push("error: the property `site-file` cannot be read. `hafen site apply` sets it".to_owned());
+        all.push("the property `site-file` cannot be read. `hafen site apply` sets it".to_owned());
     }
     all
 }
 
 /// Returns the dates, ranges and numbers that are invalid, ignored or misinterpreted, each with its problem.
-fn problems(cib: &Cib) -> impl Iterator<Item = (String, &'static str)> {
+fn problems(cib: &Cib) -> impl Iterator<Item = ValueProblem> {
     cib.configuration().into_iter().flat_map(Element::descendants).flat_map(|element| {
         element.attributes().filter_map(move |(name, value)| {
             let is_pair = element.name() == "nvpair" && name == "value";
             let name = if is_pair { element.attribute("name").unwrap_or(name) } else { name };
             let problem = problem(element, name, value)?;
-            Some((format!("{}: `{name}={value}`", element.id().unwrap_or_default()), problem))
+            let text = format!("{}: `{name}={value}` {problem}", element.id().unwrap_or_default());
+            Some(ValueProblem { text, is_error: is_date(element, name) && date::parse(value, 0).is_none() })
         })
     })
 }
@@ -45,7 +47,7 @@ pub fn misread_values(cib: &Cib) -> Vec<String> {
     let of_options =
         checks::check_fallbacks(cib).into_iter().map(|one| format!("{}; {}", one.problem, one.hint));
     problems(cib)
-        .map(|(what, problem)| format!("{what} {problem}"))
+        .map(|problem| problem.text)
         .chain(checks::wrong_values(cib))
         .chain(of_options)
         .collect()
@@ -53,20 +55,23 @@ pub fn misread_values(cib: &Cib) -> Vec<String> {
 
 /// Returns the problems that are not errors.
 pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
-    let lesser = problems(cib).filter(|(_, problem)| *problem != NO_DATE);
-    let mut all: Vec<String> = lesser.map(|(what, problem)| format!("warning: {what} {problem}")).collect();
+    let mut all: Vec<String> = problems(cib).filter(|problem| !problem.is_error).map(|problem| problem.text).collect();
     for one in cib.primitives().filter(|one| (one.provider(), one.agent_type()) == ("hafen", "replicas")) {
         if let Some(rate) = one.instance_attribute("sync_rate").filter(|rate| rate.parse::<u64>().is_err()) {
-            all.push(format!("warning: {}: `sync_rate={rate}` is ignored; write a whole number", one.id()));
+            all.push(format!("{}: `sync_rate={rate}` is ignored; write a whole number", one.id()));
         }
     }
     all
 }
 
+fn is_date(element: Element<'_>, name: &str) -> bool {
+    matches!((element.name(), name), ("date_expression", "start" | "end") | ("op" | "nvpair", "interval-origin"))
+}
+
 fn problem(element: Element<'_>, name: &str, value: &str) -> Option<&'static str> {
     match (element.name(), name) {
         (_, "id") => None,
-        ("date_expression", "start" | "end") | ("op" | "nvpair", "interval-origin") => date_problem(value),
+        _ if is_date(element, name) => date_problem(value),
         ("date_spec", "moon" | "yearsdays")
         | ("duration", "moon" | "yearsdays" | "monthdays" | "weekdays" | "weekyears") => {
             Some("is ignored; remove it")
@@ -86,7 +91,7 @@ fn problem(element: Element<'_>, name: &str, value: &str) -> Option<&'static str
 
 fn date_problem(text: &str) -> Option<&'static str> {
     if date::parse(text, 0).is_none() {
-        return Some(NO_DATE);
+        return Some("is not a date; write one such as 2026-12-31 18:00:00");
     }
     let clock = text.split([' ', 'T']).nth(1)?;
     let (_, offset) = clock.split_once(['+', '-'])?;

@@ -79,16 +79,14 @@ fn check_and_confirm(
         refuse_wrong_values(shell, &present, &wanted)?;
     }
     let mut found = Findings::of(&present, &wanted);
-    found.errors.extend(
-        fencings_after_maintenance(shell, &present, &wanted)?.iter().map(|text| format!("error: {text}")),
-    );
-    found.errors.iter().chain(&found.warnings).for_each(|line| eprintln!("{line}"));
+    found.errors.extend(fencings_after_maintenance(shell, &present, &wanted)?);
+    found.lines().iter().for_each(|line| eprintln!("{line}"));
     // A cluster rejects a schema violation even with force.
     if conforms(&present) && !conforms(&wanted) {
         shell
             .fail("this does not follow the schema of the configuration, and `force` does not change that")?;
     }
-    if !found.errors.is_empty() && !force {
+    if found.all_errors().next().is_some() && !force {
         let how = if shell.mode == Mode::Once { "`hafen crm -F ...`" } else { "`commit force`" };
         shell.fail(&format!("this configuration has errors: {how} applies it anyway"))?;
     }

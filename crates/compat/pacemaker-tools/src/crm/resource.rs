@@ -189,8 +189,8 @@ fn refuse_wrong_parameter(
     if !is_own || draft.set_value(wanted, value).is_err() {
         return Ok(());
     }
-    let errors = draft.cib(false).map(|after| Findings::of(&before, &after).errors).unwrap_or_default();
-    errors.first().map_or(Ok(()), |error| Err(Failed::usage(error.trim_start_matches("error: ").to_owned())))
+    let found = draft.cib(false).map(|after| Findings::of(&before, &after)).unwrap_or_default();
+    found.all_errors().next().map_or(Ok(()), |error| Err(Failed::usage(error.clone())))
 }
 
 /// Whether `id` is a bundle and `name` is an attribute of its container.
