@@ -8,9 +8,11 @@ use hafen_cib::{Cib, Document, checks, schema};
 pub use complaints::Complaint;
 use complaints::complaints;
 
+use crate::findings::{Findings, values};
+
 /// Returns the errors that should block a change, worded as by `crm_verify -VV`. Warnings, errors with a weaker fallback, and the
 /// state of hosts do not count.
-pub(crate) fn errors(cib: &Cib) -> Findings {
+pub fn errors(cib: &Cib) -> Findings {
     let report = check_document(cib.document().clone());
     let counts = |complaint: &&Complaint| complaint.is_error && !complaint.is_weakened && !complaint.of_state;
     if !report.invalid || report.conforms && !report.complaints.iter().any(|one| counts(&one)) {

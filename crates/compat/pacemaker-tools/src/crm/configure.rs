@@ -408,7 +408,7 @@ pub(super) fn tempfile(content: &str, ending: &str) -> std::io::Result<tempfile:
 }
 
 pub(super) fn verify(shell: &mut Shell, _words: &[String]) -> Outcome {
-    let mistakes = hafen_validation::verify::errors(&shell.draft()?.work);
+    let mistakes = hafen_validation::verify::errors(&shell.draft()?.work).lines();
     mistakes.iter().for_each(|mistake| eprintln!("{mistake}"));
     if mistakes.is_empty() { Ok(()) } else { Err(ExitCode::FAILURE) }
 }
