@@ -102,15 +102,15 @@ fn wrong_input_is_65_or_66_before_anything_is_asked() {
     let file = folder.path().join("cib.xml");
     std::fs::write(&file, "<cib>\n <a></b>\n</cib>").expect("written");
     let path = file.to_str().expect("text");
-    let (status, result) = refusal(&["config", "load", path]);
-    assert_eq!(status, 65, "{result}");
-    assert!(result.contains("cib.xml") && result.contains('2'), "names the line: {result}");
-    let (status, result) = refusal(&["config", "load", "/nonexistent/cib.xml"]);
-    assert_eq!(status, 66, "{result}");
-    let (status, result) = refusal(&["vm", "create", "9", "--disk", "/x"]);
-    assert_eq!(status, 65, "{result}");
-    let (status, result) = refusal(&["vm", "migrate", "vm1", "host1", "--until", "yesterday"]);
-    assert_eq!(status, 65, "{result}");
+    let (status, stderr) = refusal(&["config", "load", path]);
+    assert_eq!(status, 65, "{stderr}");
+    assert!(stderr.contains("cib.xml") && stderr.contains('2'), "names the line: {stderr}");
+    let (status, stderr) = refusal(&["config", "load", "/nonexistent/cib.xml"]);
+    assert_eq!(status, 66, "{stderr}");
+    let (status, stderr) = refusal(&["vm", "create", "9", "--disk", "/x"]);
+    assert_eq!(status, 65, "{stderr}");
+    let (status, stderr) = refusal(&["vm", "migrate", "vm1", "host1", "--until", "yesterday"]);
+    assert_eq!(status, 65, "{stderr}");
 }
 
 #[test]
