@@ -22,6 +22,7 @@ pub mod networkd;
 mod plan;
 pub mod pools;
 mod read;
+mod released_texts;
 pub mod san;
 mod stored;
 mod table;

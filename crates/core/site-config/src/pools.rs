@@ -202,7 +202,7 @@ pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut F
         let [(_, disk)] = multipath::found(site, lun, facts)[..] else { continue };
         let holds = match &disk.content {
             Some(Content::Group(found, true)) if found == group => continue,
-            Some(Content::Other(what)) if group.is_empty() && what == "data (ocfs2)" => continue,
+            Some(content) if group.is_empty() && *content == Content::data("ocfs2") => continue,
             Some(Content::Empty) => None,
             Some(Content::Replica) => Some("a copy of DRBD".to_owned()),
             Some(Content::Group(found, false)) if found == group && !erase.contains(lun) => {

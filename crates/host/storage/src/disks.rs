@@ -158,7 +158,7 @@ fn content(device: &str) -> Option<Content> {
             }
         }
         Some(kind @ ("gpt" | "dos" | "PMBR")) => Content::Other(format!("a partition table ({kind})")),
-        Some(kind) => Content::Other(format!("data ({kind})")),
+        Some(kind) => Content::data(kind),
         None if head.iter().all(|byte| *byte == 0) => Content::Empty,
         None => Content::Other("data of an unknown kind".to_owned()),
     })
