@@ -29,7 +29,7 @@ impl Catalogue for Agents {
 
 fn at_level(level: &'static Level, line: &str) -> Vec<String> {
     let cib = Cib::parse(CIB).expect("it parses");
-    let found = complete(level, line, Known { cib: &cib, agents: &Agents });
+    let found = complete(level, line, CompletionData { cib: &cib, agents: &Agents });
     let part = line.get(found.span.start..).expect("a place in the line");
     assert!(found.candidates.iter().all(|one| one.text.starts_with(part)), "{line}: {found:?}");
     found.candidates.into_iter().map(|one| one.text).collect()
