@@ -55,10 +55,10 @@ const RESTART_PAUSE: Duration = Duration::from_millis(100);
 
 /// Returns how long a tool may wait for the daemon: two thirds of the calling agent's timeout. `None` outside an agent, or if no
 /// executor's socket is next to the daemon's.
-fn agents_patience(socket: &Path) -> Option<Duration> {
+fn agent_wait_limit(socket: &Path) -> Option<Duration> {
     let timeout_ms: u64 = std::env::var("OCF_RESKEY_CRM_meta_timeout").ok()?.parse().ok()?;
-    let patience = Duration::from_millis(timeout_ms / 3 * 2).min(RESTART_WAIT_MAXIMUM);
-    socket.with_file_name("executor.sock").exists().then_some(patience)
+    let limit = Duration::from_millis(timeout_ms / 3 * 2).min(RESTART_WAIT_MAXIMUM);
+    socket.with_file_name("executor.sock").exists().then_some(limit)
 }
 
 fn open(path: &Path, patient_until: Option<Instant>) -> Result<BufReader<UnixStream>, ClientError> {
@@ -82,7 +82,7 @@ impl Client {
     /// Like [`Client::connect`], for a tool that agents call. Inside an agent it waits for a restarting daemon, since an error
     /// would fail a healthy resource.
     pub fn connect_as_tool(path: &Path, timeout: Duration) -> Result<Self, ClientError> {
-        Self::connect_until(path, timeout, agents_patience(path).map(|patience| Instant::now() + patience))
+        Self::connect_until(path, timeout, agent_wait_limit(path).map(|limit| Instant::now() + limit))
     }
 
     fn connect_until(
@@ -267,8 +267,8 @@ impl Client {
     fn refused_or(&mut self, error: io::Error) -> ClientError {
         let is_closed = matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset);
         // Any refusal is already in the socket's buffer.
-        let said = is_closed.then(|| self.receive(Some(Instant::now() + LAST_WORD_TIMEOUT)));
-        match said {
+        let last_message = is_closed.then(|| self.receive(Some(Instant::now() + LAST_WORD_TIMEOUT)));
+        match last_message {
             Some(Ok(Numbered { body: Reply::Failed(failure), .. })) => ClientError::Refused(failure),
             _ => self.broken(error),
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 pub use connection::{CTIME, Client, EventStream, Hangup, written_now};
 pub use error::ClientError;
-pub use waiting::{Waiting, tell_waits};
+pub use waiting::{Waiting, report_waits};
 
 /// Default path of the daemon's socket.
 pub const SOCKET_PATH: &str = "/run/hafen/daemon.sock";

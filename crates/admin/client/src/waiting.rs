@@ -13,7 +13,7 @@ const MOMENT: Duration = Duration::from_secs(2);
 static TELLS: AtomicBool = AtomicBool::new(false);
 
 /// Turns the messages on standard error on or off for this process. Daemons and full-screen programs have them off.
-pub fn tell_waits(tells: bool) {
+pub fn report_waits(tells: bool) {
     TELLS.store(tells, Ordering::Relaxed);
 }
 
@@ -52,13 +52,13 @@ fn tell(mut what: impl FnMut() -> String + Send + 'static) -> Option<Sender<()>>
     let (end, ended) = mpsc::channel();
     // If the thread cannot be started, only the messages are missing.
     let _ = thread::Builder::new().name("waiting".to_owned()).spawn(move || {
-        let mut told = String::new();
+        let mut printed = String::new();
         while ended.recv_timeout(MOMENT) == Err(RecvTimeoutError::Timeout) {
             let text = what();
             let goes_on = ended.try_recv() == Err(TryRecvError::Empty) && TELLS.load(Ordering::Relaxed);
-            if goes_on && text != told && !text.is_empty() {
+            if goes_on && text != printed && !text.is_empty() {
                 let _ = writeln!(io::stderr(), "Waiting for {text} ...");
-                told = text;
+                printed = text;
             }
         }
     });

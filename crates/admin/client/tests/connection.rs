@@ -10,7 +10,7 @@ use std::time::Duration;
 use hafen_api::{Event, Failure, Numbered, Reply, Request, StatusReport};
 use hafen_client::{Client, ClientError};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct FakeDaemon {
     folder: tempfile::TempDir,
@@ -56,7 +56,7 @@ fn answers_are_matched_by_number() {
         let report = StatusReport { host: "host1".into(), ..StatusReport::default() };
         say(stream, request.number, Reply::Status(Box::new(report)));
     });
-    let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
+    let mut client = Client::connect(&daemon.path(), TIMEOUT).expect("connected");
     for _ in 0..3 {
         assert_eq!(client.status().expect("a status").host, "host1");
     }
@@ -74,7 +74,7 @@ fn a_refusal_says_what_to_do() {
         };
         say(stream, request.number, Reply::Failed(failure));
     });
-    let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
+    let mut client = Client::connect(&daemon.path(), TIMEOUT).expect("connected");
     let error = client.change(Vec::new(), false, "test").expect_err("refused");
     assert_eq!(error.kind().as_str(), "no-quorum");
     assert_eq!(error.to_string(), "1 of 3 hosts is here. Start more hosts");
@@ -86,7 +86,7 @@ fn a_daemon_that_ends_leaves_the_outcome_open() {
         stream.write_all(b"{\"number\":1,").expect("half an answer");
         stream.shutdown(std::net::Shutdown::Both).expect("shut");
     });
-    let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
+    let mut client = Client::connect(&daemon.path(), TIMEOUT).expect("connected");
     let error = client.cib(false).expect_err("broken");
     assert!(matches!(error, ClientError::Broken { .. }), "{error}");
     assert_eq!(error.kind().as_str(), "unknown-outcome");
@@ -100,13 +100,13 @@ fn silence_ends_after_the_time_limit() {
 }
 
 #[test]
-fn nobody_there_is_told_from_nonsense() {
+fn a_missing_daemon_differs_from_an_invalid_reply() {
     let folder = tempfile::tempdir().expect("a folder");
-    let error = Client::connect(&folder.path().join("daemon.sock"), PATIENCE).expect_err("nobody");
+    let error = Client::connect(&folder.path().join("daemon.sock"), TIMEOUT).expect_err("nobody");
     assert_eq!(error.kind().as_str(), "no-daemon");
     assert!(error.to_string().contains("hafen lab up"), "{error}");
     let daemon = FakeDaemon::start(|stream, _| stream.write_all(b"{}\n").expect("the client listens"));
-    let mut client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
+    let mut client = Client::connect(&daemon.path(), TIMEOUT).expect("connected");
     assert_eq!(client.status().expect_err("nonsense").kind().as_str(), "version");
 }
 
@@ -118,7 +118,7 @@ fn events_end_with_the_last_one() {
         }
         say(stream, request.number, Reply::Done { note: None });
     });
-    let client = Client::connect(&daemon.path(), PATIENCE).expect("connected");
+    let client = Client::connect(&daemon.path(), TIMEOUT).expect("connected");
     let events: Result<Vec<_>, _> = client.events(None, false).expect("a stream").collect();
     let numbers: Vec<u64> = events.expect("events").iter().map(|event| event.number).collect();
     assert_eq!(numbers, [1, 2, 3]);

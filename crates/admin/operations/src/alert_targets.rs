@@ -83,7 +83,7 @@ pub struct Webhook {
 
 /// A target as found in the configuration, which may have been edited by hand.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Configured {
+pub struct ConfiguredTarget {
     /// The target's id in the configuration.
     pub name: String,
     /// False with the meta attribute `enabled=false`.
@@ -337,13 +337,13 @@ impl Target {
 
 /// The targets of a configuration. Attribute sets with rules are ignored.
 #[must_use]
-pub fn configured(cib: &Cib) -> Vec<Configured> {
+pub fn configured(cib: &Cib) -> Vec<ConfiguredTarget> {
     let read = |alert: Element<'_>| {
         let no_rules = |_: Element<'_>| false;
         let meta = Pairs::of(alert, "meta_attributes", None, &no_rules);
         let (name, kind) = (alert.id()?, meta.get(TYPE)?);
         let transport = Transport::read(kind, &Pairs::of(alert, "instance_attributes", None, &no_rules));
-        Some(Configured {
+        Some(ConfiguredTarget {
             name: name.to_owned(),
             enabled: meta.get("enabled").and_then(parse_boolean) != Some(false),
             target: transport.and_then(|transport| Target::new(name, transport)),

@@ -6,7 +6,7 @@ use hafen_cib::{Cib, Element, NodeId, PairIds};
 use hafen_scheduler::bundles::primitive_on;
 
 use crate::cluster::now;
-use crate::{Cluster, Failure, Transient};
+use crate::{Cluster, Failure, TransientChange};
 
 /// The kind of object that an attribute belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl Scope {
 
 /// The owner of attributes: a scope, and a host if the scope needs one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Holder {
+pub struct AttributeOwner {
     pub scope: Scope,
     /// `None` if the scope does not belong to a host.
     pub host: Option<Host>,
@@ -74,7 +74,7 @@ pub struct Attribute {
     pub set: String,
 }
 
-impl Holder {
+impl AttributeOwner {
     /// Returns the holder for a scope. `host` is ignored if the scope does not belong to a host.
     ///
     /// # Errors
@@ -221,23 +221,23 @@ fn only<'a>(name: &str, found: &'a [Attribute]) -> Result<Option<&'a Attribute>,
 
 impl Cluster {
     /// Returns the holder for a scope. `host` is ignored if the scope does not belong to a host.
-    pub fn holder(&mut self, scope: Scope, host: &str) -> Result<Holder, Failure> {
+    pub fn holder(&mut self, scope: Scope, host: &str) -> Result<AttributeOwner, Failure> {
         // Do not read the CIB: a user may be allowed to set an option but not to read it.
         if !scope.is_of_host() {
-            return Ok(Holder { scope, host: None });
+            return Ok(AttributeOwner { scope, host: None });
         }
         let cib = self.cib(false)?;
         // A bundle's node is not in the `nodes` section. Its id is its name.
         if scope == Scope::Transient && node(&cib, host).is_none() && primitive_on(&cib, host).is_some() {
-            return Ok(Holder { scope, host: Some(Host { name: host.to_owned(), id: host.to_owned() }) });
+            return Ok(AttributeOwner { scope, host: Some(Host { name: host.to_owned(), id: host.to_owned() }) });
         }
-        Holder::find(&cib, scope, host)
+        AttributeOwner::find(&cib, scope, host)
     }
 
     /// Sets an attribute (`value++` and `value+=N` add to a number).
     pub fn set_attribute(
         &mut self,
-        holder: &Holder,
+        holder: &AttributeOwner,
         ids: PairIds<'_>,
         name: &str,
         value: &str,
@@ -247,7 +247,7 @@ impl Cluster {
                 self.ask_about(|cib| holder.put(cib, PairIds::default(), name, value))?;
             }
             let host = Some(host.name.as_str());
-            return self.set_transient(&Transient { host, name, value: Some(value), ..Transient::default() });
+            return self.set_transient(&TransientChange { host, name, value: Some(value), ..TransientChange::default() });
         }
         self.change(|cib| {
             only(name, &holder.named(cib, name, ids))?;
@@ -259,13 +259,13 @@ impl Cluster {
     /// Deletes an attribute, and returns it. Returns `None` if it was absent, or was a transient attribute of a running cluster.
     pub fn delete_attribute(
         &mut self,
-        holder: &Holder,
+        holder: &AttributeOwner,
         ids: PairIds<'_>,
         name: &str,
     ) -> Result<Option<Attribute>, Failure> {
         if let (Scope::Transient, Some(host), true) = (holder.scope, &holder.host, self.client().is_some()) {
             let host = Some(host.name.as_str());
-            self.set_transient(&Transient { host, name, ..Transient::default() })?;
+            self.set_transient(&TransientChange { host, name, ..TransientChange::default() })?;
             return Ok(None);
         }
         self.change(|cib| {
@@ -354,7 +354,7 @@ mod tests {
              <nvpair id=\"n\" name=\"batch-limit\" value=\"1\"/></cluster_property_set></crm_config>",
         );
         let mut cib = Cib::parse(&other).expect("sound");
-        let holder = Holder { scope: Scope::Cluster, host: None };
+        let holder = AttributeOwner { scope: Scope::Cluster, host: None };
         holder.put(&mut cib, PairIds::default(), "batch-limit", "2");
         holder.put(&mut cib, PairIds::default(), "maintenance-mode", "true");
         let found = holder.attributes(&cib);
@@ -365,9 +365,9 @@ mod tests {
     #[test]
     fn attributes_are_found_where_they_stand() {
         let cib = source();
-        let found = Holder::find(&cib, Scope::Host, "host1").expect("it is there").attributes(&cib);
+        let found = AttributeOwner::find(&cib, Scope::Host, "host1").expect("it is there").attributes(&cib);
         assert_eq!((found[0].id.as_str(), found[0].set.as_str()), ("nodes-1-rack", "nodes-1"));
-        assert!(Holder::find(&cib, Scope::Cluster, "host1").expect("one").attributes(&cib).is_empty());
-        assert!(matches!(Holder::find(&cib, Scope::Host, "host9"), Err(Failure::NoSuchHost(_))));
+        assert!(AttributeOwner::find(&cib, Scope::Cluster, "host1").expect("one").attributes(&cib).is_empty());
+        assert!(matches!(AttributeOwner::find(&cib, Scope::Host, "host9"), Err(Failure::NoSuchHost(_))));
     }
 }

@@ -7,7 +7,7 @@ use hafen_fix::{Fix, Hint};
 use hafen_scheduler::{ResourceStatus, resource_statuses};
 
 use crate::cluster::now;
-use crate::{Cluster, Detection, Failure};
+use crate::{Cluster, DetectionTimes, Failure};
 
 /// Limit of names in the list of resources that stay down.
 const NAMES_MAXIMUM: usize = 10;
@@ -33,12 +33,12 @@ impl Cluster {
     pub fn budgets(
         &mut self,
         hosts: &[&str],
-        detection: Result<Detection, String>,
+        detection: Result<DetectionTimes, String>,
     ) -> Result<Vec<Budget>, Failure> {
         let cib = self.cib(true)?;
         let mut timings = detection.as_ref().map_or_else(
             |_| Timings::default(),
-            |&Detection { token_ms, consensus_ms, quorum_known_ms }| Timings {
+            |&DetectionTimes { token_ms, consensus_ms, quorum_known_ms }| Timings {
                 token_ms,
                 consensus_ms,
                 quorum_known_ms,

@@ -13,9 +13,9 @@ use hafen_vm_config::{free_id, virtual_machines};
 use hafen_vm_definition::VmDefinition;
 
 use crate::cluster::now;
-use crate::guests::{Hosts, fill_host};
-use crate::hypervisor::{Facts, Question, Session};
-use crate::{Cluster, Failure, Passing, Wish, reconfigured};
+use crate::vms::{Hosts, fill_host};
+use crate::hypervisor::{HypervisorFacts, HypervisorRequest, Session};
+use crate::{Cluster, Failure, TemporaryConstraint, MoveOptions, reconfigured};
 
 /// Limit of shortfalls that get advice, since each takes several plans.
 const ADVISED_MAXIMUM: usize = 8;
@@ -85,7 +85,7 @@ pub(crate) fn admit(client: &mut Client, before: &Cib, after: &Cib) -> Result<()
 impl Cluster {
     /// Fills in the utilization of a host with a hypervisor.
     pub fn measure_host(&mut self, host: &str) -> Result<(), Failure> {
-        let facts: Facts = Session::open(self.running()?, host)?.ask(&Question::Facts)?;
+        let facts: HypervisorFacts = Session::open(self.running()?, host)?.ask(&HypervisorRequest::Facts)?;
         if facts.hypervisors.is_empty() {
             return Ok(());
         }
@@ -176,9 +176,9 @@ impl Cluster {
 
     /// Carries out one move from `balance` and waits for it. Leaves no constraint.
     pub fn shift(&mut self, ProposedMove { resource, to, .. }: &ProposedMove) -> Result<(), Failure> {
-        let wish = Wish { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..Wish::default() };
-        let Some(moving) = self.move_to(resource, to, &wish)?.moving() else { return Ok(()) };
-        let passing = Passing::new(moving, &self.cib(false)?);
+        let options = MoveOptions { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..MoveOptions::default() };
+        let Some(moving) = self.move_to(resource, to, &options)?.moving() else { return Ok(()) };
+        let passing = TemporaryConstraint::new(moving, &self.cib(false)?);
         let status = self.quiet(&format!("{resource} to reach {to}"), MOVE_SECONDS)?;
         self.change_unasked(|cib| Ok::<_, Failure>(passing.remove_from(cib)))?;
         if status.resources.iter().any(|one| one.id == *resource && one.hosts == [to.as_str()]) {

@@ -11,17 +11,17 @@ use hafen_cib::{Cib, Patchset, acl};
 use hafen_client::{Client, ClientError};
 
 use crate::capacity::admit;
-use crate::consent::{Consent, Unasked, fencings_after_maintenance, reconfigured};
+use crate::consent::{Consent, AlwaysConsent, fencings_after_maintenance, reconfigured};
 use crate::rights::refuse_beyond_role;
 use crate::validity::{count, fault, stays_valid};
-use crate::{Failure, Named, Refusal};
+use crate::{Failure, ResourceLookup, Refusal};
 
 /// Limit of attempts when concurrent changes keep coming first.
 const ATTEMPTS: u32 = 100;
 
 /// A running cluster, a CIB file or a draft.
 pub struct Cluster {
-    place: Place,
+    place: Backend,
     /// The user and program that changes are recorded under.
     origin: String,
     consent: Box<dyn Consent>,
@@ -37,7 +37,7 @@ enum Checks {
     All,
 }
 
-enum Place {
+enum Backend {
     /// The cluster's daemon on a host.
     Daemon(Box<Client>),
     /// A file that no other process changes, and the user whose ACLs apply. `None` means root.
@@ -47,26 +47,26 @@ enum Place {
 }
 
 impl Cluster {
-    fn new(place: Place) -> Self {
-        Self { place, origin: "hafen".to_owned(), consent: Box::new(Unasked), note: None }
+    fn new(place: Backend) -> Self {
+        Self { place, origin: "hafen".to_owned(), consent: Box::new(AlwaysConsent), note: None }
     }
 
     /// Works on a running cluster through the daemon of one of its hosts.
     #[must_use]
     pub fn of_daemon(client: Client) -> Self {
-        Self::new(Place::Daemon(Box::new(client)))
+        Self::new(Backend::Daemon(Box::new(client)))
     }
 
     /// Works on a CIB file, after validating it.
     pub fn of_file(path: PathBuf) -> Result<Self, Failure> {
         valid_cib(&path, &read(&path)?)?;
-        Ok(Self::new(Place::File(path, None)))
+        Ok(Self::new(Backend::File(path, None)))
     }
 
     /// Works on a copy. If it includes a cluster's status, it can preview operations.
     #[must_use]
     pub fn of_draft(cib: Cib) -> Self {
-        Self::new(Place::Draft(Box::new(cib), None))
+        Self::new(Backend::Draft(Box::new(cib), None))
     }
 
     /// Sets the user and program that changes are recorded under.
@@ -97,16 +97,16 @@ impl Cluster {
     /// Continues with the permissions of another user.
     pub fn act_as(&mut self, user: User) {
         match &mut self.place {
-            Place::File(_, own) | Place::Draft(_, own) => *own = Some(user),
-            Place::Daemon(client) => client.act_as(&user.name),
+            Backend::File(_, own) | Backend::Draft(_, own) => *own = Some(user),
+            Backend::Daemon(client) => client.act_as(&user.name),
         }
     }
 
     /// The connection to the daemon. `None` for a file or a draft.
     pub fn client(&mut self) -> Option<&mut Client> {
         match &mut self.place {
-            Place::Daemon(client) => Some(client),
-            Place::File(..) | Place::Draft(..) => None,
+            Backend::Daemon(client) => Some(client),
+            Backend::File(..) | Backend::Draft(..) => None,
         }
     }
 
@@ -131,11 +131,11 @@ impl Cluster {
     }
 
     pub(crate) fn is_draft(&self) -> bool {
-        matches!(self.place, Place::Draft(..))
+        matches!(self.place, Backend::Draft(..))
     }
 
     pub(crate) fn replace_draft(&mut self, cib: Cib) {
-        if let Place::Draft(own, _) = &mut self.place {
+        if let Backend::Draft(own, _) = &mut self.place {
             **own = cib;
         }
     }
@@ -156,27 +156,27 @@ impl Cluster {
     /// Returns the user if ACLs restrict them. Always `None` for a daemon, which enforces ACLs itself.
     fn restricted(&self, cib: &Cib) -> Option<&User> {
         match &self.place {
-            Place::File(_, user) | Place::Draft(_, user) => {
+            Backend::File(_, user) | Backend::Draft(_, user) => {
                 user.as_ref().filter(|user| acl::applies(cib, user))
             }
-            Place::Daemon(_) => None,
+            Backend::Daemon(_) => None,
         }
     }
 
     fn whole(&mut self, status: bool) -> Result<Cib, Failure> {
         let xml = match &mut self.place {
-            Place::Draft(cib, _) => return Ok((**cib).clone()),
-            Place::File(path, _) => read(path)?,
-            Place::Daemon(client) => client.cib(status)?,
+            Backend::Draft(cib, _) => return Ok((**cib).clone()),
+            Backend::File(path, _) => read(path)?,
+            Backend::Daemon(client) => client.cib(status)?,
         };
         Cib::parse(&xml).map_err(|error| Failure::Unreadable(error.to_string()))
     }
 
     /// Returns the CIB with its status, and the result of looking up `resource` in it.
-    pub(crate) fn named(&mut self, resource: &str) -> Result<(Cib, Named), Failure> {
+    pub(crate) fn named(&mut self, resource: &str) -> Result<(Cib, ResourceLookup), Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
-        let named = Named::find(&cib, now(), resource, false);
+        let named = ResourceLookup::find(&cib, now(), resource, false);
         Ok((cib, named))
     }
 
@@ -220,17 +220,17 @@ impl Cluster {
             let value = outcome?;
             stays_valid(&before, &after)?;
             match &mut self.place {
-                Place::File(path, _) => {
+                Backend::File(path, _) => {
                     count(&before, &mut after);
                     write(path, &after)?;
                     return Ok(value);
                 }
-                Place::Draft(cib, _) => {
+                Backend::Draft(cib, _) => {
                     count(&before, &mut after);
                     **cib = after;
                     return Ok(value);
                 }
-                Place::Daemon(client) => {
+                Backend::Daemon(client) => {
                     after.refresh_digest();
                     let patchset = Patchset::diff(&before, &after);
                     if patchset.changes().next().is_none() {
@@ -265,7 +265,7 @@ impl Cluster {
             let edited = hafen_api::edited(cib, &edits);
             edited.map_err(|failure| Failure::Daemon(ClientError::Refused(failure)))
         };
-        let Place::Daemon(client) = &mut self.place else {
+        let Backend::Daemon(client) = &mut self.place else {
             return self.change(|cib| {
                 *cib = edited(cib)?;
                 Ok(())

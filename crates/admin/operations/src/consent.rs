@@ -21,9 +21,9 @@ pub trait Consent: Send {
 
 /// Asks for no confirmation. The caller has its own checks.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Unasked;
+pub struct AlwaysConsent;
 
-impl Consent for Unasked {
+impl Consent for AlwaysConsent {
     fn is_asked(&self) -> bool {
         false
     }

@@ -6,11 +6,11 @@ use hafen_api::{FailuresOf, Request};
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::ResourceStatus;
 
-use crate::{Cluster, Failure, Named, hosts};
+use crate::{Cluster, Failure, ResourceLookup, hosts};
 
 /// The scope of a cleanup.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Forget {
+pub struct CleanupScope {
     /// Only on this host.
     pub host: Option<String>,
     /// The failures to clear. `None` clears the whole history.
@@ -28,7 +28,7 @@ impl Cluster {
     pub fn forget(
         &mut self,
         resource: Option<&str>,
-        what: &Forget,
+        what: &CleanupScope,
     ) -> Result<Vec<(String, String)>, Failure> {
         let (cib, named) = self.named(resource.unwrap_or_default())?;
         if resource.is_some() {
@@ -69,7 +69,7 @@ impl Cluster {
     }
 
     /// Marks a resource as failed on a host, as if a monitor had failed.
-    pub fn take_as_failed(&mut self, resource: &str, host: &str) -> Result<(), Failure> {
+    pub fn mark_failed(&mut self, resource: &str, host: &str) -> Result<(), Failure> {
         let (cib, named) = self.named(resource)?;
         hosts::known(&cib, host)?;
         let found = named.resource()?;
@@ -82,9 +82,9 @@ impl Cluster {
     }
 }
 
-impl Named {
+impl ResourceLookup {
     /// Returns the primitives of the named resource, or all primitives.
-    fn parts(&self, is_named: bool, what: &Forget) -> Vec<&ResourceStatus> {
+    fn parts(&self, is_named: bool, what: &CleanupScope) -> Vec<&ResourceStatus> {
         match is_named {
             true => self.primitives(what.alone),
             false => self.all.iter().filter(|part| part.is_primitive).collect(),
@@ -93,7 +93,7 @@ impl Named {
 
     /// Returns the histories that a cleanup would affect, as pairs of primitive and host.
     #[must_use]
-    pub fn places(&self, is_named: bool, what: &Forget) -> Vec<(String, String)> {
+    pub fn places(&self, is_named: bool, what: &CleanupScope) -> Vec<(String, String)> {
         let hosts = |part: &ResourceStatus| {
             let hosts = what.host.as_ref().map_or_else(|| part.known_on.clone(), |host| vec![host.clone()]);
             let id = part.id.clone();
@@ -105,7 +105,7 @@ impl Named {
 
 /// Returns a resource's names in histories, and a copy of the CIB without its failures.
 #[must_use]
-pub fn forgotten(named: &Named, cib: &Cib) -> (BTreeSet<String>, Cib) {
+pub fn forgotten(named: &ResourceLookup, cib: &Cib) -> (BTreeSet<String>, Cib) {
     let histories = named.primitives(false).iter().map(|part| part.history.clone()).collect();
     let after = without_failures(&histories, cib);
     (histories, after)

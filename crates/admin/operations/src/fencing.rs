@@ -32,7 +32,7 @@ impl Fence {
 
 /// The result of a drill that really fences a host.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Drilled {
+pub enum DrillResult {
     /// The record of the fencing. `None` if it did not end within the timeout.
     Fenced(Option<FenceRecord>),
     /// The host was not fenced. Holds the results of the device checks.
@@ -60,7 +60,7 @@ impl Cluster {
     }
 
     /// Tests a host's fence devices by fencing it.
-    pub fn drill(&mut self, host: &str, limit: Duration) -> Result<Drilled, Failure> {
+    pub fn drill(&mut self, host: &str, limit: Duration) -> Result<DrillResult, Failure> {
         self.ask(host, Request::FenceDrill { host: Some(host.to_owned()), real: true }, limit)
     }
 
@@ -71,19 +71,19 @@ impl Cluster {
         limit: Duration,
     ) -> Result<Option<FenceRecord>, Failure> {
         match self.ask(host, request, limit)? {
-            Drilled::Fenced(record) => Ok(record),
-            Drilled::Refused(_) => Ok(None),
+            DrillResult::Fenced(record) => Ok(record),
+            DrillResult::Refused(_) => Ok(None),
         }
     }
 
-    fn ask(&mut self, host: &str, request: Request, limit: Duration) -> Result<Drilled, Failure> {
+    fn ask(&mut self, host: &str, request: Request, limit: Duration) -> Result<DrillResult, Failure> {
         let client = self.running()?;
         let known: BTreeSet<String> =
             client.fence_history(Some(host))?.into_iter().map(|record| record.id).collect();
         if let Reply::FenceDrill { checks } = client.request(request)? {
-            return Ok(Drilled::Refused(checks));
+            return Ok(DrillResult::Refused(checks));
         }
-        Ok(Drilled::Fenced(client.fencing_ended(host, &known, limit)?))
+        Ok(DrillResult::Fenced(client.fencing_ended(host, &known, limit)?))
     }
 
     /// Acknowledges the alarms that a resource ran on two hosts. `*` means all resources.

@@ -41,7 +41,7 @@ pub const POWER_OFF: &str = "poweroff";
 
 /// A change of a transient attribute, which lasts until its host leaves the cluster.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Transient<'a> {
+pub struct TransientChange<'a> {
     /// `None` means the host that receives the request.
     pub host: Option<&'a str>,
     pub name: &'a str,
@@ -111,7 +111,7 @@ impl Cluster {
 
     fn end_transient(&mut self, host: &str, name: &str) -> Result<(), Failure> {
         if self.client().is_some() {
-            return self.set_transient(&Transient { host: Some(host), name, ..Transient::default() });
+            return self.set_transient(&TransientChange { host: Some(host), name, ..TransientChange::default() });
         }
         self.change(|cib| {
             let pairs: Vec<_> = transient(cib, host, name).map(Element::node).collect();
@@ -121,7 +121,7 @@ impl Cluster {
     }
 
     /// Changes a transient attribute.
-    pub fn set_transient(&mut self, attribute: &Transient<'_>) -> Result<(), Failure> {
+    pub fn set_transient(&mut self, attribute: &TransientChange<'_>) -> Result<(), Failure> {
         let request = Request::SetAttribute {
             host: attribute.host.map(str::to_owned),
             name: attribute.name.to_owned(),
@@ -199,7 +199,7 @@ impl Cluster {
         // Notify our own daemon last, since it may exit as soon as it has the attribute.
         present.sort_by_key(|host| host.name == status.host);
         for host in present {
-            self.set_transient(&Transient { host: Some(&host.name), name, value, ..Transient::default() })?;
+            self.set_transient(&TransientChange { host: Some(&host.name), name, value, ..TransientChange::default() })?;
         }
         Ok(absent.into_iter().map(|host| host.name).collect())
     }

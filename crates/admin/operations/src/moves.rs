@@ -6,11 +6,11 @@ use hafen_cib::{Cib, Element};
 use hafen_vm_config::format_until;
 
 use crate::restart::expiring::constraint_of;
-use crate::{Cluster, Failure, Named, hosts};
+use crate::{Cluster, Failure, ResourceLookup, hosts};
 
 /// The options of a move or a ban.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Wish {
+pub struct MoveOptions {
     /// Whether it applies to the promoted role rather than to where the resource runs.
     pub promoted: bool,
     /// When it expires, in seconds since the Unix epoch.
@@ -37,30 +37,30 @@ pub struct Move {
 
 impl Move {
     /// Plans a move to a host.
-    pub fn to(named: &Named, host: &str, wish: &Wish) -> Result<Self, Failure> {
-        let mut wanted = Self::of(named, wish)?;
+    pub fn to(named: &ResourceLookup, host: &str, options: &MoveOptions) -> Result<Self, Failure> {
+        let mut wanted = Self::of(named, options)?;
         let present = named.only_host().ok();
-        if present == Some(host) && !wish.keeps {
+        if present == Some(host) && !options.keeps {
             let (resource, host) = (wanted.resource, host.to_owned());
             return Err(Failure::AlreadyThere { resource, host });
         }
-        wanted.banned = present.filter(|present| wish.bans_present && *present != host).map(str::to_owned);
+        wanted.banned = present.filter(|present| options.bans_present && *present != host).map(str::to_owned);
         wanted.preferred = Some(host.to_owned());
         Ok(wanted)
     }
 
     /// Plans a ban from `host`, or by default from the resource's current host.
-    pub fn away(named: &Named, host: Option<&str>, wish: &Wish) -> Result<Self, Failure> {
-        let mut wanted = Self::of(named, wish)?;
+    pub fn away(named: &ResourceLookup, host: Option<&str>, options: &MoveOptions) -> Result<Self, Failure> {
+        let mut wanted = Self::of(named, options)?;
         let host = host.map_or_else(|| named.only_host(), Ok)?;
         wanted.banned = Some(host.to_owned());
         Ok(wanted)
     }
 
     /// Returns a move that has no hosts yet.
-    pub(crate) fn of(named: &Named, wish: &Wish) -> Result<Self, Failure> {
-        let end = wish.until.map(|until| format_until(until).ok_or(Failure::TooLate)).transpose()?;
-        let role = if wish.promoted { "Promoted" } else { "Started" };
+    pub(crate) fn of(named: &ResourceLookup, options: &MoveOptions) -> Result<Self, Failure> {
+        let end = options.until.map(|until| format_until(until).ok_or(Failure::TooLate)).transpose()?;
+        let role = if options.promoted { "Promoted" } else { "Started" };
         Ok(Self { resource: named.resource()?.name.clone(), role, end, preferred: None, banned: None })
     }
 
@@ -215,19 +215,19 @@ pub fn clear_moves(cib: &mut Cib, resource: &str, host: Option<&str>, over_at: O
 
 impl Cluster {
     /// Plans a move to a host, without applying it.
-    pub fn planned_move(&mut self, resource: &str, host: &str, wish: &Wish) -> Result<Move, Failure> {
+    pub fn planned_move(&mut self, resource: &str, host: &str, options: &MoveOptions) -> Result<Move, Failure> {
         let (cib, named) = self.named(resource)?;
         named.resource()?;
         hosts::known(&cib, host)?;
-        Move::to(&named, host, wish)
+        Move::to(&named, host, options)
     }
 
     /// Plans a ban from `host`, or by default from the resource's current host, without applying it.
-    pub fn planned_ban(&mut self, resource: &str, host: Option<&str>, wish: &Wish) -> Result<Move, Failure> {
+    pub fn planned_ban(&mut self, resource: &str, host: Option<&str>, options: &MoveOptions) -> Result<Move, Failure> {
         let (cib, named) = self.named(resource)?;
         named.resource()?;
         host.map_or(Ok(()), |host| hosts::known(&cib, host))?;
-        Move::away(&named, host, wish)
+        Move::away(&named, host, options)
     }
 
     /// Applies a planned move or ban.
@@ -239,16 +239,16 @@ impl Cluster {
     }
 
     /// Moves a resource to a host, and keeps it there until the move is cleared or expires.
-    pub fn move_to(&mut self, resource: &str, host: &str, wish: &Wish) -> Result<Move, Failure> {
-        let planned = self.planned_move(resource, host, wish)?;
+    pub fn move_to(&mut self, resource: &str, host: &str, options: &MoveOptions) -> Result<Move, Failure> {
+        let planned = self.planned_move(resource, host, options)?;
         self.check_move(resource, host)?;
         self.make_move(&planned)?;
         Ok(planned)
     }
 
     /// Bans a resource from `host`, or by default from its current host.
-    pub fn ban(&mut self, resource: &str, host: Option<&str>, wish: &Wish) -> Result<Move, Failure> {
-        let planned = self.planned_ban(resource, host, wish)?;
+    pub fn ban(&mut self, resource: &str, host: Option<&str>, options: &MoveOptions) -> Result<Move, Failure> {
+        let planned = self.planned_ban(resource, host, options)?;
         self.make_move(&planned)?;
         Ok(planned)
     }
@@ -286,11 +286,11 @@ mod tests {
     #[test]
     fn a_move_is_written_as_crm_resource_writes_it() {
         let mut cluster = cluster("");
-        cluster.move_to("vm1", "host2", &Wish::default()).expect("both exist");
+        cluster.move_to("vm1", "host2", &MoveOptions::default()).expect("both exist");
         let wanted =
             r#"<rsc_location id="cli-prefer-vm1" rsc="vm1" role="Started" node="host2" score="INFINITY"/>"#;
         assert_eq!(constraints(&mut cluster), wanted);
-        let ends = Wish { until: Some(END), ..Wish::default() };
+        let ends = MoveOptions { until: Some(END), ..MoveOptions::default() };
         cluster.move_to("vm1", "host1", &ends).expect("both exist");
         let wanted = r##"<rsc_location id="cli-prefer-vm1" rsc="vm1" role="Started"><rule id="cli-prefer-rule-vm1" score="INFINITY" boolean-op="and"><expression id="cli-prefer-expr-vm1" attribute="#uname" operation="eq" value="host1" type="string"/><date_expression id="cli-prefer-lifetime-end-vm1" operation="lt" end="2026-11-22 17:44:58Z"/></rule></rsc_location>"##;
         assert_eq!(constraints(&mut cluster), wanted);
@@ -304,7 +304,7 @@ mod tests {
             )
         };
         let mut cluster = cluster(&(ban("host1") + &ban("host2")));
-        cluster.move_to("vm1", "host2", &Wish::default()).expect("both exist");
+        cluster.move_to("vm1", "host2", &MoveOptions::default()).expect("both exist");
         let left = constraints(&mut cluster);
         assert!(left.contains("cli-ban-vm1-on-host1") && !left.contains("cli-ban-vm1-on-host2"), "{left}");
         assert_eq!(cluster.clear("vm1", Some("host2")).expect("there"), ["cli-prefer-vm1"]);
@@ -316,14 +316,14 @@ mod tests {
     fn what_does_not_exist_is_named_and_nothing_is_changed() {
         let mut cluster = cluster("");
         let mut refused = |resource: &str, host: &str, until| {
-            let wish = Wish { until, ..Wish::default() };
-            cluster.move_to(resource, host, &wish).expect_err("refused").to_string()
+            let options = MoveOptions { until, ..MoveOptions::default() };
+            cluster.move_to(resource, host, &options).expect_err("refused").to_string()
         };
         assert!(refused("vm2", "host1", None).contains("vm2"));
         assert!(refused("vm1", "host9", None).contains("host9"));
         assert!(refused("vm1", "host1", Some(i64::MAX)).contains("10000"));
         assert!(matches!(
-            cluster.ban("vm1", None, &Wish::default()),
+            cluster.ban("vm1", None, &MoveOptions::default()),
             Err(Failure::WhichHost { places: 0, .. })
         ));
         assert_eq!(constraints(&mut cluster), "");

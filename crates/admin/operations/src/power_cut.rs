@@ -8,7 +8,7 @@ use hafen_cib::{Cib, Element};
 use hafen_scheduler::score;
 
 use crate::capacity::set_value;
-use crate::{Cluster, Failure, Switch, Transient, switch};
+use crate::{Cluster, Failure, Switch, TransientChange, switch};
 
 /// The meta attribute of a resource that is stopped only until all hosts have booted.
 pub const STOPPED_UNTIL_BOOT: &str = "stopped-until-boot";
@@ -89,11 +89,11 @@ impl Cluster {
     /// Stops a VM until a user starts it, or all hosts have booted again.
     pub fn stop_until_boot(&mut self, vm: &str) -> Result<(), Failure> {
         for host in self.running()?.status()?.hosts.iter().filter(|host| host.is_member()) {
-            self.set_transient(&Transient {
+            self.set_transient(&TransientChange {
                 host: Some(&host.name),
                 name: NOT_BOOTED,
                 value: Some("true"),
-                ..Transient::default()
+                ..TransientChange::default()
             })?;
         }
         self.change(|cib| {

@@ -12,7 +12,7 @@ use hafen_scheduler::Leftover;
 use serde::Serialize;
 
 use crate::restart::expiring::Halt;
-use crate::{Condition, Picture};
+use crate::{Condition, ClusterSnapshot};
 
 pub use failures::failure_words;
 pub use hosts::{fencing_details, fencing_words};
@@ -29,7 +29,7 @@ pub enum Urgency {
     /// Something stays down, and the cluster does nothing more about it.
     Stuck,
     /// The cluster is recovering by itself.
-    Mending,
+    #[serde(rename = "mending")] Recovering,
     /// Nothing is down, but the next failure may cause an outage.
     Risk,
     /// A remnant of a past event.
@@ -39,7 +39,7 @@ pub enum Urgency {
 /// An action that a front end can offer for a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "do")]
-pub enum Act {
+pub enum OfferedAction {
     /// Move a resource to a host.
     Move { resource: String, host: String },
     /// Clear a resource's failures, so that it is probed again.
@@ -50,15 +50,15 @@ pub enum Act {
     ForgetFencings { host: String },
 }
 
-impl Act {
+impl OfferedAction {
     /// The label of the action.
     #[must_use]
     pub fn words(&self) -> String {
         match self {
-            Act::Move { resource, host } => format!("Move {resource} to {host}"),
-            Act::CleanUp { resource } => format!("Clean up {resource}"),
-            Act::Acknowledge { resource } => format!("Acknowledge the alarm for {resource}"),
-            Act::ForgetFencings { host } => format!("Delete the fencing history of {host}"),
+            OfferedAction::Move { resource, host } => format!("Move {resource} to {host}"),
+            OfferedAction::CleanUp { resource } => format!("Clean up {resource}"),
+            OfferedAction::Acknowledge { resource } => format!("Acknowledge the alarm for {resource}"),
+            OfferedAction::ForgetFencings { host } => format!("Delete the fencing history of {host}"),
         }
     }
 }
@@ -92,7 +92,7 @@ pub struct Problem {
     pub remedy: Option<Fix>,
     /// The action that resolves the problem immediately.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub act: Option<Act>,
+    pub act: Option<OfferedAction>,
     /// Further details, line by line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<String>,
@@ -149,9 +149,9 @@ impl Problem {
 /// Joins names for one line, and only counts those beyond the limit.
 pub fn names(ids: &[impl AsRef<str>]) -> String {
     let more = ids.len().saturating_sub(NAMES_MAXIMUM);
-    let told: Vec<&str> = ids.iter().take(NAMES_MAXIMUM).map(AsRef::as_ref).collect();
+    let listed: Vec<&str> = ids.iter().take(NAMES_MAXIMUM).map(AsRef::as_ref).collect();
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    told.join(", ") + &more
+    listed.join(", ") + &more
 }
 
 fn explain(resource: &str) -> Hint {
@@ -175,27 +175,27 @@ pub struct Overview<'p> {
 impl<'p> Overview<'p> {
     /// `moment` formats a time in milliseconds since the Unix epoch.
     #[must_use]
-    pub fn of(picture: &'p Picture, moment: &dyn Fn(u64) -> String) -> Self {
+    pub fn of(snapshot: &'p ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> Self {
         Self {
-            status: &picture.status,
-            headline: picture.headline(),
-            problems: problems(picture, moment),
-            pools: crate::pool_spaces(&picture.status),
+            status: &snapshot.status,
+            headline: snapshot.headline(),
+            problems: problems(snapshot, moment),
+            pools: crate::pool_spaces(&snapshot.status),
         }
     }
 }
 
 /// Returns all problems, the most urgent first. `moment` formats a time in milliseconds since the Unix epoch.
 #[must_use]
-pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Problem> {
-    let status = &picture.status;
+pub fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> Vec<Problem> {
+    let status = &snapshot.status;
     let mut all: Vec<Problem> = status
         .alarms
         .iter()
         .map(|alarm| {
             let (resource, cause) = (alarm.resource.clone(), alarm.summary());
             Problem {
-                act: Some(Act::Acknowledge { resource: resource.clone() }),
+                act: Some(OfferedAction::Acknowledge { resource: resource.clone() }),
                 fix: format!("Check its disks, then `hafen alarm ack {resource}`"),
                 since_ms: Some(alarm.since.saturating_mul(1000)),
                 resource: Some(resource),
@@ -213,15 +213,15 @@ pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Proble
     // A gap that concerns a lost host or remote node is reported in that node's row.
     let gaps = status.protection.iter().filter(|gap| gap.host.is_none());
     all.extend(gaps.map(unprotected));
-    all.extend(without_cluster(picture));
-    hosts::problems(picture, moment, &mut all);
-    remotes::problems(picture, moment, &mut all);
-    failures::problems(picture, moment, &mut all);
-    resources::problems(picture, &mut all);
-    all.extend(picture.forgotten_restarts().map(|halt| standing_still(halt, moment)));
+    all.extend(without_cluster(snapshot));
+    hosts::problems(snapshot, moment, &mut all);
+    remotes::problems(snapshot, moment, &mut all);
+    failures::problems(snapshot, moment, &mut all);
+    resources::problems(snapshot, &mut all);
+    all.extend(snapshot.forgotten_restarts().map(|halt| standing_still(halt, moment)));
     let warning = |text: &String| Problem::new(Urgency::Risk, Condition::Warn, "warning", text, "");
     all.extend(status.other_warnings().map(warning));
-    all.extend(picture.leftovers.iter().map(|one| left_over(one, picture.seen_at)));
+    all.extend(snapshot.leftovers.iter().map(|one| left_over(one, snapshot.seen_at)));
     // Within an urgency, problems that affect more resources come first. Otherwise the order above holds.
     all.sort_by_key(|problem| (problem.urgency, std::cmp::Reverse(problem.holds_up.len())));
     all
@@ -233,7 +233,7 @@ fn standing_still(halt: &Halt, moment: &dyn Fn(u64) -> String) -> Problem {
     let why = format!("it starts again by itself at {}", moment(halt.end.saturating_mul(1000)));
     let cause = format!("{name} is stopped for a restart");
     let hint = Fix::Clear { resource: name.clone() }.hint(|command| format!("{command} starts it now"));
-    let problem = Problem::new(Urgency::Mending, Condition::Busy, "restart", cause, why);
+    let problem = Problem::new(Urgency::Recovering, Condition::Busy, "restart", cause, why);
     Problem { resource: Some(name.clone()), ..problem.with_hint(hint) }
 }
 
@@ -263,8 +263,8 @@ fn unprotected(gap: &ProtectionGap) -> Problem {
 }
 
 /// Returns the problem that blocks the whole cluster: no contact, no quorum or no coordinator.
-fn without_cluster(picture: &Picture) -> Option<Problem> {
-    let status = &picture.status;
+fn without_cluster(snapshot: &ClusterSnapshot) -> Option<Problem> {
+    let status = &snapshot.status;
     let stuck =
         |kind, cause: String, why: &str| Problem::new(Urgency::Human, Condition::Wrong, kind, cause, why);
     let problem = if let Some(lost) = &status.bus_lost {
@@ -284,7 +284,7 @@ fn without_cluster(picture: &Picture) -> Option<Problem> {
     } else if status.coordinator.is_none() {
         let (cause, why) =
             ("no host coordinates", "the hosts are electing one, and nothing starts until then");
-        return Some(Problem::new(Urgency::Mending, Condition::Wrong, "no-coordinator", cause, why));
+        return Some(Problem::new(Urgency::Recovering, Condition::Wrong, "no-coordinator", cause, why));
     } else {
         return None;
     };
@@ -292,7 +292,7 @@ fn without_cluster(picture: &Picture) -> Option<Problem> {
     let fix = status.advice.iter().find(is_step).map(Advice::text).unwrap_or_default();
     Some(Problem {
         fix,
-        holds_up: picture.idle().map(|(resource, _)| resource.id.clone()).collect(),
+        holds_up: snapshot.idle().map(|(resource, _)| resource.id.clone()).collect(),
         ..problem
     })
 }

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::now;
 use crate::hosts::ends_of;
-use crate::passing::Aim;
-use crate::{Cluster, Failure, Forget, HostMode, Switch, Wish, rewriting};
+use crate::temporary_constraints::Goal;
+use crate::{Cluster, Failure, CleanupScope, HostMode, Switch, MoveOptions, rewriting};
 
 /// Limit of proposals that are applied together.
 pub const PROPOSALS_MAXIMUM: usize = 200;
@@ -191,17 +191,17 @@ impl Proposal {
         draft: &mut Cluster,
         records: &[ChangeRecord],
         present: &Cib,
-    ) -> Result<Option<Aim>, Failure> {
+    ) -> Result<Option<Goal>, Failure> {
         match self {
             Self::Move { resource, host, until } => {
                 let until = until.as_deref().map(|text| parse_until(text, now().cast_signed()));
                 let until = until.transpose().map_err(|error| Failure::NoTime(error.to_string()))?;
-                let wish = Wish { until, keeps: true, ..Wish::default() };
-                let is_passing = wish.until.is_none();
-                let moving = draft.move_to(resource, host, &wish)?.moving();
-                return Ok(moving.filter(|_| is_passing).map(Aim::Arrival));
+                let options = MoveOptions { until, keeps: true, ..MoveOptions::default() };
+                let is_passing = options.until.is_none();
+                let moving = draft.move_to(resource, host, &options)?.moving();
+                return Ok(moving.filter(|_| is_passing).map(Goal::Arrival));
             }
-            Self::Ban { resource, host } => draft.ban(resource, Some(host), &Wish::default()).map(drop),
+            Self::Ban { resource, host } => draft.ban(resource, Some(host), &MoveOptions::default()).map(drop),
             Self::Maintain { resource } => draft.switch(&[resource], Switch::Maintain).map(drop),
             Self::EndMaintenance { resource } => draft.switch(&[resource], Switch::EndMaintenance).map(drop),
             Self::Configure { text, replaces } => draft.change(|cib| rewriting::replace(cib, replaces, text)),
@@ -209,12 +209,12 @@ impl Proposal {
             Self::Start { resource } => draft.switch(&[resource], Switch::Start).map(drop),
             Self::Stop { resource } => draft.switch(&[resource], Switch::Stop).map(drop),
             Self::Restart { resource } => {
-                return draft.halt(resource).map(|halt| Some(Aim::Standstill(halt)));
+                return draft.halt(resource).map(|halt| Some(Goal::Standstill(halt)));
             }
             Self::Manage { resource } => draft.switch(&[resource], Switch::Manage).map(drop),
             Self::Unmanage { resource } => draft.switch(&[resource], Switch::Unmanage).map(drop),
             Self::CleanUp { resource, host } => {
-                draft.forget(Some(resource), &Forget { host: host.clone(), ..Forget::default() }).map(drop)
+                draft.forget(Some(resource), &CleanupScope { host: host.clone(), ..CleanupScope::default() }).map(drop)
             }
             Self::Online { host } => {
                 let ends = ends_of(&draft.cib(true)?, host);

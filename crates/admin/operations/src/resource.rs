@@ -7,7 +7,7 @@ use crate::Failure;
 
 /// The result of looking up a resource, together with all other resources.
 #[derive(Debug, Clone)]
-pub struct Named {
+pub struct ResourceLookup {
     /// All resources, parents before their children.
     pub all: Vec<ResourceStatus>,
     /// The index of the named resource in `all`. `None` if it does not exist.
@@ -16,7 +16,7 @@ pub struct Named {
     pub name: String,
 }
 
-impl Named {
+impl ResourceLookup {
     /// Finds a resource by its id, or by the name that a clone's instances share. That name counts if the instances are
     /// anonymous, or if `is_configuration` is set. `now` is in seconds since the Unix epoch.
     #[must_use]

@@ -11,12 +11,12 @@ pub(crate) mod expiring;
 
 use hafen_scheduler::ResourceStatus;
 
-pub use attended::{Attendant, Cause, Restart, Restored, Step, Stop, Unfinished};
+pub use attended::{RestartObserver, RestartErrorCause, Restart, RollbackOutcome, RestartProgress, StopSetting, RestartError};
 
-use crate::{Failure, Named};
+use crate::{Failure, ResourceLookup};
 
 /// Returns the resource that a restart stops. An instance cannot be stopped alone, so for a clone's member this is the clone.
-fn subject(named: &Named) -> Result<&ResourceStatus, Failure> {
+fn subject(named: &ResourceLookup) -> Result<&ResourceStatus, Failure> {
     named.within_clone().map_or_else(|| named.resource(), Ok)
 }
 

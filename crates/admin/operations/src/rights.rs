@@ -5,7 +5,7 @@ use hafen_cib::acl::roles::{self, Role};
 use hafen_cib::acl::{self, User};
 use hafen_client::ClientError;
 
-use crate::{Consent, Considered, Failure};
+use crate::{Consent, ChangePreview, Failure};
 
 /// Refuses a change that the user's predefined roles do not permit, so that no preview or confirmation comes before the daemon's
 /// refusal. A custom role may hide the ACLs from its user, so then only the daemon can decide.
@@ -40,7 +40,7 @@ pub fn administers(cib: &Cib, user: &User) -> bool {
     !acl::applies(cib, user) || acl::allowed(cib, &open, user).is_ok()
 }
 
-impl Considered {
+impl ChangePreview {
     /// Returns why a user may not make these changes. `None` if they may, or cannot read their own permissions.
     #[must_use]
     pub fn denied_to(&self, user: &User) -> Option<String> {
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
     use crate::rewriting::replace;
 
-    fn considered(change: &str) -> Considered {
+    fn change_preview(change: &str) -> ChangePreview {
         let text = "primitive a Dummy meta target-role=Started\nprimitive b Dummy\nproperty enable-acl=true\n\
             role starter read cib write meta:a:target-role\nacl_target ops starter\nrole all write cib\nacl_target boss all";
         let mut before = Cib::new();
@@ -73,7 +73,7 @@ mod tests {
         let mut after = before.clone();
         let id = change.split(' ').nth(1).filter(|id| before.document().by_id(id).is_some());
         replace(&mut after, &Vec::from_iter(id.map(str::to_owned)), change).expect("it fits");
-        Considered { before, after, ..Considered::default() }
+        ChangePreview { before, after, ..ChangePreview::default() }
     }
 
     fn user(name: &str) -> User {
@@ -82,22 +82,22 @@ mod tests {
 
     #[test]
     fn a_refusal_names_the_object_and_no_path() {
-        assert_eq!(considered("primitive a Dummy meta target-role=Stopped").denied_to(&user("ops")), None);
+        assert_eq!(change_preview("primitive a Dummy meta target-role=Stopped").denied_to(&user("ops")), None);
         for (change, words) in [
             ("primitive b Dummy meta target-role=Stopped", "ops may not change b."),
             ("primitive c Dummy", "ops may not create c."),
             ("location cli-ban-a-for-restart a -inf: n1", "ops may not restart, move or ban a."),
             ("property batch-limit=3", "ops may not change the options of the cluster."),
         ] {
-            let told = considered(change).denied_to(&user("ops")).unwrap_or_default();
-            assert!(told.starts_with(words), "{change}: {told}");
-            assert_eq!(considered(change).denied_to(&user("boss")), None);
+            let denial = change_preview(change).denied_to(&user("ops")).unwrap_or_default();
+            assert!(denial.starts_with(words), "{change}: {denial}");
+            assert_eq!(change_preview(change).denied_to(&user("boss")), None);
         }
     }
 
     #[test]
     fn giving_up_ones_own_rights_is_noticed() {
-        assert!(considered("acl_target boss starter").locks_out(&user("boss")));
-        assert!(!considered("acl_target ops all").locks_out(&user("boss")));
+        assert!(change_preview("acl_target boss starter").locks_out(&user("boss")));
+        assert!(!change_preview("acl_target ops all").locks_out(&user("boss")));
     }
 }

@@ -48,14 +48,14 @@ impl Switch {
 
 /// A member that a switch does not affect, since it has its own value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kept {
+pub struct UnaffectedMember {
     pub member: String,
     /// The meta attribute.
     pub name: &'static str,
     pub value: String,
 }
 
-impl std::fmt::Display for Kept {
+impl std::fmt::Display for UnaffectedMember {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "{} keeps its own {}={}", self.member, self.name, self.value)
     }
@@ -64,7 +64,7 @@ impl std::fmt::Display for Kept {
 impl Cluster {
     /// Switches resources, all of them or none. An instance of a clone switches the whole clone. Returns the members that keep
     /// their own values.
-    pub fn switch(&mut self, resources: &[&str], to: Switch) -> Result<Vec<Kept>, Failure> {
+    pub fn switch(&mut self, resources: &[&str], to: Switch) -> Result<Vec<UnaffectedMember>, Failure> {
         let ids = resources.iter().map(|id| id.split(':').next().unwrap_or(id)).collect::<Vec<_>>();
         self.change(|cib| {
             if let Some(unknown) = ids.iter().find(|id| cib.resource(id).is_none()) {
@@ -76,7 +76,7 @@ impl Cluster {
 }
 
 /// Switches one resource. Returns the members that keep their own values.
-pub fn switch(cib: &mut Cib, id: &str, to: Switch) -> Vec<Kept> {
+pub fn switch(cib: &mut Cib, id: &str, to: Switch) -> Vec<UnaffectedMember> {
     let Some(named) = cib.resource(id).map(|resource| resource.element()) else { return Vec::new() };
     let (name, value) = to.pair();
     // A clone and its child are switched as one.
@@ -93,7 +93,7 @@ pub fn switch(cib: &mut Cib, id: &str, to: Switch) -> Vec<Kept> {
             Some(_) if to.holds_for_all() => freed.push(member.node()),
             Some(own) => {
                 let member = member.id().unwrap_or_default().to_owned();
-                kept.push(Kept { member, name, value: own.to_owned() });
+                kept.push(UnaffectedMember { member, name, value: own.to_owned() });
             }
             None => {}
         }

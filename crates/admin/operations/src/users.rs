@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_cib::acl::roles::{self, Grantee, Role};
 
-use crate::{Cluster, Failure, Inquiry};
+use crate::{Cluster, Failure, HostRequest};
 
 /// The members of `haclient` on one host, each with their groups.
 pub type Accounts = BTreeMap<String, Vec<String>>;
@@ -54,7 +54,7 @@ impl Cluster {
     pub fn accounts(&mut self) -> Result<HostAccounts, Failure> {
         let mut all = HostAccounts::default();
         for host in self.running()?.status()?.hosts {
-            match host.is_member().then(|| self.inquire(&host.name, Inquiry::Accounts)) {
+            match host.is_member().then(|| self.ask_host(&host.name, HostRequest::Accounts)) {
                 Some(Ok(accounts)) => drop(all.known.insert(host.name, accounts)),
                 _ => all.unknown.push(host.name),
             }

@@ -4,11 +4,11 @@ use hafen_cib::views::Pairs;
 use hafen_cib::{Cib, Element, NodeId, PairIds, PairSet};
 use hafen_scheduler::rule_holds_at;
 
-use crate::{Cluster, Failure, Named, cluster::now};
+use crate::{Cluster, Failure, ResourceLookup, cluster::now};
 
 /// The kind of a resource's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ValueOf {
+pub enum ValueKind {
     /// A parameter of its agent.
     Parameter,
     /// A meta attribute: `target-role`, `priority`, …
@@ -19,7 +19,7 @@ pub enum ValueOf {
     Element,
 }
 
-impl ValueOf {
+impl ValueKind {
     /// The name of the sets that hold its pairs.
     #[must_use]
     pub fn sets(self) -> &'static str {
@@ -35,7 +35,7 @@ impl ValueOf {
 #[derive(Debug, Clone, Copy)]
 pub struct ResourceValue<'a> {
     pub resource: &'a str,
-    pub of: ValueOf,
+    pub of: ValueKind,
     pub name: &'a str,
     /// The ids of the set and the pair, if the name is ambiguous.
     pub ids: PairIds<'a>,
@@ -52,7 +52,7 @@ pub struct ValueChange {
     /// The values with this name and the ids of their pairs, if there are several.
     pub several: Vec<(String, String)>,
     /// The resource that was changed instead, because the value takes effect there.
-    pub instead: Option<Instead>,
+    pub instead: Option<RedirectedTarget>,
     /// The changes, by resource.
     pub made: Vec<ChangedValue>,
     /// Whether one of the resources had no value to delete.
@@ -61,7 +61,7 @@ pub struct ValueChange {
 
 /// A resource that is changed instead of the named one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Instead {
+pub enum RedirectedTarget {
     /// The primitive of a clone, which has a value of its own.
     Member(String),
     /// The clone that contains the named resource.
@@ -81,7 +81,7 @@ pub struct ChangedValue {
 impl<'a> ResourceValue<'a> {
     /// Identifies a value by its name, in any set.
     #[must_use]
-    pub fn new(resource: &'a str, of: ValueOf, name: &'a str) -> Self {
+    pub fn new(resource: &'a str, of: ValueKind, name: &'a str) -> Self {
         let ids = PairIds::default();
         Self { resource, of, name, ids, exactly: false, with_colocated: false }
     }
@@ -90,11 +90,11 @@ impl<'a> ResourceValue<'a> {
     #[must_use]
     pub fn present<'c>(&self, cib: &'c Cib) -> Option<&'c str> {
         let own = resource_element(cib, self.resource)?;
-        if self.of == ValueOf::Element {
+        if self.of == ValueKind::Element {
             return own.attribute(self.name);
         }
         let template = own.attribute("template").and_then(|template| resource_element(cib, template));
-        let defaults = cib.section("rsc_defaults").filter(|_| self.of == ValueOf::Meta);
+        let defaults = cib.section("rsc_defaults").filter(|_| self.of == ValueKind::Meta);
         let mut owners = [Some(own), template].into_iter().flatten().chain(containers(own)).chain(defaults);
         let now = now();
         let holds = |rule: Element<'_>| rule_holds_at(rule, now);
@@ -106,38 +106,38 @@ impl<'a> ResourceValue<'a> {
     }
 
     /// Returns the resources on which the value is changed.
-    fn owners(&self, named: &Named, cib: &Cib) -> Result<(ValueChange, Vec<String>), Failure> {
+    fn owners(&self, named: &ResourceLookup, cib: &Cib) -> Result<(ValueChange, Vec<String>), Failure> {
         let own = named.resource()?.name.as_str();
         let only = |change: ValueChange, id: &str| Ok((change, vec![id.to_owned()]));
-        let Some(resource) = resource_element(cib, own).filter(|_| self.of != ValueOf::Element) else {
+        let Some(resource) = resource_element(cib, own).filter(|_| self.of != ValueKind::Element) else {
             return only(ValueChange::default(), own);
         };
         let several = self.several(pairs_of(resource, self.of.sets()));
         if !(self.is_chosen() || several.is_empty()) {
             return Err(Failure::SeveralValues { name: self.name.to_owned(), found: several });
         }
-        if self.of != ValueOf::Meta || self.exactly {
+        if self.of != ValueKind::Meta || self.exactly {
             return only(ValueChange { several, ..ValueChange::default() }, own);
         }
         let top = containers(resource).last().unwrap_or(resource);
-        let sets = top.descendants().filter(|element| element.name() == ValueOf::Meta.sets());
+        let sets = top.descendants().filter(|element| element.name() == ValueKind::Meta.sets());
         let several = self.several(sets.flat_map(|set| set.children_named("nvpair")));
-        let at = |instead: Option<Instead>| ValueChange {
+        let at = |instead: Option<RedirectedTarget>| ValueChange {
             several: several.clone(),
             instead,
             ..ValueChange::default()
         };
-        let has = |member: &Element<'_>| has_pair(*member, ValueOf::Meta, self.name);
+        let has = |member: &Element<'_>| has_pair(*member, ValueKind::Meta, self.name);
         let members = || resource.children_named("primitive");
         let clone = resource.parent().filter(|parent| is_clone(*parent));
         match clone.and_then(|clone| clone.id()) {
             _ if self.is_chosen() => only(at(None), own),
             _ if is_clone(resource) => match members().find(has).and_then(|member| member.id()) {
-                Some(member) => only(at(Some(Instead::Member(member.to_owned()))), member),
+                Some(member) => only(at(Some(RedirectedTarget::Member(member.to_owned()))), member),
                 None => only(at(None), own),
             },
             Some(clone) if named.name != own || !has(&resource) => {
-                only(at(Some(Instead::Clone(clone.to_owned()))), clone)
+                only(at(Some(RedirectedTarget::Clone(clone.to_owned()))), clone)
             }
             _ if resource.name() == "group" => {
                 let members = members().filter(has).filter_map(|member| member.id());
@@ -157,9 +157,9 @@ impl<'a> ResourceValue<'a> {
         if found.len() > 1 { found } else { Vec::new() }
     }
 
-    pub(crate) fn set(&self, named: &Named, cib: &mut Cib, value: &str) -> Result<ValueChange, Failure> {
+    pub(crate) fn set(&self, named: &ResourceLookup, cib: &mut Cib, value: &str) -> Result<ValueChange, Failure> {
         let (mut change, mut owners) = self.owners(named, cib)?;
-        if self.with_colocated && self.of == ValueOf::Meta {
+        if self.with_colocated && self.of == ValueKind::Meta {
             let owner = owners.pop().unwrap_or_default();
             owners.extend(with_colocated(cib, &owner));
         }
@@ -167,7 +167,7 @@ impl<'a> ResourceValue<'a> {
             let Some(found) = resource_element(cib, &owner) else { continue };
             let (node, element) = (found.node(), found.name().to_owned());
             let pair = match self.of {
-                ValueOf::Element => {
+                ValueKind::Element => {
                     cib.document_mut().set_attribute(node, self.name, value);
                     None
                 }
@@ -185,14 +185,14 @@ impl<'a> ResourceValue<'a> {
         Ok(change)
     }
 
-    pub(crate) fn delete(&self, named: &Named, cib: &mut Cib) -> Result<ValueChange, Failure> {
+    pub(crate) fn delete(&self, named: &ResourceLookup, cib: &mut Cib) -> Result<ValueChange, Failure> {
         let (mut change, owners) = self.owners(named, cib)?;
         for owner in owners {
             let found = resource_element(cib, &owner);
             let found = found.ok_or_else(|| Failure::NoSuchResource(owner.clone()))?;
             let (node, element) = (found.node(), found.name().to_owned());
             let pair = match (self.of, self.pair(found)) {
-                (ValueOf::Element, _) => {
+                (ValueKind::Element, _) => {
                     cib.document_mut().remove_attribute(node, self.name);
                     None
                 }
@@ -235,10 +235,10 @@ impl Cluster {
     }
 
     /// Looks up a resource by its name in the configuration.
-    fn configured(&mut self, resource: &str) -> Result<Named, Failure> {
+    fn configured(&mut self, resource: &str) -> Result<ResourceLookup, Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
-        let named = Named::find(&cib, now(), resource, true);
+        let named = ResourceLookup::find(&cib, now(), resource, true);
         named.resource()?;
         Ok(named)
     }
@@ -266,7 +266,7 @@ fn pairs_of<'a>(resource: Element<'a>, sets: &'static str) -> impl Iterator<Item
     resource.children_named(sets).flat_map(|set| set.children_named("nvpair"))
 }
 
-fn has_pair(resource: Element<'_>, of: ValueOf, name: &str) -> bool {
+fn has_pair(resource: Element<'_>, of: ValueKind, name: &str) -> bool {
     pairs_of(resource, of.sets()).any(|pair| pair.attribute("name") == Some(name))
 }
 

@@ -9,8 +9,8 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Modifier, Style};
 
-use crate::look;
-use crate::rows::Words;
+use crate::theme;
+use crate::rows::RowText;
 use crate::screen::{Mode, Pane, Screen};
 use crate::text;
 
@@ -33,7 +33,7 @@ const KEYS: [&str; 10] = [
 const KEYS_OF_A_FILTER: [&str; 2] = ["Enter apply", "Esc clear"];
 
 /// A drawing area that is filled line by line.
-pub(crate) struct Paper<'p> {
+pub(crate) struct LineWriter<'p> {
     buffer: &'p mut Buffer,
     area: Rect,
     /// The next free line from the top.
@@ -42,7 +42,7 @@ pub(crate) struct Paper<'p> {
     pub(crate) end: u16,
 }
 
-impl<'p> Paper<'p> {
+impl<'p> LineWriter<'p> {
     fn new(buffer: &'p mut Buffer, area: Rect) -> Self {
         Self { buffer, area, line: 0, end: area.height }
     }
@@ -86,14 +86,14 @@ impl<'p> Paper<'p> {
 
     /// Writes a line that begins with the symbol of a condition.
     pub(crate) fn put_sign(&mut self, look: Condition, text: &str) {
-        self.put(&format!("{} {text}", look.sign()), look::style(look));
+        self.put(&format!("{} {text}", look.sign()), theme::style(look));
     }
 }
 
 /// Draws the screen. Also computes and stores the scroll position, because only drawing knows a list's height.
 pub fn draw(screen: &Screen, frame: &mut Frame<'_>) {
     let area = frame.area();
-    let mut paper = Paper::new(frame.buffer_mut(), area);
+    let mut paper = LineWriter::new(frame.buffer_mut(), area);
     if area.width < COLUMNS_MINIMUM || area.height < LINES_MINIMUM {
         let words =
             format!("The terminal is too small (minimum {COLUMNS_MINIMUM} x {LINES_MINIMUM}). q quits");
@@ -112,16 +112,16 @@ pub fn draw(screen: &Screen, frame: &mut Frame<'_>) {
 }
 
 /// Draws the main view.
-fn glance(screen: &Screen, paper: &mut Paper<'_>) {
+fn glance(screen: &Screen, paper: &mut LineWriter<'_>) {
     footer(screen, paper);
     if let Some((look, words)) = note(screen) {
         for line in text::wrapped(&words, paper.columns(), 2).iter().rev() {
-            paper.put_last(line, look::style(look).add_modifier(Modifier::BOLD));
+            paper.put_last(line, theme::style(look).add_modifier(Modifier::BOLD));
         }
     }
     summary::title(screen, paper);
     summary::activity(screen, paper);
-    let Some(picture) = &screen.picture else { return };
+    let Some(snapshot) = &screen.snapshot else { return };
     if screen.pane != Pane::Problems {
         summary::problems(screen, paper);
     }
@@ -129,7 +129,7 @@ fn glance(screen: &Screen, paper: &mut Paper<'_>) {
         return entries(screen, paper);
     }
     if !screen.view.by_node {
-        summary::hosts(picture, paper);
+        summary::hosts(snapshot, paper);
     }
     let events = if screen.events.is_empty() { 0 } else { events_kept(paper) };
     paper.end -= events;
@@ -153,7 +153,7 @@ fn note(screen: &Screen) -> Option<(Condition, String)> {
     }
 }
 
-fn footer(screen: &Screen, paper: &mut Paper<'_>) {
+fn footer(screen: &Screen, paper: &mut LineWriter<'_>) {
     let keys: &[&str] = if matches!(screen.mode, Mode::Filter { .. }) { &KEYS_OF_A_FILTER } else { &KEYS };
     paper.put_last(&fitting(keys, paper.columns()), Style::new().add_modifier(Modifier::REVERSED));
 }
@@ -173,7 +173,7 @@ fn fitting(keys: &[&str], columns: usize) -> String {
 }
 
 /// Returns the number of lines reserved for recent events, including their title.
-fn events_kept(paper: &Paper<'_>) -> u16 {
+fn events_kept(paper: &LineWriter<'_>) -> u16 {
     match paper.area.height {
         0..18 => 0,
         18..24 => 3,
@@ -193,8 +193,8 @@ fn first(screen: &Screen, chosen: usize, count: usize, page: usize) -> usize {
     top
 }
 
-fn resources(screen: &Screen, paper: &mut Paper<'_>) {
-    let Some(picture) = &screen.picture else { return };
+fn resources(screen: &Screen, paper: &mut LineWriter<'_>) {
+    let Some(snapshot) = &screen.snapshot else { return };
     let rows = &screen.rows.rows;
     paper.separate(&resources_title(screen, rows.len()));
     if rows.is_empty() {
@@ -207,10 +207,10 @@ fn resources(screen: &Screen, paper: &mut Paper<'_>) {
     }
     let page = paper.free();
     let top = first(screen, screen.at, rows.len(), page);
-    let seen: Vec<Words> =
-        rows.iter().skip(top).take(page).map(|row| row.words(picture, &screen.view)).collect();
+    let seen: Vec<RowText> =
+        rows.iter().skip(top).take(page).map(|row| row.words(snapshot, &screen.view)).collect();
     screen.worded.set(screen.worded.get() + seen.len());
-    let length = |words: &Words| words.depth * 2 + 2 + text::width(&words.name);
+    let length = |words: &RowText| words.depth * 2 + 2 + text::width(&words.name);
     let name_columns = seen.iter().map(length).max().unwrap_or(0).clamp(10, paper.columns() / 3);
     let state_columns = seen.iter().map(|words| text::width(&words.state)).max().unwrap_or(0).clamp(7, 18);
     for (at, words) in seen.iter().enumerate() {
@@ -229,7 +229,7 @@ fn resources(screen: &Screen, paper: &mut Paper<'_>) {
             text::padded(&words.state, state_columns),
             words.rest
         );
-        let style = look::style(words.look);
+        let style = theme::style(words.look);
         paper.put(&line, if is_chosen { style.add_modifier(Modifier::REVERSED) } else { style });
     }
 }
@@ -250,7 +250,7 @@ fn resources_title(screen: &Screen, count: usize) -> String {
 }
 
 /// Draws the pane of problems, fencings or events.
-fn entries(screen: &Screen, paper: &mut Paper<'_>) {
+fn entries(screen: &Screen, paper: &mut LineWriter<'_>) {
     let count = screen.entry_count();
     let (title, none) = match screen.pane {
         Pane::Problems => ("Problems", "No problems"),
@@ -282,7 +282,7 @@ fn entries(screen: &Screen, paper: &mut Paper<'_>) {
                 return;
             }
             let mark = if at == chosen { ">" } else { " " };
-            paper.put(&format!("{mark}{line}"), look::style(look));
+            paper.put(&format!("{mark}{line}"), theme::style(look));
         }
     }
 }
@@ -310,7 +310,7 @@ mod tests {
     use ratatui::crossterm::event::{KeyCode, KeyEvent};
 
     use super::*;
-    use hafen_operations::Picture;
+    use hafen_operations::ClusterSnapshot;
 
     use crate::View;
 
@@ -325,7 +325,7 @@ mod tests {
         );
         let cib = Cib::parse(&xml).expect("a CIB");
         let mut screen = Screen::new(View::default());
-        screen.show(Picture::of(StatusReport::default(), &cib, Vec::new(), 0));
+        screen.show(ClusterSnapshot::of(StatusReport::default(), &cib, Vec::new(), 0));
         let mut terminal = Terminal::new(TestBackend::new(80, 24)).expect("a terminal");
         for key in [KeyCode::Home, KeyCode::PageDown, KeyCode::End, KeyCode::Char('f'), KeyCode::Char('/')] {
             screen.handle(KeyEvent::from(key));

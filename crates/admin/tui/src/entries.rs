@@ -40,7 +40,7 @@ impl Screen {
         match self.pane {
             Pane::Resources => 0,
             Pane::Problems => self.problems.len(),
-            Pane::Fencings => self.picture.as_ref().map_or(0, |picture| picture.fencings.len()),
+            Pane::Fencings => self.snapshot.as_ref().map_or(0, |snapshot| snapshot.fencings.len()),
             Pane::Events => self.events.len(),
         }
     }
@@ -57,7 +57,7 @@ impl Screen {
             }
             Pane::Fencings => {
                 // Newest first.
-                let record = self.picture.as_ref()?.fencings.iter().rev().nth(at)?;
+                let record = self.snapshot.as_ref()?.fencings.iter().rev().nth(at)?;
                 let (look, head) = fencing_words(record);
                 Some(Entry { look, head, details: fencing_details(record, &|at| self.moment(at)) })
             }

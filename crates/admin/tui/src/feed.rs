@@ -2,7 +2,7 @@
 
 use hafen_api::Event;
 
-use hafen_operations::Picture;
+use hafen_operations::ClusterSnapshot;
 
 /// A stream of events. It ends, or yields an error, when the connection to the daemon is lost.
 pub type Events = Box<dyn Iterator<Item = Result<Event, String>> + Send>;
@@ -14,7 +14,7 @@ pub trait Feed: Send {
     /// # Errors
     ///
     /// No daemon answers. The next call reconnects.
-    fn look(&mut self) -> Result<Picture, String>;
+    fn snapshot(&mut self) -> Result<ClusterSnapshot, String>;
 
     /// Opens a separate connection that streams the daemon's stored events, and then new ones.
     ///

@@ -1,11 +1,11 @@
 //! Handles key presses.
 
 use hafen_api::NodeState;
-use hafen_operations::{Act, Condition};
+use hafen_operations::{OfferedAction, Condition};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
 use crate::rows::{self, Row};
-use crate::screen::{Ask, Mode, Pane, Screen};
+use crate::screen::{ScreenRequest, Mode, Pane, Screen};
 
 /// Limit of a filter's length, in characters.
 const FILTER_MAXIMUM: usize = 64;
@@ -30,14 +30,14 @@ fn gone(from: usize, stride: isize, count: usize) -> usize {
 
 impl Screen {
     /// Handles a key press. Returns the request that it causes, if any.
-    pub fn handle(&mut self, key: KeyEvent) -> Option<Ask> {
+    pub fn handle(&mut self, key: KeyEvent) -> Option<ScreenRequest> {
         if key.kind == KeyEventKind::Release {
             return None;
         }
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match (key.code, control) {
-            (KeyCode::Char('c'), true) => return Some(Ask::Quit),
-            (KeyCode::Char('l'), true) => return Some(Ask::Look),
+            (KeyCode::Char('c'), true) => return Some(ScreenRequest::Quit),
+            (KeyCode::Char('l'), true) => return Some(ScreenRequest::Look),
             (_, true) => return None,
             _ => {}
         }
@@ -63,13 +63,13 @@ impl Screen {
         }
     }
 
-    fn look_key(&mut self, code: KeyCode) -> Option<Ask> {
+    fn look_key(&mut self, code: KeyCode) -> Option<ScreenRequest> {
         if let Some(stride) = stride(code, self.page.get()) {
             self.go(stride);
             return None;
         }
         match code {
-            KeyCode::Char('q') => return Some(Ask::Quit),
+            KeyCode::Char('q') => return Some(ScreenRequest::Quit),
             KeyCode::Char('?' | 'h') | KeyCode::F(1) => {
                 self.top.set(0);
                 self.mode = Mode::Help;
@@ -103,7 +103,7 @@ impl Screen {
                     return Some(self.preview(act));
                 }
                 let resource = self.meant("clean up")?;
-                return Some(self.preview(Act::CleanUp { resource }));
+                return Some(self.preview(OfferedAction::CleanUp { resource }));
             }
             _ => {}
         }
@@ -126,10 +126,10 @@ impl Screen {
     /// Selects the next resource with a problem, wrapping around at the end.
     fn seek(&mut self) {
         self.turn_to(Pane::Resources);
-        let Some(picture) = &self.picture else { return };
+        let Some(snapshot) = &self.snapshot else { return };
         let is_wrong = |at: &usize| match self.rows.rows.get(*at) {
             Some(Row::Resource { at, .. }) => {
-                picture.resource(*at).is_some_and(|(_, look)| look >= Condition::Warn)
+                snapshot.resource(*at).is_some_and(|(_, look)| look >= Condition::Warn)
             }
             _ => false,
         };
@@ -143,22 +143,22 @@ impl Screen {
     }
 
     fn fold(&mut self) {
-        let Some((row, picture)) = self.row().zip(self.picture.as_ref()) else { return };
-        if self.pane != Pane::Resources || row.words(picture, &self.view).is_folded.is_none() {
+        let Some((row, snapshot)) = self.row().zip(self.snapshot.as_ref()) else { return };
+        if self.pane != Pane::Resources || row.words(snapshot, &self.view).is_folded.is_none() {
             return;
         }
-        let is_folded = rows::is_folded(row, picture, &self.view);
-        self.view.folds.insert(row.key(picture), !is_folded);
+        let is_folded = rows::is_folded(row, snapshot, &self.view);
+        self.view.folds.insert(row.key(snapshot), !is_folded);
         self.arrange();
     }
 
     /// Returns the action that clears the selected problem or finished fencing. `None` if the entry has no action of its own.
-    fn seen_to(&self) -> Option<Act> {
+    fn seen_to(&self) -> Option<OfferedAction> {
         match self.pane {
             Pane::Problems => self.problems.get(self.entry)?.act.clone(),
             Pane::Fencings => {
-                let record = self.picture.as_ref()?.fencings.iter().rev().nth(self.entry)?;
-                record.ended_ms.map(|_| Act::ForgetFencings { host: record.target.clone() })
+                let record = self.snapshot.as_ref()?.fencings.iter().rev().nth(self.entry)?;
+                record.ended_ms.map(|_| OfferedAction::ForgetFencings { host: record.target.clone() })
             }
             Pane::Resources | Pane::Events => None,
         }
@@ -173,26 +173,26 @@ impl Screen {
         resource
     }
 
-    fn explain(&mut self) -> Option<Ask> {
+    fn explain(&mut self) -> Option<ScreenRequest> {
         let resource = self.meant("explain")?;
         self.mode = Mode::Wait { what: format!("Looking up why {resource} runs where it does") };
-        Some(Ask::Explain { resource })
+        Some(ScreenRequest::Explain { resource })
     }
 
-    fn preview(&mut self, act: Act) -> Ask {
+    fn preview(&mut self, act: OfferedAction) -> ScreenRequest {
         self.mode = Mode::Wait { what: format!("{}: checking the effects", act.words()) };
-        Ask::Preview(act)
+        ScreenRequest::Preview(act)
     }
 
     fn choose_host(&mut self) {
         let Some(resource) = self.meant("move") else { return };
-        let Some(picture) = &self.picture else { return };
-        let name = |at: &usize| picture.resources.get(*at).map(|resource| resource.name.as_str());
-        let its = (0..picture.resources.len()).filter(|at| name(at) == Some(resource.as_str()));
-        let its: Vec<_> = its.filter_map(|at| picture.resources.get(at)).collect();
+        let Some(snapshot) = &self.snapshot else { return };
+        let name = |at: &usize| snapshot.resources.get(*at).map(|resource| resource.name.as_str());
+        let its = (0..snapshot.resources.len()).filter(|at| name(at) == Some(resource.as_str()));
+        let its: Vec<_> = its.filter_map(|at| snapshot.resources.get(at)).collect();
         let runs_on = |host: &str| its.iter().any(|one| one.hosts.iter().any(|on| on == host));
         // Offer the hosts where the resource does not run yet, online ones first.
-        let mut hosts: Vec<_> = picture.nodes().filter(|host| !runs_on(&host.name)).collect();
+        let mut hosts: Vec<_> = snapshot.nodes().filter(|host| !runs_on(&host.name)).collect();
         hosts.sort_by_key(|host| host.state != NodeState::Online);
         let hosts: Vec<String> = hosts.into_iter().map(|host| host.name.clone()).collect();
         if hosts.is_empty() {
@@ -235,7 +235,7 @@ impl Screen {
         }
     }
 
-    fn hosts_key(&mut self, code: KeyCode, resource: String, hosts: Vec<String>, at: usize) -> Option<Ask> {
+    fn hosts_key(&mut self, code: KeyCode, resource: String, hosts: Vec<String>, at: usize) -> Option<ScreenRequest> {
         if let Some(stride) = stride(code, self.page.get()) {
             let at = gone(at, stride, hosts.len());
             self.mode = Mode::Hosts { resource, hosts, at };
@@ -244,7 +244,7 @@ impl Screen {
         match code {
             KeyCode::Enter => {
                 let host = hosts.get(at)?.clone();
-                Some(self.preview(Act::Move { resource, host }))
+                Some(self.preview(OfferedAction::Move { resource, host }))
             }
             KeyCode::Esc | KeyCode::Char('q') => {
                 self.leave();
@@ -257,7 +257,7 @@ impl Screen {
         }
     }
 
-    fn confirm_key(&mut self, code: KeyCode, act: Act, lines: Vec<String>) -> Option<Ask> {
+    fn confirm_key(&mut self, code: KeyCode, act: OfferedAction, lines: Vec<String>) -> Option<ScreenRequest> {
         if let Some(stride) = stride(code, self.page.get()) {
             self.top.set(self.top.get().saturating_add_signed(stride));
             self.mode = Mode::Confirm { act, lines };
@@ -266,7 +266,7 @@ impl Screen {
         match code {
             KeyCode::Char('y') => {
                 self.mode = Mode::Wait { what: format!("{}: in progress", act.words()) };
-                Some(Ask::Act(act))
+                Some(ScreenRequest::Act(act))
             }
             KeyCode::Char('n' | 'q') | KeyCode::Esc => {
                 self.leave();

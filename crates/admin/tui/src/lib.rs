@@ -7,7 +7,7 @@ mod draw;
 mod entries;
 mod feed;
 mod keys;
-mod look;
+mod theme;
 mod rows;
 #[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 mod run;
@@ -17,4 +17,4 @@ mod text;
 pub use draw::draw;
 pub use feed::{Events, Feed};
 pub use run::run;
-pub use screen::{Answer, Ask, Screen, View};
+pub use screen::{ScreenReply, ScreenRequest, Screen, View};

@@ -1,7 +1,7 @@
 //! Flattens the resource tree into rows. A row's text is formatted only when it is drawn.
 
 use hafen_api::ResourceState;
-use hafen_operations::{Condition, Picture, condition_of_host, failure_words, word_of_host};
+use hafen_operations::{Condition, ClusterSnapshot, condition_of_host, failure_words, host_state_label};
 use hafen_scheduler::ResourceStatus;
 
 use crate::screen::View;
@@ -26,7 +26,7 @@ pub(crate) struct Rows {
 
 /// The formatted content of a row.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Words {
+pub(crate) struct RowText {
     pub(crate) look: Condition,
     pub(crate) depth: usize,
     /// Whether the row is collapsed. `None` if it has no children.
@@ -38,9 +38,9 @@ pub(crate) struct Words {
 
 impl Row {
     /// Returns a key that identifies the row across snapshots.
-    pub(crate) fn key(self, picture: &Picture) -> String {
-        let host = |at: usize| picture.nodes().nth(at).map_or("", |host| host.name.as_str());
-        let id = |at: usize| picture.resources.get(at).map_or("", |resource| resource.id.as_str());
+    pub(crate) fn key(self, snapshot: &ClusterSnapshot) -> String {
+        let host = |at: usize| snapshot.nodes().nth(at).map_or("", |host| host.name.as_str());
+        let id = |at: usize| snapshot.resources.get(at).map_or("", |resource| resource.id.as_str());
         match self {
             Row::Host(at) => format!("{}/", host(at)),
             Row::Nowhere => "/".to_owned(),
@@ -50,22 +50,22 @@ impl Row {
     }
 
     /// Formats the row.
-    pub(crate) fn words(self, picture: &Picture, view: &View) -> Words {
-        let is_folded = self.contains(picture).then(|| is_folded(self, picture, view));
+    pub(crate) fn words(self, snapshot: &ClusterSnapshot, view: &View) -> RowText {
+        let is_folded = self.contains(snapshot).then(|| is_folded(self, snapshot, view));
         let words = match self {
-            Row::Host(at) => of_host(picture, at),
-            Row::Nowhere => Words { name: "not running".to_owned(), ..Words::default() },
-            Row::Resource { at, depth, host } => of_resource(picture, at, depth, host.is_some()),
+            Row::Host(at) => of_host(snapshot, at),
+            Row::Nowhere => RowText { name: "not running".to_owned(), ..RowText::default() },
+            Row::Resource { at, depth, host } => of_resource(snapshot, at, depth, host.is_some()),
         };
-        Words { is_folded, ..words }
+        RowText { is_folded, ..words }
     }
 
     /// Whether the row has children that can be collapsed.
-    fn contains(self, picture: &Picture) -> bool {
+    fn contains(self, snapshot: &ClusterSnapshot) -> bool {
         match self {
             Row::Host(_) | Row::Nowhere => true,
             Row::Resource { at, host: None, .. } => {
-                picture.resources.get(at).is_some_and(|resource| !resource.children.is_empty())
+                snapshot.resources.get(at).is_some_and(|resource| !resource.children.is_empty())
             }
             Row::Resource { .. } => false,
         }
@@ -74,29 +74,29 @@ impl Row {
 
 /// Whether a row is collapsed. The user's choice wins, and by default only healthy clones are collapsed. A filter expands all
 /// rows.
-pub(crate) fn is_folded(row: Row, picture: &Picture, view: &View) -> bool {
+pub(crate) fn is_folded(row: Row, snapshot: &ClusterSnapshot, view: &View) -> bool {
     if !view.filter.is_empty() {
         return false;
     }
     let by_itself = match row {
         Row::Resource { at, .. } => {
-            picture.resource(at).is_some_and(|(resource, look)| resource.is_clone && look <= Condition::Good)
+            snapshot.resource(at).is_some_and(|(resource, look)| resource.is_clone && look <= Condition::Good)
         }
         Row::Host(_) | Row::Nowhere => false,
     };
-    view.folds.get(&row.key(picture)).copied().unwrap_or(by_itself)
+    view.folds.get(&row.key(snapshot)).copied().unwrap_or(by_itself)
 }
 
 /// Builds the rows for a snapshot.
-pub(crate) fn rows(picture: &Picture, view: &View) -> Rows {
+pub(crate) fn rows(snapshot: &ClusterSnapshot, view: &View) -> Rows {
     let mut rows = Rows::default();
-    let matches = matching(picture, view);
+    let matches = matching(snapshot, view);
     if view.by_node {
-        rows.by_host(picture, view, &matches);
+        rows.by_host(snapshot, view, &matches);
     } else {
-        for (at, resource) in picture.resources.iter().enumerate() {
+        for (at, resource) in snapshot.resources.iter().enumerate() {
             if resource.parent.is_none() {
-                rows.tree(picture, view, &matches, at, 0);
+                rows.tree(snapshot, view, &matches, at, 0);
             }
         }
     }
@@ -104,10 +104,10 @@ pub(crate) fn rows(picture: &Picture, view: &View) -> Rows {
 }
 
 /// Returns for each resource whether it matches the filter, directly or through a parent or child.
-fn matching(picture: &Picture, view: &View) -> Vec<bool> {
+fn matching(snapshot: &ClusterSnapshot, view: &View) -> Vec<bool> {
     let wanted = view.filter.to_lowercase();
     let has = |text: &str| text.to_lowercase().contains(&wanted);
-    let all = &picture.resources;
+    let all = &snapshot.resources;
     let mut matches: Vec<bool> = all
         .iter()
         .enumerate()
@@ -115,7 +115,7 @@ fn matching(picture: &Picture, view: &View) -> Vec<bool> {
             wanted.is_empty()
                 || has(&resource.id)
                 || has(&resource.agent)
-                || has(&state_of(picture, at))
+                || has(&state_of(snapshot, at))
                 || resource.hosts.iter().any(|host| has(host))
                 || resource.marks.iter().any(|mark| has(mark))
         })
@@ -140,53 +140,53 @@ fn matching(picture: &Picture, view: &View) -> Vec<bool> {
 }
 
 impl Rows {
-    fn tree(&mut self, picture: &Picture, view: &View, matches: &[bool], at: usize, depth: usize) {
-        let Some((resource, look)) = picture.resource(at) else { return };
+    fn tree(&mut self, snapshot: &ClusterSnapshot, view: &View, matches: &[bool], at: usize, depth: usize) {
+        let Some((resource, look)) = snapshot.resource(at) else { return };
         if !matches.get(at).copied().unwrap_or(false) {
             return;
         }
         if look == Condition::Idle && !view.with_idle && resource.hosts.is_empty() && view.filter.is_empty() {
             // Surplus clone instances do not count as stopped on purpose.
             self.hidden +=
-                usize::from(resource.marks.contains(&"disabled") || !picture.is_in_clone(resource));
+                usize::from(resource.marks.contains(&"disabled") || !snapshot.is_in_clone(resource));
             return;
         }
         let row = Row::Resource { at, depth, host: None };
         self.rows.push(row);
-        if !is_folded(row, picture, view) {
+        if !is_folded(row, snapshot, view) {
             for &child in &resource.children {
-                self.tree(picture, view, matches, child, depth + 1);
+                self.tree(snapshot, view, matches, child, depth + 1);
             }
         }
     }
 
-    fn by_host(&mut self, picture: &Picture, view: &View, matches: &[bool]) {
+    fn by_host(&mut self, snapshot: &ClusterSnapshot, view: &View, matches: &[bool]) {
         let wanted = view.filter.to_lowercase();
         let is_in = |at: usize| matches.get(at).copied().unwrap_or(false);
         // One pass over the resources, regardless of the number of hosts.
-        let mut on: Vec<Vec<usize>> = vec![Vec::new(); picture.nodes().count()];
+        let mut on: Vec<Vec<usize>> = vec![Vec::new(); snapshot.nodes().count()];
         let mut nowhere = Vec::new();
         for (at, resource) in
-            picture.resources.iter().enumerate().filter(|(_, resource)| resource.is_primitive)
+            snapshot.resources.iter().enumerate().filter(|(_, resource)| resource.is_primitive)
         {
             for name in &resource.hosts {
-                let place = picture.nodes().position(|host| host.name == *name);
+                let place = snapshot.nodes().position(|host| host.name == *name);
                 if let Some(place) = place.and_then(|place| on.get_mut(place)) {
                     place.push(at);
                 }
             }
-            if resource.hosts.is_empty() && (!picture.is_in_clone(resource) || resource.has_failed) {
+            if resource.hosts.is_empty() && (!snapshot.is_in_clone(resource) || resource.has_failed) {
                 nowhere.push(at);
             }
         }
         for (host, its) in on.iter().enumerate() {
-            let name = picture.nodes().nth(host).map_or("", |host| host.name.as_str());
+            let name = snapshot.nodes().nth(host).map_or("", |host| host.name.as_str());
             let is_meant = wanted.is_empty() || name.to_lowercase().contains(&wanted);
             if !is_meant && !its.iter().any(|&at| is_in(at)) {
                 continue;
             }
             self.rows.push(Row::Host(host));
-            if !is_folded(Row::Host(host), picture, view) {
+            if !is_folded(Row::Host(host), snapshot, view) {
                 let shown = its.iter().filter(|at| is_meant || is_in(**at));
                 self.rows.extend(shown.map(|&at| Row::Resource { at, depth: 1, host: Some(host) }));
             }
@@ -194,43 +194,43 @@ impl Rows {
         let all = nowhere.len();
         let shown_all = view.with_idle || !view.filter.is_empty();
         nowhere
-            .retain(|&at| shown_all || picture.resource(at).is_some_and(|(_, look)| look != Condition::Idle));
+            .retain(|&at| shown_all || snapshot.resource(at).is_some_and(|(_, look)| look != Condition::Idle));
         self.hidden = all - nowhere.len();
         nowhere.retain(|&at| is_in(at));
         if !nowhere.is_empty() {
             self.rows.push(Row::Nowhere);
-            if !is_folded(Row::Nowhere, picture, view) {
+            if !is_folded(Row::Nowhere, snapshot, view) {
                 self.rows.extend(nowhere.into_iter().map(|at| Row::Resource { at, depth: 1, host: None }));
             }
         }
     }
 }
 
-fn of_host(picture: &Picture, at: usize) -> Words {
-    let Some(host) = picture.nodes().nth(at) else { return Words::default() };
-    let coordinates = picture.status.coordinator.as_ref() == Some(&host.name);
+fn of_host(snapshot: &ClusterSnapshot, at: usize) -> RowText {
+    let Some(host) = snapshot.nodes().nth(at) else { return RowText::default() };
+    let coordinates = snapshot.status.coordinator.as_ref() == Some(&host.name);
     let mut rest = Vec::new();
     rest.extend(coordinates.then(|| "coordinator".to_owned()));
-    if let Some(node) = picture.status.remote_nodes.iter().find(|node| node.name == host.name) {
+    if let Some(node) = snapshot.status.remote_nodes.iter().find(|node| node.name == host.name) {
         let guest = node.machine.as_ref().map(|machine| format!("guest node in {machine}"));
         rest.push(guest.unwrap_or_else(|| "remote node".to_owned()));
         rest.extend(node.host.as_ref().map(|host| format!("connected by {host}")));
     }
     rest.extend((!host.reason.is_empty()).then(|| host.reason.clone()));
-    Words {
+    RowText {
         look: condition_of_host(host),
         name: host.name.clone(),
-        state: word_of_host(host),
+        state: host_state_label(host),
         rest: rest.join("; "),
-        ..Words::default()
+        ..RowText::default()
     }
 }
 
 /// Returns the label for a resource's state.
-fn state_of(picture: &Picture, at: usize) -> String {
-    let Some((resource, _)) = picture.resource(at) else { return String::new() };
+fn state_of(snapshot: &ClusterSnapshot, at: usize) -> String {
+    let Some((resource, _)) = snapshot.resource(at) else { return String::new() };
     if !resource.is_primitive {
-        let parts: Vec<&ResourceStatus> = leaves(picture, at);
+        let parts: Vec<&ResourceStatus> = leaves(snapshot, at);
         let active = parts.iter().filter(|part| !part.hosts.is_empty()).count();
         return format!("{active} of {} run", parts.len());
     }
@@ -238,17 +238,17 @@ fn state_of(picture: &Picture, at: usize) -> String {
         (true, _) => "BLOCKED".to_owned(),
         (false, true) => "FAILED".to_owned(),
         _ if resource.is_orphan => format!("{} (removed)", resource.state),
-        _ if picture.state_of(resource) == Some(ResourceState::Unknown) => "Unknown".to_owned(),
-        _ if picture.state_of(resource) == Some(ResourceState::Paused) => "Paused".to_owned(),
+        _ if snapshot.state_of(resource) == Some(ResourceState::Unknown) => "Unknown".to_owned(),
+        _ if snapshot.state_of(resource) == Some(ResourceState::Paused) => "Paused".to_owned(),
         _ => resource.state.to_owned(),
     }
 }
 
 /// The primitives within a group or a clone.
-fn leaves(picture: &Picture, at: usize) -> Vec<&ResourceStatus> {
+fn leaves(snapshot: &ClusterSnapshot, at: usize) -> Vec<&ResourceStatus> {
     let mut found = Vec::new();
     let mut left = vec![at];
-    while let Some(resource) = left.pop().and_then(|at| picture.resources.get(at)) {
+    while let Some(resource) = left.pop().and_then(|at| snapshot.resources.get(at)) {
         if resource.is_primitive {
             found.push(resource);
         }
@@ -257,8 +257,8 @@ fn leaves(picture: &Picture, at: usize) -> Vec<&ResourceStatus> {
     found
 }
 
-fn of_resource(picture: &Picture, at: usize, depth: usize, on_host: bool) -> Words {
-    let Some((resource, look)) = picture.resource(at) else { return Words::default() };
+fn of_resource(snapshot: &ClusterSnapshot, at: usize, depth: usize, on_host: bool) -> RowText {
+    let Some((resource, look)) = snapshot.resource(at) else { return RowText::default() };
     let mut rest = Vec::new();
     if resource.is_primitive {
         if !on_host {
@@ -266,14 +266,14 @@ fn of_resource(picture: &Picture, at: usize, depth: usize, on_host: bool) -> Wor
         }
         let marks: Vec<&str> = resource.marks.iter().copied().filter(|mark| *mark != "blocked").collect();
         rest.extend((!marks.is_empty()).then(|| format!("({})", marks.join(", "))));
-        let failure = picture.failures_of(resource).next();
+        let failure = snapshot.failures_of(resource).next();
         let failure = failure.map(|failure| format!("FAILED: {}", failure_words(failure)));
         rest.extend(failure.filter(|_| look >= Condition::Warn));
     } else {
         let kind = if resource.is_clone { "clone" } else { "group" };
         let mut hosts: Vec<&str> = Vec::new();
         let mut promoted: Vec<&str> = Vec::new();
-        for part in leaves(picture, at) {
+        for part in leaves(snapshot, at) {
             for host in part.hosts.iter().map(String::as_str) {
                 if !hosts.contains(&host) {
                     hosts.push(host);
@@ -290,12 +290,12 @@ fn of_resource(picture: &Picture, at: usize, depth: usize, on_host: bool) -> Wor
         });
     }
     rest.retain(|part| !part.is_empty());
-    Words {
+    RowText {
         look,
         depth,
         is_folded: None,
         name: resource.id.clone(),
-        state: state_of(picture, at),
+        state: state_of(snapshot, at),
         rest: rest.join("  "),
     }
 }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_api::Event;
-use hafen_operations::{Act, Condition, Picture, Problem, problems};
+use hafen_operations::{OfferedAction, Condition, ClusterSnapshot, Problem, problems};
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 
@@ -32,7 +32,7 @@ pub struct View {
 
 /// A request from the screen to the cluster or to its shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum ScreenRequest {
     Quit,
     /// Take a new snapshot now.
     Look,
@@ -40,28 +40,28 @@ pub enum Ask {
     Explain {
         resource: String,
     },
-    /// Preview the effects of an [`Ask::Act`].
-    Preview(Act),
+    /// Preview the effects of an [`ScreenRequest::OfferedAction`].
+    Preview(OfferedAction),
     /// Perform the action.
-    Act(Act),
+    Act(OfferedAction),
 }
 
-/// The reply to an [`Ask`].
+/// The reply to an [`ScreenRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// Reply to [`Ask::Explain`].
+pub enum ScreenReply {
+    /// Reply to [`ScreenRequest::Explain`].
     Explained { resource: String, text: Result<String, String> },
-    /// Reply to [`Ask::Preview`].
+    /// Reply to [`ScreenRequest::Preview`].
     Previewed {
-        act: Act,
+        act: OfferedAction,
         /// The effects of the action, or the reason why it is not possible.
         lines: Result<Vec<String>, String>,
     },
-    /// Reply to [`Ask::Act`].
+    /// Reply to [`ScreenRequest::OfferedAction`].
     Acted {
-        act: Act,
+        act: OfferedAction,
         /// A message for the user, or the reason for the refusal.
-        said: Result<String, String>,
+        output: Result<String, String>,
     },
 }
 
@@ -102,14 +102,14 @@ pub(crate) enum Mode {
     /// The user is selecting the target host of a move.
     Hosts { resource: String, hosts: Vec<String>, at: usize },
     /// The user is asked to confirm an action.
-    Confirm { act: Act, lines: Vec<String> },
+    Confirm { act: OfferedAction, lines: Vec<String> },
 }
 
 /// The state of the terminal UI.
 #[derive(Debug, Default)]
 pub struct Screen {
     pub(crate) view: View,
-    pub(crate) picture: Option<Picture>,
+    pub(crate) snapshot: Option<ClusterSnapshot>,
     /// The connection error, while no daemon answers.
     pub(crate) lost: Option<String>,
     /// Newest first.
@@ -140,10 +140,10 @@ impl Screen {
     }
 
     /// Takes a new snapshot of the cluster into use.
-    pub fn show(&mut self, picture: Picture) {
+    pub fn show(&mut self, snapshot: ClusterSnapshot) {
         self.lost = None;
-        self.problems = problems(&picture, &|at| self.moment(at));
-        self.picture = Some(picture);
+        self.problems = problems(&snapshot, &|at| self.moment(at));
+        self.snapshot = Some(snapshot);
         self.arrange();
     }
 
@@ -168,30 +168,30 @@ impl Screen {
     }
 
     /// Handles the reply to a request. An explanation or preview is dropped if the screen is not waiting for a reply.
-    pub fn answer(&mut self, answer: Answer) {
+    pub fn answer(&mut self, answer: ScreenReply) {
         let waits = matches!(self.mode, Mode::Wait { .. });
         match answer {
-            Answer::Explained { resource, text } if waits => self.read(
+            ScreenReply::Explained { resource, text } if waits => self.read(
                 format!("Why {resource} runs where it does"),
                 &text.unwrap_or_else(|why| format!("No explanation is available: {why}")),
             ),
-            Answer::Previewed { act, lines: Ok(lines) } if waits => {
+            ScreenReply::Previewed { act, lines: Ok(lines) } if waits => {
                 self.top.set(0);
                 self.mode = Mode::Confirm { act, lines };
             }
-            Answer::Previewed { act, lines: Err(why) } if waits => {
+            ScreenReply::Previewed { act, lines: Err(why) } if waits => {
                 self.read(format!("{}: not possible", act.words()), &why);
             }
-            Answer::Acted { act, said: Ok(said) } => {
-                let said = said.lines().map(str::trim).filter(|line| !line.is_empty());
-                let said: Vec<&str> = said.collect();
-                self.notice = Some((Condition::Good, format!("DONE: {}. {}", act.words(), said.join(" "))));
+            ScreenReply::Acted { act, output: Ok(output) } => {
+                let output = output.lines().map(str::trim).filter(|line| !line.is_empty());
+                let output: Vec<&str> = output.collect();
+                self.notice = Some((Condition::Good, format!("DONE: {}. {}", act.words(), output.join(" "))));
                 self.leave();
             }
-            Answer::Acted { act, said: Err(why) } => {
+            ScreenReply::Acted { act, output: Err(why) } => {
                 self.read(format!("{}: failed", act.words()), &why);
             }
-            Answer::Explained { .. } | Answer::Previewed { .. } => {}
+            ScreenReply::Explained { .. } | ScreenReply::Previewed { .. } => {}
         }
     }
 
@@ -208,9 +208,9 @@ impl Screen {
 
     /// Rebuilds the rows, and keeps the selection.
     pub(crate) fn arrange(&mut self) {
-        let Some(picture) = &self.picture else { return };
-        self.rows = rows::rows(picture, &self.view);
-        let same = self.rows.rows.iter().position(|row| row.key(picture) == self.chosen);
+        let Some(snapshot) = &self.snapshot else { return };
+        self.rows = rows::rows(snapshot, &self.view);
+        let same = self.rows.rows.iter().position(|row| row.key(snapshot) == self.chosen);
         self.at = same.unwrap_or(self.at).min(self.rows.rows.len().saturating_sub(1));
         self.choose(self.at);
     }
@@ -218,7 +218,7 @@ impl Screen {
     /// Selects a row.
     pub(crate) fn choose(&mut self, at: usize) {
         self.at = at.min(self.rows.rows.len().saturating_sub(1));
-        let key = self.row().zip(self.picture.as_ref()).map(|(row, picture)| row.key(picture));
+        let key = self.row().zip(self.snapshot.as_ref()).map(|(row, snapshot)| row.key(snapshot));
         self.chosen = key.unwrap_or_default();
     }
 
@@ -230,7 +230,7 @@ impl Screen {
     pub(crate) fn resource(&self) -> Option<String> {
         match (self.pane, self.row()) {
             (Pane::Resources, Some(Row::Resource { at, .. })) => {
-                let resource = self.picture.as_ref()?.resources.get(at)?;
+                let resource = self.snapshot.as_ref()?.resources.get(at)?;
                 Some(resource.name.clone())
             }
             (Pane::Problems, _) => self.problems.get(self.entry)?.resource.clone(),

@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::connections::Connection;
 use crate::server::Console;
 
@@ -49,10 +49,10 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<&str> {
 }
 
 impl FromRequestParts<Arc<Console>> for User {
-    type Rejection = Refused;
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, console: &Arc<Console>) -> Result<Self, Refused> {
-        let refused = || Refused::new(StatusCode::UNAUTHORIZED, RefusalCode::LogIn, "Log in first");
+    async fn from_request_parts(parts: &mut Parts, console: &Arc<Console>) -> Result<Self, ApiError> {
+        let refused = || ApiError::new(StatusCode::UNAUTHORIZED, RefusalCode::LogIn, "Log in first");
         let token = token(&parts.headers).ok_or_else(refused)?;
         let name = console.sessions().user(token, Instant::now()).ok_or_else(refused)?;
         if let Some(connection) = parts.extensions.get::<Arc<Connection>>() {
@@ -91,7 +91,7 @@ pub(crate) async fn same_origin(
     if is_reading || is_own(request.headers(), host, console.is_encrypted()) {
         return next.run(request).await;
     }
-    Refused::other_site().into_response()
+    ApiError::other_site().into_response()
 }
 
 /// Whether a request comes from a page of this console, or from a client that is not a browser.

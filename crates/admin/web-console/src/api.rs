@@ -48,7 +48,7 @@ pub(crate) fn routes() -> Vec<(&'static str, Right, MethodRouter<Arc<Console>>)>
         ("/api/v1/log-in", Public, post(session::log_in).layer(DefaultBodyLimit::max(LOG_IN_BYTES_MAXIMUM))),
         ("/api/v1/log-out", Public, post(session::log_out)),
         ("/api/v1/session", Session, get(session::session)),
-        ("/api/v1/cluster", Session, get(cluster::picture)),
+        ("/api/v1/cluster", Session, get(cluster::snapshot)),
         ("/api/v1/cluster/live", Session, get(cluster::live)),
         ("/api/v1/places", Viewer, post(places::together)),
         ("/api/v1/resources/{id}", Viewer, get(places::explained)),

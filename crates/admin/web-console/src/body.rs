@@ -20,9 +20,9 @@ const READ_MAXIMUM: usize = 1 << 20;
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A body that is drained when it is dropped, and its deadline.
-struct Whole(Option<BodyDataStream>, Pin<Box<Sleep>>);
+struct DrainedBody(Option<BodyDataStream>, Pin<Box<Sleep>>);
 
-impl Stream for Whole {
+impl Stream for DrainedBody {
     type Item = Result<Bytes, axum::Error>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -38,7 +38,7 @@ impl Stream for Whole {
     }
 }
 
-impl Drop for Whole {
+impl Drop for DrainedBody {
     fn drop(&mut self) {
         if let (Some(mut body), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) {
             runtime.spawn(tokio::time::timeout(TIMEOUT, async move {
@@ -58,5 +58,5 @@ pub(crate) async fn read_to_the_end(request: Request, next: Next) -> Response {
         return next.run(request).await;
     }
     let deadline = Box::pin(tokio::time::sleep(TIMEOUT));
-    next.run(request.map(|body| Body::from_stream(Whole(Some(body.into_data_stream()), deadline)))).await
+    next.run(request.map(|body| Body::from_stream(DrainedBody(Some(body.into_data_stream()), deadline)))).await
 }

@@ -43,7 +43,7 @@ pub(crate) struct Handover {
 
 /// A request from the server to authenticate a user.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct AuthRequest {
     pub(crate) number: u64,
     pub(crate) user: String,
     /// `None` for a user who is logged in already. Then only the account is checked.
@@ -51,9 +51,9 @@ pub(crate) struct Question {
     pub(crate) address: String,
 }
 
-/// The guard's reply to the [`Question`] with the same number.
+/// The guard's reply to the [`AuthRequest`] with the same number.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Answer {
+pub(crate) struct AuthReply {
     pub(crate) number: u64,
     pub(crate) verdict: Verdict,
 }
@@ -190,7 +190,7 @@ fn talk(
         if (&mut reader).take(LINE_BYTES_MAXIMUM).read_line(&mut line)? == 0 {
             return Ok(());
         }
-        let question: Question = serde_json::from_str(&line)?;
+        let question: AuthRequest = serde_json::from_str(&line)?;
         let (answers, program, check) = (Arc::clone(&answers), program.to_owned(), Arc::clone(check));
         let logins = Arc::clone(logins);
         // One thread per request is enough: the server sends only a few at a time.
@@ -198,7 +198,7 @@ fn talk(
             let verdict =
                 ask(&program, &check, &question).unwrap_or_else(|error| Verdict::Unknown(error.to_string()));
             let verdict = locked(&logins).record(&question, verdict, Instant::now());
-            let _ = write_line(&answers, &Answer { number: question.number, verdict });
+            let _ = write_line(&answers, &AuthReply { number: question.number, verdict });
         });
     }
 }
@@ -209,7 +209,7 @@ fn write_line(stream: &Mutex<UnixStream>, what: &impl Serialize) -> std::io::Res
 }
 
 /// Runs the check in a helper process, so that side effects of PAM modules end with it.
-fn ask(program: &std::path::Path, check: &[String], question: &Question) -> std::io::Result<Verdict> {
+fn ask(program: &std::path::Path, check: &[String], question: &AuthRequest) -> std::io::Result<Verdict> {
     let (input, stdout) = (serde_json::to_vec(question)?, Capture::Pipe(LINE_BYTES_MAXIMUM as usize));
     let runner = Runner { timeout: Some(CHECK_TIMEOUT), input: Some(&input), stdout, ..Runner::default() };
     Ok(match runner.run(Command::new(program).args(check))? {
@@ -222,8 +222,8 @@ fn ask(program: &std::path::Path, check: &[String], question: &Question) -> std:
 pub fn check_password() -> std::io::Result<()> {
     let mut text = String::new();
     std::io::stdin().take(LINE_BYTES_MAXIMUM).read_to_string(&mut text)?;
-    let question: Question = serde_json::from_str(&text)?;
-    let Question { user, password, address, .. } = &question;
+    let question: AuthRequest = serde_json::from_str(&text)?;
+    let AuthRequest { user, password, address, .. } = &question;
     // The guard ends this process at its timeout, so a slow lookup is never taken for a missing membership.
     let users = UserDatabase { timeout: Duration::MAX };
     let is_member = users

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use hafen_sys::tickets::{self, Ticket};
 
-use crate::guard::{Question, Verdict};
+use crate::guard::{AuthRequest, Verdict};
 use crate::moves;
 use crate::sessions::AGE_MAXIMUM;
 
@@ -32,7 +32,7 @@ impl Logins {
     }
 
     /// Records a verdict, and returns the one for the server. Only a correct password issues a ticket.
-    pub(crate) fn record(&mut self, question: &Question, verdict: Verdict, now: Instant) -> Verdict {
+    pub(crate) fn record(&mut self, question: &AuthRequest, verdict: Verdict, now: Instant) -> Verdict {
         let key = (question.user.clone(), question.address.clone());
         if question.password.is_none() {
             match self.all.get_mut(&key) {
@@ -75,7 +75,7 @@ mod tests {
         let mut holds = |password: Option<&str>, verdict, now| {
             let password = password.map(str::to_owned);
             logins.record(
-                &Question { number: 0, user: "ann".into(), password, address: "::1".into() },
+                &AuthRequest { number: 0, user: "ann".into(), password, address: "::1".into() },
                 verdict,
                 now,
             );

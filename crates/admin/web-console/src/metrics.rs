@@ -13,7 +13,7 @@ use hafen_api::{NodeState, ResourceState, StatusReport};
 use tokio::sync::Mutex;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::server::Console;
 
 /// Timeout for the daemon. It is short, because Prometheus scrapes again soon.
@@ -47,7 +47,7 @@ pub(crate) async fn metrics(
     State(console): State<Arc<Console>>,
     ConnectInfo(address): ConnectInfo<SocketAddr>,
     user: Option<User>,
-) -> Result<Response, Refused> {
+) -> Result<Response, ApiError> {
     let local = console.local_metrics.as_ref().filter(|_| address.ip().to_canonical().is_loopback());
     let text = match (user, local) {
         (Some(user), _) => {
@@ -56,7 +56,7 @@ pub(crate) async fn metrics(
         }
         (None, Some(local)) => local.read(Arc::clone(&console)).await,
         (None, None) => {
-            return Err(Refused::new(
+            return Err(ApiError::new(
                 StatusCode::UNAUTHORIZED,
                 RefusalCode::LogIn,
                 "Log in to read the metrics",
@@ -186,8 +186,8 @@ mod tests {
             let text = text(Some(&status));
             assert!(text.contains(&format!("info{{resource=\"vm1\",state=\"{state}\"}} 1\n")), "{text}");
             assert!(text.contains("hafen_resource_running{resource=\"vm1\"} 1\n"), "{text}");
-            let picture = hafen_operations::Picture::of(status, &cib, Vec::new(), 0);
-            let view = crate::view::View::of(&picture, &cib, std::iter::empty(), &|_| String::new());
+            let snapshot = hafen_operations::ClusterSnapshot::of(status, &cib, Vec::new(), 0);
+            let view = crate::view::View::of(&snapshot, &cib, std::iter::empty(), &|_| String::new());
             assert_eq!(serde_json::to_value(view).expect("JSON")["machines"]["vm1"]["state"], state);
         }
     }

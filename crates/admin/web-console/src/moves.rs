@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use hafen_operations::{Cluster, Passing};
+use hafen_operations::{Cluster, TemporaryConstraint};
 
 use crate::access::User;
 use crate::locked;
@@ -18,23 +18,23 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 const RESTART_LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A user, the time of that user's latest move, and the pending constraints.
-type OfUser = (User, Instant, Vec<Passing>);
+type UserMoves = (User, Instant, Vec<TemporaryConstraint>);
 
 /// Moves and restarts in progress, by user name.
 #[derive(Default)]
 pub(crate) struct Moves {
-    all: Mutex<BTreeMap<String, OfUser>>,
+    all: Mutex<BTreeMap<String, UserMoves>>,
 }
 
 impl Moves {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, OfUser>> {
+    fn all(&self) -> MutexGuard<'_, BTreeMap<String, UserMoves>> {
         locked(&self.all)
     }
 }
 
 impl Console {
     /// Registers temporary constraints. A background thread removes them when their moves or stops have ended.
-    pub(crate) fn see_through(self: &Arc<Self>, user: &User, passing: Vec<Passing>) {
+    pub(crate) fn see_through(self: &Arc<Self>, user: &User, passing: Vec<TemporaryConstraint>) {
         if passing.is_empty() {
             return;
         }
@@ -52,7 +52,7 @@ impl Console {
 
     /// Sleeps, then removes the constraints that are done. Returns whether any are left.
     fn look_after_moves(&self) -> bool {
-        let is_urgent = self.moves().all().values().any(|(.., own)| own.iter().any(Passing::is_restart));
+        let is_urgent = self.moves().all().values().any(|(.., own)| own.iter().any(TemporaryConstraint::is_restart));
         std::thread::sleep(if is_urgent { RESTART_LOOK_INTERVAL } else { LOOK_INTERVAL });
         let users: Vec<User> = self.moves().all().values().map(|(user, ..)| user.clone()).collect();
         for user in users {
@@ -61,7 +61,7 @@ impl Console {
             if let Ok(client) = self.connect(&user.name, ANSWER_TIMEOUT) {
                 let mut cluster = Cluster::of_daemon(client).by(format!("{}, to tidy up", user.origin()));
                 // Failures are retried in the next round.
-                let _ = cluster.tidy_up_after(&mut own);
+                let _ = cluster.remove_when_done(&mut own);
             }
             if let Some((.., all)) = self.moves().all().get_mut(&user.name) {
                 all.extend(own);

@@ -25,7 +25,7 @@ pub(crate) struct PastView {
 const PAST_MAXIMUM: usize = 100;
 
 /// Whether an event is shown to users. Routine events, such as commands and successful monitors, are not.
-pub(crate) fn is_told(event: &Event) -> bool {
+pub(crate) fn is_shown(event: &Event) -> bool {
     let is_routine = matches!(event.operation.as_deref(), Some("monitor" | "notify"));
     let has_failed = event.result == Some(EventResult::Failed);
     match event.kind {
@@ -87,8 +87,8 @@ fn done(event: &Event) -> Option<String> {
 /// Returns the latest events, newest first. The three steps of a live migration become one entry, since the stop on the source
 /// host is not an outage.
 pub(crate) fn recent<'e>(events: impl DoubleEndedIterator<Item = &'e Event>) -> Vec<PastView> {
-    let events: Vec<&Event> = events.rev().filter(|event| is_told(event)).take(3 * PAST_MAXIMUM).collect();
-    let mut told: Vec<PastView> = Vec::new();
+    let events: Vec<&Event> = events.rev().filter(|event| is_shown(event)).take(3 * PAST_MAXIMUM).collect();
+    let mut shown: Vec<PastView> = Vec::new();
     // For each resource in migration: its `migrate_to`, and whether it has arrived.
     let mut moves: BTreeMap<&str, (&Event, bool)> = BTreeMap::new();
     for event in events.into_iter().rev() {
@@ -98,7 +98,7 @@ pub(crate) fn recent<'e>(events: impl DoubleEndedIterator<Item = &'e Event>) -> 
             match (operation, moves.remove(resource)) {
                 (Some("migrate_to"), _) => drop(moves.insert(resource, (event, false))),
                 (Some("migrate_from"), Some((left, _))) => {
-                    told.retain(|one| one.number != left.number);
+                    shown.retain(|one| one.number != left.number);
                     let [from, to] = [left, event].map(|one| one.about_host.as_deref().unwrap_or_default());
                     view.text = format!("{resource} moved live from {from} to {to}");
                     moves.insert(resource, (left, true));
@@ -107,9 +107,9 @@ pub(crate) fn recent<'e>(events: impl DoubleEndedIterator<Item = &'e Event>) -> 
                 _ => {}
             }
         }
-        told.push(view);
+        shown.push(view);
     }
-    told.into_iter().rev().take(PAST_MAXIMUM).collect()
+    shown.into_iter().rev().take(PAST_MAXIMUM).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The view model of remote nodes and guest nodes.
 
-use hafen_operations::{Picture, condition_of_host};
+use hafen_operations::{ClusterSnapshot, condition_of_host};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -20,9 +20,9 @@ pub(crate) struct RemoteView {
     machine: Option<String>,
 }
 
-pub(crate) fn remote_nodes(picture: &Picture) -> Vec<RemoteView> {
-    let as_hosts = picture.remotes();
-    let views = picture.status.remote_nodes.iter().zip(as_hosts).map(|(node, as_host)| RemoteView {
+pub(crate) fn remote_nodes(snapshot: &ClusterSnapshot) -> Vec<RemoteView> {
+    let as_hosts = snapshot.remotes();
+    let views = snapshot.status.remote_nodes.iter().zip(as_hosts).map(|(node, as_host)| RemoteView {
         name: node.name.clone(),
         condition: condition_of_host(as_host).into(),
         state: node.state.to_string(),
@@ -45,7 +45,7 @@ mod tests {
         let host = HostReport { name: "a".into(), state: "online".into(), ..HostReport::default() };
         let far = RemoteReport { name: "far".into(), state: "unclean".into(), ..RemoteReport::default() };
         let status = StatusReport { hosts: vec![host], remote_nodes: vec![far], ..StatusReport::default() };
-        let views = remote_nodes(&Picture::of(status, &Cib::default(), Vec::new(), 0));
+        let views = remote_nodes(&ClusterSnapshot::of(status, &Cib::default(), Vec::new(), 0));
         assert!(
             matches!(&views[..], [one] if one.name == "far" && one.condition == State::Wrong),
             "{views:?}"

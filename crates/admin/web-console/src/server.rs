@@ -23,11 +23,11 @@ use tokio_rustls::TlsAcceptor;
 use tower_http::compression::CompressionLayer;
 
 use crate::access::{User, same_origin};
-use crate::answers::{RefusalCode, Refused};
+use crate::answers::{RefusalCode, ApiError};
 use crate::attempts::Attempts;
 use crate::body::read_to_the_end;
 use crate::connections::accept;
-use crate::door::Door;
+use crate::authenticator::Authenticator;
 use crate::guard::Handover;
 use crate::jobs::Jobs;
 use crate::live::Live;
@@ -64,7 +64,7 @@ type Name = Option<(String, String)>;
 pub(crate) struct Console {
     connect: Connect,
     live: Live,
-    door: Door,
+    authenticator: Authenticator,
     sessions: Mutex<Sessions>,
     attempts: Mutex<Attempts>,
     work: Arc<Semaphore>,
@@ -81,12 +81,12 @@ pub(crate) struct Console {
 }
 
 impl Console {
-    fn new(settings: Settings, door: Door, fingerprint: Option<String>) -> Arc<Self> {
+    fn new(settings: Settings, authenticator: Authenticator, fingerprint: Option<String>) -> Arc<Self> {
         Arc::new(Self {
             live: Live::new(Arc::clone(&settings.connect)),
             connect: settings.connect,
             others: settings.others,
-            door,
+            authenticator,
             sessions: Mutex::default(),
             attempts: Mutex::default(),
             work: Arc::new(Semaphore::new(WORK_MAXIMUM)),
@@ -112,8 +112,8 @@ impl Console {
         &self.live
     }
 
-    pub(crate) fn door(&self) -> &Door {
-        &self.door
+    pub(crate) fn authenticator(&self) -> &Authenticator {
+        &self.authenticator
     }
 
     pub(crate) fn sessions(&self) -> MutexGuard<'_, Sessions> {
@@ -155,8 +155,8 @@ impl Console {
         self: &Arc<Self>,
         user: &User,
         what: String,
-        act: impl FnOnce(&mut Cluster) -> Result<T, Refused> + Send + 'static,
-    ) -> Result<T, Refused> {
+        act: impl FnOnce(&mut Cluster) -> Result<T, ApiError> + Send + 'static,
+    ) -> Result<T, ApiError> {
         user.note(format_args!("asks to {what}"));
         let who = user.clone();
         // Log inside the task, because it continues after its request has timed out.
@@ -175,8 +175,8 @@ impl Console {
     pub(crate) async fn work<T: Send + 'static>(
         self: &Arc<Self>,
         user: &User,
-        act: impl FnOnce(&mut Cluster) -> Result<T, Refused> + Send + 'static,
-    ) -> Result<T, Refused> {
+        act: impl FnOnce(&mut Cluster) -> Result<T, ApiError> + Send + 'static,
+    ) -> Result<T, ApiError> {
         let user = user.clone();
         self.block(&user.clone(), move |console| {
             let client = console.connect(&user.name, ANSWER_TIMEOUT).map_err(Failure::from)?;
@@ -193,10 +193,10 @@ impl Console {
     pub(crate) async fn block<T: Send + 'static>(
         self: &Arc<Self>,
         user: &User,
-        act: impl FnOnce(&Self) -> Result<T, Refused> + Send + 'static,
-    ) -> Result<T, Refused> {
+        act: impl FnOnce(&Self) -> Result<T, ApiError> + Send + 'static,
+    ) -> Result<T, ApiError> {
         let busy = || {
-            Refused::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, "The console is busy: try again")
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, "The console is busy: try again")
         };
         let place = async {
             let share = self.work_shares.of_user(&user.name).acquire_owned().await.ok()?;
@@ -213,7 +213,7 @@ impl Console {
             act(&console)
         });
         let broken = |_| {
-            Refused::new(StatusCode::INTERNAL_SERVER_ERROR, RefusalCode::Broken, "The console has failed")
+            ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, RefusalCode::Broken, "The console has failed")
         };
         done.await.map_err(broken)?
     }
@@ -258,18 +258,18 @@ impl Server {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let runtime = runtime.map_err(system("cannot start"))?;
         let (listener, acceptor, console, address) = runtime.block_on(async {
-            let (door, handover) = match &settings.accounts {
-                Some(path) => (Door::Accounts(path.clone()), Handover::of(&settings, true)?),
+            let (authenticator, handover) = match &settings.accounts {
+                Some(path) => (Authenticator::Accounts(path.clone()), Handover::of(&settings, true)?),
                 None => {
                     let stream = guard_socket().map_err(system("the guard cannot be reached"))?;
-                    Door::guarded(stream).await.map_err(system("the guard cannot be reached"))?
+                    Authenticator::guarded(stream).await.map_err(system("the guard cannot be reached"))?
                 }
             };
             let certificate = handover.certificate.as_ref();
             let tls = certificate.map(|(certificate, key)| acceptor(certificate, key)).transpose()?;
             let (acceptor, fingerprint) = tls.unzip();
             let (listener, address) = listen(handover.listen).await?;
-            Ok::<_, ConsoleError>((listener, acceptor, Console::new(settings, door, fingerprint), address))
+            Ok::<_, ConsoleError>((listener, acceptor, Console::new(settings, authenticator, fingerprint), address))
         })?;
         Ok(Self { runtime, listener, acceptor, console, address })
     }
@@ -343,7 +343,7 @@ fn router(console: &Arc<Console>) -> Router {
 async fn in_time(request: Request, next: Next) -> Response {
     match tokio::time::timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
-        Err(_) => Refused::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, "That took too long")
+        Err(_) => ApiError::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, "That took too long")
             .into_response(),
     }
 }
@@ -386,7 +386,7 @@ mod tests {
             others: Vec::new(),
             private_metrics: false,
         };
-        Console::new(settings, Door::Accounts("/nonexistent".into()), None)
+        Console::new(settings, Authenticator::Accounts("/nonexistent".into()), None)
     }
 
     fn user(name: &str) -> User {

@@ -97,7 +97,7 @@ pub(crate) async fn watch_accounts(console: Arc<Console>) {
         tokio::time::sleep(ACCOUNT_CHECK_INTERVAL).await;
         let users = console.sessions().users(Instant::now());
         for (name, address) in users {
-            let verdict = console.door().ask(&name, None, &address.to_canonical().to_string()).await;
+            let verdict = console.authenticator().ask(&name, None, &address.to_canonical().to_string()).await;
             let user = User { name, address };
             if console.sessions().revoke(&user, &verdict) {
                 user.note("logged out: the account has changed");

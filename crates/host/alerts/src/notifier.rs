@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::EventKind;
-use hafen_operations::Picture;
+use hafen_operations::ClusterSnapshot;
 use hafen_protocol::Now;
 use serde::{Deserialize, Serialize};
 
@@ -174,7 +174,7 @@ impl Notifier {
     }
 
     /// Returns the actions that are due. Call it after inputs, and about once a second while there are targets.
-    pub fn step(&mut self, now: Now, snapshot: Option<&Picture>) -> Vec<Output> {
+    pub fn step(&mut self, now: Now, snapshot: Option<&ClusterSnapshot>) -> Vec<Output> {
         let before = self.cluster.ledger.clone();
         if let Some(snapshot) = snapshot {
             self.evaluate(now, snapshot);
@@ -212,7 +212,7 @@ impl Notifier {
         outputs
     }
 
-    fn evaluate(&mut self, now: Now, snapshot: &Picture) {
+    fn evaluate(&mut self, now: Now, snapshot: &ClusterSnapshot) {
         (self.evaluated_ms, self.is_stale) = (now.monotonic_ms, false);
         let (cluster_problems, status) = (ClusterProblems::of(snapshot), &snapshot.status);
         let sends =

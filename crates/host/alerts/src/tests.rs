@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Absence, HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
 use hafen_cib::Cib;
-use hafen_operations::{Condition, Picture};
+use hafen_operations::{Condition, ClusterSnapshot};
 use hafen_protocol::Now;
 
 use super::*;
@@ -18,7 +18,7 @@ const NOTHING: [&str; 0] = [];
 #[derive(Default)]
 struct World {
     now_ms: u64,
-    snapshot: Picture,
+    snapshot: ClusterSnapshot,
     notifiers: BTreeMap<String, Notifier>,
     disks: BTreeMap<String, Saved>,
     published: BTreeMap<String, String>,
@@ -46,7 +46,7 @@ impl World {
             ..Default::default()
         };
         let mut world =
-            Self { snapshot: Picture::of(status, &cib.expect("a CIB"), Vec::new(), 0), ..Self::default() };
+            Self { snapshot: ClusterSnapshot::of(status, &cib.expect("a CIB"), Vec::new(), 0), ..Self::default() };
         world.place(Some("b"));
         HOSTS.into_iter().for_each(|host| world.boot(host));
         world

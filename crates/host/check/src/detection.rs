@@ -1,19 +1,19 @@
 //! The timeouts after which Corosync detects the loss of a host.
 
-use hafen_operations::Detection;
+use hafen_operations::DetectionTimes;
 use hafen_protocol::quorum::known_after_ms;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{Host, HostError};
 
 /// Returns the timeouts of the running Corosync, falling back to those in corosync.conf.
-pub fn of(host: &Host) -> Result<Detection, HostError> {
+pub fn of(host: &Host) -> Result<DetectionTimes, HostError> {
     let conf = host.corosync_conf()?;
     let (token_ms, consensus_ms) = configured(&conf);
     let running = |key: &str| {
         let output = host.services.ask("corosync-cmapctl", &["-g", key]).ok()?;
         output.text.lines().find_map(|line| line.rsplit_once('=')?.1.trim().parse().ok())
     };
-    Ok(Detection {
+    Ok(DetectionTimes {
         token_ms: running("runtime.config.totem.token").unwrap_or(token_ms),
         consensus_ms: running("runtime.config.totem.consensus").unwrap_or(consensus_ms),
         quorum_known_ms: conf.quorum_device_sync_timeout_ms().map_or(0, known_after_ms),

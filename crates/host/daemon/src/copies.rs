@@ -10,7 +10,7 @@ use std::time::Duration;
 use hafen_agent_runner::{Agents, Invocation, OpStatus};
 use hafen_node::Node;
 use hafen_node::api::{CopyCommand, CopyResult};
-use hafen_operations::hypervisor::Question;
+use hafen_operations::hypervisor::HypervisorRequest;
 use hafen_protocol::message::Execute;
 use hafen_sys::Signal;
 use hafen_vm_config::{DomainListing, VmAgent, WatchedVm};
@@ -29,7 +29,7 @@ const HYPERVISOR_FOLDERS: [&str; 2] = ["/run/libvirt/qemu", "/proc/xen/capabilit
 /// pause per foreign copy pending.
 pub(crate) struct CopySearch {
     agents: Agents,
-    requests: mpsc::UnboundedSender<Question>,
+    requests: mpsc::UnboundedSender<HypervisorRequest>,
     sender: mpsc::UnboundedSender<CopyResult>,
     pub(crate) results: mpsc::UnboundedReceiver<CopyResult>,
     /// Digest of the configuration whose VMs were last sent to the helper.
@@ -52,12 +52,12 @@ impl CopySearch {
             CopyCommand::List(skip) => {
                 if self.digest != node.replica().digest() {
                     node.replica().digest().clone_into(&mut self.digest);
-                    let _ = self.requests.send(Question::Watch(WatchedVm::all(node.replica().cib())));
+                    let _ = self.requests.send(HypervisorRequest::Watch(WatchedVm::all(node.replica().cib())));
                 }
-                let _ = self.requests.send(Question::List(skip));
+                let _ = self.requests.send(HypervisorRequest::List(skip));
             }
             CopyCommand::Pause(resource, instance) => {
-                drop(self.requests.send(Question::Pause(resource, instance)))
+                drop(self.requests.send(HypervisorRequest::Pause(resource, instance)))
             }
             CopyCommand::Probe(order) => {
                 let ((cancel, cancelled), agents, sender) =
@@ -109,17 +109,17 @@ struct Helper {
 impl Helper {
     async fn serve(
         mut self,
-        mut queue: mpsc::UnboundedReceiver<Question>,
+        mut queue: mpsc::UnboundedReceiver<HypervisorRequest>,
         results: mpsc::UnboundedSender<CopyResult>,
     ) {
         while let Some(request) = queue.recv().await {
             let result = match request {
-                Question::Watch(vms) => {
+                HypervisorRequest::Watch(vms) => {
                     self.is_current &= vms == self.vms;
                     self.vms = vms;
                     continue;
                 }
-                Question::Pause(ref resource, _) => {
+                HypervisorRequest::Pause(ref resource, _) => {
                     CopyResult::Paused(resource.clone(), self.ask(&request).await)
                 }
                 _ if !self.may_have_domains() => CopyResult::Listed(Some(DomainListing::default())),
@@ -141,15 +141,15 @@ impl Helper {
 
     /// Sends a request and waits for the reply, without a timeout. The helper has its own, and if it hangs in the kernel, no
     /// further helpers must pile up.
-    async fn ask<T: DeserializeOwned>(&mut self, request: &Question) -> Result<T, String> {
+    async fn ask<T: DeserializeOwned>(&mut self, request: &HypervisorRequest) -> Result<T, String> {
         self.exchange(request).await.unwrap_or_else(|error| Err(error.to_string()))
     }
 
-    async fn exchange<T: DeserializeOwned>(&mut self, request: &Question) -> io::Result<Result<T, String>> {
+    async fn exchange<T: DeserializeOwned>(&mut self, request: &HypervisorRequest) -> io::Result<Result<T, String>> {
         self.is_current &= self.stream.is_some();
         let mut stream = self.stream.take().map_or_else(|| hypervisor().map(BufReader::new), Ok)?;
         if !self.is_current {
-            send(&mut stream, &Question::Watch(self.vms.clone())).await?;
+            send(&mut stream, &HypervisorRequest::Watch(self.vms.clone())).await?;
             receive::<Result<(), String>>(&mut stream).await?.map_err(io::Error::other)?;
             self.is_current = true;
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use hafen_api::StatusReport;
 use hafen_check::warnings;
 use hafen_client::Client;
-use hafen_operations::{Cluster, Failure, HOST_DANGERS, Transient, VM_TROUBLES, dangers_of};
+use hafen_operations::{Cluster, Failure, HOST_DANGERS, TransientChange, VM_TROUBLES, dangers_of};
 use hafen_system::{Host, Paths};
 
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -30,7 +30,7 @@ fn publish(host: &Host, dangers: &[String]) -> Result<(), Failure> {
     }
     let text = dangers.join("\n");
     let value = Some(text.as_str()).filter(|text| !text.is_empty());
-    Cluster::of_daemon(client).set_transient(&Transient { name: HOST_DANGERS, value, ..Transient::default() })
+    Cluster::of_daemon(client).set_transient(&TransientChange { name: HOST_DANGERS, value, ..TransientChange::default() })
 }
 
 /// Runs for ever, in a thread.

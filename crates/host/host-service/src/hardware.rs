@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use hafen_operations::hypervisor::{Facts, Offer};
+use hafen_operations::hypervisor::{HypervisorFacts, Offer};
 
 use crate::xl;
 
@@ -28,14 +28,14 @@ fn meminfo_kib(field: &str) -> u64 {
 }
 
 /// Returns the memory and CPUs of a host without Xen.
-pub(crate) fn facts() -> Facts {
+pub(crate) fn facts() -> HypervisorFacts {
     let total_mib = meminfo_kib("MemTotal") / 1024;
-    Facts {
+    HypervisorFacts {
         memory_mib: total_mib.saturating_sub((total_mib / 16).clamp(RESERVE_MIB.0, RESERVE_MIB.1)),
         huge_pages_mib: meminfo_kib("Hugetlb") / 1024,
         cpus: text("/proc/cpuinfo").lines().filter(|line| line.starts_with("processor")).count() as u64,
         has_hardware: fs::exists("/dev/kvm").unwrap_or(false),
-        ..Facts::default()
+        ..HypervisorFacts::default()
     }
 }
 

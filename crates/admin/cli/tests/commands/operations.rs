@@ -8,8 +8,8 @@ use hafen_api::{Edit, FailuresOf, Request};
 use hafen_cib::{Cib, PairIds};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{
-    Attendant, Cause, Cluster, Failure, Fence, Forget, HostMode, Proposal, ResourceValue, Restart, Scope,
-    Step, Switch, Transient, ValueOf, Wish,
+    RestartObserver, RestartErrorCause, Cluster, Failure, Fence, CleanupScope, HostMode, Proposal, ResourceValue, Restart, Scope,
+    RestartProgress, Switch, TransientChange, ValueKind, MoveOptions,
 };
 use hafen_vm_config::PlainVmDefinition;
 
@@ -32,16 +32,16 @@ const OF_THE_CONFIGURATION: [(&str, Operation); 18] = [
     ("several together", |cluster| {
         let stop = Proposal::Stop { resource: "vm1".to_owned() };
         let all = [stop, Proposal::Maintenance { host: "host2".to_owned() }];
-        let considered = cluster.preview_changes(&all, None, &[]).expect("both can be made");
-        cluster.carry_out(&all, &considered).map(drop)
+        let change_preview = cluster.preview_changes(&all, None, &[]).expect("both can be made");
+        cluster.carry_out(&all, &change_preview).map(drop)
     }),
     ("create a machine", |cluster| {
         let mut machine = PlainVmDefinition::new("vm2", 512);
         machine.disks = vec!["/srv/vms/vm2.img".to_owned()];
-        cluster.create_machine(&machine)
+        cluster.create_plain_vm(&machine)
     }),
-    ("move", |cluster| cluster.move_to("g", "host2", &Wish::default()).map(drop)),
-    ("ban", |cluster| cluster.ban("g", None, &Wish::default()).map(drop)),
+    ("move", |cluster| cluster.move_to("g", "host2", &MoveOptions::default()).map(drop)),
+    ("ban", |cluster| cluster.ban("g", None, &MoveOptions::default()).map(drop)),
     ("clear", |cluster| cluster.clear("g", None).map(drop)),
     ("stop", |cluster| cluster.switch(&["g"], Switch::Stop).map(drop)),
     ("unmanage", |cluster| cluster.switch(&["vm1"], Switch::Unmanage).map(drop)),
@@ -50,13 +50,13 @@ const OF_THE_CONFIGURATION: [(&str, Operation); 18] = [
     ("maintenance", |cluster| cluster.set_host_mode(&["host2"], HostMode::Maintenance)),
     ("forget host", |cluster| cluster.forget_host("host2").map(drop)),
     ("set a parameter", |cluster| {
-        cluster.set_value(&ResourceValue::new("vm1", ValueOf::Parameter, "fake"), "2").map(drop)
+        cluster.set_value(&ResourceValue::new("vm1", ValueKind::Parameter, "fake"), "2").map(drop)
     }),
     ("set a meta attribute", |cluster| {
-        cluster.set_value(&ResourceValue::new("g", ValueOf::Meta, "priority"), "5").map(drop)
+        cluster.set_value(&ResourceValue::new("g", ValueKind::Meta, "priority"), "5").map(drop)
     }),
     ("delete a value", |cluster| {
-        cluster.delete_value(&ResourceValue::new("vm1", ValueOf::Meta, "resource-stickiness")).map(drop)
+        cluster.delete_value(&ResourceValue::new("vm1", ValueKind::Meta, "resource-stickiness")).map(drop)
     }),
     ("set a host's attribute", |cluster| {
         let holder = cluster.holder(Scope::Host, "host1")?;
@@ -69,7 +69,7 @@ const OF_THE_CONFIGURATION: [(&str, Operation); 18] = [
     ("commit", |cluster| {
         let base = cluster.cib(false)?;
         let mut draft = Cluster::of_draft(base.clone());
-        draft.set_value(&ResourceValue::new("vm1", ValueOf::Utilization, "memory"), "512")?;
+        draft.set_value(&ResourceValue::new("vm1", ValueKind::Utilization, "memory"), "512")?;
         cluster.commit(&base, &draft.cib(false)?)
     }),
     ("edit", |cluster| {
@@ -79,20 +79,20 @@ const OF_THE_CONFIGURATION: [(&str, Operation); 18] = [
 ];
 
 const OF_A_RUNNING_CLUSTER: [(&str, Operation); 9] = [
-    ("take as failed", |cluster| cluster.take_as_failed("vm1", "host1")),
+    ("take as failed", |cluster| cluster.mark_failed("vm1", "host1")),
     ("fence", |cluster| cluster.fence("host2", Fence::Off, Duration::ZERO).map(drop)),
     ("confirm off", |cluster| cluster.confirm_off("host2").map(drop)),
     ("proceed without", |cluster| cluster.proceed_without("host2").map(drop)),
     ("acknowledge alarms", |cluster| cluster.acknowledge_alarms("*")),
     ("forget fencings", |cluster| cluster.forget_fencings("*")),
     ("transient attribute", |cluster| {
-        cluster.set_transient(&Transient { name: "x", value: Some("1"), ..Transient::default() })
+        cluster.set_transient(&TransientChange { name: "x", value: Some("1"), ..TransientChange::default() })
     }),
     ("shut down", Cluster::shut_down),
     ("restart", |cluster| {
         let restart = Restart { resource: "vm1", host: None, limit: Duration::ZERO };
         match cluster.restart(&restart, &mut Interrupter).map_err(|unfinished| unfinished.cause) {
-            Err(Some(Cause::Failed(failure))) if matches!(failure, Failure::NeedsCluster) => Err(failure),
+            Err(Some(RestartErrorCause::Failed(failure))) if matches!(failure, Failure::NeedsCluster) => Err(failure),
             // The fake daemon starts and stops nothing.
             _ => Ok(()),
         }
@@ -102,18 +102,18 @@ const OF_A_RUNNING_CLUSTER: [(&str, Operation); 9] = [
 /// Restart observer that interrupts the restart at once.
 struct Interrupter;
 
-impl Attendant for Interrupter {
+impl RestartObserver for Interrupter {
     fn connect(&mut self) -> Result<Client, ClientError> {
         Client::connect("nowhere".as_ref(), Duration::ZERO)
     }
 
-    fn hears(&mut self, _step: &Step<'_>) {}
+    fn on_progress(&mut self, _step: &RestartProgress<'_>) {}
 
     fn pause(&mut self, _time: Duration) -> bool {
         true
     }
 
-    fn puts_right(&mut self) {}
+    fn on_rollback(&mut self) {}
 }
 
 fn of_daemon(daemon: &FakeDaemon) -> Cluster {
@@ -176,7 +176,7 @@ fn what_needs_a_running_cluster_says_so() {
         }
     }
     // A cleanup also works on a draft, which can predict its result.
-    let all = Forget { failures: Some(FailuresOf::All), ..Forget::default() };
+    let all = CleanupScope { failures: Some(FailuresOf::All), ..CleanupScope::default() };
     let wanted = [("vm1".to_owned(), "host1".to_owned())];
     assert_eq!(of_daemon(&daemon).forget(Some("vm1"), &all).expect("done"), wanted);
     assert_eq!(daemon.changes().len(), 1);

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use hafen_alerts::{AlertLedger, Message};
 use hafen_api::{Edit, StatusReport};
 use hafen_operations::Cluster;
-use hafen_operations::alert_targets::{Configured, Mail, Smtp, Target, Tls, Transport, Webhook, configured};
+use hafen_operations::alert_targets::{ConfiguredTarget, Mail, Smtp, Target, Tls, Transport, Webhook, configured};
 use serde_json::json;
 
 use super::alarm::utc;
@@ -48,7 +48,7 @@ fn change(edit: Edit, what: &str, connection: &Connection) -> anyhow::Result<()>
     Ok(())
 }
 
-fn named<'a>(all: &'a [Configured], name: &str) -> Result<&'a Configured, WrongInput> {
+fn named<'a>(all: &'a [ConfiguredTarget], name: &str) -> Result<&'a ConfiguredTarget, WrongInput> {
     let missing = || WrongInput(format!("there is no alert target {name:?}: see `hafen alert list`"));
     all.iter().find(|one| one.name == name).ok_or_else(missing)
 }
@@ -178,7 +178,7 @@ fn list(as_json: bool, connection: &Connection) -> anyhow::Result<()> {
     let mut cluster = open(connection)?;
     let (all, ledger) = (configured(&cluster.cib(false)?), AlertLedger::of_cluster(&cluster.running()?.status()?));
     let (mut rows, mut text) = (Vec::new(), String::new());
-    for Configured { name, enabled, target } in &all {
+    for ConfiguredTarget { name, enabled, target } in &all {
         let transport = target.as_ref().ok().map(|target| &target.transport);
         let (kind, destination) = (transport.map(Transport::kind), transport.map(Transport::destination));
         let error = target.as_ref().err().or(ledger.errors.get(name));

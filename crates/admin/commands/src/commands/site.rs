@@ -9,7 +9,7 @@ use anyhow::Context;
 use hafen_cib::Cib;
 use hafen_cib::text::printable;
 use hafen_fix::Fix;
-use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, Printed, SiteOrder, SitePlan};
+use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
 use hafen_site_apply::{Apply, SiteSurvey, background_apply, worker};
 use hafen_site_config::{Findings, Plan, Site, WorkStep, Work};
 use hafen_storage::drbd;
@@ -168,11 +168,11 @@ fn of_command_line(
 ) -> anyhow::Result<()> {
     let file = change.file.as_deref().or(Some(Path::new(DEFAULT_FILE)).filter(|file| file.exists()));
     let (given, name) = (file.map(read).transpose()?, file.map(name_of));
-    let order = SiteOrder {
+    let order = SiteRequest {
         erase: change.erase.clone(),
         overwrite,
         origin: target::origin("site apply"),
-        ..SiteOrder::default()
+        ..SiteRequest::default()
     };
     plan_and_apply(host, given.zip(name.as_deref()), &order, assume_yes)
 }
@@ -182,7 +182,7 @@ fn of_command_line(
 fn plan_and_apply(
     host: &Host,
     given: Option<(Site, &str)>,
-    order: &SiteOrder,
+    order: &SiteRequest,
     assume_yes: Option<bool>,
 ) -> anyhow::Result<()> {
     let mut progress = |text: &str| outln!("{text}");
@@ -207,7 +207,7 @@ fn plan_and_apply(
 
 /// Plans the order on standard input, and prints the result as a [`SitePlan`].
 fn plan_as_json(host: &Host) -> anyhow::Result<()> {
-    let order: SiteOrder = serde_json::from_reader(io::stdin().lock())?;
+    let order: SiteRequest = serde_json::from_reader(io::stdin().lock())?;
     let mut summary = PlanSummary::default();
     let planned = parsed(order.text.as_bytes(), TEXT)
         .and_then(|site| plan(host, Some((site, TEXT)), &order, &mut summary));
@@ -217,7 +217,7 @@ fn plan_as_json(host: &Host) -> anyhow::Result<()> {
     };
     let text = format!("{}{ending}\n", summary.details);
 
-    let printed = Printed { text, succeeded: Some(planned.is_ok()) };
+    let printed = PrintedOutput { text, succeeded: Some(planned.is_ok()) };
     outln!("{}", serde_json::to_string(&SitePlan { printed, summary })?);
     Ok(())
 }
@@ -232,7 +232,7 @@ fn conclusion(effect: PlanEffect) -> &'static str {
     }
 }
 
-fn apply<'a>(host: &'a Host, site: &'a Site, order: &'a SiteOrder) -> Apply<'a> {
+fn apply<'a>(host: &'a Host, site: &'a Site, order: &'a SiteRequest) -> Apply<'a> {
     Apply { host, site, erase: &order.erase, overwrite: order.overwrite, origin: order.origin.clone() }
 }
 
@@ -240,7 +240,7 @@ fn apply<'a>(host: &'a Host, site: &'a Site, order: &'a SiteOrder) -> Apply<'a> 
 fn plan(
     host: &Host,
     given: Option<(Site, &str)>,
-    order: &SiteOrder,
+    order: &SiteRequest,
     summary: &mut PlanSummary,
 ) -> anyhow::Result<(Site, Plan)> {
     let (given, name) = given.unzip();

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use hafen_api::{NodeState, ResourceState};
-use hafen_operations::{Cluster, Failure, Forget};
+use hafen_operations::{Cluster, Failure, CleanupScope};
 use hafen_site_config::{Site, Space, pools};
 use hafen_storage::{drbd, space, volumes};
 use hafen_system::HostError;
@@ -77,7 +77,7 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
         let fix = format!("If its storage hangs, use `hafen fence now {name}`");
         return Err(HostError::state(format!("{name} keeps the volumes of {vm}: {error}"), fix).into());
     }
-    cluster.forget(Some(vm), &Forget::default())?;
+    cluster.forget(Some(vm), &CleanupScope::default())?;
     outln!("No host holds the volumes of {vm} any more, and its failures are forgotten.");
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! `hafen vm hosts`: previews the move of a VM to each host.
 
-use hafen_operations::{Cluster, Failure, Outcome, Prospect, Stranded, Way, Wish};
+use hafen_operations::{Cluster, Failure, MoveEffects, MovePreview, StrandedResources, MoveMethod, MoveOptions};
 use serde_json::{Value, json};
 
 use super::table::Column::Left;
@@ -14,9 +14,9 @@ const HOSTS_MAXIMUM: usize = 8;
 /// A candidate host with the preview of a move to it.
 struct Candidate {
     host: String,
-    prospect: Prospect,
+    move_preview: MovePreview,
     /// Resources that a host failure would leave without a host after the move, but not before it.
-    stranded: Vec<Stranded>,
+    stranded: Vec<StrandedResources>,
 }
 
 pub(super) fn show(cluster: &mut Cluster, vm: &str, json: bool) -> anyhow::Result<()> {
@@ -40,26 +40,26 @@ fn candidates(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Candidate>>
     let mut candidates = Vec::new();
     for found in destinations {
         let host = found.host;
-        let prospect = match (found.runs_here, found.obstacles.is_empty()) {
-            (true, _) => Prospect::Here,
-            (false, false) => Prospect::No(found.obstacles),
+        let move_preview = match (found.runs_here, found.obstacles.is_empty()) {
+            (true, _) => MovePreview::Here,
+            (false, false) => MovePreview::No(found.obstacles),
             (false, true) => cluster.preview_move(vm, &host)?,
         };
-        let prospect = match prospect {
-            Prospect::Here => Prospect::Here,
+        let move_preview = match move_preview {
+            MovePreview::Here => MovePreview::Here,
             other if is_small => with_host_checks(cluster, vm, &host, other)?,
             other => other,
         };
         let mut stranded = Vec::new();
-        if is_small && matches!(prospect, Prospect::Yes(_)) {
+        if is_small && matches!(move_preview, MovePreview::Yes(_)) {
             let moved = cluster.forecast(|draft| {
-                draft.move_to(vm, &host, &Wish::default())?;
+                draft.move_to(vm, &host, &MoveOptions::default())?;
                 draft.stranded()
             });
             stranded = moved?.0;
             stranded.retain(|one| !known.contains(one));
         }
-        candidates.push(Candidate { host, prospect, stranded });
+        candidates.push(Candidate { host, move_preview, stranded });
     }
     Ok(candidates)
 }
@@ -69,20 +69,20 @@ fn with_host_checks(
     cluster: &mut Cluster,
     vm: &str,
     host: &str,
-    prospect: Prospect,
-) -> Result<Prospect, Failure> {
+    move_preview: MovePreview,
+) -> Result<MovePreview, Failure> {
     let why = match cluster.check_move(vm, host) {
         Err(why @ (Failure::Machine(_) | Failure::Objected(_))) => {
             why.to_string().split_whitespace().collect::<Vec<_>>().join(" ")
         }
-        other => return other.map(|()| prospect),
+        other => return other.map(|()| move_preview),
     };
-    let known = if let Prospect::No(known) = prospect { known } else { Vec::new() };
-    Ok(Prospect::No([known, vec![why]].concat()))
+    let known = if let MovePreview::No(known) = move_preview { known } else { Vec::new() };
+    Ok(MovePreview::No([known, vec![why]].concat()))
 }
 
 /// Returns the effects of the move on resources other than `vm`.
-fn others<'a>(vm: &'a str, outcome: &'a Outcome) -> impl Iterator<Item = String> + 'a {
+fn others<'a>(vm: &'a str, outcome: &'a MoveEffects) -> impl Iterator<Item = String> + 'a {
     let consequences = outcome.preview.consequences.iter().filter(move |one| one.subject != vm);
     let idle = outcome.preview.idle.iter().map(ToString::to_string);
     consequences.map(ToString::to_string).chain(idle)
@@ -92,40 +92,40 @@ fn text(vm: &str, candidate: &Candidate, width: usize) -> String {
     let head = format!("{}  ", Left(width).pad(&candidate.host));
     let line = |text: &str| wrapped(&head, text);
     let more = |text: &str| wrapped(&" ".repeat(width + 4), text);
-    let outcome = match &candidate.prospect {
-        Prospect::Here => return line("runs here"),
-        Prospect::No(why) => return line(&format!("no: {}", why.join(" "))),
-        Prospect::Yes(outcome) => outcome,
+    let outcome = match &candidate.move_preview {
+        MovePreview::Here => return line("runs here"),
+        MovePreview::No(why) => return line(&format!("no: {}", why.join(" "))),
+        MovePreview::Yes(outcome) => outcome,
     };
     let mut text = line(&match &outcome.way {
-        Way::Live => "yes, live".to_owned(),
-        Way::Restart => "yes, with a restart".to_owned(),
-        Way::Start => "yes: it does not run now, and would start there".to_owned(),
-        Way::AfterFencing(lost) => format!("yes, once {lost} is fenced or known to be off"),
+        MoveMethod::Live => "yes, live".to_owned(),
+        MoveMethod::Restart => "yes, with a restart".to_owned(),
+        MoveMethod::Start => "yes: it does not run now, and would start there".to_owned(),
+        MoveMethod::AfterFencing(lost) => format!("yes, once {lost} is fenced or known to be off"),
     });
     if !outcome.leaves.is_empty() {
         text += &more(&format!("It would go back once the move is cleared: {}", outcome.leaves.join(" ")));
     }
     outcome.preview.warnings.iter().for_each(|warning| text += &more(&format!("Warning: {warning}")));
     others(vm, outcome).for_each(|other| text += &more(&format!("Also: {other}")));
-    for Stranded { host, resources } in &candidate.stranded {
+    for StrandedResources { host, resources } in &candidate.stranded {
         text += &more(&format!("If {host} fails then, no host is left for {}.", resources.join(", ")));
     }
     text
 }
 
 fn to_json(candidate: &Candidate) -> Value {
-    let (answer, why, outcome) = match &candidate.prospect {
-        Prospect::Here => ("here", Vec::new(), None),
-        Prospect::No(why) => ("no", why.clone(), None),
-        Prospect::Yes(outcome) => ("yes", outcome.leaves.clone(), Some(outcome)),
+    let (answer, why, outcome) = match &candidate.move_preview {
+        MovePreview::Here => ("here", Vec::new(), None),
+        MovePreview::No(why) => ("no", why.clone(), None),
+        MovePreview::Yes(outcome) => ("yes", outcome.leaves.clone(), Some(outcome)),
     };
     let also: Vec<String> = outcome.iter().flat_map(|outcome| others("", outcome)).collect();
     let stranded = candidate.stranded.iter().map(|one| json!({ "lost": one.host, "resources": one.resources }));
     json!({
         "host": candidate.host,
         "answer": answer,
-        "live": outcome.map(|outcome| outcome.way == Way::Live),
+        "live": outcome.map(|outcome| outcome.way == MoveMethod::Live),
         "reasons": why,
         "consequences": also,
         "stranded": stranded.collect::<Vec<Value>>(),
@@ -142,20 +142,20 @@ mod tests {
     fn each_host_has_its_answer() {
         let yes = |is_live: bool, leaves: &[&str]| {
             let leaves = leaves.iter().map(|text| (*text).to_owned()).collect();
-            Prospect::Yes(Box::new(Outcome {
-                way: if is_live { Way::Live } else { Way::Restart },
+            MovePreview::Yes(Box::new(MoveEffects {
+                way: if is_live { MoveMethod::Live } else { MoveMethod::Restart },
                 leaves,
                 preview: Preview::default(),
             }))
         };
-        let candidate = |prospect| Candidate {
+        let candidate = |move_preview| Candidate {
             host: "host2".to_owned(),
-            prospect,
-            stranded: vec![Stranded { host: "host1".into(), resources: vec!["build".into()] }],
+            move_preview,
+            stranded: vec![StrandedResources { host: "host1".into(), resources: vec!["build".into()] }],
         };
-        assert_eq!(text("vm1", &candidate(Prospect::Here), 6), "host2   runs here\n");
+        assert_eq!(text("vm1", &candidate(MovePreview::Here), 6), "host2   runs here\n");
         assert_eq!(
-            text("vm1", &candidate(Prospect::No(vec!["it is full".into()])), 6),
+            text("vm1", &candidate(MovePreview::No(vec!["it is full".into()])), 6),
             "host2   no: it is full\n"
         );
         assert_eq!(

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request about disks. Each variant names the type of its reply, if it has one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum DiskQuestion {
+pub enum DiskRequest {
     /// The files and devices behind each of these sources, with `true` for a qcow2 image: `Vec<Footprint>`.
     Footprints(Vec<(String, bool)>),
     /// The definition, updated with the running domain's disk changes: `Followed`.

@@ -5,37 +5,37 @@ use hafen_fix::{Fix, Hint};
 use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::PauseReason;
 
-use super::{Act, Problem, Urgency, explain, names};
-use crate::picture::is_fence_device;
-use crate::{Condition, Picture};
+use super::{OfferedAction, Problem, Urgency, explain, names};
+use crate::snapshot::is_fence_device;
+use crate::{Condition, ClusterSnapshot};
 
 /// Limit of stopped resources that get a row each. More share one row.
 const APART_MAXIMUM: usize = 3;
 
-pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
-    let wrong = picture.resources.iter().zip(&picture.conditions);
+pub(super) fn problems(snapshot: &ClusterSnapshot, all: &mut Vec<Problem>) {
+    let wrong = snapshot.resources.iter().zip(&snapshot.conditions);
     let wrong =
         wrong.filter(|(resource, condition)| resource.is_primitive && **condition == Condition::Wrong);
     for (resource, _) in wrong.filter(|(resource, _)| !resource.hosts.is_empty()) {
-        all.extend(of_active(picture, resource));
+        all.extend(of_active(snapshot, resource));
     }
-    all.extend(picture.status.resources.iter().filter_map(paused));
+    all.extend(snapshot.status.resources.iter().filter_map(paused));
     let held: Vec<String> = all.iter().flat_map(|problem| problem.holds_up.clone()).collect();
-    let idle: Vec<&ResourceStatus> = picture
+    let idle: Vec<&ResourceStatus> = snapshot
         .idle()
         .map(|(resource, _)| resource)
         .filter(|resource| !held.contains(&resource.id))
         .collect();
     // If no host may run anything, that is the cause.
     if let Some(cause) =
-        all.iter_mut().find(|problem| problem.kind == "not-protected" && nothing_may_run(picture))
+        all.iter_mut().find(|problem| problem.kind == "not-protected" && nothing_may_run(snapshot))
     {
         cause.holds_up.extend(idle.into_iter().map(|resource| resource.id.clone()));
         return;
     }
-    let waiting = &picture.status.waiting_for;
+    let waiting = &snapshot.status.waiting_for;
     let (urgency, condition, kind) = match waiting {
-        Some(_) => (Urgency::Mending, Condition::Busy, "waits"),
+        Some(_) => (Urgency::Recovering, Condition::Busy, "waits"),
         None => (Urgency::Stuck, Condition::Wrong, "not-running"),
     };
     let why = waiting.as_ref().map(|what| format!("the cluster waits for {what}")).unwrap_or_default();
@@ -51,7 +51,7 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
     all.extend(idle.into_iter().map(|resource| {
         let (id, name) = (&resource.id, resource.name.clone());
         let hint = hint_for(&name);
-        let why = picture.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
+        let why = snapshot.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
         let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why);
         Problem { resource: Some(name), ..problem.with_hint(hint) }
     }));
@@ -77,14 +77,14 @@ fn paused(vm: &ResourceReport) -> Option<Problem> {
     Some(Problem { fix, host: Some(host.clone()), resource: Some(id.clone()), ..problem })
 }
 
-fn nothing_may_run(picture: &Picture) -> bool {
-    let mut states = picture.status.hosts.iter().map(|host| &host.state);
+fn nothing_may_run(snapshot: &ClusterSnapshot) -> bool {
+    let mut states = snapshot.status.hosts.iter().map(|host| &host.state);
     states.clone().any(|state| *state == NodeState::Standby)
         && !states.any(|state| *state == NodeState::Online)
 }
 
 /// Returns the problem of a resource that runs, or may run. `None` if the row of a lost node or of a recorded failure covers it.
-fn of_active(picture: &Picture, resource: &ResourceStatus) -> Option<Problem> {
+fn of_active(snapshot: &ClusterSnapshot, resource: &ResourceStatus) -> Option<Problem> {
     let (id, name, hosts) = (&resource.id, &resource.name, names(&resource.hosts));
     let clean_up = Fix::CleanUp { resource: name.clone() };
     let (kind, cause, why, hint) = if resource.marks.contains(&"blocked") {
@@ -96,8 +96,8 @@ fn of_active(picture: &Picture, resource: &ResourceStatus) -> Option<Problem> {
             clean_up.hint(|command| format!("See to it there, then {command}")),
         )
     } else if resource.has_failed {
-        let mut lost = picture.status.remote_nodes.iter().filter(|node| node.state == NodeState::Unclean);
-        if picture.failures_of(resource).next().is_some()
+        let mut lost = snapshot.status.remote_nodes.iter().filter(|node| node.state == NodeState::Unclean);
+        if snapshot.failures_of(resource).next().is_some()
             || lost.any(|node| node.name == *id || resource.hosts.contains(&node.name))
         {
             return None;
@@ -109,7 +109,7 @@ fn of_active(picture: &Picture, resource: &ResourceStatus) -> Option<Problem> {
     } else {
         return None;
     };
-    let act = (kind != "runs-twice").then(|| Act::CleanUp { resource: name.clone() });
+    let act = (kind != "runs-twice").then(|| OfferedAction::CleanUp { resource: name.clone() });
     let problem = Problem::new(Urgency::Stuck, Condition::Wrong, kind, cause, why);
     Some(Problem { resource: Some(name.clone()), act, ..problem.with_hint(hint) })
 }

@@ -172,7 +172,7 @@ mod tests {
     use super::*;
     use hafen_api::StatusReport;
 
-    use crate::{Considered, Obstacle, Picture, Proposal};
+    use crate::{ChangePreview, ProposalError, ClusterSnapshot, Proposal};
 
     const RUNS: &str = r#"operation="start" call-id="2" rc-code="0" op-status="0" interval="0"
         transition-key="1:1:0:00000000-0000-0000-0000-000000000001" transition-magic="0:0;1:1:0:00000000-0000-0000-0000-000000000001"/>"#;
@@ -222,12 +222,12 @@ mod tests {
         Cluster::of_draft(Cib::parse(&xml).expect("a CIB"))
     }
 
-    fn considered(cluster: &mut Cluster, resource: &str) -> Result<Considered, Obstacle> {
+    fn change_preview(cluster: &mut Cluster, resource: &str) -> Result<ChangePreview, ProposalError> {
         cluster.preview_changes(&[Proposal::Restart { resource: resource.to_owned() }], None, &[])
     }
 
-    fn told(considered: &Considered) -> Vec<String> {
-        considered.preview.consequences.iter().map(ToString::to_string).collect()
+    fn consequences(change_preview: &ChangePreview) -> Vec<String> {
+        change_preview.preview.consequences.iter().map(ToString::to_string).collect()
     }
 
     fn running(cib: &Cib, now: u64) -> Vec<String> {
@@ -236,18 +236,18 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_is_told_with_what_it_takes_along() {
-        let found = considered(&mut cluster(""), "db").expect("it runs");
-        assert_eq!(told(&found), ["Restart db on host1", "Restart web on host1"]);
+    fn a_restart_preview_lists_the_dependents() {
+        let found = change_preview(&mut cluster(""), "db").expect("it runs");
+        assert_eq!(consequences(&found), ["Restart db on host1", "Restart web on host1"]);
         assert!(found.preview.interrupts() && found.preview.idle.is_empty(), "{:?}", found.preview);
         assert!(found.passing.len() == 1 && found.passing[0].is_restart());
-        let found = considered(&mut cluster(""), "web").expect("it runs");
-        assert_eq!(told(&found), ["Restart web on host1"]);
-        let found = considered(&mut cluster(""), "ping").expect("it runs");
-        assert_eq!(told(&found).len(), 2, "all instances: {found:?}");
+        let found = change_preview(&mut cluster(""), "web").expect("it runs");
+        assert_eq!(consequences(&found), ["Restart web on host1"]);
+        let found = change_preview(&mut cluster(""), "ping").expect("it runs");
+        assert_eq!(consequences(&found).len(), 2, "all instances: {found:?}");
         for (resource, why) in [("off", "does not run"), ("none", "no resource")] {
-            let refused = considered(&mut cluster(""), resource).expect_err("refused");
-            let Obstacle::Proposal(0, failure) = refused else { panic!("{refused:?}") };
+            let refused = change_preview(&mut cluster(""), resource).expect_err("refused");
+            let ProposalError::Proposal(0, failure) = refused else { panic!("{refused:?}") };
             assert!(failure.to_string().contains(why), "{failure}");
         }
     }
@@ -256,7 +256,7 @@ mod tests {
     #[test]
     fn what_was_stopped_starts_again_by_itself() {
         let began = now();
-        let found = considered(&mut cluster(""), "db").expect("it runs");
+        let found = change_preview(&mut cluster(""), "db").expect("it runs");
         let stopped = carried_out(&found.after, began, PLANS_MAXIMUM);
         assert_eq!(running(&stopped, began), ["ping", "ping"]);
         let halts = halts(&stopped);
@@ -264,11 +264,11 @@ mod tests {
         assert!(halt.has_stopped(&hafen_scheduler::resource_statuses(&stopped, began)) && !halt.is_over(began));
         // A restart is a problem only if its initiator is gone.
         let problems = |now| {
-            let picture = Picture::of(StatusReport::default(), &stopped, Vec::new(), now);
-            crate::problems(&picture, &|wall_ms| wall_ms.to_string())
+            let snapshot = ClusterSnapshot::of(StatusReport::default(), &stopped, Vec::new(), now);
+            crate::problems(&snapshot, &|wall_ms| wall_ms.to_string())
         };
-        let is_told = |now| problems(now).iter().any(|one| one.kind == "restart" && one.cause.contains("db"));
-        assert!(!is_told(began + 5) && is_told(began + 60), "{:?}", problems(began + 60));
+        let is_listed = |now| problems(now).iter().any(|one| one.kind == "restart" && one.cause.contains("db"));
+        assert!(!is_listed(began + 5) && is_listed(began + 60), "{:?}", problems(began + 60));
         let due = hafen_scheduler::schedule(&stopped, began).recheck_after.expect("it is looked at again");
         assert!(due <= HALT_SECONDS + 2, "{due}");
         let later = began + HALT_SECONDS + 2;
@@ -282,14 +282,14 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_the_place_meanwhile_is_told() {
+    fn a_resource_that_displaces_the_restarted_one_is_previewed() {
         let waiting = r#"<primitive id="waiting" class="ocf" provider="pacemaker" type="Dummy"><meta_attributes id="wm">
             <nvpair id="wp" name="priority" value="0"/></meta_attributes><utilization id="wu"><nvpair id="wum" name="memory" value="4"/>
             </utilization></primitive>"#;
-        let found = considered(&mut cluster(waiting), "db").expect("it runs");
+        let found = change_preview(&mut cluster(waiting), "db").expect("it runs");
         let idle: Vec<&str> = found.preview.leaves_nowhere().map(|idle| idle.resource.as_str()).collect();
         assert_eq!(idle, ["db"], "{:?}", found.preview);
-        let told = told(&found);
-        assert!(told.iter().any(|one| one.starts_with("Stop web on host1, due to")), "{told:?}");
+        let consequences = consequences(&found);
+        assert!(consequences.iter().any(|one| one.starts_with("Stop web on host1, due to")), "{consequences:?}");
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use hafen_api::{HostReport, NodeState, TransitionReport};
-use hafen_operations::{Condition, Picture, condition_of_host, word_of_host};
+use hafen_operations::{Condition, ClusterSnapshot, condition_of_host, host_state_label};
 use ratatui::style::{Modifier, Style};
 
-use super::Paper;
-use crate::look;
+use super::LineWriter;
+use crate::theme;
 use crate::screen::Screen;
 use crate::text;
 
@@ -16,14 +16,14 @@ const HOST_LINES_MAXIMUM: usize = 3;
 /// Width of a transition's progress bar.
 const BAR_COLUMNS: u64 = 16;
 
-pub(super) fn title(screen: &Screen, paper: &mut Paper<'_>) {
-    let line = match &screen.picture {
+pub(super) fn title(screen: &Screen, paper: &mut LineWriter<'_>) {
+    let line = match &screen.snapshot {
         None => "Hafen".to_owned(),
-        Some(picture) => {
-            let status = &picture.status;
+        Some(snapshot) => {
+            let status = &snapshot.status;
             let quorum = if status.quorate { "quorate" } else { "WITHOUT QUORUM" };
             let online = status.hosts.iter().filter(|host| host.state == NodeState::Online).count();
-            let primitives = picture.resources.iter().filter(|resource| resource.is_primitive);
+            let primitives = snapshot.resources.iter().filter(|resource| resource.is_primitive);
             let running = primitives.filter(|resource| !resource.hosts.is_empty()).count();
             format!(
                 "{} | {quorum} | {online} of {} hosts online | coordinator {} | {running} running",
@@ -37,18 +37,18 @@ pub(super) fn title(screen: &Screen, paper: &mut Paper<'_>) {
 }
 
 /// Draws the cluster's current activity.
-pub(super) fn activity(screen: &Screen, paper: &mut Paper<'_>) {
+pub(super) fn activity(screen: &Screen, paper: &mut LineWriter<'_>) {
     if let Some(why) = &screen.lost {
         let words = format!("! NO ANSWER from the cluster, retrying. The data below is old. {why}");
         for line in text::wrapped(&words, paper.columns(), 2).iter().take(2) {
-            paper.put(line, look::style(Condition::Wrong));
+            paper.put(line, theme::style(Condition::Wrong));
         }
         return;
     }
-    let Some(picture) = &screen.picture else {
+    let Some(snapshot) = &screen.snapshot else {
         return paper.put_sign(Condition::Busy, "Connecting to the cluster ...");
     };
-    let status = &picture.status;
+    let status = &snapshot.status;
     match (&status.transition, &status.waiting_for) {
         (Some(transition), _) => {
             let who = status.coordinator.as_deref().unwrap_or("the coordinator");
@@ -84,7 +84,7 @@ fn of_transition(transition: &TransitionReport, who: &str) -> String {
 }
 
 /// Draws the most severe problems, truncated to fit. The `f` key shows them in full.
-pub(super) fn problems(screen: &Screen, paper: &mut Paper<'_>) {
+pub(super) fn problems(screen: &Screen, paper: &mut LineWriter<'_>) {
     let all = &screen.problems;
     if all.is_empty() && screen.lost.is_some() {
         return;
@@ -111,7 +111,7 @@ pub(super) fn problems(screen: &Screen, paper: &mut Paper<'_>) {
             };
         }
         for line in lines.iter().take(kept) {
-            paper.put(line, look::style(problem.condition));
+            paper.put(line, theme::style(problem.condition));
         }
     }
     if all.len() > shown {
@@ -121,16 +121,16 @@ pub(super) fn problems(screen: &Screen, paper: &mut Paper<'_>) {
 }
 
 /// Draws the hosts, and below them the remote nodes and guest nodes.
-pub(super) fn hosts(picture: &Picture, paper: &mut Paper<'_>) {
-    by_state(picture.status.hosts.iter(), "", paper);
-    by_state(picture.remotes().iter(), " remote", paper);
+pub(super) fn hosts(snapshot: &ClusterSnapshot, paper: &mut LineWriter<'_>) {
+    by_state(snapshot.status.hosts.iter(), "", paper);
+    by_state(snapshot.remotes().iter(), " remote", paper);
 }
 
 /// Draws the nodes of one kind grouped by state, worst first.
-fn by_state<'p>(nodes: impl Iterator<Item = &'p HostReport>, kind: &str, paper: &mut Paper<'_>) {
+fn by_state<'p>(nodes: impl Iterator<Item = &'p HostReport>, kind: &str, paper: &mut LineWriter<'_>) {
     let mut states: BTreeMap<(std::cmp::Reverse<Condition>, String), Vec<&str>> = BTreeMap::new();
     for host in nodes {
-        let state = (std::cmp::Reverse(condition_of_host(host)), word_of_host(host));
+        let state = (std::cmp::Reverse(condition_of_host(host)), host_state_label(host));
         states.entry(state).or_default().push(&host.name);
     }
     for ((look, state), names) in states.iter().take(HOST_LINES_MAXIMUM) {
@@ -144,6 +144,6 @@ fn by_state<'p>(nodes: impl Iterator<Item = &'p HostReport>, kind: &str, paper: 
             }
             line += &format!(" {name}");
         }
-        paper.put(&line, look::style(look.0));
+        paper.put(&line, theme::style(look.0));
     }
 }

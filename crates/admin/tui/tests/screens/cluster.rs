@@ -5,7 +5,7 @@ use hafen_api::{
     TransitionReport,
 };
 use hafen_cib::Cib;
-use hafen_operations::Picture;
+use hafen_operations::ClusterSnapshot;
 
 /// The time of all samples: 2026-11-26 03:12:45 UTC.
 pub(crate) const NOW: u64 = 1_795_662_765;
@@ -234,9 +234,9 @@ impl Cluster {
         )
     }
 
-    pub(crate) fn picture(&self) -> Picture {
+    pub(crate) fn snapshot(&self) -> ClusterSnapshot {
         let cib = Cib::parse(&self.xml()).expect("a CIB");
-        Picture::of(self.status.clone(), &cib, self.fencings.clone(), NOW)
+        ClusterSnapshot::of(self.status.clone(), &cib, self.fencings.clone(), NOW)
     }
 }
 

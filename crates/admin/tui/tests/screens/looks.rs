@@ -1,8 +1,8 @@
 //! Snapshot tests of the screens.
 
 use hafen_api::{FenceOutcome, GapExtent, ProtectionGap};
-use hafen_operations::Act;
-use hafen_tui::{Answer, Screen, View};
+use hafen_operations::OfferedAction;
+use hafen_tui::{ScreenReply, Screen, View};
 use insta::assert_snapshot;
 
 use crate::cluster::{Cluster, event, host};
@@ -166,7 +166,7 @@ fn an_explanation() {
     press(&mut screen, "e");
     assert_snapshot!("an_explanation_is_awaited", seen(&screen, 80, 24));
     let text: String = (1..=30).map(|number| format!("Sentence {number} of the ledger.\n")).collect();
-    screen.answer(Answer::Explained { resource: "db".into(), text: Ok(text) });
+    screen.answer(ScreenReply::Explained { resource: "db".into(), text: Ok(text) });
     assert_snapshot!(seen(&screen, 80, 24));
     press(&mut screen, "G");
     assert_snapshot!("an_explanation_to_its_end", seen(&screen, 80, 24));
@@ -180,11 +180,11 @@ fn moving() {
     press(&mut screen, "m");
     assert_snapshot!("moving_where", seen(&screen, 80, 24));
     press(&mut screen, "\n");
-    let act = Act::Move { resource: "db".into(), host: "host3".into() };
+    let act = OfferedAction::Move { resource: "db".into(), host: "host3".into() };
     let lines =
         ["Effects of this change (! interrupts a running resource):", "  ! Move db from host1 to host3"];
     let lines = lines.map(str::to_owned).to_vec();
-    screen.answer(Answer::Previewed { act, lines: Ok(lines) });
+    screen.answer(ScreenReply::Previewed { act, lines: Ok(lines) });
     assert_snapshot!("moving_what_it_leads_to", seen(&screen, 80, 24));
 }
 

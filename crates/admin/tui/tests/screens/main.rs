@@ -5,7 +5,7 @@ mod keys;
 mod looks;
 mod remote;
 
-use hafen_tui::{Ask, Screen, View, draw};
+use hafen_tui::{ScreenRequest, Screen, View, draw};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
@@ -23,12 +23,12 @@ pub(crate) fn seen(screen: &Screen, columns: u16, lines: u16) -> String {
 
 pub(crate) fn screen_of(cluster: &Cluster) -> Screen {
     let mut screen = Screen::new(View::default());
-    screen.show(cluster.picture());
+    screen.show(cluster.snapshot());
     screen
 }
 
 /// Presses keys in sequence. Returns the request that the last one causes.
-pub(crate) fn press(screen: &mut Screen, keys: &str) -> Option<Ask> {
+pub(crate) fn press(screen: &mut Screen, keys: &str) -> Option<ScreenRequest> {
     let mut ask = None;
     for char in keys.chars() {
         let code = match char {

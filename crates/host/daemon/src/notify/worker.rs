@@ -8,8 +8,8 @@ use std::{fs, io, thread};
 use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, deliver};
 use hafen_api::{AttributeMode, Event, EventKind, Request};
 use hafen_client::Client;
-use hafen_operations::alert_targets::{Configured, Target, Transport};
-use hafen_operations::{Cluster, Picture};
+use hafen_operations::alert_targets::{ConfiguredTarget, Target, Transport};
+use hafen_operations::{Cluster, ClusterSnapshot};
 use hafen_peer_service::alerts::deliver_from;
 use hafen_sys::Fsync;
 use hafen_system::{Host, Paths};
@@ -27,7 +27,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A message to the worker.
 pub(super) enum Item {
-    Targets(Vec<Configured>),
+    Targets(Vec<ConfiguredTarget>),
     Input(Input),
 }
 
@@ -35,7 +35,7 @@ struct Worker {
     host: String,
     socket: PathBuf,
     file: PathBuf,
-    targets: Vec<Configured>,
+    targets: Vec<ConfiguredTarget>,
     items: SyncSender<Item>,
     events: SyncSender<Event>,
 }
@@ -98,7 +98,7 @@ impl Worker {
         }
     }
 
-    fn read_snapshot(&self) -> Option<Picture> {
+    fn read_snapshot(&self) -> Option<ClusterSnapshot> {
         let client = Client::connect(&self.socket, ANSWER_TIMEOUT).map_err(Into::into);
         let seen = client.and_then(|client| Cluster::of_daemon(client).snapshot());
         let seen = seen.inspect_err(|error| tracing::warn!("cannot read the status for alerts: {error}"));

@@ -2,13 +2,13 @@
 
 use std::fs::File;
 
-use hafen_operations::hypervisor::{DiskQuestion, Question};
+use hafen_operations::hypervisor::{DiskRequest, HypervisorRequest};
 use hafen_vm_definition::{UpdatedDefinition, VmDefinition};
 use serde_json::{Value, json};
 
 use super::host::{Host, hosts};
 
-fn ask(host: &Host, request: &Question) -> Result<Value, String> {
+fn ask(host: &Host, request: &HypervisorRequest) -> Result<Value, String> {
     host.write("request", &json!(request).to_string());
     let output =
         host.hafen(&["hypervisor"]).stdin(File::open(host.path("request")).expect("written")).output();
@@ -29,9 +29,9 @@ fn accept_keeps_the_disk_edits_of_an_xl_definition_or_names_them() {
         let disks: Vec<_> = names.chars().map(|name| format!("'/{name},,xvd{name}'")).collect();
         VmDefinition::parse(&format!("name='web'\ndisk=[{}]", disks.join(", "))).expect("read")
     };
-    let compare = |names: &str| ask(&host, &Question::Differences(vec![defined(names)])).expect("compared");
+    let compare = |names: &str| ask(&host, &HypervisorRequest::Differences(vec![defined(names)])).expect("compared");
     let accept = |names: &str| {
-        ask(&host, &Question::Live(defined(names))).map(|answer| {
+        ask(&host, &HypervisorRequest::Live(defined(names))).map(|answer| {
             let new: VmDefinition = serde_json::from_value(answer).expect("a definition");
             new.disks.into_iter().map(|disk| disk.source).collect::<String>()
         })
@@ -60,8 +60,8 @@ fn only_changes_of_a_domain_that_keeps_running_are_followed() {
     let vm = VmDefinition::parse("name='web'\ndisk=['/a,,xvda', '/b,,xvdb']").expect("read");
     let follow = |names: &str| {
         run_with(&host, names);
-        ask(&host, &Question::Differences(vec![vm.clone()])).expect("compared");
-        let answer = ask(&host, &Question::Disks(DiskQuestion::Follow(vm.clone()))).ok()?;
+        ask(&host, &HypervisorRequest::Differences(vec![vm.clone()])).expect("compared");
+        let answer = ask(&host, &HypervisorRequest::Disks(DiskRequest::Follow(vm.clone()))).ok()?;
         let followed: UpdatedDefinition = serde_json::from_value(answer).expect("a definition");
         Some(String::from_iter(followed.definition.disks.into_iter().map(|disk| disk.source)))
     };

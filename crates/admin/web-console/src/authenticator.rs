@@ -11,7 +11,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::guard::{Answer, Handover, Question, Verdict};
+use crate::guard::{AuthReply, Handover, AuthRequest, Verdict};
 use crate::locked;
 
 /// Limit of concurrent password checks.
@@ -19,14 +19,14 @@ const CHECKS_MAXIMUM: usize = 4;
 /// Timeout for the guard's reply. It is longer than the guard's own timeout for PAM.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(40);
 
-type Waiting = Arc<Mutex<HashMap<u64, oneshot::Sender<Verdict>>>>;
+type PendingRequests = Arc<Mutex<HashMap<u64, oneshot::Sender<Verdict>>>>;
 
 /// The authentication backend.
-pub(crate) enum Door {
+pub(crate) enum Authenticator {
     /// The guard, at the other end of a socket.
     Guard {
         questions: tokio::sync::Mutex<OwnedWriteHalf>,
-        waiting: Waiting,
+        waiting: PendingRequests,
         number: AtomicU64,
         places: Semaphore,
     },
@@ -34,18 +34,18 @@ pub(crate) enum Door {
     Accounts(PathBuf),
 }
 
-impl Door {
+impl Authenticator {
     /// Connects to the guard over `stream`, and reads its [`Handover`].
     pub(crate) async fn guarded(stream: UnixStream) -> std::io::Result<(Self, Handover)> {
         let (reader, writer) = stream.into_split();
         let mut lines = BufReader::new(reader).lines();
         let first = lines.next_line().await?.unwrap_or_default();
         let handover = serde_json::from_str(&first)?;
-        let waiting = Waiting::default();
+        let waiting = PendingRequests::default();
         let known = Arc::clone(&waiting);
         tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
-                let Ok(answer) = serde_json::from_str::<Answer>(&line) else { continue };
+                let Ok(answer) = serde_json::from_str::<AuthReply>(&line) else { continue };
                 let asked = locked(&known).remove(&answer.number);
                 // The caller may have stopped waiting.
                 let _ = asked.map(|asked| asked.send(answer.verdict));
@@ -55,13 +55,13 @@ impl Door {
             std::process::exit(1);
         });
         let places = Semaphore::new(CHECKS_MAXIMUM);
-        let door = Self::Guard {
+        let authenticator = Self::Guard {
             questions: tokio::sync::Mutex::new(writer),
             waiting,
             number: AtomicU64::new(0),
             places,
         };
-        Ok((door, handover))
+        Ok((authenticator, handover))
     }
 
     /// Checks a log-in. Without a password, checks whether a logged-in user's account is still valid.
@@ -75,7 +75,7 @@ impl Door {
         let (sender, answer) = oneshot::channel();
         locked(waiting).insert(number, sender);
         let line =
-            serde_json::to_string(&Question { number, user, password, address }).map(|line| line + "\n");
+            serde_json::to_string(&AuthRequest { number, user, password, address }).map(|line| line + "\n");
         let asked = match line {
             Ok(line) => questions.lock().await.write_all(line.as_bytes()).await,
             Err(error) => Err(error.into()),
@@ -119,12 +119,12 @@ mod tests {
     fn a_lab_has_a_list_of_its_own() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(file.path(), "demo right one\nempty \n").expect("written");
-        let door = Door::Accounts(file.path().to_owned());
-        assert_eq!(door.look_up("demo", Some("right one")), Verdict::welcome("right one"));
+        let authenticator = Authenticator::Accounts(file.path().to_owned());
+        assert_eq!(authenticator.look_up("demo", Some("right one")), Verdict::welcome("right one"));
         for (user, password) in
             [("demo", "right"), ("demo", ""), ("empty", ""), ("", ""), ("other", "right one")]
         {
-            assert_eq!(door.look_up(user, Some(password)), Verdict::Wrong, "{user} {password}");
+            assert_eq!(authenticator.look_up(user, Some(password)), Verdict::Wrong, "{user} {password}");
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::{Cluster, Condition, Failure};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default)]
-pub struct Picture {
+pub struct ClusterSnapshot {
     /// The daemon's status report.
     pub status: StatusReport,
     /// The resources, parents before their children.
@@ -42,7 +42,7 @@ pub struct Picture {
 
 impl Cluster {
     /// Takes a snapshot of a running cluster.
-    pub fn snapshot(&mut self) -> Result<(Picture, Cib), Failure> {
+    pub fn snapshot(&mut self) -> Result<(ClusterSnapshot, Cib), Failure> {
         let client = self.running()?;
         let status = client.status()?;
         // A user who may not read the fencing history still sees everything else.
@@ -55,11 +55,11 @@ impl Cluster {
             read => read?,
         };
         hafen_cib::upgrade::upgrade(&mut cib);
-        Ok((Picture::of(status, &cib, fencings, now()), cib))
+        Ok((ClusterSnapshot::of(status, &cib, fencings, now()), cib))
     }
 }
 
-impl Picture {
+impl ClusterSnapshot {
     /// Builds a snapshot from fetched data. The CIB must be upgraded to the current schema and include its status. `now` is in
     /// seconds since the Unix epoch.
     #[must_use]
@@ -73,7 +73,7 @@ impl Picture {
         let (over, halted): (Vec<_>, Vec<_>) = halts(cib).into_iter().partition(|halt| halt.is_over(now));
         leftovers.extend(over.iter().map(Halt::leftover));
         let (remotes, awaited) = (status.remote_nodes.iter().map(as_host).collect(), BTreeMap::new());
-        let mut picture = Self {
+        let mut snapshot = Self {
             states: status.resources.iter().map(|one| (one.id.clone(), one.resource_state())).collect(),
             status,
             resources,
@@ -86,13 +86,13 @@ impl Picture {
             remotes,
             awaited,
         };
-        picture.judge();
-        let absent: Vec<&str> = picture.absent_remotes().map(|node| node.name.as_str()).collect();
+        snapshot.judge();
+        let absent: Vec<&str> = snapshot.absent_remotes().map(|node| node.name.as_str()).collect();
         // This costs a plan, so do it only when needed.
-        if !absent.is_empty() && picture.idle().next().is_some() {
-            picture.awaited = planned_on_return(cib, now, &absent);
+        if !absent.is_empty() && snapshot.idle().next().is_some() {
+            snapshot.awaited = planned_on_return(cib, now, &absent);
         }
-        picture
+        snapshot
     }
 
     /// The hosts, then the remote nodes and guest nodes in the order of the status, all as host reports.
@@ -354,7 +354,7 @@ pub fn condition_of_host(host: &HostReport) -> Condition {
 }
 
 /// Returns the state of a host for display, in capitals if the host is broken.
-pub fn word_of_host(host: &HostReport) -> String {
+pub fn host_state_label(host: &HostReport) -> String {
     if condition_of_host(host) == Condition::Wrong {
         host.state.as_str().to_uppercase()
     } else {

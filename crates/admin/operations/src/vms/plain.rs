@@ -7,7 +7,7 @@ use std::path::Path;
 use hafen_api::Edit;
 use hafen_vm_config::PlainVmDefinition;
 
-use super::{DiskWish, Hosts, NewGuest, Prepared, VmKind, refuse};
+use super::{DiskSpec, Hosts, VmSpec, PreparedChange, VmKind, refuse};
 use crate::{Cluster, Failure};
 
 fn is_qcow2(path: &str) -> bool {
@@ -17,7 +17,7 @@ fn is_qcow2(path: &str) -> bool {
         && magic == *b"QFI\xfb"
 }
 
-impl NewGuest {
+impl VmSpec {
     /// Whether it is a plain QEMU machine.
     #[must_use]
     pub fn is_plain(&self) -> bool {
@@ -37,7 +37,7 @@ impl NewGuest {
             VmKind::Template(definition) => (**definition).clone(),
             VmKind::PlainQemu { migrate_dir } => PlainVmDefinition {
                 cpus: u32::try_from(recipe.sizes.cpus).unwrap_or(u32::MAX),
-                disks: self.disks.iter().filter_map(DiskWish::path).map(str::to_owned).collect(),
+                disks: self.disks.iter().filter_map(DiskSpec::path).map(str::to_owned).collect(),
                 kernel: recipe.kernel.clone(),
                 initrd: recipe.initrd.clone(),
                 append: recipe.append.clone(),
@@ -58,12 +58,12 @@ impl NewGuest {
 
 impl Cluster {
     /// Prepares a plain QEMU machine. It has no preview yet: like any edit, its commit shows one if it disturbs other resources.
-    pub(super) fn prepare_plain(&mut self, definition: PlainVmDefinition) -> Result<Prepared, Failure> {
-        Ok(Prepared { plain: Some(definition), ..Prepared::unchanged(self.cib(false)?, Hosts::default()) })
+    pub(super) fn prepare_plain(&mut self, definition: PlainVmDefinition) -> Result<PreparedChange, Failure> {
+        Ok(PreparedChange { plain: Some(definition), ..PreparedChange::unchanged(self.cib(false)?, Hosts::default()) })
     }
 
     /// Adds a VM to the cluster, which then starts it.
-    pub fn create_machine(&mut self, machine: &PlainVmDefinition) -> Result<(), Failure> {
+    pub fn create_plain_vm(&mut self, machine: &PlainVmDefinition) -> Result<(), Failure> {
         let mut machine = machine.clone();
         for (name, value) in hafen_vm_config::recovery_defaults(&self.cib(false)?) {
             machine.meta.entry(name.to_owned()).or_insert_with(|| value.to_owned());

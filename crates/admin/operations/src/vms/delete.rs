@@ -4,8 +4,8 @@ use hafen_cib::{Cib, Element};
 use hafen_vm_config::virtual_machine;
 use hafen_vm_definition::{VmDefinition, Requirement, PathRole};
 
-use super::{Prepared, refuse};
-use crate::hypervisor::Question;
+use super::{PreparedChange, refuse};
+use crate::hypervisor::HypervisorRequest;
 use crate::pools::pool_of_volume;
 use crate::switches::switch;
 use crate::{Cluster, Failure, Switch};
@@ -13,7 +13,7 @@ use crate::{Cluster, Failure, Switch};
 /// How long a deletion waits for the VM to stop.
 const STOP_SECONDS: u64 = 1800;
 
-impl Prepared {
+impl PreparedChange {
     /// Returns a host that can reach the VM's files, and the files that only this VM uses.
     fn own_files(&mut self, vm: &str) -> Result<(String, Vec<String>), Failure> {
         let Some(Ok(guest)) = VmDefinition::stored(&self.base, vm) else { return Ok(Default::default()) };
@@ -73,7 +73,7 @@ impl Cluster {
 
     /// Shuts a VM down, deletes its resource and constraints, and then deletes `files`, which must be among its
     /// [`Cluster::deletable_files`].
-    pub fn delete_machine(&mut self, vm: &str, files: &[String]) -> Result<(), Failure> {
+    pub fn delete_vm(&mut self, vm: &str, files: &[String]) -> Result<(), Failure> {
         delete(&mut self.cib(false)?, vm)?;
         if !files.is_empty() {
             self.prepare()?.hosts.must_be_complete()?;
@@ -104,7 +104,7 @@ impl Cluster {
         let left: Vec<String> = files
             .iter()
             .filter_map(|file| {
-                Some(change.hosts.ask::<()>(&host, &Question::Remove(file.clone())).err()?.to_string())
+                Some(change.hosts.ask::<()>(&host, &HypervisorRequest::Remove(file.clone())).err()?.to_string())
             })
             .collect();
         if left.is_empty() {

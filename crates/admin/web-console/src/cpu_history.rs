@@ -12,7 +12,7 @@ const UNKNOWN: u8 = u8::MAX;
 
 /// CPU percentages by VM, with the current minute last.
 #[derive(Default)]
-pub(crate) struct Hour {
+pub(crate) struct CpuHistory {
     machines: BTreeMap<Box<str>, [u8; VALUES]>,
 }
 
@@ -20,7 +20,7 @@ fn json(percent: u8) -> Value {
     if percent == UNKNOWN { Value::Null } else { percent.into() }
 }
 
-impl Hour {
+impl CpuHistory {
     /// Advances by one minute. `machines` has the existing VMs with their CPU percentages, or is `None` if the status was
     /// unavailable.
     pub(crate) fn pass<'m>(&mut self, machines: Option<impl Iterator<Item = (&'m str, Option<u32>)>>) {
@@ -68,8 +68,8 @@ mod tests {
     #[test]
     fn an_hour_is_kept_of_what_is_there() {
         let names = ["vm1", "vm2", "vm3"].map(str::to_owned);
-        let mut hour = Hour::default();
-        let pass = |hour: &mut Hour, now: &[(&str, Option<u32>)]| hour.pass(Some(now.iter().copied()));
+        let mut hour = CpuHistory::default();
+        let pass = |hour: &mut CpuHistory, now: &[(&str, Option<u32>)]| hour.pass(Some(now.iter().copied()));
         assert!(!hour.is_blank());
         pass(&mut hour, &[("vm2", None)]);
         assert!(hour.is_blank());
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn its_memory_has_a_bound() {
         let names: Vec<String> = (0..3_000).map(|number| format!("machine{number}")).collect();
-        let mut hour = Hour::default();
+        let mut hour = CpuHistory::default();
         hour.pass(Some(names.iter().map(|name| (name.as_str(), Some(5)))));
         let bytes: usize =
             hour.machines.keys().map(|name| name.len() + size_of::<(Box<str>, [u8; VALUES])>()).sum();

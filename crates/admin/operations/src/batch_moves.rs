@@ -3,11 +3,11 @@
 use hafen_analysis::explain::turned_away;
 
 use crate::cluster::now;
-use crate::{Cluster, Failure, Move, Named, Wish};
+use crate::{Cluster, Failure, Move, ResourceLookup, MoveOptions};
 
 /// The result of moving several resources to one host together.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Together {
+pub struct BatchMovePreview {
     pub host: String,
     /// The resources that already run there.
     pub here: Vec<String>,
@@ -20,36 +20,36 @@ pub struct Together {
 impl Cluster {
     /// Returns, for each host, which of the resources get there if all of them move there at once. [`Cluster::preview_changes`] gives
     /// the effects.
-    pub fn destinations_together(&mut self, resources: &[String]) -> Result<Vec<Together>, Failure> {
+    pub fn destinations_together(&mut self, resources: &[String]) -> Result<Vec<BatchMovePreview>, Failure> {
         let Some(first) = resources.first() else { return Ok(Vec::new()) };
         let (cib, mut named) = self.named(first)?;
-        let mut wishes: Vec<(Option<String>, Move)> = Vec::new();
+        let mut requests: Vec<(Option<String>, Move)> = Vec::new();
         for resource in resources {
-            named = Named::among(named.all, resource, false);
+            named = ResourceLookup::among(named.all, resource, false);
             let present = named.only_host().ok().map(str::to_owned);
-            let wish = Move::of(&named, &Wish::default())?;
-            if !wishes.iter().any(|(_, known)| known.resource == wish.resource) {
-                wishes.push((present, wish));
+            let options = Move::of(&named, &MoveOptions::default())?;
+            if !requests.iter().any(|(_, known)| known.resource == options.resource) {
+                requests.push((present, options));
             }
         }
         let hosts = cib.configured_nodes().filter(|node| node.node_type() == "member");
         let judged = hosts.map(|node| {
             let host = node.uname();
             let is_here = |(present, _): &&(Option<String>, Move)| present.as_deref() == Some(host);
-            let (here, others): (Vec<_>, Vec<_>) = wishes.iter().partition(is_here);
+            let (here, others): (Vec<_>, Vec<_>) = requests.iter().partition(is_here);
             let mut with = cib.clone();
-            for (_, wish) in &others {
-                Move { preferred: Some(host.to_owned()), ..wish.clone() }.put(&mut with);
+            for (_, options) in &others {
+                Move { preferred: Some(host.to_owned()), ..options.clone() }.put(&mut with);
             }
             let names =
-                |all: Vec<&(_, Move)>| all.into_iter().map(|(_, wish)| wish.resource.clone()).collect();
+                |all: Vec<&(_, Move)>| all.into_iter().map(|(_, options)| options.resource.clone()).collect();
             let (here, others): (Vec<String>, Vec<String>) = (names(here), names(others));
             let why = turned_away(&with, now(), &others, host)
                 .map_err(|unknown| Failure::NoSuchResource(unknown.to_string()))?;
             let (fit, stay): (Vec<_>, Vec<_>) =
                 others.into_iter().zip(why).partition(|(_, why)| why.is_empty());
             let fit = fit.into_iter().map(|(name, _)| name).collect();
-            Ok(Together { host: host.to_owned(), here, fit, stay })
+            Ok(BatchMovePreview { host: host.to_owned(), here, fit, stay })
         });
         judged.collect()
     }
@@ -116,7 +116,7 @@ mod tests {
         let alone = cluster.destinations("vm3").expect("there");
         assert!(alone[1].obstacles.is_empty(), "alone it fits: {alone:?}");
         let found = cluster.destinations_together(&all()).expect("there");
-        assert_eq!(found[0], Together { host: "host1".into(), here: all(), ..Together::default() });
+        assert_eq!(found[0], BatchMovePreview { host: "host1".into(), here: all(), ..BatchMovePreview::default() });
         assert_eq!(found[1].fit.len(), 2, "{found:?}");
         let why = |name: &str| {
             let found = found[1].stay.iter().find(|(stays, _)| stays == name);

@@ -11,7 +11,7 @@ use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
 use super::hosts::{Hosts, in_parallel};
 use super::refuse;
 use super::storage::{providers, storage_of};
-use crate::hypervisor::{Offer, Question, Session, identities};
+use crate::hypervisor::{Offer, HypervisorRequest, Session, identities};
 use crate::{Cluster, Failure};
 
 /// How a host falls short of a need. The text completes a sentence about the need.
@@ -99,11 +99,11 @@ fn difference(need: &Requirement, home: &str, wanted: &Offer, offer: &Offer) -> 
 }
 
 /// The hosts' replies about needs. Needs that a host's release cannot check have no entry.
-pub(super) struct Answers(Vec<(String, Offers)>);
+pub(super) struct OfferReplies(Vec<(String, Offers)>);
 
 type Offers = BTreeMap<Requirement, Result<Offer, String>>;
 
-impl Answers {
+impl OfferReplies {
     /// Returns the fit of a VM with a subset of these needs. The reference host is the first of `homes`, or else of all hosts,
     /// that meets the most needs.
     pub(super) fn fit(&self, cib: &Cib, needs: &BTreeSet<Requirement>, homes: &[String]) -> Option<Fit> {
@@ -160,7 +160,7 @@ impl Hosts {
         &mut self,
         hypervisor: Hypervisor,
         needs: &BTreeSet<Requirement>,
-    ) -> Result<Answers, Failure> {
+    ) -> Result<OfferReplies, Failure> {
         let able = self.all.iter_mut().filter(|host| host.facts.hypervisors.contains(&hypervisor));
         let mut able: Vec<_> = able
             .map(|host| {
@@ -174,15 +174,15 @@ impl Hosts {
             .collect();
         let marks: Vec<String> = able.iter().map(|_| format!(".hafen-{}", identities().uuid())).collect();
         let marked = in_parallel(able.iter_mut().zip(&marks), |((host, _, asked), mark)| {
-            host.session.ask(&Question::Mark(asked.clone(), mark.clone()))
+            host.session.ask(&HypervisorRequest::Mark(asked.clone(), mark.clone()))
         });
         marked.into_iter().collect::<Result<(), _>>()?;
         let answers = in_parallel(able.into_iter(), |(host, own, asked)| {
             let offers: Vec<Result<Offer, String>> =
-                host.session.ask(&Question::Offers(asked, marks.clone()))?;
+                host.session.ask(&HypervisorRequest::Offers(asked, marks.clone()))?;
             Ok((host.name().to_owned(), own.into_iter().cloned().zip(offers).collect()))
         });
-        answers.into_iter().collect::<Result<_, _>>().map(Answers)
+        answers.into_iter().collect::<Result<_, _>>().map(OfferReplies)
     }
 
     /// Asks the hosts about one VM's needs, and compares their replies.
@@ -211,7 +211,7 @@ impl Cluster {
     /// The features of this host's CPU that another host lacks.
     pub fn cpu_features_lacking_on(&mut self, target: &str) -> Result<Vec<String>, Failure> {
         let client = self.running()?;
-        let (here, question) = (client.status()?.host, Question::Offers(vec![Requirement::HostCpu], Vec::new()));
+        let (here, question) = (client.status()?.host, HypervisorRequest::Offers(vec![Requirement::HostCpu], Vec::new()));
         let offer = |host: &str| {
             let offers: Vec<Result<Offer, String>> = Session::open(client, host)?.ask(&question)?;
             offers
@@ -287,7 +287,7 @@ mod tests {
         let answer = |host: &str, identity: Result<&str, &str>| {
             (host.to_owned(), Offers::from([(need.clone(), identity.map(offer).map_err(str::to_owned))]))
         };
-        let answers = Answers(vec![answer("host1", Ok("one")), answer("host2", identity)]);
+        let answers = OfferReplies(vec![answer("host1", Ok("one")), answer("host2", identity)]);
         answers.fit(&cib.expect("a CIB"), &[need.clone()].into(), &["host1".to_owned()]).expect("a home")
     }
 

@@ -8,10 +8,10 @@ use hafen_cib::views::Resource;
 use hafen_vm_definition::{VmDefinition, Requirement, PathRole};
 
 use super::resource::constrain;
-use super::ties::Fit;
+use super::host_fit::Fit;
 use crate::Failure;
 use crate::capacity::set_value;
-use crate::hypervisor::{Found, Offer, Question, Session};
+use crate::hypervisor::{ReportedVm, Offer, HypervisorRequest, Session};
 
 /// The meta attribute that lists the storage that was dropped from a VM's definition while the VM ran.
 pub const OLD_STORAGE: &str = "old-storage";
@@ -128,12 +128,12 @@ pub(super) fn left_by<'c>(
     if before.is_subset(&after) {
         return Ok(Vec::new());
     }
-    let found: Vec<Found> = session.ask(&Question::Guests(Vec::new()))?;
+    let found: Vec<ReportedVm> = session.ask(&HypervisorRequest::Guests(Vec::new()))?;
     let running = found.iter().filter(|one| one.name == new.name && one.is_running);
     after.extend(running.flat_map(|one| files_of(one.live.as_ref().unwrap_or(old))));
     let mut examine = |needs: BTreeSet<Requirement>| -> Result<(BTreeSet<&'c str>, bool), Failure> {
         let needs = Vec::from_iter(needs);
-        let offers: Vec<Result<Offer, String>> = session.ask(&Question::Offers(needs.clone(), Vec::new()))?;
+        let offers: Vec<Result<Offer, String>> = session.ask(&HypervisorRequest::Offers(needs.clone(), Vec::new()))?;
         let all =
             needs.iter().zip(&offers).flat_map(|(need, offer)| providers(cib, need, offer.as_ref().ok()));
         Ok((all.map(Resource::id).collect(), offers.iter().all(Result::is_ok)))

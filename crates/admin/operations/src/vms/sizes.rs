@@ -4,9 +4,9 @@ use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_cib::{Cib, NodeId};
 use hafen_vm_definition::VmDefinition;
 
-use super::Prepared;
+use super::PreparedChange;
 use crate::capacity::set_value;
-use crate::hypervisor::Facts;
+use crate::hypervisor::HypervisorFacts;
 
 /// The utilization for reserved huge pages, in MiB. VMs without huge pages cannot use that memory.
 pub(super) const HUGE_PAGES: &str = "hv_hugepages";
@@ -18,7 +18,7 @@ const CPUS_PER_THREAD: u64 = 4;
 const TOLERANCE: u64 = 100;
 
 /// Sets the utilization attributes that a host does not have yet.
-pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &Facts) {
+pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &HypervisorFacts) {
     for (name, amount) in amounts(facts) {
         if let Some(node) = cib.configured_node(host).filter(|node| node.utilization().get(name).is_none()) {
             set_value(cib, node.element().node(), "utilization", name, amount);
@@ -26,7 +26,7 @@ pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &Facts) {
     }
 }
 
-fn amounts(facts: &Facts) -> Vec<(&'static str, u64)> {
+fn amounts(facts: &HypervisorFacts) -> Vec<(&'static str, u64)> {
     let memory_mib = facts.memory_mib.saturating_sub(facts.huge_pages_mib);
     // ocf:heartbeat:VirtualDomain also sets `host_memory` on its VMs. If no host offered any, they would be stopped.
     let all = [(MEMORY, memory_mib), ("host_memory", memory_mib), (CPU, facts.cpus * CPUS_PER_THREAD)];
@@ -34,7 +34,7 @@ fn amounts(facts: &Facts) -> Vec<(&'static str, u64)> {
 }
 
 /// Fills in a host's sizes, and updates those that come from an earlier measurement.
-pub(super) fn measure(cib: &mut Cib, host: &str, facts: &Facts) {
+pub(super) fn measure(cib: &mut Cib, host: &str, facts: &HypervisorFacts) {
     fill_host(cib, host, facts);
     let Some(node) = cib.configured_node(host) else { return };
     let (element, noted) = (node.element().node(), node.attributes().get(MEASURED).map(str::to_owned));
@@ -66,7 +66,7 @@ pub(super) fn measure(cib: &mut Cib, host: &str, facts: &Facts) {
     set_value(cib, element, "instance_attributes", MEASURED, format!("{memory_mib},{cpus}"));
 }
 
-impl Prepared {
+impl PreparedChange {
     /// Returns the memory that a VM takes as huge pages. Hosts of the previous release do not report theirs, so with such a host
     /// it counts as ordinary memory.
     pub(super) fn huge_pages_of(&self, guest: &VmDefinition) -> u64 {
@@ -130,7 +130,7 @@ mod tests {
         )
         .expect("a CIB");
         let sizes_after = |cib: &mut Cib, memory_mib, huge_pages_mib, cpus| {
-            measure(cib, "a", &Facts { memory_mib, huge_pages_mib, cpus, ..Facts::default() });
+            measure(cib, "a", &HypervisorFacts { memory_mib, huge_pages_mib, cpus, ..HypervisorFacts::default() });
             let host = cib.configured_node("a").expect("a host");
             [MEMORY, HUGE_PAGES, CPU].map(|name| host.utilization().get(name).unwrap_or("-")).join(" ")
         };

@@ -6,7 +6,7 @@ use hafen_cib::Cib;
 
 use crate::cluster::now;
 use crate::moves::remove;
-use crate::prospects::reasons;
+use crate::move_preview::reasons;
 use crate::restart::expiring::Halt;
 use crate::{Cluster, Failure};
 
@@ -16,14 +16,14 @@ const JUDGED_MAXIMUM: usize = 8;
 
 /// The goal of temporary constraints. They are removed when it is reached.
 #[derive(Debug, Clone)]
-pub(crate) enum Aim {
+pub(crate) enum Goal {
     /// A resource is on a host.
     Arrival(MoveRequest),
     /// A resource has stopped for a restart.
     Standstill(Halt),
 }
 
-impl Aim {
+impl Goal {
     /// The restart. `None` for a move.
     pub(crate) fn halt(&self) -> Option<&Halt> {
         match self {
@@ -49,8 +49,8 @@ impl Aim {
 
 /// A move or a restart whose constraints are temporary.
 #[derive(Debug, Clone)]
-pub struct Passing {
-    aim: Aim,
+pub struct TemporaryConstraint {
+    aim: Goal,
     /// The XML of its constraints as they were added. If a user changes one later, they are not removed.
     placed: Vec<String>,
 }
@@ -58,7 +58,7 @@ pub struct Passing {
 impl Cluster {
     /// Removes the constraints of moves whose resources have arrived, and those of restarts once everything has stopped. Entries
     /// that remain in `passing` are still in progress.
-    pub fn tidy_up_after(&mut self, passing: &mut Vec<Passing>) -> Result<(), Failure> {
+    pub fn remove_when_done(&mut self, passing: &mut Vec<TemporaryConstraint>) -> Result<(), Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
         // Drop entries whose constraints a user has removed or changed.
@@ -68,10 +68,10 @@ impl Cluster {
         }
         let is_quiet = self.running()?.status()?.waiting_for.is_none();
         let all = hafen_scheduler::resource_statuses(&cib, now());
-        let is_reached = |one: &Passing| match &one.aim {
+        let is_reached = |one: &TemporaryConstraint| match &one.aim {
             // Do not wait for the cluster to settle: a stopped resource must start again.
-            Aim::Standstill(halt) => halt.has_stopped(&all) || halt.is_over(now()),
-            Aim::Arrival(MoveRequest { resource, host, .. }) => {
+            Goal::Standstill(halt) => halt.has_stopped(&all) || halt.is_over(now()),
+            Goal::Arrival(MoveRequest { resource, host, .. }) => {
                 is_quiet && all.iter().any(|found| found.name == *resource && found.hosts == [host.as_str()])
             }
         };
@@ -79,13 +79,13 @@ impl Cluster {
         *passing = left;
         // After other changes, the resource might not stay. Then the constraint is kept, and the status lists it.
         let together = constraints_of(reached.iter().map(|one| &one.aim));
-        let stays = |one: &Passing| {
+        let stays = |one: &TemporaryConstraint| {
             one.aim.moving().is_none_or(|moving| {
                 let without_all = MoveRequest { constraints: together.clone(), ..moving.clone() };
                 matches!(leaves(&cib, now(), &without_all), Ok(None))
             })
         };
-        let reached: Vec<Passing> = reached.into_iter().filter(stays).collect();
+        let reached: Vec<TemporaryConstraint> = reached.into_iter().filter(stays).collect();
         if reached.is_empty() {
             return Ok(());
         }
@@ -100,7 +100,7 @@ impl Cluster {
     }
 }
 
-fn constraints_of<'a>(all: impl Iterator<Item = &'a Aim>) -> Vec<String> {
+fn constraints_of<'a>(all: impl Iterator<Item = &'a Goal>) -> Vec<String> {
     all.flat_map(|aim| aim.constraints().iter().cloned()).collect()
 }
 
@@ -110,14 +110,14 @@ fn as_they_stand(cib: &Cib, ids: &[String]) -> Vec<String> {
     found.map(hafen_cib::Element::to_xml_compact).collect()
 }
 
-impl Passing {
+impl TemporaryConstraint {
     /// Tracks a move whose constraints are already in `cib`.
     #[must_use]
     pub fn new(moving: MoveRequest, cib: &Cib) -> Self {
-        Self::of(Aim::Arrival(moving), cib)
+        Self::of(Goal::Arrival(moving), cib)
     }
 
-    fn of(aim: Aim, cib: &Cib) -> Self {
+    fn of(aim: Goal, cib: &Cib) -> Self {
         Self { placed: as_they_stand(cib, aim.constraints()), aim }
     }
 
@@ -149,7 +149,7 @@ impl Passing {
 
     /// Tracks the aims, whose constraints are in `after`. Each aim comes with the index of its proposal. Refuses the first move
     /// that would not last once all these constraints are removed together.
-    pub(crate) fn all(after: &Cib, aims: Vec<(usize, Aim)>) -> Result<Vec<Self>, (usize, Failure)> {
+    pub(crate) fn all(after: &Cib, aims: Vec<(usize, Goal)>) -> Result<Vec<Self>, (usize, Failure)> {
         let together = constraints_of(aims.iter().map(|(_, aim)| aim));
         let moves = aims.iter().filter_map(|(place, aim)| Some((*place, aim.moving()?)));
         for (place, moving) in moves.take(JUDGED_MAXIMUM) {

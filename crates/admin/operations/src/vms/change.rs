@@ -10,12 +10,12 @@ use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor, Sizes};
 use super::create::sizes_in_words;
 use super::resource::Ban;
 use super::storage::{leave, named_by, needed_by, old_storage};
-use super::ties::Fit;
-use super::{Prepared, refuse, stored};
+use super::host_fit::Fit;
+use super::{PreparedChange, refuse, stored};
 use crate::history::state_before;
-use crate::hypervisor::{DiskQuestion, Question, Session};
+use crate::hypervisor::{DiskRequest, HypervisorRequest, Session};
 use crate::problems::names;
-use crate::{Cluster, Failure, Transient};
+use crate::{Cluster, Failure, TransientChange};
 
 /// The node attribute that lists a host's domains that temporarily cannot migrate. When it changes, all VMs are checked again.
 pub const GUESTS_BUSY: &str = "#guests-busy";
@@ -31,7 +31,7 @@ pub struct Resize {
     pub cpus: Option<u64>,
 }
 
-impl Prepared {
+impl PreparedChange {
     /// Has the hypervisor validate a definition, and fill in the values that must stay the same at each start: MAC and PCI
     /// addresses, and the machine type.
     pub(super) fn complete(
@@ -43,7 +43,7 @@ impl Prepared {
         if let Some(uuid) = guest.uuid.as_ref().filter(|_| guest.hypervisor != Hypervisor::Xl) {
             guest.text = guest.renamed(&guest.name, uuid).map_err(Failure::Machine)?;
         }
-        self.hosts.ask(host, &Question::Complete(guest, is_strict))
+        self.hosts.ask(host, &HypervisorRequest::Complete(guest, is_strict))
     }
 
     /// Returns the hosts that a stopped VM is not banned from for unmet needs: among `holders`, or among all hosts if that is
@@ -114,7 +114,7 @@ impl Prepared {
     }
 }
 
-impl Prepared {
+impl PreparedChange {
     /// The host that can enlarge a disk, and the disk's size in MiB.
     fn disk_size(&mut self, vm: &str, guest: &VmDefinition, disk: &str) -> Result<(String, u64), Failure> {
         self.hosts.must_be_complete()?;
@@ -122,7 +122,7 @@ impl Prepared {
             Some((host, _)) => host,
             None => self.hosts.fit(&self.base, guest.hypervisor, &guest.needs, &self.homes(vm, &[]))?.home,
         };
-        let mib = self.hosts.ask(&host, &Question::DiskSize(guest.clone(), disk.to_owned()))?;
+        let mib = self.hosts.ask(&host, &HypervisorRequest::DiskSize(guest.clone(), disk.to_owned()))?;
         Ok((host, mib))
     }
 }
@@ -165,7 +165,7 @@ impl Cluster {
     }
 
     /// Prepares to enlarge a disk, named as in the definition. A VM's only disk needs no name.
-    pub fn prepare_growth(&mut self, vm: &str, disk: Option<&str>, mib: u64) -> Result<Prepared, Failure> {
+    pub fn prepare_growth(&mut self, vm: &str, disk: Option<&str>, mib: u64) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         let guest = stored(&change.base, vm)?;
         let all: Vec<&String> =
@@ -192,7 +192,7 @@ impl Cluster {
             change
                 .lines
                 .push("  Its partitions and file systems are enlarged from within the guest.".to_owned());
-            change.act = Some((host, Question::Grow(guest, target, mib)));
+            change.act = Some((host, HypervisorRequest::Grow(guest, target, mib)));
         }
         Ok(change)
     }
@@ -204,7 +204,7 @@ impl Cluster {
         old: &VmDefinition,
         new: VmDefinition,
         restrict: bool,
-    ) -> Result<Prepared, Failure> {
+    ) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         if stored(&change.base, vm)? != *old {
             return Err(Failure::Outdated);
@@ -214,13 +214,13 @@ impl Cluster {
     }
 
     /// Prepares a resize. Memory changes immediately, up to the maximum that the VM was started with.
-    pub fn prepare_resize(&mut self, vm: &str, wish: Resize, restrict: bool) -> Result<Prepared, Failure> {
+    pub fn prepare_resize(&mut self, vm: &str, spec: Resize, restrict: bool) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
         let sizes = Sizes {
-            memory_mib: wish.memory_mib.unwrap_or(old.sizes.memory_mib),
-            max_memory_mib: wish.max_memory_mib.unwrap_or(old.sizes.max_memory_mib),
-            cpus: wish.cpus.unwrap_or(old.sizes.cpus),
+            memory_mib: spec.memory_mib.unwrap_or(old.sizes.memory_mib),
+            max_memory_mib: spec.max_memory_mib.unwrap_or(old.sizes.max_memory_mib),
+            cpus: spec.cpus.unwrap_or(old.sizes.cpus),
         };
         let new = change.redefine(vm, old.resized(sizes)?, false, restrict)?;
         if new.sizes != sizes {
@@ -229,21 +229,21 @@ impl Cluster {
                 |field| format!("{field} the same value. NUMA cells are changed with `hafen vm edit {vm}`");
             return refuse(Objection::new(&problem, &step("--max-memory"), &step("Maximum memory")));
         }
-        if let Some((host, found)) = change.hosts.running(&old.name)?.filter(|_| wish.memory_mib.is_some()) {
+        if let Some((host, found)) = change.hosts.running(&old.name)?.filter(|_| spec.memory_mib.is_some()) {
             let fits = sizes.memory_mib <= found.live.unwrap_or(old).sizes.max_memory_mib;
             change.lines.push(format!(
                 "  Its memory changes {}.",
                 if fits { "now, if it has a balloon driver" } else { "at its next start" }
             ));
             change.afterwards.extend(fits.then(|| {
-                (host, Question::Balloon(new), format!("the memory of {vm} changes only at its next start"))
+                (host, HypervisorRequest::Balloon(new), format!("the memory of {vm} changes only at its next start"))
             }));
         }
         self.foresee(change)
     }
 
     /// Prepares to copy the hardware of a running VM into its definition.
-    pub fn prepare_accept(&mut self, vm: &str, restrict: bool) -> Result<Prepared, Failure> {
+    pub fn prepare_accept(&mut self, vm: &str, restrict: bool) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
         let Some((host, _)) = change.hosts.running(&old.name)? else {
@@ -252,16 +252,16 @@ impl Cluster {
         };
         let live = if old.hypervisor != Hypervisor::Xl && change.hosts.is_current(&host) {
             let UpdatedDefinition { definition, baseline } =
-                change.hosts.ask(&host, &Question::Disks(DiskQuestion::Accept(old.clone())))?;
+                change.hosts.ask(&host, &HypervisorRequest::Disks(DiskRequest::Accept(old.clone())))?;
             let meaning = format!("the next `hafen vm accept {vm}` takes these changes again");
             change.afterwards.push((
                 host,
-                Question::Disks(DiskQuestion::SetBaseline(old.clone(), baseline)),
+                HypervisorRequest::Disks(DiskRequest::SetBaseline(old.clone(), baseline)),
                 meaning,
             ));
             definition
         } else {
-            change.hosts.ask(&host, &Question::Live(old.clone()))?
+            change.hosts.ask(&host, &HypervisorRequest::Live(old.clone()))?
         };
         let how = change.redefine(vm, live, false, restrict)?.against(&old);
         change.lines.extend(how.map(|how| format!("  The definition will {how}.")));
@@ -279,14 +279,14 @@ impl Cluster {
         let (ids, guests): (Vec<_>, Vec<_>) =
             running.iter().filter_map(|(id, packed)| Some((id, VmDefinition::unpack(packed).ok()?))).unzip();
         let mut session = Session::open(self.running()?, host)?;
-        let found: Vec<Option<String>> = session.ask(&Question::Differences(guests.clone()))?;
+        let found: Vec<Option<String>> = session.ask(&HypervisorRequest::Differences(guests.clone()))?;
         for ((id, guest), how) in ids.iter().zip(&guests).zip(&found) {
             if guest.hypervisor == Hypervisor::Xl && how.is_some() {
                 // xl has no events. If this fails, the difference stays reported, and the next comparison tries again.
                 let _ = self.follow(&mut session, id);
             }
         }
-        let busy: Vec<String> = session.ask(&Question::Disks(DiskQuestion::Busy))?;
+        let busy: Vec<String> = session.ask(&HypervisorRequest::Disks(DiskRequest::Busy))?;
         let short = |how: String| {
             how.chars().filter(|sign| !sign.is_control()).take(DIFFERENCE_LETTERS_MAXIMUM).collect::<String>()
         };
@@ -300,10 +300,10 @@ impl Cluster {
             [(GUESTS_DIFFER, text), (GUESTS_BUSY, busy.join(" "))].iter().zip(reported)
         {
             if value != before {
-                self.set_transient(&Transient {
+                self.set_transient(&TransientChange {
                     name,
                     value: Some(value.as_str()).filter(|text| !text.is_empty()),
-                    ..Transient::default()
+                    ..TransientChange::default()
                 })?;
             }
         }

@@ -7,9 +7,9 @@ use hafen_vm_config::{VirtualMachine, VmAgent, process_name, virtual_machine, vi
 use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor};
 
 use super::create::sizes_in_words;
-use super::ties::needs_of;
-use super::{Prepared, refuse};
-use crate::hypervisor::{DiskQuestion, Found, Question};
+use super::host_fit::needs_of;
+use super::{PreparedChange, refuse};
+use crate::hypervisor::{DiskRequest, ReportedVm, HypervisorRequest};
 use crate::{Cluster, Failure};
 
 /// The VMs to import.
@@ -23,7 +23,7 @@ pub enum Import {
     Given(Box<VmDefinition>),
 }
 
-impl Prepared {
+impl PreparedChange {
     fn domain_of(&self, vm: &VirtualMachine) -> Option<String> {
         let resource = self.work.resource(&vm.id)?;
         let stored = || Some(VmDefinition::stored(&self.work, &vm.id)?.ok()?.name);
@@ -40,10 +40,10 @@ impl Prepared {
     fn choose(
         &self,
         name: &str,
-        running: Option<&(String, Found)>,
+        running: Option<&(String, ReportedVm)>,
         is_resource: bool,
     ) -> Result<VmDefinition, Failure> {
-        let counts = |host: &str, found: &Found| {
+        let counts = |host: &str, found: &ReportedVm| {
             found.name == name
                 && found.file.is_some() == is_resource
                 && running.is_none_or(|(there, _)| there == host)
@@ -131,11 +131,11 @@ impl Prepared {
             .filter(|(host, _)| guest.hypervisor != Hypervisor::Xl && self.hosts.is_current(host))
         {
             let UpdatedDefinition { definition, baseline } =
-                self.hosts.ask(host, &Question::Disks(DiskQuestion::Follow(guest.clone())))?;
+                self.hosts.ask(host, &HypervisorRequest::Disks(DiskRequest::Follow(guest.clone())))?;
             let meaning = format!("changes of the disks of {name} are compared with its definition");
             self.afterwards.push((
                 host.clone(),
-                Question::Disks(DiskQuestion::SetBaseline(guest, baseline)),
+                HypervisorRequest::Disks(DiskRequest::SetBaseline(guest, baseline)),
                 meaning,
             ));
             guest = definition;
@@ -167,7 +167,7 @@ impl Prepared {
         for host in holders.into_iter().filter(|_| !stays) {
             let meaning =
                 format!("{host} can still start {name} past the cluster. Run `hafen vm import {id}` again");
-            self.afterwards.push((host, Question::Release(guest.clone()), meaning));
+            self.afterwards.push((host, HypervisorRequest::Release(guest.clone()), meaning));
         }
         self.store(&id, guest, &fit);
         Ok(())
@@ -176,7 +176,7 @@ impl Prepared {
 
 impl Cluster {
     /// Prepares the import of VMs. Running ones are not touched, and the others stay off.
-    pub fn prepare_import(&mut self, wanted: &[Import], restrict: bool) -> Result<Prepared, Failure> {
+    pub fn prepare_import(&mut self, wanted: &[Import], restrict: bool) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         change.hosts.must_be_complete()?;
         for one in wanted {

@@ -12,13 +12,13 @@ use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, Obstacle};
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
 use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement};
 
-use super::Prepared;
+use super::PreparedChange;
 use super::resource::{Ban, is_banned};
 use super::storage::{leave, needed_by, old_storage};
-use super::ties::{Answers, Fit, Shortfall, needs_of};
+use super::host_fit::{OfferReplies, Fit, Shortfall, needs_of};
 use crate::cluster::now;
-use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
-use crate::{Cluster, Failure, Transient, merged, reconfigured};
+use crate::hypervisor::{ReportedVm, INCOMPATIBLE_CPU};
+use crate::{Cluster, Failure, TransientChange, merged, reconfigured};
 
 /// The node attribute with the VM problems that the last check found, one sentence per line.
 pub const VM_TROUBLES: &str = "#vm-troubles";
@@ -33,7 +33,7 @@ struct Subject {
     definition: VmDefinition,
     /// Whether the cluster stores the definition. Only then does the VM get bans, since a file can differ between hosts.
     is_stored: bool,
-    running: Option<(String, Found)>,
+    running: Option<(String, ReportedVm)>,
 }
 
 impl Subject {
@@ -42,7 +42,7 @@ impl Subject {
     }
 }
 
-impl Prepared {
+impl PreparedChange {
     fn subjects(&self) -> Vec<Subject> {
         let subject = |vm: VirtualMachine| {
             let stored = VmDefinition::stored(&self.base, &vm.id).and_then(Result::ok);
@@ -59,7 +59,7 @@ impl Prepared {
     }
 
     /// Compares the hosts with the one that runs a VM, or else with the allowed host that most others match.
-    fn reference(&self, subject: &Subject, answers: &Answers) -> Option<Fit> {
+    fn reference(&self, subject: &Subject, answers: &OfferReplies) -> Option<Fit> {
         let (id, needs) = (&subject.vm.id, &subject.definition.needs);
         let configured = self.base.configured_nodes().map(|node| node.uname().to_owned());
         let homes: Vec<String> = match &subject.running {
@@ -78,7 +78,7 @@ impl Prepared {
         best
     }
 
-    fn update_bans(&mut self, subject: &Subject, answers: &Answers) {
+    fn update_bans(&mut self, subject: &Subject, answers: &OfferReplies) {
         let (id, definition) = (&subject.vm.id, &subject.definition);
         let reference = self.reference(subject, answers);
         let has_reference = reference.is_some();
@@ -103,7 +103,7 @@ impl Prepared {
 
     /// Explains why no other host could take over a running VM. A passed-through device is not reported, since the VM's owner
     /// chose that restriction.
-    fn why_tied(&self, subject: &Subject, answers: &Answers) -> Option<String> {
+    fn why_tied(&self, subject: &Subject, answers: &OfferReplies) -> Option<String> {
         let (home, _) = subject.running.as_ref()?;
         let fit =
             self.reference(subject, answers).filter(|fit| fit.unfit().len() + 1 == self.hosts.all.len())?;
@@ -120,7 +120,7 @@ impl Prepared {
     }
 
     /// Removes a VM's dependencies on storage that an edit has dropped, once the running VM cannot use it any more.
-    fn release_old_storage(&self, subject: &Subject, answers: &Answers, work: &mut Cib) -> Option<()> {
+    fn release_old_storage(&self, subject: &Subject, answers: &OfferReplies, work: &mut Cib) -> Option<()> {
         let (id, definition) = (&subject.vm.id, &subject.definition);
         let old = Some(old_storage(&self.base, id)).filter(|old| !old.is_empty())?;
         let (homes, live) = match &subject.running {
@@ -141,7 +141,7 @@ impl Prepared {
         Some(())
     }
 
-    fn obstacles(&self, subject: &Subject, answers: &Answers) -> Vec<Obstacle> {
+    fn obstacles(&self, subject: &Subject, answers: &OfferReplies) -> Vec<Obstacle> {
         let Some((home, found)) = subject.running.as_ref().filter(|_| subject.vm.allow_migrate) else {
             return Vec::new();
         };
@@ -228,7 +228,7 @@ impl Cluster {
     /// Sets the attributes of the hosts that were checked. The first of them gets [`VM_TROUBLES`].
     fn publish_findings(
         &mut self,
-        change: &Prepared,
+        change: &PreparedChange,
         obstacles: &BTreeMap<&str, Vec<String>>,
         troubles: &[String],
     ) -> Result<(), Failure> {
@@ -241,7 +241,7 @@ impl Cluster {
                 let value = Some(lines.join("\n")).filter(|text| !text.is_empty());
                 if value.as_ref() != host.attributes.get(name) {
                     let (host, value) = (Some(host.name.as_str()), value.as_deref());
-                    self.set_transient(&Transient { host, name, value, ..Transient::default() })?;
+                    self.set_transient(&TransientChange { host, name, value, ..TransientChange::default() })?;
                 }
             }
         }

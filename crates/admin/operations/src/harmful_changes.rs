@@ -16,7 +16,7 @@ const TRIED_MAXIMUM: usize = 5;
 
 /// A change without which more resources would have run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Regret {
+pub struct HarmfulChange {
     /// The version of the configuration that the change produced.
     pub version: String,
     /// The user and program that made the change.
@@ -45,7 +45,7 @@ fn lost_by(then: &Cib, down_then: &BTreeSet<String>, before: &Cib, after: &Cib, 
 impl Cluster {
     /// Returns the last changes before `then` without which more resources would have run. `then` is the input of a plan made at
     /// the time `now`.
-    pub fn regrets(&mut self, then: &Cib, now: u64) -> Result<Vec<Regret>, Failure> {
+    pub fn harmful_changes(&mut self, then: &Cib, now: u64) -> Result<Vec<HarmfulChange>, Failure> {
         let (down_then, mut found) = (down(then, now), Vec::new());
         if down_then.is_empty() {
             return Ok(found);
@@ -59,7 +59,7 @@ impl Cluster {
                 tried += 1;
                 let resources = lost_by(then, &down_then, &before, &after, now);
                 if !resources.is_empty() {
-                    found.push(Regret { version: record.version, origin: record.origin, resources });
+                    found.push(HarmfulChange { version: record.version, origin: record.origin, resources });
                 }
             }
             after = before;

@@ -13,11 +13,11 @@ use crate::cluster::now;
 use crate::history::state_before;
 use crate::hosts::ends_of;
 use crate::restart::expiring::{PLANS_MAXIMUM, preview_with, without};
-use crate::{Cluster, Failure, Forget, Passing, Proposal, merged};
+use crate::{Cluster, Failure, CleanupScope, TemporaryConstraint, Proposal, merged};
 
 /// The preview of several changes.
 #[derive(Debug, Clone, Default)]
-pub struct Considered {
+pub struct ChangePreview {
     /// The current CIB.
     pub before: Cib,
     /// The CIB after the changes.
@@ -25,7 +25,7 @@ pub struct Considered {
     /// The actions that the cluster would then take.
     pub preview: Preview,
     /// Temporary constraints of one-time moves and restarts. They are removed when the resource has arrived or stopped.
-    pub passing: Vec<Passing>,
+    pub passing: Vec<TemporaryConstraint>,
     /// Whether conflicts could not be checked: the configuration has changed since the proposals were made, and those changes are
     /// not on record.
     pub is_unchecked: bool,
@@ -33,7 +33,7 @@ pub struct Considered {
 
 /// A resource that stays on a host that enters standby or maintenance mode.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Staying {
+pub struct StayingResource {
     pub resource: String,
     pub host: String,
     pub why: &'static str,
@@ -41,10 +41,10 @@ pub struct Staying {
     pub is_meant: bool,
 }
 
-impl Considered {
+impl ChangePreview {
     /// Returns the resources that stay on hosts that enter standby or maintenance mode. In standby, none should stay.
     #[must_use]
-    pub fn staying(&self, proposals: &[Proposal]) -> Vec<Staying> {
+    pub fn staying(&self, proposals: &[Proposal]) -> Vec<StayingResource> {
         let hosts = proposals.iter().filter_map(|one| match one {
             Proposal::Standby { host } => Some((host, false)),
             Proposal::Maintenance { host } => Some((host, true)),
@@ -57,7 +57,7 @@ impl Considered {
             let there = all.iter().filter(|one| one.is_primitive && one.hosts.contains(host));
             for one in there.filter(|one| is_meant || !self.leaves(one, host)) {
                 let (resource, host) = (one.name.clone(), host.clone());
-                staying.push(Staying { resource, host, why: why_staying(one, is_meant), is_meant });
+                staying.push(StayingResource { resource, host, why: why_staying(one, is_meant), is_meant });
             }
         }
         staying
@@ -67,7 +67,7 @@ impl Considered {
     #[must_use]
     pub fn lasting(&self) -> Cib {
         let mut after = self.after.clone();
-        without(self.passing.iter().filter_map(Passing::halt).cloned(), &mut after);
+        without(self.passing.iter().filter_map(TemporaryConstraint::halt).cloned(), &mut after);
         carried_out(&after, now(), PLANS_MAXIMUM)
     }
 
@@ -129,7 +129,7 @@ fn why_staying(one: &ResourceStatus, is_meant: bool) -> &'static str {
 
 /// An object that a concurrent change has also modified.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Disputed {
+pub struct ConflictingObject {
     /// Its element and id.
     pub object: Conflict,
     /// The concurrent version, in the crm language. `None` if the object was deleted.
@@ -142,16 +142,16 @@ pub struct Disputed {
 
 /// The reason why proposals cannot be applied together.
 #[derive(Debug)]
-pub enum Obstacle {
+pub enum ProposalError {
     /// One proposal fails: its index, and the error.
     Proposal(usize, Failure),
     /// Concurrent changes have modified the same objects.
-    Conflict(Vec<Disputed>),
+    Conflict(Vec<ConflictingObject>),
     /// The cluster does not answer, or refuses.
     Failed(Failure),
 }
 
-impl From<Failure> for Obstacle {
+impl From<Failure> for ProposalError {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
     }
@@ -159,7 +159,7 @@ impl From<Failure> for Obstacle {
 
 /// The result of applying proposals.
 #[derive(Debug)]
-pub struct CarriedOut {
+pub struct AppliedProposals {
     /// The resulting version of the configuration. `None` if it did not change, or is not on record.
     pub version: Option<String>,
     /// Errors of the steps that follow the change of the configuration.
@@ -167,7 +167,7 @@ pub struct CarriedOut {
 }
 
 /// The recorded changes since a version.
-enum Others {
+enum ConcurrentChanges {
     /// The objects, each with whether only this user has changed it.
     Touched(BTreeMap<Conflict, bool>),
     Unknown,
@@ -181,7 +181,7 @@ impl Cluster {
         proposals: &[Proposal],
         since: Option<&str>,
         settled: &[String],
-    ) -> Result<Considered, Obstacle> {
+    ) -> Result<ChangePreview, ProposalError> {
         let mut before = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut before);
         let is_past = since.is_some_and(|since| since != before.version().to_string());
@@ -197,7 +197,7 @@ impl Cluster {
             false => Default::default(),
         };
         let others = match since.filter(|_| is_past) {
-            None => Others::Touched(BTreeMap::new()),
+            None => ConcurrentChanges::Touched(BTreeMap::new()),
             Some(since) => touched_by_others(&records, &present, since, self.origin()),
         };
         let mut draft = Self::of_draft(before.clone());
@@ -206,12 +206,12 @@ impl Cluster {
         for (place, proposal) in proposals.iter().enumerate() {
             // An undo has its own check for objects that were changed again.
             let is_undo = matches!(proposal, Proposal::Undo { .. });
-            let was = matches!(&others, Others::Touched(theirs) if !theirs.is_empty() && !is_undo);
+            let was = matches!(&others, ConcurrentChanges::Touched(theirs) if !theirs.is_empty() && !is_undo);
             let was = was.then(|| draft.cib(false)).transpose()?;
             let put = proposal.put(&mut draft, &records, &present);
-            let aim = put.map_err(|failure| Obstacle::Proposal(place, failure))?;
+            let aim = put.map_err(|failure| ProposalError::Proposal(place, failure))?;
             passing.extend(aim.map(|aim| (place, aim)));
-            if let (Some(was), Others::Touched(theirs)) = (was, &others) {
+            if let (Some(was), ConcurrentChanges::Touched(theirs)) = (was, &others) {
                 let ours = touched(&was, &draft.cib(false)?).into_iter().map(|(_, one)| one);
                 // A text replaces whole objects, and so also what the same user has changed in another tab.
                 let is_text = matches!(proposal, Proposal::Configure { .. });
@@ -223,19 +223,19 @@ impl Cluster {
         }
         let after = draft.cib(true)?;
         if !disputed.is_empty() {
-            let disputed = disputed.into_iter().map(|(object, proposals)| Disputed {
+            let disputed = disputed.into_iter().map(|(object, proposals)| ConflictingObject {
                 theirs: in_words(&before, &object),
                 ours: in_words(&after, &object),
                 object,
                 proposals,
             });
-            return Err(Obstacle::Conflict(disputed.collect()));
+            return Err(ProposalError::Conflict(disputed.collect()));
         }
         let halts: Vec<_> = passing.iter().filter_map(|(_, aim)| aim.halt().cloned()).collect();
         let preview = preview_with(&before, &after, &halts, now());
         let passing =
-            Passing::all(&after, passing).map_err(|(place, failure)| Obstacle::Proposal(place, failure))?;
-        Ok(Considered { before, after, preview, passing, is_unchecked: matches!(others, Others::Unknown) })
+            TemporaryConstraint::all(&after, passing).map_err(|(place, failure)| ProposalError::Proposal(place, failure))?;
+        Ok(ChangePreview { before, after, preview, passing, is_unchecked: matches!(others, ConcurrentChanges::Unknown) })
     }
 
     /// Applies previewed proposals: first the configuration change as a whole, then the other requests to the cluster.
@@ -245,9 +245,9 @@ impl Cluster {
     pub fn carry_out(
         &mut self,
         proposals: &[Proposal],
-        considered: &Considered,
-    ) -> Result<CarriedOut, Failure> {
-        let Considered { before, after, .. } = considered;
+        change_preview: &ChangePreview,
+    ) -> Result<AppliedProposals, Failure> {
+        let ChangePreview { before, after, .. } = change_preview;
         let expected = before.version();
         let is_change = !touched(before, after).is_empty();
         if is_change {
@@ -258,14 +258,14 @@ impl Cluster {
         }
         let left = proposals.iter().filter_map(|proposal| self.beside(proposal, before).err()).collect();
         let version = if is_change { self.own_change_after(&expected.to_string()) } else { None };
-        Ok(CarriedOut { version, left })
+        Ok(AppliedProposals { version, left })
     }
 
     /// Carries out the part of a proposal that is not a configuration change.
     fn beside(&mut self, proposal: &Proposal, before: &Cib) -> Result<(), Failure> {
         match proposal {
             Proposal::CleanUp { resource, host } => {
-                self.forget(Some(resource), &Forget { host: host.clone(), ..Forget::default() }).map(drop)
+                self.forget(Some(resource), &CleanupScope { host: host.clone(), ..CleanupScope::default() }).map(drop)
             }
             // Also end the modes that were set only until the host's next start.
             Proposal::Online { host } => {
@@ -287,20 +287,20 @@ impl Cluster {
 }
 
 /// The objects changed since a version. `own` is the origin of this user's changes.
-fn touched_by_others(records: &[ChangeRecord], present: &Cib, since: &str, own: &str) -> Others {
+fn touched_by_others(records: &[ChangeRecord], present: &Cib, since: &str, own: &str) -> ConcurrentChanges {
     let mut found = BTreeMap::new();
     let mut after = present.clone();
     for record in records {
         if after.version().to_string() == since {
             break;
         }
-        let Some(before) = state_before(after.clone(), record) else { return Others::Unknown };
+        let Some(before) = state_before(after.clone(), record) else { return ConcurrentChanges::Unknown };
         for (_, one) in touched(&before, &after) {
             *found.entry(one).or_insert(true) &= record.origin.starts_with(own);
         }
         after = before;
     }
-    if after.version().to_string() == since { Others::Touched(found) } else { Others::Unknown }
+    if after.version().to_string() == since { ConcurrentChanges::Touched(found) } else { ConcurrentChanges::Unknown }
 }
 
 /// Formats an object for the user: in the crm language, or as `name=value`.
@@ -350,18 +350,18 @@ mod tests {
         let mut cluster = cluster();
         let vm1 = || "vm1".to_owned();
         let all = [Proposal::Move { resource: vm1(), host: "host2".into(), until: None }, standby("host1")];
-        let considered = cluster.preview_changes(&all, None, &[]).expect("both can be made");
-        assert_eq!(considered.passing.len(), 1, "the move leaves nothing behind");
-        let told: Vec<String> = considered.preview.consequences.iter().map(ToString::to_string).collect();
-        assert!(told.iter().any(|one| one.contains("host2")), "{told:?}");
+        let change_preview = cluster.preview_changes(&all, None, &[]).expect("both can be made");
+        assert_eq!(change_preview.passing.len(), 1, "the move leaves nothing behind");
+        let consequences: Vec<String> = change_preview.preview.consequences.iter().map(ToString::to_string).collect();
+        assert!(consequences.iter().any(|one| one.contains("host2")), "{consequences:?}");
         assert_eq!(
             cluster.cib(false).expect("a draft").version().to_string(),
             "0.7.0",
             "nothing is made yet"
         );
-        let made = cluster.carry_out(&all, &considered).expect("nobody is in the way");
+        let made = cluster.carry_out(&all, &change_preview).expect("nobody is in the way");
         assert!(made.left.is_empty());
-        let again = cluster.carry_out(&all, &considered);
+        let again = cluster.carry_out(&all, &change_preview);
         assert!(
             matches!(again, Err(Failure::Outdated)),
             "it was considered with another configuration: {again:?}"
@@ -372,8 +372,8 @@ mod tests {
             "{made}"
         );
         let online = [Proposal::Online { host: "host1".into() }];
-        let considered = cluster.preview_changes(&online, None, &[]).expect("it can be made");
-        let own = considered.after.configured_node("host1").expect("there").element().to_xml();
+        let change_preview = cluster.preview_changes(&online, None, &[]).expect("it can be made");
+        let own = change_preview.after.configured_node("host1").expect("there").element().to_xml();
         assert!(
             own.contains(r#"value="off""#) && !own.contains("maintenance"),
             "only what it is in ends: {own}"
@@ -384,30 +384,30 @@ mod tests {
     fn the_one_that_cannot_be_made_is_named() {
         let stop = |resource: &str| Proposal::Stop { resource: resource.to_owned() };
         let refused = cluster().preview_changes(&[stop("vm1"), stop("vm9")], None, &[]).expect_err("vm9 is unknown");
-        assert!(matches!(refused, Obstacle::Proposal(1, Failure::NoSuchResource(_))), "{refused:?}");
+        assert!(matches!(refused, ProposalError::Proposal(1, Failure::NoSuchResource(_))), "{refused:?}");
         let unknown = [Proposal::Remove { id: "nothing".into() }];
         let refused = cluster().preview_changes(&unknown, None, &[]).expect_err("there is none");
-        assert!(matches!(refused, Obstacle::Proposal(0, Failure::NoSuchObject(_))), "{refused:?}");
+        assert!(matches!(refused, ProposalError::Proposal(0, Failure::NoSuchObject(_))), "{refused:?}");
         let past =
             [Proposal::Move { resource: "vm1".into(), host: "host2".into(), until: Some("soon".into()) }];
         let refused = cluster().preview_changes(&past, None, &[]).expect_err("no time");
-        assert!(matches!(refused, Obstacle::Proposal(0, Failure::NoTime(_))), "{refused:?}");
+        assert!(matches!(refused, ProposalError::Proposal(0, Failure::NoTime(_))), "{refused:?}");
     }
 
     #[test]
     fn what_does_not_leave_a_host_is_named() {
         let mut cluster = cluster();
-        let considered = cluster.preview_changes(&[standby("host1")], None, &[]).expect("it can be made");
+        let change_preview = cluster.preview_changes(&[standby("host1")], None, &[]).expect("it can be made");
         // vm1 is banned from the other host, so it stops. That is reported as a stop.
-        assert_eq!(considered.staying(&[standby("host1")]), []);
+        assert_eq!(change_preview.staying(&[standby("host1")]), []);
         cluster.switch(&["vm1"], crate::Switch::Unmanage).expect("a draft");
-        let considered = cluster.preview_changes(&[standby("host1")], None, &[]).expect("it can be made");
-        let staying = considered.staying(&[standby("host1")]);
+        let change_preview = cluster.preview_changes(&[standby("host1")], None, &[]).expect("it can be made");
+        let staying = change_preview.staying(&[standby("host1")]);
         let [one] = staying.as_slice() else { panic!("{staying:?}") };
         assert!(one.resource == "vm1" && one.why.contains("alone") && !one.is_meant, "{one:?}");
         let maintenance = [Proposal::Maintenance { host: "host1".into() }];
-        let considered = cluster.preview_changes(&maintenance, None, &[]).expect("it can be made");
-        assert!(matches!(considered.staying(&maintenance).as_slice(), [one] if one.is_meant));
+        let change_preview = cluster.preview_changes(&maintenance, None, &[]).expect("it can be made");
+        assert!(matches!(change_preview.staying(&maintenance).as_slice(), [one] if one.is_meant));
     }
 
     #[test]
@@ -426,8 +426,8 @@ mod tests {
             failed.replace(operation, &(operation.to_owned() + &again)).replacen("</node_state>", counted, 1);
         let mut cluster = Cluster::of_draft(Cib::parse(&failed).expect("a CIB"));
         let clean_up = [Proposal::CleanUp { resource: "vm1".into(), host: None }];
-        let considered = cluster.preview_changes(&clean_up, None, &[]).expect("it can be made");
-        let told: Vec<String> = considered.preview.consequences.iter().map(ToString::to_string).collect();
-        assert_eq!(told, ["Start vm1 on host1"]);
+        let change_preview = cluster.preview_changes(&clean_up, None, &[]).expect("it can be made");
+        let consequences: Vec<String> = change_preview.preview.consequences.iter().map(ToString::to_string).collect();
+        assert_eq!(consequences, ["Start vm1 on host1"]);
     }
 }

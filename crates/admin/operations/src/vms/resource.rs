@@ -13,8 +13,8 @@ use hafen_vm_config::{DEFINITION, XlConfig, format_mib, free_id};
 use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
 
 use super::storage::order_after;
-use super::ties::Fit;
-use super::{Prepared, all_stored, fill_host, refuse};
+use super::host_fit::Fit;
+use super::{PreparedChange, all_stored, fill_host, refuse};
 use crate::capacity::set_value;
 use crate::cluster::now;
 use crate::{Failure, reconfigured};
@@ -74,7 +74,7 @@ pub(super) fn is_banned(cib: &Cib, vm: &str, host: &str) -> bool {
         .any(|one| wanted.iter().all(|(name, value)| one.attribute(name) == Some(value)))
 }
 
-impl Prepared {
+impl PreparedChange {
     /// Refuses a VM that could not run. Unless `restrict` is set, also refuses one that cannot run on all hosts that it is
     /// allowed on.
     pub(super) fn judge(
