@@ -6,15 +6,15 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use hafen_client::{Client, SOCKET_PATH, SOCKET_VARIABLE};
-use hafen_commands::arguments::{Connection, ConsoleOptions};
+use hafen_commands::arguments::{ConnectionOptions, ConsoleOptions};
 use hafen_commands::target::connector;
 use hafen_commands::{exit, logging};
 use hafen_peer::pki;
 use hafen_system::Paths;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
-use hafen_web_console::{Connect, PORT, Server, Settings};
+use hafen_web_console::{Connect, PORT, Server, ConsoleSettings};
 
-pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(options: ConsoleOptions, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     if options.check_password {
         hafen_web_console::check_password()?;
         return Ok(ExitCode::SUCCESS);
@@ -32,7 +32,7 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
     // The local corosync.conf does not list the hosts of another cluster.
     let others =
         if options.others.is_empty() && connection.daemons.is_none() { others() } else { options.others };
-    let settings = Settings {
+    let settings = ConsoleSettings {
         connect,
         listen: options.listen,
         certificate,
@@ -52,7 +52,7 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
 }
 
 /// Returns the connector for the daemons that the program supplies, or else for the local daemon.
-fn connect(connection: &Connection) -> Connect {
+fn connect(connection: &ConnectionOptions) -> Connect {
     if let Some(daemons) = connection.daemons.clone() {
         return connector(daemons, connection.host.clone().unwrap_or_default());
     }

@@ -15,18 +15,18 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use clap::{Args, FromArgMatches};
-use hafen_commands::arguments::{Connection, ConsoleOptions, ExecutorOptions};
-use hafen_commands::{Services, exit};
-use hafen_daemon::{DaemonConfig, Network, bundles};
+use hafen_commands::arguments::{ConnectionOptions, ConsoleOptions, ExecutorOptions};
+use hafen_commands::{ProgramParts, exit};
+use hafen_daemon::{DaemonConfig, InjectedNetwork, bundles};
 use hafen_pacemaker_tools::Applet;
 
 /// The services of a program.
 pub struct Program {
     /// Supplies the daemon's network, if its configuration names another one than Corosync.
-    pub network: fn(&DaemonConfig) -> Option<Network>,
+    pub network: fn(&DaemonConfig) -> Option<InjectedNetwork>,
 }
 
-impl Services for Program {
+impl ProgramParts for Program {
     fn daemon(&self, config: &Path) -> anyhow::Result<ExitCode> {
         services::daemon(config, self.network)
     }
@@ -47,7 +47,7 @@ impl Services for Program {
         run_agent(name, action)
     }
 
-    fn console(&self, options: ConsoleOptions, connection: &Connection) -> anyhow::Result<ExitCode> {
+    fn console(&self, options: ConsoleOptions, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
         console::run(options, connection)
     }
 
@@ -96,12 +96,12 @@ pub fn applet(words: &[OsString]) -> Option<(Applet, &[OsString])> {
 }
 
 /// Splits a line like `hafen --lab DIR crm status` into the options that choose a lab and the applet's call.
-pub fn applet_in_lab(words: &[OsString]) -> Option<(Connection, &[OsString])> {
+pub fn applet_in_lab(words: &[OsString]) -> Option<(ConnectionOptions, &[OsString])> {
     let mut starts = (1..words.len()).filter(|at| hafen_pacemaker_tools::named(&words[*at]).is_some());
     starts.find_map(|at| {
         let options =
-            Connection::augment_args(clap::Command::new("hafen")).try_get_matches_from(&words[..at]);
-        let connection = Connection::from_arg_matches(&options.ok()?).ok()?;
+            ConnectionOptions::augment_args(clap::Command::new("hafen")).try_get_matches_from(&words[..at]);
+        let connection = ConnectionOptions::from_arg_matches(&options.ok()?).ok()?;
         (connection.lab.is_some() || connection.host.is_some()).then_some((connection, &words[at..]))
     })
 }

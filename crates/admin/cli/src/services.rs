@@ -11,7 +11,7 @@ use hafen_agent_runner::{AgentPaths, Agents, TOOL_PATH};
 use hafen_client::SOCKET_VARIABLE;
 use hafen_commands::arguments::ExecutorOptions;
 use hafen_commands::logging;
-use hafen_daemon::{DaemonConfig, Network};
+use hafen_daemon::{DaemonConfig, InjectedNetwork};
 use hafen_executor::ExecutorConfig;
 use hafen_executor::watchdog::WatchdogConfig;
 
@@ -28,7 +28,7 @@ const TOOLS: &str = "tools";
 
 pub(super) fn daemon(
     config: &Path,
-    network: fn(&DaemonConfig) -> Option<Network>,
+    network: fn(&DaemonConfig) -> Option<InjectedNetwork>,
 ) -> anyhow::Result<ExitCode> {
     hafen_sys::close_umask();
     logging::start();

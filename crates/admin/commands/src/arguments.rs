@@ -41,12 +41,12 @@ pub struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
     #[command(flatten)]
-    pub connection: Connection,
+    pub connection: ConnectionOptions,
 }
 
 /// The options that select a daemon and limit the wait for it.
 #[derive(Debug, Clone, Args)]
-pub struct Connection {
+pub struct ConnectionOptions {
     /// Lab only: the lab host to query (default: the daemon of this host, then any lab host)
     #[arg(long, global = true, value_name = "HOST")]
     pub host: Option<String>,

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_api::ErrorCode;
 use hafen_client::ClientError;
 use hafen_operations::Failure;
-use hafen_system::{HostError, Kind};
+use hafen_system::{HostError, FailureClass};
 
 use crate::hand_over::NotInstalled;
 
@@ -148,11 +148,11 @@ fn status_of(error: &anyhow::Error, own_status: StatusOf) -> u8 {
         }
         if let Some(error) = cause.downcast_ref::<HostError>() {
             match error.kind() {
-                Kind::Input => return DATA,
-                Kind::Unreachable => return UNAVAILABLE,
-                Kind::State | Kind::Conflict => return TEMPORARY,
+                FailureClass::Input => return DATA,
+                FailureClass::Unreachable => return UNAVAILABLE,
+                FailureClass::State | FailureClass::Conflict => return TEMPORARY,
                 // The operating system's error is next in the chain.
-                Kind::System => {}
+                FailureClass::System => {}
             }
         }
         if let Some(error) = cause.downcast_ref::<std::io::Error>() {

@@ -8,7 +8,7 @@ use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, report_wai
 use hafen_membership::interrupted;
 use hafen_system::Paths;
 
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::exit::{Interrupted, NoCluster};
 
 /// The daemons of a cluster that this host is no member of.
@@ -19,14 +19,14 @@ pub trait Daemons: std::fmt::Debug + Send + Sync {
     fn connect_all(&self, timeout: Duration) -> anyhow::Result<Vec<Client>>;
 }
 
-impl Connection {
+impl ConnectionOptions {
     pub fn timeout(&self) -> Duration {
         Duration::from_secs(self.timeout_seconds.into())
     }
 }
 
 /// Connects to the first that applies: the daemons that the program supplies, the socket in `HAFEN_SOCKET`, the local daemon.
-pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
+pub(crate) fn connect(connection: &ConnectionOptions) -> anyhow::Result<Client> {
     report_waits(true);
     let timeout = connection.timeout();
     if let Some(daemons) = &connection.daemons {
@@ -64,7 +64,7 @@ pub fn connector(
 }
 
 /// Like [`connect`], but to all of the daemons that the program supplies.
-pub(crate) fn connect_all(connection: &Connection) -> anyhow::Result<Vec<Client>> {
+pub(crate) fn connect_all(connection: &ConnectionOptions) -> anyhow::Result<Vec<Client>> {
     match &connection.daemons {
         Some(daemons) => daemons.connect_all(connection.timeout()),
         None => Ok(vec![connect(connection)?]),

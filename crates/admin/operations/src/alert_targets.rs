@@ -21,12 +21,12 @@ const ADDRESS_BYTES_MAXIMUM: usize = 254;
 pub struct Target {
     /// The target's id in the configuration.
     pub name: String,
-    pub transport: Transport,
+    pub transport: AlertTransport,
 }
 
 /// How messages are delivered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Transport {
+pub enum AlertTransport {
     Mail(Mail),
     /// By HTTP POST.
     Webhook(Webhook),
@@ -194,7 +194,7 @@ fn check_path(path: &str) -> Result<(), String> {
     if path.starts_with('/') { Ok(()) } else { Err(format!("{path:?} is not an absolute path")) }
 }
 
-impl Transport {
+impl AlertTransport {
     /// `mail`, `webhook` or `command`.
     #[must_use]
     pub fn kind(&self) -> &'static str {
@@ -298,7 +298,7 @@ impl Transport {
 
 impl Target {
     /// Creates a target after validating its name and settings.
-    pub fn new(name: &str, transport: Transport) -> Result<Self, String> {
+    pub fn new(name: &str, transport: AlertTransport) -> Result<Self, String> {
         if !is_name(name) || !is_word(name, "-_.") || name.len() > NAME_BYTES_MAXIMUM {
             return Err(format!(
                 "{name:?} is not a valid name: use up to {NAME_BYTES_MAXIMUM} letters, digits, - and _, beginning with a letter"
@@ -342,7 +342,7 @@ pub fn configured(cib: &Cib) -> Vec<ConfiguredTarget> {
         let no_rules = |_: Element<'_>| false;
         let meta = Pairs::of(alert, "meta_attributes", None, &no_rules);
         let (name, kind) = (alert.id()?, meta.get(TYPE)?);
-        let transport = Transport::read(kind, &Pairs::of(alert, "instance_attributes", None, &no_rules));
+        let transport = AlertTransport::read(kind, &Pairs::of(alert, "instance_attributes", None, &no_rules));
         Some(ConfiguredTarget {
             name: name.to_owned(),
             enabled: meta.get("enabled").and_then(parse_boolean) != Some(false),

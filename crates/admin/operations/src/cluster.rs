@@ -14,7 +14,7 @@ use crate::capacity::admit;
 use crate::consent::{Consent, AlwaysConsent, fencings_after_maintenance, reconfigured};
 use crate::rights::refuse_beyond_role;
 use crate::validity::{count, fault, stays_valid};
-use crate::{Failure, ResourceLookup, Refusal};
+use crate::{Failure, ResourceLookup, ChangeError};
 
 /// Limit of attempts when concurrent changes keep coming first.
 const ATTEMPTS: u32 = 100;
@@ -182,12 +182,12 @@ impl Cluster {
 
     /// Applies `act` to the CIB and stores the result. Starts over if a concurrent change came first. In a running cluster, only
     /// the configuration is stored, and only after any confirmation.
-    pub fn change<T, E: Refusal>(&mut self, act: impl FnMut(&mut Cib) -> Result<T, E>) -> Result<T, E> {
+    pub fn change<T, E: ChangeError>(&mut self, act: impl FnMut(&mut Cib) -> Result<T, E>) -> Result<T, E> {
         self.make(Checks::All, act)
     }
 
     /// Like [`Self::change`], without confirmation: for changes that were already previewed, or that only clean up.
-    pub fn change_unasked<T, E: Refusal>(
+    pub fn change_unasked<T, E: ChangeError>(
         &mut self,
         act: impl FnMut(&mut Cib) -> Result<T, E>,
     ) -> Result<T, E> {
@@ -199,7 +199,7 @@ impl Cluster {
         self.make(Checks::None, act)
     }
 
-    fn make<T, E: Refusal>(
+    fn make<T, E: ChangeError>(
         &mut self,
         checks: Checks,
         mut act: impl FnMut(&mut Cib) -> Result<T, E>,

@@ -155,12 +155,12 @@ pub enum Failure {
 }
 
 /// An error type for changes of a CIB.
-pub trait Refusal: From<Failure> {
+pub trait ChangeError: From<Failure> {
     /// Whether the error is about the result of the change. A permission error takes precedence over it.
     fn is_of_the_result(&self) -> bool;
 }
 
-impl Refusal for Failure {
+impl ChangeError for Failure {
     fn is_of_the_result(&self) -> bool {
         matches!(self, Self::NotValid(_))
     }

@@ -154,7 +154,7 @@ pub struct ReportedVm {
 
 /// How a host meets a need.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Offer {
+pub struct HostSupport {
     /// Equal on hosts that have the same item. For a CPU, its features.
     pub identity: String,
     /// For a disk: `raw` or `qcow2`.

@@ -53,7 +53,7 @@ pub use commit::merged;
 pub use condition::Condition;
 pub use consent::{Consent, Danger, AlwaysConsent, danger, fencings_after_maintenance, named_parts, reconfigured};
 pub use change_preview::{AppliedProposals, ChangePreview, ConflictingObject, ProposalError, StayingResource};
-pub use failure::{Failure, Refusal};
+pub use failure::{Failure, ChangeError};
 pub use failures::{CleanupScope, forgotten};
 pub use fencing::{DrillResult, Fence};
 pub use vms::{

@@ -1,7 +1,7 @@
 //! Checks a change against the ACLs before it is made. The daemon decides; these checks only give an early and readable refusal.
 
 use hafen_cib::Cib;
-use hafen_cib::acl::roles::{self, Role};
+use hafen_cib::acl::roles::{self, AccessRole};
 use hafen_cib::acl::{self, User};
 use hafen_client::ClientError;
 
@@ -14,10 +14,10 @@ pub fn refuse_beyond_role(before: &Cib, after: &Cib, consent: &dyn Consent) -> R
         return Ok(());
     };
     let granted = roles::granted(before).into_iter().filter(|(one, _)| one.covers(&user.name, &user.groups));
-    let held: Vec<Role> = granted.flat_map(|(_, roles)| roles).collect();
+    let held: Vec<AccessRole> = granted.flat_map(|(_, roles)| roles).collect();
     if !acl::applies(before, &user)
         || held.is_empty()
-        || held.iter().any(|role| matches!(role, Role::Custom(_)))
+        || held.iter().any(|role| matches!(role, AccessRole::Custom(_)))
     {
         return Ok(());
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
-use hafen_cib::acl::roles::{self, Grantee, Role};
+use hafen_cib::acl::roles::{self, Grantee, AccessRole};
 
 use crate::{Cluster, Failure, HostRequest};
 
@@ -37,14 +37,14 @@ pub fn without_role<'a>(cib: &Cib, hosts: &'a HostAccounts) -> BTreeSet<&'a str>
 
 /// Gives roles to a user or group, and turns ACLs on. Roles for named VMs add to earlier ones, other predefined roles are
 /// replaced, and custom roles stay.
-pub fn grant(cib: &mut Cib, grantee: &Grantee, wanted: &[Role]) {
-    let is_scoped = wanted.iter().any(|role| matches!(role, Role::OperatorOf(_)));
+pub fn grant(cib: &mut Cib, grantee: &Grantee, wanted: &[AccessRole]) {
+    let is_scoped = wanted.iter().any(|role| matches!(role, AccessRole::OperatorOf(_)));
     let stays =
-        |role: &Role| matches!(role, Role::Custom(_)) || is_scoped && matches!(role, Role::OperatorOf(_));
+        |role: &AccessRole| matches!(role, AccessRole::Custom(_)) || is_scoped && matches!(role, AccessRole::OperatorOf(_));
     let kept = roles::granted(cib).remove(grantee).into_iter().flatten().filter(stays);
     // An operator of single VMs also becomes a viewer: a preview needs the whole configuration.
-    let all: BTreeSet<Role> =
-        kept.chain(wanted.iter().cloned()).chain(is_scoped.then_some(Role::Viewer)).collect();
+    let all: BTreeSet<AccessRole> =
+        kept.chain(wanted.iter().cloned()).chain(is_scoped.then_some(AccessRole::Viewer)).collect();
     roles::set(cib, grantee, &Vec::from_iter(all));
     cib.set_property("enable-acl", "true");
 }

@@ -15,7 +15,7 @@ use hafen_tui::{Events, Feed};
 use super::guard;
 use super::guard::{TerminalConsent, GuardSettings};
 
-pub use hafen_tui::View;
+pub use hafen_tui::ViewSettings;
 
 /// Client name of the terminal UI in the change history.
 const APPLET: &str = "crm_mon";
@@ -41,12 +41,12 @@ pub fn is_possible() -> bool {
 pub fn run(
     connect: impl Fn() -> Result<Client, String> + Send + 'static,
     failure_text: FailureText,
-    view: View,
+    view: ViewSettings,
     interval: Duration,
 ) -> io::Result<()> {
     hafen_client::report_waits(false);
     let feed = Daemon { connect: Box::new(connect), failure_text, cluster: None, seen: None };
-    let view = View { offset_seconds: jiff::Zoned::now().offset().seconds(), ..view };
+    let view = ViewSettings { offset_seconds: jiff::Zoned::now().offset().seconds(), ..view };
     // The UI previews and confirms its actions itself, so the guard must not ask.
     let _asks = guard::install_settings(GuardSettings { yes: true, ..GuardSettings::default() });
     hafen_tui::run(Box::new(feed), view, interval)

@@ -312,7 +312,7 @@ mod tests {
     use super::*;
     use hafen_operations::ClusterSnapshot;
 
-    use crate::View;
+    use crate::ViewSettings;
 
     #[test]
     fn of_a_thousand_resources_only_what_is_seen_is_put_into_words() {
@@ -324,7 +324,7 @@ mod tests {
             <nodes/><resources>{resources}</resources><constraints/></configuration><status/></cib>"#
         );
         let cib = Cib::parse(&xml).expect("a CIB");
-        let mut screen = Screen::new(View::default());
+        let mut screen = Screen::new(ViewSettings::default());
         screen.show(ClusterSnapshot::of(StatusReport::default(), &cib, Vec::new(), 0));
         let mut terminal = Terminal::new(TestBackend::new(80, 24)).expect("a terminal");
         for key in [KeyCode::Home, KeyCode::PageDown, KeyCode::End, KeyCode::Char('f'), KeyCode::Char('/')] {

@@ -17,4 +17,4 @@ mod text;
 pub use draw::draw;
 pub use feed::{Events, Feed};
 pub use run::run;
-pub use screen::{ScreenReply, ScreenRequest, Screen, View};
+pub use screen::{ScreenReply, ScreenRequest, Screen, ViewSettings};

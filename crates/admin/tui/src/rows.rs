@@ -4,7 +4,7 @@ use hafen_api::ResourceState;
 use hafen_operations::{Condition, ClusterSnapshot, condition_of_host, failure_words, host_state_label};
 use hafen_scheduler::ResourceStatus;
 
-use crate::screen::View;
+use crate::screen::ViewSettings;
 
 /// A row of the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Row {
     }
 
     /// Formats the row.
-    pub(crate) fn words(self, snapshot: &ClusterSnapshot, view: &View) -> RowText {
+    pub(crate) fn words(self, snapshot: &ClusterSnapshot, view: &ViewSettings) -> RowText {
         let is_folded = self.contains(snapshot).then(|| is_folded(self, snapshot, view));
         let words = match self {
             Row::Host(at) => of_host(snapshot, at),
@@ -74,7 +74,7 @@ impl Row {
 
 /// Whether a row is collapsed. The user's choice wins, and by default only healthy clones are collapsed. A filter expands all
 /// rows.
-pub(crate) fn is_folded(row: Row, snapshot: &ClusterSnapshot, view: &View) -> bool {
+pub(crate) fn is_folded(row: Row, snapshot: &ClusterSnapshot, view: &ViewSettings) -> bool {
     if !view.filter.is_empty() {
         return false;
     }
@@ -88,7 +88,7 @@ pub(crate) fn is_folded(row: Row, snapshot: &ClusterSnapshot, view: &View) -> bo
 }
 
 /// Builds the rows for a snapshot.
-pub(crate) fn rows(snapshot: &ClusterSnapshot, view: &View) -> Rows {
+pub(crate) fn rows(snapshot: &ClusterSnapshot, view: &ViewSettings) -> Rows {
     let mut rows = Rows::default();
     let matches = matching(snapshot, view);
     if view.by_node {
@@ -104,7 +104,7 @@ pub(crate) fn rows(snapshot: &ClusterSnapshot, view: &View) -> Rows {
 }
 
 /// Returns for each resource whether it matches the filter, directly or through a parent or child.
-fn matching(snapshot: &ClusterSnapshot, view: &View) -> Vec<bool> {
+fn matching(snapshot: &ClusterSnapshot, view: &ViewSettings) -> Vec<bool> {
     let wanted = view.filter.to_lowercase();
     let has = |text: &str| text.to_lowercase().contains(&wanted);
     let all = &snapshot.resources;
@@ -140,7 +140,7 @@ fn matching(snapshot: &ClusterSnapshot, view: &View) -> Vec<bool> {
 }
 
 impl Rows {
-    fn tree(&mut self, snapshot: &ClusterSnapshot, view: &View, matches: &[bool], at: usize, depth: usize) {
+    fn tree(&mut self, snapshot: &ClusterSnapshot, view: &ViewSettings, matches: &[bool], at: usize, depth: usize) {
         let Some((resource, look)) = snapshot.resource(at) else { return };
         if !matches.get(at).copied().unwrap_or(false) {
             return;
@@ -160,7 +160,7 @@ impl Rows {
         }
     }
 
-    fn by_host(&mut self, snapshot: &ClusterSnapshot, view: &View, matches: &[bool]) {
+    fn by_host(&mut self, snapshot: &ClusterSnapshot, view: &ViewSettings, matches: &[bool]) {
         let wanted = view.filter.to_lowercase();
         let is_in = |at: usize| matches.get(at).copied().unwrap_or(false);
         // One pass over the resources, regardless of the number of hosts.

@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::feed::{Events, Feed};
 use crate::screen::{ScreenReply, ScreenRequest, Screen};
-use crate::{View, draw};
+use crate::{ViewSettings, draw};
 
 /// Time to wait for a key before checking for messages.
 const TICK: Duration = Duration::from_millis(100);
@@ -51,7 +51,7 @@ enum PollCommand {
 /// # Errors
 ///
 /// The terminal cannot be used.
-pub fn run(feed: Box<dyn Feed>, view: View, interval: Duration) -> io::Result<()> {
+pub fn run(feed: Box<dyn Feed>, view: ViewSettings, interval: Duration) -> io::Result<()> {
     let is_over = Arc::new(AtomicBool::new(false));
     let is_shown = Arc::new(AtomicBool::new(true));
     end_on_signals(Arc::clone(&is_over), Arc::clone(&is_shown))?;

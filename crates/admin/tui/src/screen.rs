@@ -15,7 +15,7 @@ pub(crate) const EVENTS_MAXIMUM: usize = 500;
 
 /// The view settings.
 #[derive(Clone, Debug, Default)]
-pub struct View {
+pub struct ViewSettings {
     /// Group resources by node.
     pub by_node: bool,
     /// Also show resources that are stopped on purpose.
@@ -108,7 +108,7 @@ pub(crate) enum Mode {
 /// The state of the terminal UI.
 #[derive(Debug, Default)]
 pub struct Screen {
-    pub(crate) view: View,
+    pub(crate) view: ViewSettings,
     pub(crate) snapshot: Option<ClusterSnapshot>,
     /// The connection error, while no daemon answers.
     pub(crate) lost: Option<String>,
@@ -134,7 +134,7 @@ pub struct Screen {
 
 impl Screen {
     #[must_use]
-    pub fn new(view: View) -> Self {
+    pub fn new(view: ViewSettings) -> Self {
         let pane = if view.begins_with_fencings { Pane::Fencings } else { Pane::Resources };
         Self { view, pane, ..Self::default() }
     }

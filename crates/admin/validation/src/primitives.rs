@@ -1,6 +1,6 @@
 //! Looks up a primitive's agent, and the agent's actions for its operations.
 
-use hafen_cib::metadata::{Action, AgentMetadata};
+use hafen_cib::metadata::{AgentAction, AgentMetadata};
 use hafen_cib::{Cib, Element};
 
 /// Returns the agent of a primitive or template. A primitive that uses a template has the template's agent.
@@ -25,7 +25,7 @@ pub fn primitive<'c>(cib: &'c Cib, id: &str) -> Option<Element<'c>> {
 }
 
 /// Finds the agent's action for an operation. Among several of that name, it prefers a matching depth and role.
-pub fn action_of<'m>(operation: Element<'_>, metadata: &'m AgentMetadata) -> Option<&'m Action> {
+pub fn action_of<'m>(operation: Element<'_>, metadata: &'m AgentMetadata) -> Option<&'m AgentAction> {
     let name = operation.attribute("name")?;
     let depth = operation
         .descendants()

@@ -24,7 +24,7 @@ pub fn errors(cib: &Cib) -> Findings {
 
 /// The result of verifying a configuration.
 #[derive(Debug, Default)]
-pub struct Report {
+pub struct VerifyReport {
     /// Whether `crm_verify` rejects the configuration.
     pub invalid: bool,
     /// Whether the configuration turns schema validation off.
@@ -44,8 +44,8 @@ pub struct Report {
 }
 
 /// Checks a configuration against its schema, and as the scheduler reads it.
-pub fn check_document(document: Document) -> Report {
-    let mut report = Report::default();
+pub fn check_document(document: Document) -> VerifyReport {
+    let mut report = VerifyReport::default();
     let cib = match Cib::from_document(document) {
         Ok(cib) => cib,
         Err(error) => {

@@ -1,10 +1,10 @@
 //! Explains a resource's placement for the UI: the score on each host, and the conditions that would change the result, with
 //! proposals to meet them.
 
-use hafen_analysis::explain::{Counterfactual, Edit, PrimitiveExplanation, HostScore, explain};
+use hafen_analysis::explain::{Counterfactual, Hypothesis, PrimitiveExplanation, HostScore, explain};
 use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Proposal};
-use hafen_scheduler::{Change, score};
+use hafen_scheduler::{ScoreChange, score};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -117,9 +117,9 @@ fn part(part: PrimitiveExplanation) -> PartView {
 fn standing(standing: HostScore) -> HostScoreView {
     let steps = standing.contributions.into_iter().map(|step| ScoreStep {
         value: match step.change {
-            Change::Add(value) if value >= 0 => format!("+{}", score::text(value)),
-            Change::Add(value) => score::text(value),
-            Change::Set(value) => format!("= {}", score::text(value)),
+            ScoreChange::Add(value) if value >= 0 => format!("+{}", score::text(value)),
+            ScoreChange::Add(value) => score::text(value),
+            ScoreChange::Set(value) => format!("= {}", score::text(value)),
         },
         after: score::text(step.after),
         source: step.source,
@@ -145,20 +145,20 @@ fn would(found: Counterfactual) -> WhatIfView {
 }
 
 /// Returns the proposals that perform a hypothetical edit. `None` if any part of it has no proposal, such as the loss of a host.
-fn proposals(edit: &Edit) -> Option<Vec<Proposal>> {
+fn proposals(edit: &Hypothesis) -> Option<Vec<Proposal>> {
     let one = match edit {
-        Edit::Remove { id, .. } => Proposal::Remove { id: id.clone() },
-        Edit::Clear { host, .. } => Proposal::Online { host: host.clone() },
-        Edit::Cleanup { resource, host } => {
+        Hypothesis::Remove { id, .. } => Proposal::Remove { id: id.clone() },
+        Hypothesis::Clear { host, .. } => Proposal::Online { host: host.clone() },
+        Hypothesis::Cleanup { resource, host } => {
             Proposal::CleanUp { resource: resource.clone(), host: Some(host.clone()) }
         }
-        Edit::Meta { resources, name: "target-role", value } if *value != "Stopped" => {
+        Hypothesis::Meta { resources, name: "target-role", value } if *value != "Stopped" => {
             Proposal::Start { resource: resources.last()?.clone() }
         }
-        Edit::Meta { resources, name: "is-managed", value: "true" } => {
+        Hypothesis::Meta { resources, name: "is-managed", value: "true" } => {
             Proposal::Manage { resource: resources.last()?.clone() }
         }
-        Edit::All(edits) => {
+        Hypothesis::All(edits) => {
             return edits.iter().map(proposals).collect::<Option<Vec<_>>>().map(|all| all.concat());
         }
         _ => return None,
@@ -192,11 +192,11 @@ mod tests {
 
     #[test]
     fn what_somebody_can_bring_about_has_its_changes() {
-        let ban = Edit::Remove { id: "cli-ban-vm1-on-host2".into(), kind: "location constraint" };
-        let standby = Edit::Clear { host: "host2".into(), name: "standby" };
-        assert_eq!(proposals(&Edit::All(vec![ban.clone(), standby])).expect("both").len(), 2);
-        let lost = Edit::Lost { host: "host1".into() };
+        let ban = Hypothesis::Remove { id: "cli-ban-vm1-on-host2".into(), kind: "location constraint" };
+        let standby = Hypothesis::Clear { host: "host2".into(), name: "standby" };
+        assert_eq!(proposals(&Hypothesis::All(vec![ban.clone(), standby])).expect("both").len(), 2);
+        let lost = Hypothesis::Lost { host: "host1".into() };
         assert_eq!(proposals(&lost), None);
-        assert_eq!(proposals(&Edit::All(vec![ban, lost])), None, "half of it is nothing");
+        assert_eq!(proposals(&Hypothesis::All(vec![ban, lost])), None, "half of it is nothing");
     }
 }

@@ -16,7 +16,7 @@ use hafen_system::accounts;
 use serde::{Deserialize, Serialize};
 
 use crate::logins::Logins;
-use crate::{ConsoleError, PORT, Settings, locked};
+use crate::{ConsoleError, PORT, ConsoleSettings, locked};
 
 /// The group whose members may log in.
 pub(crate) const GROUP: &str = accounts::GROUP;
@@ -82,7 +82,7 @@ impl Verdict {
 
 impl Handover {
     /// Reads the certificate and chooses the listen address. Without a certificate, only loopback is allowed.
-    pub(crate) fn of(settings: &Settings, somebody_can_log_in: bool) -> Result<Self, ConsoleError> {
+    pub(crate) fn of(settings: &ConsoleSettings, somebody_can_log_in: bool) -> Result<Self, ConsoleError> {
         let read = |path: &std::path::PathBuf| {
             let text = std::fs::read_to_string(path);
             text.map_err(|reason| ConsoleError::File { path: path.clone(), reason })
@@ -102,7 +102,7 @@ impl Handover {
 
 /// Starts the server, unprivileged if there is an account for that, and serves its requests until it exits. `arguments` make this
 /// program run as the server, and `check` as the helper that checks one password.
-pub fn guard(settings: &Settings, arguments: &[&str], check: &[&str]) -> Result<ExitStatus, ConsoleError> {
+pub fn guard(settings: &ConsoleSettings, arguments: &[&str], check: &[&str]) -> Result<ExitStatus, ConsoleError> {
     if !has_administrator() {
         tracing::warn!("nobody is in the group {GROUP}: `usermod -aG {GROUP} NAME` lets somebody log in");
         let closed = Handover::of(settings, false)?;
@@ -245,10 +245,10 @@ pub fn check_password() -> std::io::Result<()> {
 mod tests {
     use super::*;
 
-    fn settings(listen: Option<&str>) -> Settings {
+    fn settings(listen: Option<&str>) -> ConsoleSettings {
         let listen = listen.map(|address| address.parse().expect("an address"));
         let connect = Arc::new(|timeout| hafen_client::Client::connect("nowhere".as_ref(), timeout));
-        Settings {
+        ConsoleSettings {
             connect,
             listen,
             certificate: None,
@@ -263,7 +263,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("cert.pem");
         std::fs::write(&file, "PEM").expect("written");
-        let with = Settings { certificate: Some((file.clone(), file)), ..settings(None) };
+        let with = ConsoleSettings { certificate: Some((file.clone(), file)), ..settings(None) };
         let listen = |somebody| Handover::of(&with, somebody).expect("read").listen.ip();
         assert!(listen(false).is_loopback() && listen(true).is_unspecified());
         assert!(Handover::of(&settings(None), true).expect("read").listen.ip().is_loopback());

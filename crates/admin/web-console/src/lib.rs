@@ -54,7 +54,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Configuration of a console.
 #[derive(Clone)]
-pub struct Settings {
+pub struct ConsoleSettings {
     /// Connector for the daemon.
     pub connect: Connect,
     /// Listen address. With `None`, all addresses, or only loopback if there is no certificate or no user who may log in.

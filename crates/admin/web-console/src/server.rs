@@ -34,7 +34,7 @@ use crate::live::Live;
 use crate::moves::Moves;
 use crate::sessions::{Sessions, watch_accounts};
 use crate::shares::Shares;
-use crate::{Connect, ConsoleError, Settings, api, assets, locked, metrics};
+use crate::{Connect, ConsoleError, ConsoleSettings, api, assets, locked, metrics};
 
 /// Cache lifetime of the host and cluster names.
 const NAME_KEPT: Duration = Duration::from_secs(3);
@@ -81,7 +81,7 @@ pub(crate) struct Console {
 }
 
 impl Console {
-    fn new(settings: Settings, authenticator: Authenticator, fingerprint: Option<String>) -> Arc<Self> {
+    fn new(settings: ConsoleSettings, authenticator: Authenticator, fingerprint: Option<String>) -> Arc<Self> {
         Arc::new(Self {
             live: Live::new(Arc::clone(&settings.connect)),
             connect: settings.connect,
@@ -253,7 +253,7 @@ pub struct Server {
 
 impl Server {
     /// Binds the listener. Unless the settings name an accounts file, standard input must be the socket to the guard.
-    pub fn bind(settings: Settings) -> Result<Self, ConsoleError> {
+    pub fn bind(settings: ConsoleSettings) -> Result<Self, ConsoleError> {
         let system = |what| move |reason| ConsoleError::System { what, reason };
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let runtime = runtime.map_err(system("cannot start"))?;
@@ -378,7 +378,7 @@ mod tests {
     use super::*;
 
     fn console() -> Arc<Console> {
-        let settings = Settings {
+        let settings = ConsoleSettings {
             connect: Arc::new(|timeout| Client::connect(std::path::Path::new("/nonexistent"), timeout)),
             listen: None,
             certificate: None,

@@ -2,13 +2,13 @@
 
 use std::fmt::Write as _;
 
-use hafen_scheduler::cluster::{Change, Cluster, NodeChange, Role};
+use hafen_scheduler::cluster::{ResourceChange, Cluster, NodeChange, Role};
 
 use crate::Format;
 use crate::xml::XmlWriter;
 
 /// Whether a change is shown with its roles. A plain `Started` role is omitted.
-fn has_roles(change: &Change) -> bool {
+fn has_roles(change: &ResourceChange) -> bool {
     change.role > Role::Started || change.next_role > Role::Unpromoted
 }
 
@@ -34,7 +34,7 @@ fn node_name(cluster: &Cluster<'_>, change: &NodeChange) -> String {
     }
 }
 
-fn summary_text(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change]) -> String {
+fn summary_text(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[ResourceChange]) -> String {
     let mut text = String::from("Transition Summary:\n");
     for change in nodes {
         let name = node_name(cluster, change);
@@ -72,7 +72,7 @@ fn summary_text(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change])
 }
 
 /// Describes the source and target nodes and roles of a change.
-fn detail(cluster: &Cluster<'_>, change: &Change) -> String {
+fn detail(cluster: &Cluster<'_>, change: &ResourceChange) -> String {
     let name = |node| cluster.node(node).uname.as_str();
     let (role, next_role) = (change.role.name(), change.next_role.name());
     let with_role = has_roles(change);
@@ -94,7 +94,7 @@ fn detail(cluster: &Cluster<'_>, change: &Change) -> String {
     }
 }
 
-fn summary_xml(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change]) -> String {
+fn summary_xml(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[ResourceChange]) -> String {
     let mut xml = XmlWriter::default();
     xml.open("actions");
     for change in nodes {
@@ -112,7 +112,7 @@ fn summary_xml(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change]) 
     xml.finish()
 }
 
-fn change_xml(cluster: &Cluster<'_>, xml: &mut XmlWriter, change: &Change) {
+fn change_xml(cluster: &Cluster<'_>, xml: &mut XmlWriter, change: &ResourceChange) {
     let name = |node| cluster.node(node).uname.as_str();
     let with_role = has_roles(change);
     let same_role = change.role == change.next_role;

@@ -14,7 +14,7 @@ use hafen_cib::xml::escaped_content;
 use hafen_pacemaker_formats::{MonitorView, Sections, leftovers_section};
 use hafen_scheduler::{Options, left_alone};
 use hafen_terminal::screen;
-use hafen_tui::View;
+use hafen_tui::ViewSettings;
 
 use super::crm_node::own_host;
 use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, CommandSpec, flag, old, valued};
@@ -213,12 +213,12 @@ fn shows_on_screen(given: &ParsedArgs) -> bool {
 fn on_screen(given: &ParsedArgs, interval: u64) -> Result<ExitCode, Failed> {
     // If no daemon answers, fail with the usual error before the UI starts.
     drop(Source::open().map_err(unreachable)?);
-    let view = View {
+    let view = ViewSettings {
         by_node: given.has('n'),
         with_idle: given.has('r'),
         filter: given.value(&[RESOURCE, NODE]).unwrap_or_default().to_owned(),
         begins_with_fencings: given.has('m'),
-        ..View::default()
+        ..ViewSettings::default()
     };
     screen::run(
         || output::connect().map_err(|error| error.to_string()),

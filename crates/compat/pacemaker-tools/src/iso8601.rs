@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use hafen_cib::xml::escaped_value;
-use hafen_scheduler::date::{self, Fields, Seconds, Span};
+use hafen_scheduler::date::{self, Fields, Seconds, CalendarSpan};
 
 use super::options::{ParsedArgs, CommandSpec, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
@@ -133,7 +133,7 @@ fn period(text: &str, now: Seconds) -> Option<(TimeWithOffset, TimeWithOffset)> 
     let date = |text: &str| Some((date::parse(text, now)?, date::offset(text)));
     if first.starts_with('P') {
         let (end, span) = (date(second)?, CalendarDuration::parse(first)?.span());
-        let back = Span { years: -span.years, months: -span.months, seconds: -span.seconds };
+        let back = CalendarSpan { years: -span.years, months: -span.months, seconds: -span.seconds };
         return Some(((back.after(end.0), end.1), end));
     }
     let start = date(first)?;
@@ -181,8 +181,8 @@ impl CalendarDuration {
         (read != Self::default()).then_some(read)
     }
 
-    fn span(self) -> Span {
-        Span { years: self.years, months: self.months, seconds: self.days * 86_400 + self.seconds }
+    fn span(self) -> CalendarSpan {
+        CalendarSpan { years: self.years, months: self.months, seconds: self.days * 86_400 + self.seconds }
     }
 
     /// Formats the duration as Pacemaker does, including its padding.

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 
 use hafen_cib::{Cib, Element};
 use hafen_client::Client;
-use hafen_membership::pending::{Operation, Pending, put_store_aside};
+use hafen_membership::pending::{SetupCommand, Pending, put_store_aside};
 use hafen_membership::state::interrupted;
 use hafen_membership::switch_over_state::{
     SAVED_CIB, TIMEOUT, UNFINISHED, in_maintenance, is_unfinished, must_have_begun, parse, saved_cib,
@@ -24,7 +24,7 @@ use hafen_membership::{Membership, init, join, leave, start};
 use hafen_peer::pki::{Authority, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
 use hafen_peer::token::{LIFETIME_SECONDS_DEFAULT, Token};
-use hafen_peer::{Connecting, Credentials, PeerClient};
+use hafen_peer::{PeerAddress, Credentials, PeerClient};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::network::resolve;
 use hafen_system::services::Service;
@@ -129,7 +129,7 @@ pub fn join(host: &Host, options: &join::JoinOptions) -> Result<(), HostError> {
     };
     let mut pending = collect(host, &conf, &Authority::from_pem(ca, ca_key, &host.paths.pki_dir())?)?;
     let peers =
-        addresses.iter().map(|&address| Connecting { id: token.issuer, name: name.clone(), address });
+        addresses.iter().map(|&address| PeerAddress { id: token.issuer, name: name.clone(), address });
     match fetch(&pending, peers).and_then(|cib| unchanged(cib, own.as_ref())) {
         Ok(cib) => add_configuration(&mut pending, &cib)?,
         Err(error) => return pending.forget().and(Err(error)),
@@ -144,7 +144,7 @@ pub fn join(host: &Host, options: &join::JoinOptions) -> Result<(), HostError> {
 /// Hafen is not in maintenance mode, or Pacemaker is not installed.
 pub fn cancel(host: &Host) -> Result<Option<PathBuf>, HostError> {
     let _lock = host.lock()?;
-    if interrupted(host, Operation::SwitchOver)?.is_none()
+    if interrupted(host, SetupCommand::SwitchOver)?.is_none()
         && let Err(error) = must_have_begun(host)
     {
         // The user may be repeating the command to end the nodes' maintenance.
@@ -177,7 +177,7 @@ pub fn first_configuration(host: &Host) -> Result<Cib, HostError> {
 
 /// Completes or rolls back an interrupted run. Returns whether this host is switched over afterwards.
 fn resume(host: &Host) -> Result<bool, HostError> {
-    match interrupted(host, Operation::SwitchOver)? {
+    match interrupted(host, SetupCommand::SwitchOver)? {
         // Start over: staging is incomplete, or Pacemaker still runs and its configuration may have changed since it was read.
         Some(pending) if pacemaker_runs(&host.paths) || pending.read(SAVED_CIB)?.is_none() => {
             pending.roll_back().map(|()| false)
@@ -209,7 +209,7 @@ fn collect(host: &Host, conf: &CorosyncConf, authority: &Authority) -> Result<Pe
     let daemon = init::daemon_json(cluster_name(conf), host.peer_port, true, Some(&host.name));
     let mut files = init::pki_files(authority, &key, &certificate);
     files.push(("/etc/hafen/daemon.json", daemon.as_bytes(), 0o644));
-    Pending::begin(&host.paths, Operation::SwitchOver, &files)
+    Pending::begin(&host.paths, SetupCommand::SwitchOver, &files)
 }
 
 fn add_configuration(pending: &mut Pending, cib: &Cib) -> Result<(), HostError> {
@@ -239,7 +239,7 @@ fn taken_over(cib: &Cib) -> Cib {
 }
 
 /// Fetches Pacemaker's saved CIB from the host that issued the token.
-fn fetch(pending: &Pending, peers: impl Iterator<Item = Connecting>) -> Result<Cib, HostError> {
+fn fetch(pending: &Pending, peers: impl Iterator<Item = PeerAddress>) -> Result<Cib, HostError> {
     let credentials = Credentials::load(&pending.stored("/etc/hafen/pki"))?;
     let mut client = Err(HostError::input("the host has no address", ""));
     for peer in peers {

@@ -8,7 +8,7 @@ use hafen_scheduler::cluster::{
 };
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::score::INFINITY;
-use hafen_scheduler::{Change, Entry, Options, Reason};
+use hafen_scheduler::{ScoreChange, Entry, Options, ScoreReason};
 
 use crate::host_loss::remote::{guests_on, without_offline_remotes};
 use crate::host_loss::{LossKind, without_host};
@@ -283,8 +283,8 @@ impl ClusterView<'_> {
         let ledger = self.ledger();
         let contributions = ledger.entries.iter().filter_map(|entry| {
             let amount = match entry.change {
-                Change::Add(amount) => amount,
-                Change::Set(value) => value,
+                ScoreChange::Add(amount) => amount,
+                ScoreChange::Set(value) => value,
             };
             let counts = entry.node == *host && amount < 0 && chain.contains(entry.resource.as_str());
             counts.then_some((amount, entry))
@@ -314,30 +314,30 @@ impl ClusterView<'_> {
 
 fn in_words(entry: &Entry) -> &'static str {
     match &entry.reason {
-        Reason::FailureThreshold | Reason::FailedOperation => "it failed there too often",
-        Reason::FailedStop => "its stop failed there",
-        Reason::Ticket => "its ticket is missing",
-        Reason::Health => "the host is not healthy",
-        Reason::NoRestart => "it can run there without a restart",
-        Reason::ShutdownLock => "it is reserved for the host that was shut down (shutdown-lock)",
-        Reason::Capacity => "not enough capacity left",
-        Reason::Location => "a location constraint keeps it off",
-        Reason::ColocatedWith { .. } | Reason::DependentPreference { .. } if entry.source == "#group-members" => {
+        ScoreReason::FailureThreshold | ScoreReason::FailedOperation => "it failed there too often",
+        ScoreReason::FailedStop => "its stop failed there",
+        ScoreReason::Ticket => "its ticket is missing",
+        ScoreReason::Health => "the host is not healthy",
+        ScoreReason::NoRestart => "it can run there without a restart",
+        ScoreReason::ShutdownLock => "it is reserved for the host that was shut down (shutdown-lock)",
+        ScoreReason::Capacity => "not enough capacity left",
+        ScoreReason::Location => "a location constraint keeps it off",
+        ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } if entry.source == "#group-members" => {
             "another member of its group cannot run there"
         }
-        Reason::ColocatedWith { .. } | Reason::DependentPreference { .. } => "a colocation constraint keeps it off",
-        Reason::ExclusiveDiscovery => "resource-discovery restricts it to other hosts",
-        Reason::MultiplyActive => "it is active on several hosts",
-        Reason::Orphan => "it is no longer configured",
-        Reason::Stopped => "it is configured to be stopped",
-        Reason::NodeClosed | Reason::NodeFull | Reason::InstanceLimit => "no further instance may run there",
-        Reason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one",
-        Reason::NodeScore
-        | Reason::Stickiness
-        | Reason::Unmanaged
-        | Reason::PreferencesCapped
-        | Reason::PromotionScore
-        | Reason::PromotionOrder => "its score is below zero there",
+        ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } => "a colocation constraint keeps it off",
+        ScoreReason::ExclusiveDiscovery => "resource-discovery restricts it to other hosts",
+        ScoreReason::MultiplyActive => "it is active on several hosts",
+        ScoreReason::Orphan => "it is no longer configured",
+        ScoreReason::Stopped => "it is configured to be stopped",
+        ScoreReason::NodeClosed | ScoreReason::NodeFull | ScoreReason::InstanceLimit => "no further instance may run there",
+        ScoreReason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one",
+        ScoreReason::NodeScore
+        | ScoreReason::Stickiness
+        | ScoreReason::Unmanaged
+        | ScoreReason::PreferencesCapped
+        | ScoreReason::PromotionScore
+        | ScoreReason::PromotionOrder => "its score is below zero there",
     }
 }
 

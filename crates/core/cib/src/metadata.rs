@@ -11,7 +11,7 @@ pub struct AgentMetadata {
     pub short_description: String,
     pub long_description: String,
     pub parameters: Vec<Parameter>,
-    pub actions: Vec<Action>,
+    pub actions: Vec<AgentAction>,
 }
 
 /// A parameter of an agent.
@@ -37,7 +37,7 @@ pub struct Parameter {
 
 /// An action of an agent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Action {
+pub struct AgentAction {
     pub name: String,
     /// The timeout that the agent suggests, in milliseconds.
     pub timeout_ms: Option<u64>,
@@ -86,7 +86,7 @@ impl AgentMetadata {
     }
 
     /// Returns the first action with this name.
-    pub fn action(&self, name: &str) -> Option<&Action> {
+    pub fn action(&self, name: &str) -> Option<&AgentAction> {
         self.actions.iter().find(|action| action.name == name)
     }
 
@@ -155,9 +155,9 @@ fn parameter(element: Element<'_>) -> Parameter {
     }
 }
 
-fn action(element: Element<'_>) -> Action {
+fn action(element: Element<'_>) -> AgentAction {
     let time = |name: &str| element.attribute(name).and_then(parse_duration_ms);
-    Action {
+    AgentAction {
         name: text_of(element.attribute("name")),
         timeout_ms: time("timeout"),
         interval_ms: time("interval"),

@@ -9,7 +9,7 @@ use crate::diagnostic::Diagnostic;
 use crate::draft::{Builder, Draft, Id, MEMBER};
 use crate::options;
 use crate::references;
-use crate::statement::{Kind, Statement};
+use crate::statement::{ReferenceKind, Statement};
 
 /// How statements treat the existing configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub(crate) fn make(
         parents.extend(put(&mut changed, statement, &mut nodes).map_err(|problem| vec![problem])?);
     }
     for statement in &ordered {
-        if statement.references.iter().any(|reference| reference.kind == Kind::List) {
+        if statement.references.iter().any(|reference| reference.kind == ReferenceKind::List) {
             references::resolve(&mut changed, statement, &nodes);
         }
     }

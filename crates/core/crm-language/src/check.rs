@@ -7,7 +7,7 @@ use hafen_cib::Cib;
 use crate::apply::{Nodes, is_old_schema, is_resource, resource, section_of};
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::draft::MEMBER;
-use crate::statement::{Kind, Reference, Statement};
+use crate::statement::{ReferenceKind, Reference, Statement};
 
 /// Element names by object ID, as they will be after the statements are applied.
 struct ObjectIndex<'k> {
@@ -113,21 +113,21 @@ impl ObjectIndex<'_> {
     fn reference(&self, reference: &Reference, problems: &mut Vec<Diagnostic>) {
         let tag = self.tags.get(reference.id.as_str()).copied();
         let (fits, what): (fn(&str) -> bool, &str) = match reference.kind {
-            Kind::Resource => (
+            ReferenceKind::Resource => (
                 |tag| {
                     matches!(tag, "primitive" | "group" | "clone" | "master" | "bundle" | "tag" | "template")
                 },
                 "resource",
             ),
-            Kind::Template => (|tag| tag == "template", "template"),
-            Kind::Role => (|tag| tag == "acl_role", "role"),
+            ReferenceKind::Template => (|tag| tag == "template", "template"),
+            ReferenceKind::Role => (|tag| tag == "acl_role", "role"),
             // List IDs are nested in objects and may be created by the same text. They are resolved when it is applied.
-            Kind::List => return,
+            ReferenceKind::List => return,
         };
         if tag.is_some_and(fits) || problems.len() >= DIAGNOSTICS_MAXIMUM {
             return;
         }
-        let is_missing_resource = tag.is_none() && reference.kind == Kind::Resource;
+        let is_missing_resource = tag.is_none() && reference.kind == ReferenceKind::Resource;
         let message = match tag {
             Some(tag) => format!("`{}` is a {}, no {what}", reference.id, word_of(tag)),
             None if is_missing_resource => format!("there is no resource `{}`", reference.id),

@@ -44,5 +44,5 @@ pub use show::{
     Changes, Filter, FilterError, Object, changes, difference, is_pattern, matches, objects, show, show_json,
     show_object, show_xml,
 };
-pub use statement::{Kind, Reference, Statement};
+pub use statement::{ReferenceKind, Reference, Statement};
 pub use text::{Span, TEXT_BYTES_MAXIMUM};

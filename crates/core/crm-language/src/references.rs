@@ -6,7 +6,7 @@ use hafen_cib::{Cib, Element, NodeId};
 
 use crate::apply::{Adopted, Nodes};
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
-use crate::statement::{Kind, Reference, Statement};
+use crate::statement::{ReferenceKind, Reference, Statement};
 
 /// Elements that an `id-ref` may refer to.
 const LISTS: [&str; 7] = [
@@ -43,7 +43,7 @@ pub(crate) fn lists_exist(cib: &Cib, statements: &[Statement]) -> Result<(), Vec
     let document = cib.document();
     let references = statements.iter().flat_map(|statement| &statement.references);
     let missing = references
-        .filter(|reference| reference.kind == Kind::List && document.by_id(&reference.id).is_none())
+        .filter(|reference| reference.kind == ReferenceKind::List && document.by_id(&reference.id).is_none())
         .take(DIAGNOSTICS_MAXIMUM);
     let problem = |reference: &Reference| {
         let configuration =

@@ -6,7 +6,7 @@ use crate::text::Span;
 
 /// The kind of object that a reference must name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum ReferenceKind {
     /// A resource, or a tag of resources.
     Resource,
     /// A resource template.
@@ -21,7 +21,7 @@ pub enum Kind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reference {
     pub id: String,
-    pub kind: Kind,
+    pub kind: ReferenceKind,
     pub span: Span,
 }
 

@@ -77,7 +77,7 @@ impl Dispatcher {
             && let Ok(agent) = to_operation(&result.order).map(|operation| operation.agent)
         {
             let request_id = self.next_request();
-            self.send(wire::Request::Metadata { request_id, agent });
+            self.send(wire::ExecutorRequest::Metadata { request_id, agent });
             self.agents.asked.insert(request_id, name);
         }
         self.agents.waiting.push_back(result);

@@ -92,7 +92,7 @@ impl Dispatcher {
     }
 
     pub(super) fn fence_step_ended(&mut self, result: &wire::FenceAgentResult) {
-        self.send(wire::Request::Acknowledge { sequence: result.sequence });
+        self.send(wire::ExecutorRequest::Acknowledge { sequence: result.sequence });
         let step = &result.operation.id;
         if let Some(todo) = self.fences.drills.step_ended(step, &result.end) {
             return self.apply_device_actions(todo);
@@ -178,7 +178,7 @@ impl Dispatcher {
             );
             self.event(EventKind::FenceHuman, &target, text, fencing.id());
         }
-        self.send(wire::Request::Fence(operation));
+        self.send(wire::ExecutorRequest::Fence(operation));
         self.fences.fencings.push(fencing);
     }
 
@@ -258,7 +258,7 @@ impl Dispatcher {
     fn apply_device_actions(&mut self, todo: Vec<DeviceAction>) {
         for next in todo {
             match next {
-                DeviceAction::Run(operation) => self.send(wire::Request::Fence(*operation)),
+                DeviceAction::Run(operation) => self.send(wire::ExecutorRequest::Fence(*operation)),
                 DeviceAction::Describe(kind) => self.describe(&kind),
                 DeviceAction::Learned { device, knowledge } => {
                     self.feed(Input::FenceDeviceLearned { device, knowledge });
@@ -272,6 +272,6 @@ impl Dispatcher {
         let Ok(agent) = hafen_executor_core::AgentName::new("stonith", None, kind) else { return };
         let request_id = self.next_request();
         self.fences.described.insert(request_id, kind.to_owned());
-        self.send(wire::Request::Metadata { request_id, agent });
+        self.send(wire::ExecutorRequest::Metadata { request_id, agent });
     }
 }

@@ -52,10 +52,10 @@ pub struct Dispatcher {
     host: String,
     now: Now,
     connection: Option<u64>,
-    requests: VecDeque<wire::Request>,
+    requests: VecDeque<wire::ExecutorRequest>,
     outputs: VecDeque<Output>,
-    /// The [`wire::Request::Report`]. Until the node has decided, the previous daemon's report stays in effect.
-    report: Option<wire::Request>,
+    /// The [`wire::ExecutorRequest::Report`]. Until the node has decided, the previous daemon's report stays in effect.
+    report: Option<wire::ExecutorRequest>,
     report_due_ms: u64,
     /// Orders that were sent to the executor, by transition key. They are kept in case it refuses them.
     ordered: BTreeMap<String, Execute>,
@@ -98,7 +98,7 @@ impl Dispatcher {
     }
 
     /// Returns the next request for the executor, with the id of its connection.
-    pub fn poll_request(&mut self) -> Option<(u64, wire::Request)> {
+    pub fn poll_request(&mut self) -> Option<(u64, wire::ExecutorRequest)> {
         self.connection.zip(self.requests.pop_front())
     }
 
@@ -138,11 +138,11 @@ impl Dispatcher {
                 };
                 self.ordered.retain(|_, order| goes_on(order));
                 self.refused.retain(|(_, order)| goes_on(order));
-                self.send(wire::Request::CancelRecurring { resource, task, interval_ms });
+                self.send(wire::ExecutorRequest::CancelRecurring { resource, task, interval_ms });
             }
             AcknowledgeResults { through } => {
                 let done: Vec<u64> = self.unacknowledged.extract_if(.., |one| *one <= through).collect();
-                done.into_iter().for_each(|sequence| self.send(wire::Request::Acknowledge { sequence }));
+                done.into_iter().for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
             }
             Fence(start) => self.fence(*start),
             Watchdog { feed, timeout_ms, limit_ms } => self.set_report(feed, timeout_ms, Some(limit_ms)),
@@ -157,7 +157,7 @@ impl Dispatcher {
         match event {
             LinkEvent::Connected { connection, accepted, mut results, abandoned, recovered } => {
                 self.connection = Some(connection);
-                abandoned.into_iter().for_each(|sequence| self.send(wire::Request::Acknowledge { sequence }));
+                abandoned.into_iter().for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
                 self.unacknowledged = results.iter().map(|result| result.sequence).collect();
                 self.ordered =
                     accepted.iter().map(|order| (order.transition_key.clone(), order.clone())).collect();
@@ -205,7 +205,7 @@ impl Dispatcher {
     /// Disarms the watchdog when the daemon exits, if no other host relies on it any more. Returns whether it requested that.
     pub fn release_watchdog(&mut self, node: &Node) -> bool {
         let is_armed =
-            matches!(self.report, Some(wire::Request::Report { watchdog_timeout_ms: Some(1..), .. }));
+            matches!(self.report, Some(wire::ExecutorRequest::Report { watchdog_timeout_ms: Some(1..), .. }));
         let releases = is_armed && node.may_disarm_watchdog();
         if releases {
             self.set_report(true, 0, None);
@@ -215,20 +215,20 @@ impl Dispatcher {
 
     fn set_report(&mut self, allow_watchdog: bool, timeout_ms: u64, watchdog_limit_ms: Option<u64>) {
         let watchdog_timeout_ms = Some(timeout_ms);
-        self.report = Some(wire::Request::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms });
+        self.report = Some(wire::ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms });
         self.send_report();
     }
 
     /// Queues the report ahead of all other requests, and drops an older one from the queue.
     fn send_report(&mut self) {
         if let Some(report) = self.report.clone().filter(|_| self.is_connected()) {
-            self.requests.retain(|request| !matches!(request, wire::Request::Report { .. }));
+            self.requests.retain(|request| !matches!(request, wire::ExecutorRequest::Report { .. }));
             self.requests.push_front(report);
         }
     }
 
     /// Queues a request, or drops it without a connection. The node repeats its orders when the executor is back.
-    fn send(&mut self, request: wire::Request) {
+    fn send(&mut self, request: wire::ExecutorRequest) {
         if self.is_connected() {
             self.requests.push_back(request);
         }
@@ -259,7 +259,7 @@ impl Dispatcher {
         match to_operation(&order) {
             Ok(operation) => {
                 self.ordered.insert(order.transition_key.clone(), order);
-                self.send(wire::Request::Execute(operation));
+                self.send(wire::ExecutorRequest::Execute(operation));
             }
             Err(detail) => {
                 self.event(

@@ -47,32 +47,32 @@ impl Session {
     }
 
     /// Handles the executor's next event.
-    pub fn read(&mut self, event: wire::Event) -> Option<LinkEvent> {
+    pub fn read(&mut self, event: wire::ExecutorEvent) -> Option<LinkEvent> {
         let Some(LinkEvent::Connected { accepted, results, abandoned, .. }) = &mut self.opening else {
             return to_link_event(event);
         };
         match event {
-            wire::Event::Snapshot { operations, last } => {
+            wire::ExecutorEvent::Snapshot { operations, last } => {
                 accepted.extend(operations.into_iter().filter_map(accepted_order));
                 return self.opening.take_if(|_| last);
             }
-            wire::Event::Result(result) => results.extend(to_result(&result)),
-            wire::Event::FenceResult(result) => abandoned.push(result.sequence),
+            wire::ExecutorEvent::Result(result) => results.extend(to_result(&result)),
+            wire::ExecutorEvent::FenceResult(result) => abandoned.push(result.sequence),
             _ => {}
         }
         None
     }
 }
 
-fn to_link_event(event: wire::Event) -> Option<LinkEvent> {
+fn to_link_event(event: wire::ExecutorEvent) -> Option<LinkEvent> {
     match event {
-        wire::Event::Result(result) => to_result(&result).map(|result| LinkEvent::Ended(Box::new(result))),
-        wire::Event::FenceResult(result) => Some(LinkEvent::FenceEnded(result)),
-        wire::Event::Metadata { request_id, outcome } => {
+        wire::ExecutorEvent::Result(result) => to_result(&result).map(|result| LinkEvent::Ended(Box::new(result))),
+        wire::ExecutorEvent::FenceResult(result) => Some(LinkEvent::FenceEnded(result)),
+        wire::ExecutorEvent::Metadata { request_id, outcome } => {
             Some(LinkEvent::Described { request_id, metadata: outcome })
         }
-        wire::Event::Starts { refused } => Some(LinkEvent::Starts { refused }),
-        wire::Event::Refused { id, transition_key, reason, .. } => {
+        wire::ExecutorEvent::Starts { refused } => Some(LinkEvent::Starts { refused }),
+        wire::ExecutorEvent::Refused { id, transition_key, reason, .. } => {
             Some(LinkEvent::Refused { id, transition_key, reason })
         }
         _ => None,

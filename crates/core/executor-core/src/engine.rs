@@ -17,9 +17,9 @@ use hafen_operation_name::OperationName;
 
 use crate::{OcfExitCode, OpStatus};
 
-use crate::state::{AnyResult, JournalState, Record, AgentRun};
+use crate::state::{AnyResult, JournalState, JournalRecord, AgentRun};
 use crate::watchdog::StartRefusal;
-use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, Request};
+use crate::wire::{End, ExecutorEvent, FenceOperation, Operation, OperationKey, ExecutorRequest};
 
 /// Limit of results that the daemon has not acknowledged. At the limit, new operations and fencings are refused.
 pub const UNACKNOWLEDGED_RESULTS_LIMIT: usize = 4096;
@@ -46,7 +46,7 @@ pub enum Input {
     /// A daemon has connected. It gets all unacknowledged results.
     Connected,
     /// A request other than `Hello`, `Metadata` and `Report`.
-    Request(Request),
+    Request(ExecutorRequest),
     /// The result of [`Output::RecordAcceptance`] for this call id.
     Recorded(u64, Result<(), String>),
     /// The agent of the run with this number has been started.
@@ -63,15 +63,15 @@ pub enum Input {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Write the acceptance of this call id to the journal, and answer with [`Input::Recorded`].
-    RecordAcceptance(u64, Record),
+    RecordAcceptance(u64, JournalRecord),
     /// Write to the journal. If that fails, the executor continues.
-    Record(Record),
+    Record(JournalRecord),
     /// Run an operation's agent. The numbers are those of the run and the call.
     Run(u64, u64, Operation),
     /// Run a fence agent. The numbers are those of the run and the call.
     RunFence(u64, u64, FenceOperation),
     /// Send an event to the daemon, if one is connected.
-    Send(Event),
+    Send(ExecutorEvent),
     /// End the executor.
     Exit,
 }
@@ -117,7 +117,7 @@ pub struct Engine {
     /// Fencings that wait for their delay: the earliest start time, by call id.
     delayed_fencings: BTreeMap<u64, u64>,
     /// Accepted requests that are being written to the journal, by call id, each with the time of acceptance.
-    recording: BTreeMap<u64, (Record, u64)>,
+    recording: BTreeMap<u64, (JournalRecord, u64)>,
     /// Probes that are being repeated with the resource's previous agent, by call id, each with its first result.
     repeated_probes: BTreeMap<u64, (Operation, End)>,
     concurrent_runs_limit: usize,
@@ -163,7 +163,7 @@ impl Engine {
             if let Some(operation) = self.state.operations.get(&call_id).cloned() {
                 interrupted.push(operation.key());
                 if operation.interval_ms > 0 || matches!(operation.task, OperationName::Monitor | OperationName::Stop) {
-                    self.record(Record::Ended { run });
+                    self.record(JournalRecord::Ended { run });
                 } else {
                     let seconds = now.wall_seconds;
                     self.finish_operation(Some(run), call_id, operation, end, (0, seconds));
@@ -173,7 +173,7 @@ impl Engine {
                 interrupted.push(OperationKey { resource, task, interval_ms: 0 });
                 self.finish_fencing(Some(run), call_id, operation, end);
             } else {
-                self.record(Record::Ended { run });
+                self.record(JournalRecord::Ended { run });
             }
         }
         interrupted
@@ -208,7 +208,7 @@ impl Engine {
             Input::Started(run, agent) => {
                 let AgentRun { call_id, pid, start_time_ticks } = agent;
                 // The agent's process has written the record itself.
-                self.state.apply(&Record::Started { run, call_id, pid, start_time_ticks });
+                self.state.apply(&JournalRecord::Started { run, call_id, pid, start_time_ticks });
             }
             Input::Ended(run, end) => self.ended(now, run, end),
             Input::StartsRefused(reason) => self.start_refusal = reason,
@@ -229,34 +229,34 @@ impl Engine {
         self.outputs.push_back(output);
     }
 
-    fn record(&mut self, record: Record) {
+    fn record(&mut self, record: JournalRecord) {
         self.state.apply(&record);
         self.send(Output::Record(record));
     }
 
     fn send_unacknowledged(&mut self) {
-        let events: Vec<Event> = self.state.unacknowledged.values().map(AnyResult::to_event).collect();
+        let events: Vec<ExecutorEvent> = self.state.unacknowledged.values().map(AnyResult::to_event).collect();
         self.outputs.extend(events.into_iter().map(Output::Send));
     }
 
-    fn request(&mut self, now: Now, request: Request) {
+    fn request(&mut self, now: Now, request: ExecutorRequest) {
         match request {
-            Request::Hello { .. } | Request::Metadata { .. } | Request::Report { .. } => {}
-            Request::Execute(operation) => self.accept(now, operation),
-            Request::Fence(operation) => self.fence(now, operation),
-            Request::CancelRecurring { resource, task, interval_ms } => {
+            ExecutorRequest::Hello { .. } | ExecutorRequest::Metadata { .. } | ExecutorRequest::Report { .. } => {}
+            ExecutorRequest::Execute(operation) => self.accept(now, operation),
+            ExecutorRequest::Fence(operation) => self.fence(now, operation),
+            ExecutorRequest::CancelRecurring { resource, task, interval_ms } => {
                 let key = OperationKey { resource, task, interval_ms };
                 let found = self.cancel_recurring(&key);
-                self.send(Output::Send(Event::Cancelled { key, found }));
+                self.send(Output::Send(ExecutorEvent::Cancelled { key, found }));
             }
-            Request::ForgetResource { resource, only } => self.forget(resource, only),
-            Request::List => self.send_snapshot(),
-            Request::Acknowledge { sequence } => {
+            ExecutorRequest::ForgetResource { resource, only } => self.forget(resource, only),
+            ExecutorRequest::List => self.send_snapshot(),
+            ExecutorRequest::Acknowledge { sequence } => {
                 if self.state.unacknowledged.contains_key(&sequence) {
-                    self.record(Record::Acknowledged { sequence });
+                    self.record(JournalRecord::Acknowledged { sequence });
                 }
             }
-            Request::Shutdown => {
+            ExecutorRequest::Shutdown => {
                 self.shutting_down = true;
                 // The journal keeps the recurring operations, so the next executor resumes them.
                 self.resources.values_mut().for_each(|resource| resource.recurring.clear());
@@ -307,7 +307,7 @@ impl Engine {
         };
         if let Some(reason) = reason {
             let Operation { resource: id, task, transition_key, .. } = operation;
-            return self.send(Output::Send(Event::Refused {
+            return self.send(Output::Send(ExecutorEvent::Refused {
                 id,
                 task,
                 transition_key,
@@ -323,7 +323,7 @@ impl Engine {
             self.cancel_recurring(&operation.key());
         }
         let call_id = self.take_call_id();
-        let record = Record::Accepted { call_id, operation };
+        let record = JournalRecord::Accepted { call_id, operation };
         self.recording.insert(call_id, (record.clone(), now.monotonic_ms));
         self.send(Output::RecordAcceptance(call_id, record));
     }
@@ -337,12 +337,12 @@ impl Engine {
             return false;
         }
         let recording = self.recording.values().any(|(record, _)| match record {
-            Record::Accepted { operation, .. } => same(operation),
+            JournalRecord::Accepted { operation, .. } => same(operation),
             _ => false,
         });
         let last = self.state.history.get(&operation.key()).and_then(|history| history.last.clone());
         if let Some(last) = last.filter(|last| same(&last.operation)) {
-            self.send(Output::Send(Event::Result(Box::new(last))));
+            self.send(Output::Send(ExecutorEvent::Result(Box::new(last))));
             return true;
         }
         recording || self.state.operations.values().any(same)
@@ -350,7 +350,7 @@ impl Engine {
 
     fn fence(&mut self, now: Now, operation: FenceOperation) {
         let recording = self.recording.values().any(|(record, _)| match record {
-            Record::FenceAccepted { operation: other, .. } => other.id == operation.id,
+            JournalRecord::FenceAccepted { operation: other, .. } => other.id == operation.id,
             _ => false,
         });
         if recording || self.state.fencings.values().any(|other| other.id == operation.id) {
@@ -361,7 +361,7 @@ impl Engine {
         if let Some(reason) = reason {
             let FenceOperation { id, action, .. } = operation;
             let (task, transition_key) = (action.as_str().into(), String::new());
-            return self.send(Output::Send(Event::Refused {
+            return self.send(Output::Send(ExecutorEvent::Refused {
                 id,
                 task,
                 transition_key,
@@ -369,7 +369,7 @@ impl Engine {
             }));
         }
         let call_id = self.take_call_id();
-        let record = Record::FenceAccepted { call_id, operation };
+        let record = JournalRecord::FenceAccepted { call_id, operation };
         self.recording.insert(call_id, (record.clone(), now.monotonic_ms));
         self.send(Output::RecordAcceptance(call_id, record));
     }
@@ -383,11 +383,11 @@ impl Engine {
     fn recorded(&mut self, now: Now, call_id: u64, written: Result<(), String>) {
         let Some((record, accepted_ms)) = self.recording.remove(&call_id) else { return };
         match (&record, written) {
-            (Record::Accepted { operation, .. }, Err(reason)) if !operation.may_run_unrecorded() => {
+            (JournalRecord::Accepted { operation, .. }, Err(reason)) if !operation.may_run_unrecorded() => {
                 let end = End::not_recorded(&reason, now);
                 self.finish_operation(None, call_id, operation.clone(), end, (0, now.wall_seconds));
             }
-            (Record::Accepted { operation, .. }, written) => {
+            (JournalRecord::Accepted { operation, .. }, written) => {
                 debug_assert!(
                     written.is_ok() || !operation.begins_something(),
                     "a start is in the journal before it runs"
@@ -398,7 +398,7 @@ impl Engine {
                 self.enqueue(call_id, &operation, now, accepted_ms);
             }
             // Fencing is the last resort, so it runs even if the journal cannot be written.
-            (Record::FenceAccepted { operation, .. }, _) => {
+            (JournalRecord::FenceAccepted { operation, .. }, _) => {
                 self.state.apply(&record);
                 self.delayed_fencings.insert(call_id, now.monotonic_ms.saturating_add(operation.delay_ms));
             }
@@ -432,7 +432,7 @@ impl Engine {
         let keys = self.recurring_keys(resource);
         for key in keys {
             let found = self.cancel_recurring(&key);
-            self.send(Output::Send(Event::Cancelled { key, found }));
+            self.send(Output::Send(ExecutorEvent::Cancelled { key, found }));
         }
     }
 
@@ -455,7 +455,7 @@ impl Engine {
         for run in self.runs.values_mut().filter(|run| run.call_id == recurring.call_id) {
             run.dropped = true;
         }
-        self.record(Record::Cancelled { call_id: recurring.call_id });
+        self.record(JournalRecord::Cancelled { call_id: recurring.call_id });
         true
     }
 
@@ -469,11 +469,11 @@ impl Engine {
                     interval_ms: *interval_ms,
                 };
                 if self.cancel_recurring(&key) {
-                    self.send(Output::Send(Event::Cancelled { key, found: true }));
+                    self.send(Output::Send(ExecutorEvent::Cancelled { key, found: true }));
                 }
             }
         }
-        self.record(Record::Forgotten { resource, only });
+        self.record(JournalRecord::Forgotten { resource, only });
     }
 }
 

@@ -15,7 +15,7 @@ use crate::wire::{AgentResult, FenceAgentResult, FenceOperation, Operation, Oper
 /// A line of the journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "record", rename_all = "snake_case")]
-pub enum Record {
+pub enum JournalRecord {
     /// The first record of a journal: the counters as they were when it was written.
     Header {
         /// The journal's format version.
@@ -138,41 +138,41 @@ impl Default for JournalState {
 
 impl JournalState {
     /// Applies a record. A record of a damaged journal that refers to nothing known has no effect.
-    pub fn apply(&mut self, record: &Record) {
+    pub fn apply(&mut self, record: &JournalRecord) {
         match record {
-            Record::Header { next_call_id, next_sequence, next_run, .. } => {
+            JournalRecord::Header { next_call_id, next_sequence, next_run, .. } => {
                 self.next_call_id = self.next_call_id.max(*next_call_id);
                 self.next_sequence = self.next_sequence.max(*next_sequence);
                 self.next_run = self.next_run.max(*next_run);
             }
-            Record::Accepted { call_id, operation } => {
+            JournalRecord::Accepted { call_id, operation } => {
                 self.next_call_id = self.next_call_id.max(call_id.saturating_add(1));
                 self.operations.insert(*call_id, operation.clone());
             }
-            Record::FenceAccepted { call_id, operation } => {
+            JournalRecord::FenceAccepted { call_id, operation } => {
                 self.next_call_id = self.next_call_id.max(call_id.saturating_add(1));
                 self.fencings.insert(*call_id, operation.clone());
             }
-            Record::Started { run, call_id, pid, start_time_ticks } => {
+            JournalRecord::Started { run, call_id, pid, start_time_ticks } => {
                 self.next_run = self.next_run.max(run.saturating_add(1));
                 let (call_id, pid, start_time_ticks) = (*call_id, *pid, *start_time_ticks);
                 self.runs.insert(*run, AgentRun { call_id, pid, start_time_ticks });
             }
-            Record::Ended { run } => drop(self.runs.remove(run)),
-            Record::Result { run, result } => {
+            JournalRecord::Ended { run } => drop(self.runs.remove(run)),
+            JournalRecord::Result { run, result } => {
                 run.map(|run| self.runs.remove(&run));
                 self.operation_ended(result);
             }
-            Record::FenceResult { run, call_id, result } => {
+            JournalRecord::FenceResult { run, call_id, result } => {
                 run.map(|run| self.runs.remove(&run));
                 self.fencings.remove(call_id);
                 self.next_sequence = self.next_sequence.max(result.sequence.saturating_add(1));
                 self.unacknowledged.insert(result.sequence, AnyResult::Fence(result.clone()));
             }
-            Record::Acknowledged { sequence } => drop(self.unacknowledged.remove(sequence)),
-            Record::Cancelled { call_id } => self.cancel(*call_id),
-            Record::Forgotten { resource, only } => self.forget(resource, only.as_ref()),
-            Record::Remembered { result, last, failure, unacknowledged } => {
+            JournalRecord::Acknowledged { sequence } => drop(self.unacknowledged.remove(sequence)),
+            JournalRecord::Cancelled { call_id } => self.cancel(*call_id),
+            JournalRecord::Forgotten { resource, only } => self.forget(resource, only.as_ref()),
+            JournalRecord::Remembered { result, last, failure, unacknowledged } => {
                 self.remember(result, *last, *failure, *unacknowledged);
             }
         }
@@ -254,26 +254,26 @@ impl JournalState {
     }
 
     /// The shortest journal with this state as its fold.
-    pub fn to_records(&self, boot: &str) -> Vec<Record> {
-        let mut records = vec![Record::Header {
+    pub fn to_records(&self, boot: &str) -> Vec<JournalRecord> {
+        let mut records = vec![JournalRecord::Header {
             format: JOURNAL_FORMAT,
             boot: boot.to_owned(),
             next_call_id: self.next_call_id,
             next_sequence: self.next_sequence,
             next_run: self.next_run,
         }];
-        let accepted = |(call_id, operation): (&u64, &Operation)| Record::Accepted {
+        let accepted = |(call_id, operation): (&u64, &Operation)| JournalRecord::Accepted {
             call_id: *call_id,
             operation: operation.clone(),
         };
         records.extend(self.operations.iter().map(accepted));
-        let accepted = |(call_id, operation): (&u64, &FenceOperation)| Record::FenceAccepted {
+        let accepted = |(call_id, operation): (&u64, &FenceOperation)| JournalRecord::FenceAccepted {
             call_id: *call_id,
             operation: operation.clone(),
         };
         records.extend(self.fencings.iter().map(accepted));
         records.extend(self.runs.iter().map(|(run, AgentRun { call_id, pid, start_time_ticks })| {
-            Record::Started { run: *run, call_id: *call_id, pid: *pid, start_time_ticks: *start_time_ticks }
+            JournalRecord::Started { run: *run, call_id: *call_id, pid: *pid, start_time_ticks: *start_time_ticks }
         }));
         let mut results: BTreeMap<u64, &AgentResult> = BTreeMap::new();
         let known = self.history.values().flat_map(|history| history.last.iter().chain(&history.failure));
@@ -282,14 +282,14 @@ impl JournalState {
             match result {
                 AnyResult::Operation(result) => drop(results.insert(*sequence, result)),
                 AnyResult::Fence(result) => {
-                    records.push(Record::FenceResult { run: None, call_id: 0, result: result.clone() });
+                    records.push(JournalRecord::FenceResult { run: None, call_id: 0, result: result.clone() });
                 }
             }
         }
         records.extend(results.into_iter().map(|(sequence, result)| {
             let history = self.history.get(&result.operation.key());
             let is = |other: Option<&AgentResult>| other.is_some_and(|other| other.sequence == sequence);
-            Record::Remembered {
+            JournalRecord::Remembered {
                 result: Box::new(result.clone()),
                 last: is(history.and_then(|history| history.last.as_ref())),
                 failure: is(history.and_then(|history| history.failure.as_ref())),

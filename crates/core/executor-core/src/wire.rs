@@ -1,7 +1,7 @@
 //! The protocol between daemon and executor: frames over a Unix stream socket.
 //!
-//! A frame is a big-endian `u32` length, then one JSON object: a [`Request`] from the daemon, or an [`Event`] from the executor.
-//! The daemon's first request is [`Request::Hello`], and the executor's first event is [`Event::Welcome`] or [`Event::Rejected`].
+//! A frame is a big-endian `u32` length, then one JSON object: a [`ExecutorRequest`] from the daemon, or an [`ExecutorEvent`] from the executor.
+//! The daemon's first request is [`ExecutorRequest::Hello`], and the executor's first event is [`ExecutorEvent::Welcome`] or [`ExecutorEvent::Rejected`].
 //! There is one daemon at a time: a new connection ends the previous one.
 //!
 //! Results are delivered at least once. The executor keeps each, even across its own crash, until the daemon has acknowledged its
@@ -28,7 +28,7 @@ pub const STDERR_EXCERPT_BYTES: usize = 4 * 1024;
 /// A request from the daemon to the executor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "snake_case")]
-pub enum Request {
+pub enum ExecutorRequest {
     /// The first request of a connection.
     Hello {
         /// [`PROTOCOL_VERSION`] of the daemon.
@@ -38,7 +38,7 @@ pub enum Request {
     Execute(Operation),
     /// Run a fence agent.
     Fence(FenceOperation),
-    /// Cancel a recurring operation. The reply is [`Event::Cancelled`]. A run in progress finishes, and its result is dropped.
+    /// Cancel a recurring operation. The reply is [`ExecutorEvent::Cancelled`]. A run in progress finishes, and its result is dropped.
     CancelRecurring { resource: String, task: OperationName, interval_ms: u64 },
     /// Erase the history of a resource, or of one of its tasks. This cancels the recurring operations that it covers.
     ForgetResource {
@@ -46,7 +46,7 @@ pub enum Request {
         /// Only this task and interval in milliseconds.
         only: Option<(OperationName, u64)>,
     },
-    /// List everything that the executor knows. The reply is one or more [`Event::Snapshot`]s.
+    /// List everything that the executor knows. The reply is one or more [`ExecutorEvent::Snapshot`]s.
     List,
     /// Acknowledge the result with this sequence number, so that the executor does not send it again.
     Acknowledge {
@@ -66,7 +66,7 @@ pub enum Request {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         watchdog_limit_ms: Option<u64>,
     },
-    /// Get the metadata of an agent. The reply is [`Event::Metadata`].
+    /// Get the metadata of an agent. The reply is [`ExecutorEvent::Metadata`].
     Metadata {
         /// Returned with the reply.
         request_id: u64,
@@ -127,7 +127,7 @@ pub struct FenceOperation {
 /// A message from the executor to the daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum Event {
+pub enum ExecutorEvent {
     /// The first event of an accepted connection.
     Welcome {
         /// [`PROTOCOL_VERSION`] of the executor.
@@ -157,7 +157,7 @@ pub enum Event {
         transition_key: String,
         reason: String,
     },
-    /// Whether resources may start on this host. Sent after the first [`Request::Report`] with a `watchdog_limit_ms`, and on each
+    /// Whether resources may start on this host. Sent after the first [`ExecutorRequest::Report`] with a `watchdog_limit_ms`, and on each
     /// change. Daemons without that field do not know this event.
     Starts {
         /// The reason if starts are refused.
@@ -169,7 +169,7 @@ pub enum Event {
         /// Whether such an operation existed.
         found: bool,
     },
-    /// One part of the reply to [`Request::List`]. Results are in order of their sequence numbers.
+    /// One part of the reply to [`ExecutorRequest::List`]. Results are in order of their sequence numbers.
     Snapshot {
         operations: Vec<KnownOperation>,
         /// Whether this is the last part.
@@ -311,13 +311,13 @@ mod tests {
                 KnownOperation::Queued { call_id: 1, operation: operation() },
             ];
             for event in [
-                Event::Result(Box::new(result)),
-                Event::Snapshot { operations: known, last: true },
-                Event::Metadata { request_id: 1, outcome: Err("no".to_owned()) },
-                Event::Cancelled { key: operation().key(), found: false },
+                ExecutorEvent::Result(Box::new(result)),
+                ExecutorEvent::Snapshot { operations: known, last: true },
+                ExecutorEvent::Metadata { request_id: 1, outcome: Err("no".to_owned()) },
+                ExecutorEvent::Cancelled { key: operation().key(), found: false },
             ] {
                 let text = serde_json::to_string(&event).expect("JSON");
-                assert_eq!(serde_json::from_str::<Event>(&text).expect("an event"), event, "{text}");
+                assert_eq!(serde_json::from_str::<ExecutorEvent>(&text).expect("an event"), event, "{text}");
             }
         }
         assert!(serde_json::from_str::<OpStatus>("10").is_err());
@@ -326,12 +326,12 @@ mod tests {
     #[test]
     fn a_report_of_an_older_daemon_is_understood() {
         let text = r#"{"request":"report","allow_watchdog":true,"watchdog_timeout_ms":5000}"#;
-        let report = Request::Report {
+        let report = ExecutorRequest::Report {
             allow_watchdog: true,
             watchdog_timeout_ms: Some(5000),
             watchdog_limit_ms: None,
         };
-        assert_eq!(serde_json::from_str::<Request>(text).expect("a request"), report);
+        assert_eq!(serde_json::from_str::<ExecutorRequest>(text).expect("a request"), report);
         assert_eq!(serde_json::to_string(&report).expect("JSON"), text);
     }
 
@@ -339,18 +339,18 @@ mod tests {
     fn requests_survive_the_wire() {
         let only = Some((OperationName::Monitor, 10_000));
         for request in [
-            Request::Execute(operation()),
-            Request::ForgetResource { resource: "vm1".to_owned(), only },
-            Request::List,
-            Request::Report {
+            ExecutorRequest::Execute(operation()),
+            ExecutorRequest::ForgetResource { resource: "vm1".to_owned(), only },
+            ExecutorRequest::List,
+            ExecutorRequest::Report {
                 allow_watchdog: true,
                 watchdog_timeout_ms: Some(5000),
                 watchdog_limit_ms: Some(7000),
             },
-            Request::Metadata { request_id: 3, agent: "stonith:fence_x".parse().expect("a name") },
+            ExecutorRequest::Metadata { request_id: 3, agent: "stonith:fence_x".parse().expect("a name") },
         ] {
             let text = serde_json::to_string(&request).expect("JSON");
-            assert_eq!(serde_json::from_str::<Request>(&text).expect("a request"), request, "{text}");
+            assert_eq!(serde_json::from_str::<ExecutorRequest>(&text).expect("a request"), request, "{text}");
         }
     }
 }

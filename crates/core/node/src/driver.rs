@@ -54,7 +54,7 @@ pub struct DriverSettings {
 
 /// The outcome of an action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ActionOutcome {
     /// The action ended as planned.
     Done,
     /// The action failed, with the reason.
@@ -225,8 +225,8 @@ impl Driver {
             let id = self.next_ready()?;
             match self.begin(id, now) {
                 BeginResult::Fired(command) => return Some(command),
-                BeginResult::Passed => self.end(id, Outcome::Done),
-                BeginResult::Impossible(what) => self.end(id, Outcome::Failed(what)),
+                BeginResult::Passed => self.end(id, ActionOutcome::Done),
+                BeginResult::Impossible(what) => self.end(id, ActionOutcome::Failed(what)),
             }
         }
         None
@@ -241,22 +241,22 @@ impl Driver {
         let what = action.operation_key();
         let node = action.node.as_ref().map_or_else(String::new, |node| format!(" on {}", node.uname));
         let outcome = match op_status {
-            0 if rc == expected => Outcome::Done,
-            0 => Outcome::Failed(format!("{what}{node} ended with {rc}, the plan expected {expected}")),
-            1 => Outcome::Failed(format!("{what}{node} was cancelled")),
-            2 => Outcome::Failed(format!("{what}{node} timed out")),
-            _ => Outcome::Failed(format!("{what}{node} failed with {rc} (status {op_status})")),
+            0 if rc == expected => ActionOutcome::Done,
+            0 => ActionOutcome::Failed(format!("{what}{node} ended with {rc}, the plan expected {expected}")),
+            1 => ActionOutcome::Failed(format!("{what}{node} was cancelled")),
+            2 => ActionOutcome::Failed(format!("{what}{node} timed out")),
+            _ => ActionOutcome::Failed(format!("{what}{node} failed with {rc} (status {op_status})")),
         };
         self.completed(transition_key, outcome)
     }
 
     /// Handles the end of an action in flight.
-    pub fn completed(&mut self, transition_key: &str, outcome: Outcome) -> CompletionMatch {
+    pub fn completed(&mut self, transition_key: &str, outcome: ActionOutcome) -> CompletionMatch {
         let Some(id) = self.keys.remove(transition_key) else { return CompletionMatch::Unknown };
         self.count(id, |load| load.saturating_sub(1));
         let matched = match &outcome {
-            Outcome::Done => CompletionMatch::AsPlanned,
-            Outcome::Failed(what) => CompletionMatch::Failed(what.clone()),
+            ActionOutcome::Done => CompletionMatch::AsPlanned,
+            ActionOutcome::Failed(what) => CompletionMatch::Failed(what.clone()),
         };
         self.end(id, outcome);
         matched
@@ -300,7 +300,7 @@ impl Driver {
                 let node = action.node.as_ref().map_or("", |node| node.uname.as_str());
                 format!("no answer about {} on {node}", action.operation_key())
             });
-            self.completed(key, Outcome::Failed(what.unwrap_or_default()));
+            self.completed(key, ActionOutcome::Failed(what.unwrap_or_default()));
         }
         overdue
     }
@@ -426,10 +426,10 @@ impl Driver {
         }
     }
 
-    fn end(&mut self, id: u32, outcome: Outcome) {
+    fn end(&mut self, id: u32, outcome: ActionOutcome) {
         let can_fail = self.plan.action(id).is_some_and(|action| action.can_fail);
         match outcome {
-            Outcome::Failed(what) if !can_fail => {
+            ActionOutcome::Failed(what) if !can_fail => {
                 self.abort(&what);
                 self.steps.insert(id, ActionState::Failed(what));
             }

@@ -32,7 +32,7 @@ const RC_ERROR: i32 = 1;
 
 /// The effect of a result on the history.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Consequence {
+pub struct HistoryEffect {
     /// Whether the history changed. A result whose order is not on record, or a repeated result of a recurring operation, changes
     /// nothing.
     pub changed: bool,
@@ -94,22 +94,22 @@ pub fn record_result(
     result: &OperationResult,
     uname: &str,
     start_failure_is_fatal: bool,
-) -> Consequence {
+) -> HistoryEffect {
     let order = &result.order;
-    let Some(status) = status.of_order(order) else { return Consequence::default() };
+    let Some(status) = status.of_order(order) else { return HistoryEffect::default() };
     let call_id = next_call_id(status);
-    let Some(history) = status.resources.get_mut(&order.resource) else { return Consequence::default() };
+    let Some(history) = status.resources.get_mut(&order.resource) else { return HistoryEffect::default() };
     let was_pending = take_pending(history, order);
     if result.op_status == STATUS_CANCELLED {
         forget_if_empty(status, &order.resource);
-        return Consequence { changed: was_pending, ..Consequence::default() };
+        return HistoryEffect { changed: was_pending, ..HistoryEffect::default() };
     }
     let known = latest_of(history, order).map(|known| (known.rc, known.op_status, known.call_id));
     let is_awaited = was_pending || order.interval_ms > 0 && known.is_some();
     let is_repetition = order.interval_ms > 0
         && known.is_some_and(|(rc, op_status, _)| (rc, op_status) == (result.rc, result.op_status));
     if !is_recorded(&order.task) || !is_awaited || is_repetition {
-        return Consequence { changed: was_pending, ..Consequence::default() };
+        return HistoryEffect { changed: was_pending, ..HistoryEffect::default() };
     }
     let failed = is_failure(result);
     if order.interval_ms == 0 {
@@ -145,7 +145,7 @@ pub fn record_result(
         true => count_failure(status, result, start_failure_is_fatal, is_allowed),
         false => None,
     };
-    Consequence { changed: true, failed, counted }
+    HistoryEffect { changed: true, failed, counted }
 }
 
 /// Records a failure that a client has reported, as the operation `asyncmon`, which no agent runs. Returns whether the host has a

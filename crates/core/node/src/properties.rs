@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::ProofLevel;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_scheduler::bundles::{self, ContainerContents, Replica};
+use hafen_scheduler::bundles::{self, ContainerContents, BundleReplica};
 use hafen_scheduler::joined::{self, Connection};
 
 use crate::driver::DriverSettings;
@@ -42,7 +42,7 @@ pub(crate) struct Properties {
     /// The remote nodes that have joined and have a connection, and the nodes of bundles, by name.
     pub remotes: BTreeMap<String, Remote>,
     /// The replicas of bundles.
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<BundleReplica>,
 }
 
 /// A remote node or guest node, which has no cluster stack.
@@ -119,7 +119,7 @@ fn confined(cib: &Cib) -> Option<BTreeSet<String>> {
     limiting.map(|one| Some(outermost(one.attribute("rsc")?)?.id().to_owned())).collect()
 }
 
-fn remotes(cib: &Cib, replicas: &[Replica]) -> BTreeMap<String, Remote> {
+fn remotes(cib: &Cib, replicas: &[BundleReplica]) -> BTreeMap<String, Remote> {
     let certificates = joined::certificates(cib);
     let mut connections = if certificates.is_empty() { BTreeMap::new() } else { joined::connections(cib) };
     let both = |(name, certificate): (String, String)| {
@@ -127,7 +127,7 @@ fn remotes(cib: &Cib, replicas: &[Replica]) -> BTreeMap<String, Remote> {
             .remove(&name)
             .map(|connection| (name, Remote { connection, certificate, primitive: None }))
     };
-    let inside = |replica: &Replica| {
+    let inside = |replica: &BundleReplica| {
         let ContainerContents { node, primitive } = replica.inside.clone()?;
         let connection = Connection { vm: Some(replica.container.clone()), ..Connection::default() };
         Some((node, Remote { connection, certificate: String::new(), primitive: Some(primitive) }))

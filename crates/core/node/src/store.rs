@@ -59,13 +59,13 @@ pub trait StoredState: Clone {
 /// A position in the sequence of writes to the store. Everything up to it is on disk once [`Store::durable_through`] has reached
 /// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Ticket(u64);
+pub struct WritePosition(u64);
 
 /// The consequence of a completed effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
     /// Everything up to this ticket is on disk. After a failure, this means that the disk is writable again.
-    Durable(Ticket),
+    Durable(WritePosition),
     /// A write has failed, for this reason.
     Failed(String),
 }
@@ -91,12 +91,12 @@ enum EffectUpdate {
     Nothing,
     /// Everything up to the ticket is on disk, in this many bytes of this generation's log.
     Synced {
-        ticket: Ticket,
+        ticket: WritePosition,
         generation: u64,
         bytes: usize,
     },
     /// A generation is complete, with everything up to the ticket.
-    Complete(u64, Ticket),
+    Complete(u64, WritePosition),
     Removed(String),
 }
 
@@ -127,8 +127,8 @@ pub struct Store {
     queued: VecDeque<(StorageEffect, EffectUpdate)>,
     in_flight: VecDeque<(u64, EffectUpdate)>,
     next_token: u64,
-    given: Ticket,
-    durable: Ticket,
+    given: WritePosition,
+    durable: WritePosition,
     health: Health,
     next_conflict: u64,
 }
@@ -166,8 +166,8 @@ impl Store {
             queued: VecDeque::new(),
             in_flight: VecDeque::new(),
             next_token: 0,
-            given: Ticket::default(),
-            durable: Ticket::default(),
+            given: WritePosition::default(),
+            durable: WritePosition::default(),
             health: Health::Healthy,
             next_conflict: kinds().filter_map(conflict).max().map_or(1, |number| number + 1),
         };
@@ -177,7 +177,7 @@ impl Store {
     }
 
     /// Stores a change. `after` is the resulting state.
-    pub fn append_change<S: StoredState>(&mut self, change: ChangeRecord, after: &S) -> Ticket {
+    pub fn append_change<S: StoredState>(&mut self, change: ChangeRecord, after: &S) -> WritePosition {
         self.lineage = change.lineage;
         if let (Some(hosts), Some(change)) = (&mut self.hosts, &change.hosts) {
             change.apply(hosts);
@@ -186,7 +186,7 @@ impl Store {
     }
 
     /// Stores the promise not to follow a lower term. `state` is the current state.
-    pub fn append_promise<S: StoredState>(&mut self, term: u64, state: &S) -> Ticket {
+    pub fn append_promise<S: StoredState>(&mut self, term: u64, state: &S) -> WritePosition {
         self.promised_term = self.promised_term.max(term);
         self.append(&Record::Promise { term, synced: None }, state)
     }
@@ -199,7 +199,7 @@ impl Store {
         lineage: Lineage,
         promised_term: u64,
         hosts: &BTreeMap<HostId, String>,
-    ) -> Ticket {
+    ) -> WritePosition {
         self.lineage = lineage;
         self.hosts = Some(hosts.clone());
         self.promised_term = self.promised_term.max(promised_term).max(lineage.term);
@@ -296,13 +296,13 @@ impl Store {
 
     /// The ticket up to which everything is on disk.
     #[must_use]
-    pub fn durable_through(&self) -> Ticket {
+    pub fn durable_through(&self) -> WritePosition {
         self.durable
     }
 
     /// The ticket of the latest write.
     #[must_use]
-    pub fn last_ticket(&self) -> Ticket {
+    pub fn last_ticket(&self) -> WritePosition {
         self.given
     }
 
@@ -429,7 +429,7 @@ impl Store {
         matches!(self.health, Health::Failed { .. })
     }
 
-    fn next_ticket(&mut self) -> Ticket {
+    fn next_ticket(&mut self) -> WritePosition {
         self.given.0 += 1;
         self.given
     }

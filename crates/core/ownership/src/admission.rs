@@ -6,7 +6,7 @@
 
 use std::ops::Deref;
 
-use crate::{OperationKind, Claim, Claims, Operation, Role};
+use crate::{OperationKind, Claim, Claims, LedgerOperation, Role};
 
 /// How far a site's claims can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,7 +21,7 @@ pub enum SiteState {
 
 /// A host or a remote node.
 #[derive(Debug, Clone, Copy)]
-pub struct Site<'a, Id> {
+pub struct Holder<'a, Id> {
     pub id: Id,
     pub claims: &'a Claims,
     /// How far the claims can be trusted.
@@ -86,7 +86,7 @@ pub struct Permit<T>(pub(crate) T);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Admitted<T>(pub(crate) T);
 
-impl<T: Operation> Admitted<T> {
+impl<T: LedgerOperation> Admitted<T> {
     /// Admits an operation that brings nothing up, and returns `None` for any other. Its result clears no claim.
     pub fn without_claim(operation: T) -> Option<Admitted<T>> {
         matches!(operation.act(), None | Some(OperationKind::Check)).then_some(Admitted(operation))
@@ -109,11 +109,11 @@ impl<T> Deref for Admitted<T> {
 ///
 /// # Errors
 /// Refuses the operation if the sites that may have the resource already use up its limit.
-pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
+pub fn admit<'a, T: LedgerOperation, Id: PartialEq + Copy>(
     operation: T,
     at: Id,
     rule: &Rule,
-    sites: impl IntoIterator<Item = Site<'a, Id>>,
+    sites: impl IntoIterator<Item = Holder<'a, Id>>,
 ) -> Result<Permit<T>, Refusal<T, Id>> {
     let (Some(act), Some(limit)) = (operation.act().filter(|act| *act != OperationKind::Check), rule.limit) else {
         return Ok(Permit(operation));
@@ -138,7 +138,7 @@ pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
 }
 
 fn obstacles_on<Id: Copy>(
-    site: &Site<'_, Id>,
+    site: &Holder<'_, Id>,
     is_own: bool,
     resource: &str,
     act: OperationKind,

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::admission::{Admitted, Permit};
-use crate::{OperationKind, Operation};
+use crate::{OperationKind, LedgerOperation};
 
 /// The role that a claim is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,7 +127,7 @@ impl Claims {
 
     /// Whether a migration may have delivered a copy after this operation ran.
     #[must_use]
-    pub fn is_stale(&self, operation: &impl Operation) -> bool {
+    pub fn is_stale(&self, operation: &impl LedgerOperation) -> bool {
         self.position(operation).is_some_and(|at| self.in_flight[operation.resource()][at].is_stale)
     }
 
@@ -149,7 +149,7 @@ impl Claims {
     }
 
     /// Records the claim of a permitted operation, which may then run.
-    pub fn grant<T: Operation>(&mut self, permit: Permit<T>) -> Admitted<T> {
+    pub fn grant<T: LedgerOperation>(&mut self, permit: Permit<T>) -> Admitted<T> {
         self.assume(&permit.0);
         debug_assert!(
             permit.0.act().is_none() || self.position(&permit.0).is_some(),
@@ -160,7 +160,7 @@ impl Claims {
 
     /// Admits an already granted operation again, for an executor that has lost it. Returns `None` if the operation needs a claim
     /// and is not in flight.
-    pub fn readmit<T: Operation>(&self, operation: T) -> Option<Admitted<T>> {
+    pub fn readmit<T: LedgerOperation>(&self, operation: T) -> Option<Admitted<T>> {
         if self.position(&operation).is_some() {
             return Some(Admitted(operation));
         }
@@ -168,19 +168,19 @@ impl Claims {
     }
 
     /// Records an operation that may be running although this ledger has not granted it.
-    pub fn assume(&mut self, operation: &impl Operation) {
+    pub fn assume(&mut self, operation: &impl LedgerOperation) {
         let Some(act) = operation.act().filter(|_| self.position(operation).is_none()) else { return };
         let entry = InFlight { id: operation.id().to_owned(), act, is_stale: false };
         self.in_flight.entry(operation.resource().to_owned()).or_default().push(entry);
     }
 
     /// Withdraws an operation whose agent never ran.
-    pub fn withdraw(&mut self, operation: &impl Operation) {
+    pub fn withdraw(&mut self, operation: &impl LedgerOperation) {
         self.take(operation);
     }
 
     /// Records the end of an operation. A failed start or promote keeps its claim, since it may have left anything behind.
-    pub fn finish(&mut self, operation: &impl Operation, evidence: Option<Evidence>) {
+    pub fn finish(&mut self, operation: &impl LedgerOperation, evidence: Option<Evidence>) {
         let (resource, entry) = (operation.resource(), self.take(operation));
         if let Some(entry) = &entry {
             self.keep_claim(resource, entry.act);
@@ -303,11 +303,11 @@ impl Claims {
         }
     }
 
-    fn position(&self, operation: &impl Operation) -> Option<usize> {
+    fn position(&self, operation: &impl LedgerOperation) -> Option<usize> {
         self.in_flight.get(operation.resource())?.iter().position(|entry| entry.id == operation.id())
     }
 
-    fn take(&mut self, operation: &impl Operation) -> Option<InFlight> {
+    fn take(&mut self, operation: &impl LedgerOperation) -> Option<InFlight> {
         let position = self.position(operation)?;
         let entries = self.in_flight.get_mut(operation.resource())?;
         let entry = entries.remove(position);

@@ -10,11 +10,11 @@
 mod admission;
 mod claims;
 
-pub use admission::{Admitted, LostSites, Obstacle, Permit, Refusal, Rule, Site, SiteState, admit};
+pub use admission::{Admitted, LostSites, Obstacle, Permit, Refusal, Rule, Holder, SiteState, admit};
 pub use claims::{Claim, Claims, Evidence, Role};
 
 /// An operation of a resource agent, as far as the ledger needs to know it.
-pub trait Operation {
+pub trait LedgerOperation {
     /// The resource's name on its site.
     fn resource(&self) -> &str;
     /// An ID that is unique among all operations.

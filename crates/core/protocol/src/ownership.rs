@@ -1,7 +1,7 @@
 //! Maps an order to its effect on the ownership ledger. The ledger checks and records only what is classified here, so every task
 //! that can bring up a copy needs an [`OperationKind`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
-use hafen_ownership::{OperationKind, Operation};
+use hafen_ownership::{OperationKind, LedgerOperation};
 use hafen_operation_name::OperationName;
 
 use crate::handover::RecoveryStep;
@@ -10,7 +10,7 @@ use crate::message::Execute;
 /// Prefix of the line on standard output in which a probe or start reports its VM's UUID, in lower case without dashes.
 pub const IDENTITY_LINE: &str = "hafen-vm-uuid: ";
 
-impl Operation for Execute {
+impl LedgerOperation for Execute {
     fn resource(&self) -> &str {
         &self.resource
     }

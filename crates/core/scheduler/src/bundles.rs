@@ -10,7 +10,7 @@ pub const EXTERNAL_ADDRESS: &str = "pcmk_external_ip";
 
 /// One container of a bundle, with its related resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Replica {
+pub struct BundleReplica {
     /// The bundle's id.
     pub bundle: String,
     /// The ID of the container resource.
@@ -34,12 +34,12 @@ pub struct ContainerContents {
 
 /// Returns the replicas of all usable bundles.
 #[must_use]
-pub fn replicas(cib: &Cib) -> Vec<Replica> {
+pub fn replicas(cib: &Cib) -> Vec<BundleReplica> {
     let bundles = cib.resources().into_iter().flat_map(|section| section.children_named("bundle"));
     let mut replicas = Vec::new();
     for layout in bundles.filter_map(Layout::of).filter(Layout::is_usable) {
         let primitive = layout.element.child("primitive").and_then(|primitive| primitive.id());
-        replicas.extend((0..layout.replicas).map(|number| Replica {
+        replicas.extend((0..layout.replicas).map(|number| BundleReplica {
             bundle: layout.id.to_owned(),
             container: layout.container_id(number),
             agent: layout.container.name().to_owned(),

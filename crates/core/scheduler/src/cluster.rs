@@ -14,13 +14,13 @@ pub use crate::input::nvpairs::Values;
 pub use crate::input::record::{Record, active_range, key_of, sorted, sorted_as_listed};
 pub use crate::input::status::base_name;
 pub use crate::model::{
-    ActionId, Cluster, Colocation, NoQuorumPolicy, Node, NodeIndex, Replica, Resource, ResourceId, Role,
+    ActionId, Cluster, Colocation, NoQuorumPolicy, Node, NodeIndex, ReplicaResources, Resource, ResourceId, Role,
     Variant,
 };
-pub use crate::model::{CloneOptions, Facts, NodeFacts, Operation, Placement, Placing, Weight};
+pub use crate::model::{CloneOptions, ResourceFacts, NodeFacts, ConfiguredOperation, Placement, Placing, Weight};
 pub use crate::names::by_name;
 pub use crate::order::relation;
-pub use crate::transition::{Change, NodeChange, Verb};
+pub use crate::transition::{ResourceChange, NodeChange, Verb};
 
 /// A run of the scheduler, step by step.
 pub struct SchedulerRun<'a> {

@@ -191,14 +191,14 @@ pub fn parse(text: &str, now: Seconds) -> Option<Seconds> {
 
 /// A duration. The length of its months and years depends on when it starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Span {
+pub struct CalendarSpan {
     pub years: i64,
     pub months: i64,
     /// Seconds, including the duration's weeks, days, hours and minutes.
     pub seconds: i64,
 }
 
-impl Span {
+impl CalendarSpan {
     /// Returns `start` plus this duration.
     #[must_use]
     pub fn after(self, start: Seconds) -> Seconds {
@@ -263,11 +263,11 @@ mod tests {
 
     #[test]
     fn extreme_durations_end_at_the_limits() {
-        let years = |years| Span { years, ..Span::default() }.after(0);
+        let years = |years| CalendarSpan { years, ..CalendarSpan::default() }.after(0);
         assert_eq!(years(100_000), days_from_civil(9999, 1, 1) * DAY);
         assert_eq!(years(-100_000), days_from_civil(-9999, 1, 1) * DAY);
         for limit in [i64::MIN, i64::MAX] {
-            assert_eq!(Span { years: limit, months: limit, seconds: limit }.after(limit), limit);
+            assert_eq!(CalendarSpan { years: limit, months: limit, seconds: limit }.after(limit), limit);
         }
     }
 
@@ -345,7 +345,7 @@ mod tests {
     #[test]
     fn a_month_after_the_last_of_january() {
         let start = days_from_civil(2024, 1, 31) * 86_400;
-        let span = Span { months: 1, ..Span::default() };
+        let span = CalendarSpan { months: 1, ..CalendarSpan::default() };
         assert_eq!(span.after(start), days_from_civil(2024, 2, 29) * 86_400);
     }
 }

@@ -15,27 +15,27 @@ pub enum Measure {
 
 /// A change of a score.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum ScoreChange {
     /// An amount was added. `-INFINITY` overrides everything, and `INFINITY` any finite score.
     Add(i32),
     /// The score was replaced.
     Set(i32),
 }
 
-impl Change {
+impl ScoreChange {
     /// The score after the change.
     #[must_use]
     pub fn apply(self, before: i32) -> i32 {
         match self {
-            Change::Add(amount) => score::add(before, amount),
-            Change::Set(value) => value,
+            ScoreChange::Add(amount) => score::add(before, amount),
+            ScoreChange::Set(value) => value,
         }
     }
 }
 
 /// Why a score changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum ScoreReason {
     /// The node's own score, which applies to all resources.
     NodeScore,
     /// A location constraint, or a rule of one.
@@ -100,12 +100,12 @@ pub struct Entry {
     /// The node's name.
     pub node: String,
     pub measure: Measure,
-    pub change: Change,
+    pub change: ScoreChange,
     /// The constraint's ID, or the name of the property or meta attribute; empty if there is none.
     pub source: String,
     /// The ID of the constraint's rule, if any.
     pub rule: Option<String>,
-    pub reason: Reason,
+    pub reason: ScoreReason,
 }
 
 /// The assignment of a resource to a node.
@@ -154,7 +154,7 @@ impl Ledger {
     }
 }
 
-/// Internal form of [`Reason`]. It uses indices, so that recording is cheap and names are resolved only on request.
+/// Internal form of [`ScoreReason`]. It uses indices, so that recording is cheap and names are resolved only on request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     /// By index in `Cluster::locations`.
@@ -194,7 +194,7 @@ pub(crate) struct Note {
     resource: ResourceId,
     node: NodeIndex,
     measure: Measure,
-    change: Change,
+    change: ScoreChange,
     cause: Cause,
 }
 
@@ -226,7 +226,7 @@ impl Journal {
         score: &mut i32,
         owner: Option<ResourceId>,
         node: NodeIndex,
-        change: Change,
+        change: ScoreChange,
         cause: Cause,
     ) {
         *score = change.apply(*score);
@@ -241,7 +241,7 @@ impl Journal {
         score: &mut i32,
         owner: ResourceId,
         node: NodeIndex,
-        change: Change,
+        change: ScoreChange,
         cause: Cause,
     ) {
         *score = change.apply(*score);
@@ -255,11 +255,11 @@ impl Journal {
         owner: Option<ResourceId>,
         node: NodeIndex,
         measure: Measure,
-        change: Change,
+        change: ScoreChange,
         cause: Cause,
     ) {
         if let Some(resource) = owner
-            && change != Change::Add(0)
+            && change != ScoreChange::Add(0)
         {
             self.notes.push(Note { resource, node, measure, change, cause });
         }
@@ -338,43 +338,43 @@ impl Cluster<'_> {
         }
     }
 
-    fn named_cause(&self, cause: Cause) -> (String, Option<String>, Reason) {
+    fn named_cause(&self, cause: Cause) -> (String, Option<String>, ScoreReason) {
         let (source, reason) = match cause {
             Cause::Location(at) => {
                 let location = &self.locations[at];
-                let reason = if location.health { Reason::Health } else { Reason::Location };
+                let reason = if location.health { ScoreReason::Health } else { ScoreReason::Location };
                 return (location.id.clone(), location.rule.clone(), reason);
             }
             Cause::Colocation(at) => {
                 let colocation = &self.colocations[at];
                 let primary = self.rsc(colocation.primary).id.clone();
-                return (colocation.id.clone(), None, Reason::ColocatedWith { primary });
+                return (colocation.id.clone(), None, ScoreReason::ColocatedWith { primary });
             }
             Cause::DependentPreference { colocation, of } => {
-                let reason = Reason::DependentPreference { of: self.rsc(of).id.clone() };
+                let reason = ScoreReason::DependentPreference { of: self.rsc(of).id.clone() };
                 return (self.colocations[colocation].id.clone(), None, reason);
             }
-            Cause::Ticket(at) => return (self.ticket_constraints[at].id.clone(), None, Reason::Ticket),
-            Cause::Stickiness => ("resource-stickiness", Reason::Stickiness),
-            Cause::NodeScore => ("score", Reason::NodeScore),
-            Cause::Unmanaged => ("is-managed", Reason::Unmanaged),
-            Cause::FailureThreshold => ("migration-threshold", Reason::FailureThreshold),
-            Cause::FailedOperation => ("", Reason::FailedOperation),
-            Cause::FailedStop => ("", Reason::FailedStop),
-            Cause::ShutdownLock => ("shutdown-lock", Reason::ShutdownLock),
-            Cause::NoRestart => ("", Reason::NoRestart),
-            Cause::ExclusiveDiscovery => ("resource-discovery", Reason::ExclusiveDiscovery),
-            Cause::Orphan => ("stop-orphan-resources", Reason::Orphan),
-            Cause::MultiplyActive => ("multiple-active", Reason::MultiplyActive),
-            Cause::Stopped => ("target-role", Reason::Stopped),
-            Cause::PreferencesCapped => ("", Reason::PreferencesCapped),
-            Cause::Capacity => ("utilization", Reason::Capacity),
-            Cause::NodeClosed => ("", Reason::NodeClosed),
-            Cause::NodeFull => ("clone-node-max", Reason::NodeFull),
-            Cause::InstanceLimit => ("clone-max", Reason::InstanceLimit),
-            Cause::PromotionScore => ("", Reason::PromotionScore),
-            Cause::PromotionOrder => ("", Reason::PromotionOrder),
-            Cause::RemoteNode => ("", Reason::RemoteNode),
+            Cause::Ticket(at) => return (self.ticket_constraints[at].id.clone(), None, ScoreReason::Ticket),
+            Cause::Stickiness => ("resource-stickiness", ScoreReason::Stickiness),
+            Cause::NodeScore => ("score", ScoreReason::NodeScore),
+            Cause::Unmanaged => ("is-managed", ScoreReason::Unmanaged),
+            Cause::FailureThreshold => ("migration-threshold", ScoreReason::FailureThreshold),
+            Cause::FailedOperation => ("", ScoreReason::FailedOperation),
+            Cause::FailedStop => ("", ScoreReason::FailedStop),
+            Cause::ShutdownLock => ("shutdown-lock", ScoreReason::ShutdownLock),
+            Cause::NoRestart => ("", ScoreReason::NoRestart),
+            Cause::ExclusiveDiscovery => ("resource-discovery", ScoreReason::ExclusiveDiscovery),
+            Cause::Orphan => ("stop-orphan-resources", ScoreReason::Orphan),
+            Cause::MultiplyActive => ("multiple-active", ScoreReason::MultiplyActive),
+            Cause::Stopped => ("target-role", ScoreReason::Stopped),
+            Cause::PreferencesCapped => ("", ScoreReason::PreferencesCapped),
+            Cause::Capacity => ("utilization", ScoreReason::Capacity),
+            Cause::NodeClosed => ("", ScoreReason::NodeClosed),
+            Cause::NodeFull => ("clone-node-max", ScoreReason::NodeFull),
+            Cause::InstanceLimit => ("clone-max", ScoreReason::InstanceLimit),
+            Cause::PromotionScore => ("", ScoreReason::PromotionScore),
+            Cause::PromotionOrder => ("", ScoreReason::PromotionOrder),
+            Cause::RemoteNode => ("", ScoreReason::RemoteNode),
         };
         (source.to_owned(), None, reason)
     }

@@ -52,7 +52,7 @@ pub use input::failed_migrations::FAILED_MIGRATION;
 pub use input::failures::FAILED_AT;
 pub use input::rules::rule_holds_at;
 pub use input::status::PROBED_ABSENT;
-pub use ledger::{Change, Decision, Entry, Ledger, Measure, Reason};
+pub use ledger::{ScoreChange, Decision, Entry, Ledger, Measure, ScoreReason};
 pub use leftovers::{Leftover, LeftoverKind, leftovers};
 pub use lint::{PlanViolation, lint};
 pub use plan::{

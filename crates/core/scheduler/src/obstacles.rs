@@ -11,7 +11,7 @@ pub const MIGRATION_OBSTACLES: &str = "#migration-obstacles";
 
 /// An obstacle to the live migration of a VM.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct MigrationObstacle {
     /// The VM's resource.
     pub resource: String,
     /// The hosts that the VM can reach only by a shutdown and a start. Empty for a temporary obstacle, which is only reported.
@@ -20,7 +20,7 @@ pub struct Obstacle {
     pub reason: String,
 }
 
-impl Obstacle {
+impl MigrationObstacle {
     /// The obstacles in the attribute's value.
     pub fn parse(value: &str) -> impl Iterator<Item = Self> {
         value.lines().filter_map(|line| {
@@ -41,7 +41,7 @@ impl Obstacle {
 
 impl Cluster<'_> {
     /// Returns the obstacles that its host has published for a healthy, running resource.
-    pub(crate) fn migration_obstacles(&self, resource: ResourceId) -> Vec<Obstacle> {
+    pub(crate) fn migration_obstacles(&self, resource: ResourceId) -> Vec<MigrationObstacle> {
         let known = self.rsc(resource);
         let [host] = known.running_on[..] else { return Vec::new() };
         // A migration that has begun is completed.
@@ -52,11 +52,11 @@ impl Cluster<'_> {
         let lines =
             self.node(host).attributes.get(MIGRATION_OBSTACLES).into_iter().flat_map(|value| value.lines());
         let own = lines.filter(|line| line.split(' ').next() == known.element.id());
-        own.flat_map(Obstacle::parse).collect()
+        own.flat_map(MigrationObstacle::parse).collect()
     }
 
     /// Whether one of these obstacles rules out a live migration to a host.
-    pub(crate) fn is_obstructed(&self, obstacles: &[Obstacle], target: NodeIndex) -> bool {
+    pub(crate) fn is_obstructed(&self, obstacles: &[MigrationObstacle], target: NodeIndex) -> bool {
         obstacles.iter().any(|obstacle| obstacle.hosts.contains(&self.node(target).uname))
     }
 
@@ -72,10 +72,10 @@ impl Cluster<'_> {
             let (obstacles, to) = (self.migration_obstacles(resource), &self.node(target).uname);
             let lasting = obstacles.iter().find(|one| one.hosts.contains(to));
             warnings.extend(match (lasting, obstacles.iter().find(|one| one.hosts.is_empty())) {
-                (Some(Obstacle { resource, reason, .. }), _) => {
+                (Some(MigrationObstacle { resource, reason, .. }), _) => {
                     Some(format!("{resource} moves to {to} by shutdown and start, because {reason}"))
                 }
-                (None, Some(Obstacle { resource, reason, .. })) => {
+                (None, Some(MigrationObstacle { resource, reason, .. })) => {
                     Some(format!("{resource} cannot migrate now and stays where it is, because {reason}"))
                 }
                 (None, None) => None,

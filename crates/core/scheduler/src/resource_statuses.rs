@@ -4,7 +4,7 @@ use hafen_cib::Cib;
 
 use crate::date::Seconds;
 use crate::hash_order::hash_order;
-use crate::model::{Replica, ResourceId, Role, Variant};
+use crate::model::{ReplicaResources, ResourceId, Role, Variant};
 use crate::run::{self, Options};
 
 /// The state of a resource or of one clone instance.
@@ -61,7 +61,7 @@ pub fn resource_statuses_with(cib: &Cib, now: u64, options: Options) -> Vec<Reso
     let children = |id: ResourceId| -> Vec<ResourceId> {
         let resource = cluster.rsc(id);
         match resource.variant {
-            Variant::Bundle => resource.replicas.iter().flat_map(Replica::parts).collect(),
+            Variant::Bundle => resource.replicas.iter().flat_map(ReplicaResources::parts).collect(),
             _ => resource.children.clone(),
         }
     };

@@ -11,11 +11,11 @@ use crate::plan::{Action, ActionKind, FenceAction, NodeRef, Plan, ResourceRef};
 use crate::run::{self, Options};
 use crate::sequence::Sequence;
 
-pub use status::{Agent, OperationResult, Status, UnknownHost};
+pub use status::{Agent, OperationResult, StatusWriter, UnknownHost};
 
 /// Settings of a simulation.
 #[derive(Clone, Copy, Debug)]
-pub struct Settings<'a> {
+pub struct SimulationSettings<'a> {
     /// Operations that fail, as `crm_simulate -F` names them: `RESOURCE_TASK_INTERVAL@HOST=RC`.
     pub failing: &'a [String],
     /// Names under which the cluster knows resources.
@@ -26,7 +26,7 @@ pub struct Settings<'a> {
 
 /// An event in a simulation.
 #[derive(Clone, Copy, Debug)]
-pub enum Event<'e> {
+pub enum SimulationEvent<'e> {
     /// An action that is not an agent's operation.
     Step(&'e Action),
     /// An agent's operation.
@@ -60,8 +60,8 @@ pub enum Event<'e> {
 
 /// Simulates a plan in the CIB's status, and passes each event to `on_event`. Returns whether the plan ran to its end or to an
 /// injected failure.
-pub fn play(plan: &Plan, settings: &Settings<'_>, cib: &mut Cib, on_event: &mut dyn FnMut(Event<'_>)) -> bool {
-    let mut player = Player { settings, status: Status::new(cib, settings.now), on_event };
+pub fn play(plan: &Plan, settings: &SimulationSettings<'_>, cib: &mut Cib, on_event: &mut dyn FnMut(SimulationEvent<'_>)) -> bool {
+    let mut player = Player { settings, status: StatusWriter::new(cib, settings.now), on_event };
     let mut sequence = Sequence::of(plan);
     let mut left = plan.actions.len();
     while let Some(at) = sequence.next() {
@@ -85,7 +85,7 @@ pub fn carried_out(cib: &Cib, now: u64, plans_maximum: usize) -> Cib {
         }
         let seconds = i64::try_from(now).unwrap_or(i64::MAX);
         let names = known_names(&run::unpack(&cib, seconds, Options::default()));
-        let settings = Settings { failing: &[], names: &names, now };
+        let settings = SimulationSettings { failing: &[], names: &names, now };
         if !play(&plan, &settings, &mut cib, &mut |_| {}) {
             break;
         }
@@ -94,9 +94,9 @@ pub fn carried_out(cib: &Cib, now: u64, plans_maximum: usize) -> Cib {
 }
 
 struct Player<'a> {
-    settings: &'a Settings<'a>,
-    status: Status<'a>,
-    on_event: &'a mut dyn FnMut(Event<'_>),
+    settings: &'a SimulationSettings<'a>,
+    status: StatusWriter<'a>,
+    on_event: &'a mut dyn FnMut(SimulationEvent<'_>),
 }
 
 impl Player<'_> {
@@ -104,9 +104,9 @@ impl Player<'_> {
     fn act(&mut self, action: &Action) -> bool {
         match &action.kind {
             ActionKind::Resource { .. } => return self.operate(action),
-            ActionKind::Pseudo { .. } | ActionKind::Cluster { .. } => (self.on_event)(Event::Step(action)),
+            ActionKind::Pseudo { .. } | ActionKind::Cluster { .. } => (self.on_event)(SimulationEvent::Step(action)),
             ActionKind::Fence { target, action: how } => {
-                (self.on_event)(Event::Step(action));
+                (self.on_event)(SimulationEvent::Step(action));
                 self.fence(target, *how);
             }
         }
@@ -117,7 +117,7 @@ impl Player<'_> {
         if action != FenceAction::On
             && let Err(unknown) = self.status.fenced(&target.uname, Some(&target.id))
         {
-            (self.on_event)(Event::Unwritten(&unknown.0));
+            (self.on_event)(SimulationEvent::Unwritten(&unknown.0));
         }
     }
 
@@ -127,7 +127,7 @@ impl Player<'_> {
         };
         let Some(node) = &action.node else { return false };
         let name = self.name_of(resource);
-        let operation = |interval_ms| Event::Operation {
+        let operation = |interval_ms| SimulationEvent::Operation {
             resource: name,
             task: task.as_str(),
             host: &node.uname,
@@ -140,7 +140,7 @@ impl Player<'_> {
         let state = match self.status.host(&node.uname, Some(&node.id)) {
             Ok(state) => state,
             Err(unknown) => {
-                (self.on_event)(Event::Unwritten(&unknown.0));
+                (self.on_event)(SimulationEvent::Unwritten(&unknown.0));
                 return false;
             }
         };
@@ -167,10 +167,10 @@ impl Player<'_> {
         let failure = self.failure([name, &resource.id], &outcome, &node.uname);
         if let Some((name, rc)) = failure {
             outcome.rc = rc;
-            (self.on_event)(Event::Failure { action: action.id, rc });
+            (self.on_event)(SimulationEvent::Failure { action: action.id, rc });
             for (attribute, value) in self.status.count_failure(state, name, &outcome) {
                 let id = self.status.cib().document().element(state).id().unwrap_or_default();
-                (self.on_event)(Event::Attribute { state: id, name: &attribute, value: &value });
+                (self.on_event)(SimulationEvent::Attribute { state: id, name: &attribute, value: &value });
             }
         }
         self.status.record(&node.uname, history, &resource.id, &outcome);
@@ -201,7 +201,7 @@ impl Player<'_> {
             });
             match named {
                 Some((name, Some(rc))) => return Some((name, rc)),
-                Some((_, None)) => (self.on_event)(Event::NoResult(text)),
+                Some((_, None)) => (self.on_event)(SimulationEvent::NoResult(text)),
                 None => {}
             }
         }

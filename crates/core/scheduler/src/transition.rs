@@ -19,7 +19,7 @@ pub enum Verb {
 
 /// A planned change of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct ResourceChange {
     pub resource: ResourceId,
     pub verb: Verb,
     /// The current node.
@@ -90,7 +90,7 @@ impl Cluster<'_> {
     }
 
     /// Returns the reason for a change, and whether the change is blocked.
-    pub fn why(&self, change: &Change) -> (Option<String>, bool) {
+    pub fn why(&self, change: &ResourceChange) -> (Option<String>, bool) {
         let source = change.source.or(change.action);
         let reason = source.and_then(|source| self.reason_text(source));
         (reason, change.action.is_none_or(|action| !self.act(action).runnable))
@@ -98,7 +98,7 @@ impl Cluster<'_> {
 
     /// Returns the planned changes of all primitives.
     #[must_use]
-    pub fn changes(&self) -> Vec<Change> {
+    pub fn changes(&self) -> Vec<ResourceChange> {
         let mut changes = Vec::new();
         for top in &self.top {
             // The assignment phase reorders clone instances, so sort them by number again.
@@ -123,7 +123,7 @@ impl Cluster<'_> {
         changes
     }
 
-    fn add_changes(&self, changes: &mut Vec<Change>, resource: ResourceId) {
+    fn add_changes(&self, changes: &mut Vec<ResourceChange>, resource: ResourceId) {
         let known = self.rsc(resource);
         let current = self.current_node(resource);
         let next = known.placing.assigned_to;
@@ -223,7 +223,7 @@ impl Cluster<'_> {
 
 /// Context for collecting the changes of one resource.
 struct ChangeCollector<'c> {
-    changes: &'c mut Vec<Change>,
+    changes: &'c mut Vec<ResourceChange>,
     resource: ResourceId,
     current: Option<NodeIndex>,
     next: Option<NodeIndex>,
@@ -244,6 +244,6 @@ impl ChangeCollector<'_> {
         source: Option<ActionId>,
     ) {
         let &mut ChangeCollector { resource, role, next_role, .. } = self;
-        self.changes.push(Change { resource, verb, from, to, action, source, role, next_role });
+        self.changes.push(ResourceChange { resource, verb, from, to, action, source, role, next_role });
     }
 }

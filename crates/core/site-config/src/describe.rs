@@ -5,15 +5,15 @@ use std::net::IpAddr;
 
 use hafen_cib::Cib;
 
-use crate::facts::{Content, Facts, Manager};
+use crate::facts::{Content, SiteFacts, NetworkService};
 use crate::finding::listed;
 use crate::interfaces::bottom_up;
 use crate::table::is_word;
-use crate::{Cidr, Interface, Interfaces, Kind, Secrets, Site, network};
+use crate::{Cidr, Interface, Interfaces, InterfaceKind, Secrets, Site, network};
 
 /// The output of `hafen site init`.
 #[derive(Debug, Clone, Default)]
-pub struct Description {
+pub struct SiteDescription {
     /// The site file.
     pub text: String,
     /// The passwords of the files that the site file names.
@@ -54,8 +54,8 @@ fn pattern(cidr: Cidr, number: i64) -> String {
 }
 
 /// Generates a site file. `hosts` must hold the facts of all hosts.
-pub fn describe(hosts: &[Facts], cib: &Cib) -> Description {
-    let mut hosts: Vec<&Facts> = hosts.iter().collect();
+pub fn describe(hosts: &[SiteFacts], cib: &Cib) -> SiteDescription {
+    let mut hosts: Vec<&SiteFacts> = hosts.iter().collect();
     hosts.sort_by_key(|facts| &facts.host);
     let mut numbers: Vec<i64> =
         hosts.iter().filter_map(|facts| Some(last_number(*facts.cluster.first()?)?.1)).collect();
@@ -70,20 +70,20 @@ pub fn describe(hosts: &[Facts], cib: &Cib) -> Description {
         hosts.iter().zip(&numbers).map(|(facts, number)| format!("{} = {number}\n", key(&facts.host))),
     );
     text += &networks(&hosts, &numbers);
-    let mut found = Description { text, secrets: Secrets::new() };
+    let mut found = SiteDescription { text, secrets: Secrets::new() };
     storage(&hosts, cib, &mut found);
     found
 }
 
 /// Returns a host's configured interfaces, except for missing cards and the interfaces built on them.
-fn interfaces(facts: &Facts) -> Interfaces {
+fn interfaces(facts: &SiteFacts) -> Interfaces {
     let mut all = network::configured(facts, &facts.files).interfaces;
     for name in bottom_up(&all).into_iter().cloned().collect::<Vec<_>>() {
         let is_card = facts
             .links
             .get(&name)
             .is_some_and(|link| !["bond", "vlan", "bridge"].contains(&link.kind.as_str()));
-        if all[&name].kind == Kind::Card && !is_card
+        if all[&name].kind == InterfaceKind::Card && !is_card
             || all[&name].below.iter().any(|lower| !all.contains_key(lower))
         {
             all.remove(&name);
@@ -92,7 +92,7 @@ fn interfaces(facts: &Facts) -> Interfaces {
     all
 }
 
-fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
+fn networks(hosts: &[&SiteFacts], numbers: &[i64]) -> String {
     let each: Vec<Interfaces> = hosts.iter().map(|facts| interfaces(facts)).collect();
     let (mut text, mut done) = (String::new(), BTreeSet::new());
     for (name, kind) in
@@ -137,10 +137,10 @@ fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
             }
         };
         line("ports", &|_, one| one.ports().next().map(|_| format!("[{}]", listed(one.ports().map(quoted)))));
-        line("mode", &|_, one| if let Kind::Bond(mode) = &one.kind { Some(quoted(mode)) } else { None });
+        line("mode", &|_, one| if let InterfaceKind::Bond(mode) = &one.kind { Some(quoted(mode)) } else { None });
         line("on", &|_, one| values(one.below.iter().filter(|_| kind == "vlan")));
-        line("id", &|_, one| if let Kind::Vlan(id) = one.kind { Some(id.to_string()) } else { None });
-        line("stp", &|_, one| (one.kind == Kind::Bridge { stp: true }).then(|| "true".to_owned()));
+        line("id", &|_, one| if let InterfaceKind::Vlan(id) = one.kind { Some(id.to_string()) } else { None });
+        line("stp", &|_, one| (one.kind == InterfaceKind::Bridge { stp: true }).then(|| "true".to_owned()));
         line("address", &|at, one| {
             if has_pattern { by_pattern(at, one) } else { addresses(one, &|cidr| cidr.to_string()) }
         });
@@ -173,7 +173,7 @@ fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
                 .push(&facts.host);
         }
         let note = match facts.manager {
-            Manager::Other => {
+            NetworkService::Other => {
                 "Neither ifupdown nor systemd-networkd's own files manage the network".to_owned()
             }
             _ if left.is_empty() => continue,
@@ -188,7 +188,7 @@ fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
 }
 
 /// Appends the storage sections. Storage that any host has is described for all hosts.
-fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
+fn storage(hosts: &[&SiteFacts], cib: &Cib, found: &mut SiteDescription) {
     let mut sans: BTreeMap<&String, (BTreeSet<_>, Option<_>)> = BTreeMap::new();
     for facts in hosts {
         for (target, portal, _) in &facts.sessions {

@@ -112,7 +112,7 @@ pub fn resource(
 /// The state of one host's copy of a resource, in DRBD's terms.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Replica {
+pub struct DrbdState {
     /// The minor number of the device.
     pub minor: u16,
     /// `Primary` or `Secondary`.
@@ -140,8 +140,8 @@ pub struct Replica {
 }
 
 /// Parses the output of `drbdsetup events2 --now --statistics all`, by resource.
-pub fn replicas(text: &str) -> BTreeMap<String, Replica> {
-    let mut all = BTreeMap::<String, Replica>::new();
+pub fn replicas(text: &str) -> BTreeMap<String, DrbdState> {
+    let mut all = BTreeMap::<String, DrbdState>::new();
     for line in text.lines() {
         let mut words = line.split_whitespace().skip(1);
         let (object, values): (_, BTreeMap<&str, &str>) =
@@ -167,7 +167,7 @@ pub fn replicas(text: &str) -> BTreeMap<String, Replica> {
     all
 }
 
-impl Replica {
+impl DrbdState {
     /// Whether this copy is connected to its peer.
     pub fn is_connected(&self) -> bool {
         self.connection == "Connected"

@@ -6,13 +6,13 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::drbd::Replica;
+use crate::drbd::DrbdState;
 use crate::{Cidr, Portal};
 
 /// The service that configures a host's network.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Manager {
+pub enum NetworkService {
     Ifupdown,
     Networkd,
     /// NetworkManager, netplan, or none.
@@ -30,13 +30,13 @@ pub const LEVEL: u32 = 1;
 /// The current state of a host's network and storage. New fields need defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Facts {
+pub struct SiteFacts {
     pub host: String,
     /// The [`LEVEL`] at which the host's work is planned.
     pub level: u32,
     /// The host's address on each cluster link.
     pub cluster: Vec<IpAddr>,
-    pub manager: Manager,
+    pub manager: NetworkService,
     /// The configuration files of the network manager, multipath and LVM.
     pub files: Files,
     /// The passwords on the host, by the paths of their files.
@@ -50,7 +50,7 @@ pub struct Facts {
     /// The [`UNITS`] that are installed and not masked.
     pub unmasked: BTreeSet<String>,
     /// The current interfaces, by name.
-    pub links: BTreeMap<String, Link>,
+    pub links: BTreeMap<String, InterfaceState>,
     /// Pairs of cluster interfaces that reach each other without a router.
     pub joined_links: Vec<(String, String)>,
     /// The iSCSI initiator name.
@@ -75,7 +75,7 @@ pub struct Facts {
     /// The major version of the kernel's DRBD, or 0 if it was not checked.
     pub drbd_version: u32,
     /// The DRBD resources that are up.
-    pub replicas: BTreeMap<String, Replica>,
+    pub replicas: BTreeMap<String, DrbdState>,
     /// The backing devices that the site file names for DRBD, by path.
     pub backing: BTreeMap<String, Disk>,
     /// Names of the backing devices that are stable across reboots.
@@ -116,7 +116,7 @@ pub const UNITS: [&str; 11] = [
 /// The kernel's current state of an interface.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Link {
+pub struct InterfaceState {
     /// `bond`, `vlan`, `bridge`, `tun` and so on. Empty for a card.
     pub kind: String,
     /// Whether the interface is administratively up.
@@ -142,7 +142,7 @@ pub struct Link {
     pub is_blind: bool,
 }
 
-impl Link {
+impl InterfaceState {
     /// Whether the interface has this address, static or leased.
     pub fn has(&self, address: IpAddr) -> bool {
         self.addresses.iter().chain(&self.leased).any(|cidr| cidr.address == address)
@@ -204,7 +204,7 @@ pub enum Content {
 }
 
 /// Parses the output of `ip -j -d address show` and, for each address family, of `ip -j route show default`.
-pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, Link> {
+pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, InterfaceState> {
     let list = |text: &str| serde_json::from_str::<Vec<Value>>(text).unwrap_or_default();
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let link = |one: &Value| {
@@ -212,7 +212,7 @@ pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, Link> {
             |flag: &str| one["flags"].as_array().is_some_and(|flags| flags.iter().any(|one| one == flag));
         let (kind, data) =
             (text(&one["linkinfo"]["info_kind"]).unwrap_or_default(), &one["linkinfo"]["info_data"]);
-        let mut link = Link {
+        let mut link = InterfaceState {
             is_up: has_flag("UP"),
             has_carrier: has_flag("LOWER_UP"),
             master: text(&one["master"]),
@@ -227,7 +227,7 @@ pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, Link> {
             },
             is_blind: kind == "bond" && data["miimon"] == 0 && data["arp_interval"] == 0,
             kind,
-            ..Link::default()
+            ..InterfaceState::default()
         };
         for address in one["addr_info"].as_array().into_iter().flatten() {
             let Ok(cidr) = format!("{}/{}", address["local"].as_str()?, address["prefixlen"]).parse::<Cidr>()
@@ -242,7 +242,7 @@ pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, Link> {
         }
         Some((text(&one["ifname"])?, link))
     };
-    let mut all: BTreeMap<String, Link> = list(addresses).iter().filter_map(link).collect();
+    let mut all: BTreeMap<String, InterfaceState> = list(addresses).iter().filter_map(link).collect();
     all.remove("lo");
     for route in routes.iter().flat_map(|text| list(text)) {
         if let Some(link) = route["dev"].as_str().and_then(|name| all.get_mut(name)) {
@@ -270,7 +270,7 @@ pub fn node(record: &str) -> Option<Node> {
     })
 }
 
-impl Facts {
+impl SiteFacts {
     /// The interface that has an address.
     pub fn link_with(&self, address: IpAddr) -> Option<&String> {
         self.links.iter().find(|(_, link)| link.has(address)).map(|(name, _)| name)

@@ -8,7 +8,7 @@ const FINDINGS_MAXIMUM: usize = 100;
 
 /// One problem, with a hint for fixing it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
-pub struct Finding {
+pub struct SiteFinding {
     /// Whether the problem keeps the site from being applied or from working. Otherwise it is a warning.
     pub is_error: bool,
     /// The line of the site file.
@@ -23,7 +23,7 @@ pub struct Finding {
     pub remedy: Option<Fix>,
 }
 
-impl Finding {
+impl SiteFinding {
     /// Formats the line, the hosts and the problem, without the hint.
     pub fn text(&self) -> String {
         let line = self.line.map(|line| format!("line {line}"));
@@ -32,7 +32,7 @@ impl Finding {
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for SiteFinding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}. {}", self.text(), self.fix)
     }
@@ -40,15 +40,15 @@ impl fmt::Display for Finding {
 
 /// A list of findings. Findings that differ only in their host are merged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Findings(pub Vec<Finding>);
+pub struct SiteFindings(pub Vec<SiteFinding>);
 
-impl Findings {
+impl SiteFindings {
     /// Adds an error. A `line` of 0 means no line, and an empty `host` means no host.
     pub fn error(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<Hint>) {
         self.add(true, line, host, what.into(), fix.into());
     }
 
-    /// Adds a warning. The arguments are those of [`Findings::error`].
+    /// Adds a warning. The arguments are those of [`SiteFindings::error`].
     pub fn warning(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<Hint>) {
         self.add(false, line, host, what.into(), fix.into());
     }
@@ -63,7 +63,7 @@ impl Findings {
             Some(same) if same.hosts.iter().any(|one| one == host) => {}
             Some(same) => same.hosts.extend(hosts),
             None if is_dropped => {}
-            None => self.0.push(Finding { is_error, line, hosts, what, fix, remedy }),
+            None => self.0.push(SiteFinding { is_error, line, hosts, what, fix, remedy }),
         }
     }
 
@@ -77,9 +77,9 @@ impl Findings {
     }
 }
 
-impl fmt::Display for Findings {
+impl fmt::Display for SiteFindings {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let errors: Vec<String> = self.0.iter().filter(|one| one.is_error).map(Finding::to_string).collect();
+        let errors: Vec<String> = self.0.iter().filter(|one| one.is_error).map(SiteFinding::to_string).collect();
         formatter.write_str(&errors.join("\n"))
     }
 }

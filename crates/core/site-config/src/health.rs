@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use hafen_cib::Cib;
 use serde::{Deserialize, Serialize};
 
-use crate::facts::Facts;
+use crate::facts::SiteFacts;
 use crate::finding::listed;
-use crate::{Findings, Kind, Pool, Site, multipath, plan};
+use crate::{SiteFindings, InterfaceKind, Pool, Site, multipath, plan};
 
 /// The size and free space of a pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,10 +49,10 @@ impl Space {
 
 /// Returns a host's failed links, paths and replicas, each with a hint. Of the facts, only links, sessions, disks and replicas
 /// matter.
-pub fn troubles(site: &Site, facts: &Facts) -> Vec<(String, String)> {
+pub fn troubles(site: &Site, facts: &SiteFacts) -> Vec<(String, String)> {
     let (mut all, host) = (Vec::new(), &facts.host);
     let interfaces = site.hosts.get(host).into_iter().flatten();
-    for (name, _) in interfaces.clone().filter(|(_, one)| one.kind == Kind::Card) {
+    for (name, _) in interfaces.clone().filter(|(_, one)| one.kind == InterfaceKind::Card) {
         let master = interfaces
             .clone()
             .find(|(_, upper)| upper.ports().any(|port| port == name))
@@ -91,7 +91,7 @@ pub fn troubles(site: &Site, facts: &Facts) -> Vec<(String, String)> {
 }
 
 /// Reports every difference from the site file, and every setup that would not survive a failure.
-pub fn check(site: &Site, hosts: &[Facts], cib: &Cib) -> Findings {
+pub fn check(site: &Site, hosts: &[SiteFacts], cib: &Cib) -> SiteFindings {
     let plan = plan(site, hosts, cib, &[]);
     let mut findings = plan.findings;
     const APPLY: &str = "`hafen site plan` shows the change, and `hafen site apply` makes it";
@@ -146,7 +146,7 @@ pub fn check(site: &Site, hosts: &[Facts], cib: &Cib) -> Findings {
 }
 
 /// Warns of two cluster links that share a card or a switch, so that one failure would break both.
-fn shared_ways(facts: &Facts, findings: &mut Findings) {
+fn shared_ways(facts: &SiteFacts, findings: &mut SiteFindings) {
     let used: Vec<&String> = facts.cluster.iter().filter_map(|address| facts.link_with(*address)).collect();
     for (one, other) in
         used.iter().enumerate().flat_map(|(at, one)| used[at + 1..].iter().map(move |other| (*one, *other)))

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 
-use crate::facts::{Facts, Files};
+use crate::facts::{SiteFacts, Files};
 use crate::files::fits;
 use crate::interfaces::{NetworkConfig, MIIMON_MS, bond_mode, bottom_up, complete};
-use crate::{FileChange, Interface, Interfaces, Kind};
+use crate::{FileChange, Interface, Interfaces, InterfaceKind};
 
 /// The main file, which includes all others.
 pub const MAIN: &str = "/etc/network/interfaces";
@@ -125,7 +125,7 @@ pub fn read(files: &Files) -> NetworkConfig {
     let mut masters = Vec::new();
     for (name, lines) in &stanzas {
         let read = Stanzas::read(name, lines);
-        if matches!(read.one.kind, Kind::Bond(_)) && !read.watches {
+        if matches!(read.one.kind, InterfaceKind::Bond(_)) && !read.watches {
             found.blind.insert(name.clone());
         }
         masters.extend(read.master.map(|master| (master, name)));
@@ -142,7 +142,7 @@ pub fn read(files: &Files) -> NetworkConfig {
     for (name, one) in &found.interfaces {
         let is_port = found.interfaces.values().any(|upper| upper.below.contains(name));
         let comes_up = match one.kind {
-            Kind::Card => at_boot.contains_key(name) || is_port,
+            InterfaceKind::Card => at_boot.contains_key(name) || is_port,
             _ => at_boot.get(name) == Some(&true),
         };
         found.not_at_boot.extend((!comes_up).then(|| name.clone()));
@@ -193,7 +193,7 @@ impl Stanzas {
     fn read(name: &str, lines: &[Line]) -> Self {
         let (mut found, mut unusual) = (Self::default(), Vec::new());
         if let Some((on, Ok(id))) = name.rsplit_once('.').map(|(on, id)| (on, id.parse())) {
-            (found.one.kind, found.one.below) = (Kind::Vlan(id), [on.to_owned()].into());
+            (found.one.kind, found.one.below) = (InterfaceKind::Vlan(id), [on.to_owned()].into());
         }
         for stanza in lines.chunk_by(|_, next| next.words[0] != "iface") {
             match stanza[0].words.iter().skip(2).map(String::as_str).collect::<Vec<_>>()[..] {
@@ -223,12 +223,12 @@ impl Stanzas {
         let one = &mut self.one;
         let ports = values.iter().filter(|port| **port != "none").map(|port| (*port).to_owned());
         if (key.starts_with("bond-") && key != "bond-master" && key != "bond-primary" || key == "slaves")
-            && one.kind == Kind::Card
+            && one.kind == InterfaceKind::Card
             && self.master.is_none()
         {
-            one.kind = Kind::Bond("balance-rr".to_owned());
-        } else if key.starts_with("bridge-") && one.kind == Kind::Card {
-            one.kind = Kind::Bridge { stp: false };
+            one.kind = InterfaceKind::Bond("balance-rr".to_owned());
+        } else if key.starts_with("bridge-") && one.kind == InterfaceKind::Card {
+            one.kind = InterfaceKind::Bridge { stp: false };
         }
         match (key, values) {
             ("address", [address]) => {
@@ -246,25 +246,25 @@ impl Stanzas {
             {
                 one.below.extend(ports)
             }
-            ("bond-master", [master]) => (self.master, one.kind) = (Some((*master).to_owned()), Kind::Card),
+            ("bond-master", [master]) => (self.master, one.kind) = (Some((*master).to_owned()), InterfaceKind::Card),
             // Old guides repeat the bond's options at its ports.
             _ if self.master.is_some() && key.starts_with("bond-") => {}
-            ("bond-mode", [mode]) => one.kind = Kind::Bond(bond_mode(mode)?.to_owned()),
+            ("bond-mode", [mode]) => one.kind = InterfaceKind::Bond(bond_mode(mode)?.to_owned()),
             ("bond-miimon" | "bond-arp-interval", [interval]) => {
                 self.watches |= *interval != "0";
                 (*interval == "0" || (key, *interval) == ("bond-miimon", MIIMON_MS)).then_some(())?;
             }
             ("bridge-stp", [state]) => {
-                one.kind = Kind::Bridge { stp: hafen_cib::values::parse_boolean(state)? }
+                one.kind = InterfaceKind::Bridge { stp: hafen_cib::values::parse_boolean(state)? }
             }
             ("vlan-raw-device", [on]) => {
                 let id = name.rsplit(|sign: char| !sign.is_ascii_digit()).next()?.parse().ok()?;
-                (one.kind, one.below) = (Kind::Vlan(id), [(*on).to_owned()].into());
+                (one.kind, one.below) = (InterfaceKind::Vlan(id), [(*on).to_owned()].into());
             }
             ("pre-up", ["ip", "link", "add", "link", on, "name", own, "type", "vlan", "id", id])
                 if *own == name =>
             {
-                (one.kind, one.below) = (Kind::Vlan(id.parse().ok()?), [(*on).to_owned()].into());
+                (one.kind, one.below) = (InterfaceKind::Vlan(id.parse().ok()?), [(*on).to_owned()].into());
             }
             ("post-up", ["ip", "link", "set", "dev", own, "mtu", mtu])
                 if *own == name && one.mtu == mtu.parse().ok() => {}
@@ -279,7 +279,7 @@ impl Stanzas {
 }
 
 /// Returns lines that work around shortcomings of ifupdown and bridge-utils.
-fn additions(name: &str, one: &Interface, facts: &Facts) -> Vec<String> {
+fn additions(name: &str, one: &Interface, facts: &SiteFacts) -> Vec<String> {
     // The method `dhcp` has no option `mtu`.
     let mtu = one.mtu.filter(|_| one.dhcp).map(|mtu| format!("post-up ip link set dev {name} mtu {mtu}"));
     // By default a bridge gets a generated MAC address, which DHCP servers and filtering switches do not know, so use that of its
@@ -291,35 +291,35 @@ fn additions(name: &str, one: &Interface, facts: &Facts) -> Vec<String> {
     };
     let was_written =
         |line: &String| facts.files.get(OWN).is_some_and(|text| text.lines().any(|own| own.trim() == line));
-    let port = one.below.first().filter(|_| matches!(one.kind, Kind::Bridge { .. }) && !is_named);
+    let port = one.below.first().filter(|_| matches!(one.kind, InterfaceKind::Bridge { .. }) && !is_named);
     let mac = port.and_then(|port| {
         Some(format!("bridge_hw {port}")).filter(|line| has_mac_of(port) || was_written(line))
     });
     mtu.into_iter().chain(mac).filter(|_| facts.level > 0).collect()
 }
 
-fn stanzas(name: &str, one: &Interface, facts: &Facts) -> String {
+fn stanzas(name: &str, one: &Interface, facts: &SiteFacts) -> String {
     let extra = one.lines(EXTRA);
     let (passed, further) =
         extra.split_at(extra.iter().position(|line| line.starts_with("iface ")).unwrap_or(extra.len()));
     let below =
         if one.below.is_empty() { "none".to_owned() } else { Vec::from_iter(one.below.clone()).join(" ") };
     let mut options = match &one.kind {
-        Kind::Bond(mode) => {
+        InterfaceKind::Bond(mode) => {
             let watches = passed
                 .iter()
                 .any(|line| line.contains("miimon") || line.replace('_', "-").contains("arp-interval"));
             let miimon = (!watches).then(|| format!("bond-miimon {MIIMON_MS}"));
             [format!("bond-slaves {below}"), format!("bond-mode {mode}")].into_iter().chain(miimon).collect()
         }
-        Kind::Bridge { stp: true } => vec![format!("bridge_ports {below}"), "bridge_stp on".to_owned()],
-        Kind::Bridge { .. } => vec![
+        InterfaceKind::Bridge { stp: true } => vec![format!("bridge_ports {below}"), "bridge_stp on".to_owned()],
+        InterfaceKind::Bridge { .. } => vec![
             format!("bridge_ports {below}"),
             "bridge_stp off".to_owned(),
             "bridge_fd 0".to_owned(),
             "bridge_maxwait 0".to_owned(),
         ],
-        Kind::Vlan(id) if name != format!("{below}.{id}") => {
+        InterfaceKind::Vlan(id) if name != format!("{below}.{id}") => {
             vec![
                 format!("pre-up ip link add link {below} name {name} type vlan id {id}"),
                 format!("post-down ip link delete {name}"),
@@ -388,14 +388,14 @@ fn without(text: &str, names: &BTreeSet<String>) -> String {
 }
 
 /// Returns the changes that write `wanted` to Hafen's file, and comment `taken` out in all other files.
-pub(crate) fn changes(facts: &Facts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+pub(crate) fn changes(facts: &SiteFacts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
     let files = &facts.files;
     // ifenslave and bridge-utils bring their ports up.
     let needs_stanza = |name: &&String| {
         let (one, master) =
             (&wanted[*name], wanted.values().find(|upper| upper.ports().any(|port| port == *name)));
-        let is_plain = one.kind == Kind::Card && one.extra.is_empty();
-        !master.is_some_and(|master| is_plain && (one.mtu.is_none() || matches!(master.kind, Kind::Bond(_))))
+        let is_plain = one.kind == InterfaceKind::Card && one.extra.is_empty();
+        !master.is_some_and(|master| is_plain && (one.mtu.is_none() || matches!(master.kind, InterfaceKind::Bond(_))))
     };
     let body: String = bottom_up(wanted)
         .into_iter()

@@ -22,7 +22,7 @@ pub(crate) fn bond_mode(word: &str) -> Option<&'static str> {
 
 /// The kind of an interface.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Kind {
+pub enum InterfaceKind {
     /// A network card.
     #[default]
     Card,
@@ -37,7 +37,7 @@ pub enum Kind {
     },
 }
 
-impl Kind {
+impl InterfaceKind {
     /// Returns the name of the kind's section in the site file. For bonds, VLANs and bridges it is also the kernel's name.
     pub fn word(&self) -> &'static str {
         match self {
@@ -52,7 +52,7 @@ impl Kind {
 /// One interface of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Interface {
-    pub kind: Kind,
+    pub kind: InterfaceKind,
     /// The ports of a bond or bridge, or the interface that a VLAN is built on.
     pub below: BTreeSet<String>,
     /// The static addresses, the primary one first.
@@ -70,7 +70,7 @@ pub struct Interface {
 impl Interface {
     /// Returns the ports of a bond or bridge. A VLAN has none, since it does not use the interface below it exclusively.
     pub(crate) fn ports(&self) -> impl Iterator<Item = &String> {
-        self.below.iter().filter(|_| !matches!(self.kind, Kind::Vlan(_)))
+        self.below.iter().filter(|_| !matches!(self.kind, InterfaceKind::Vlan(_)))
     }
 
     /// Describes the first difference from `wanted`, as the end of a sentence.
@@ -118,7 +118,7 @@ pub(crate) fn bottom_up(all: &Interfaces) -> Vec<&String> {
 fn by_name(name: &str) -> Interface {
     match name.rsplit_once('.').map(|(on, id)| (on, id.parse())) {
         Some((on, Ok(id @ 1..=4094))) => {
-            Interface { kind: Kind::Vlan(id), below: [on.to_owned()].into(), ..Interface::default() }
+            Interface { kind: InterfaceKind::Vlan(id), below: [on.to_owned()].into(), ..Interface::default() }
         }
         _ => Interface::default(),
     }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::facts::Facts;
+use crate::facts::SiteFacts;
 use crate::finding::listed;
 use crate::plan::{Secrets, needs_package, needs_units};
-use crate::{FileChange, Findings, Iscsi, Portal, WorkCommand, Site, WorkStep, Work};
+use crate::{FileChange, SiteFindings, Iscsi, Portal, WorkCommand, Site, WorkStep, Work};
 
 /// Returns a SAN's configured target, or else the targets that the host has discovered or is logged in to at its portals.
-pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
+pub(crate) fn targets(san: &Iscsi, facts: &SiteFacts) -> BTreeSet<String> {
     if let Some(target) = &san.target {
         return [target.clone()].into();
     }
@@ -29,10 +29,10 @@ pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
 pub(crate) fn password(
     site: &Site,
     name: &str,
-    facts: &Facts,
+    facts: &SiteFacts,
     secrets: &Secrets,
     work: &mut Work,
-    findings: &mut Findings,
+    findings: &mut SiteFindings,
 ) -> Option<(String, String)> {
     let (user, path) = site.iscsi[name].chap.as_ref()?;
     let Some(password) = secrets.get(path) else {
@@ -63,10 +63,10 @@ pub(crate) fn password(
 /// Plans the iSCSI stage. With `network_changes`, a portal may become reachable only after the network stage.
 pub(crate) fn work(
     site: &Site,
-    facts: &Facts,
+    facts: &SiteFacts,
     secrets: &Secrets,
     network_changes: bool,
-    findings: &mut Findings,
+    findings: &mut SiteFindings,
 ) -> Work {
     let (mut work, host) = (Work::default(), &facts.host);
     for (name, san) in &site.iscsi {
@@ -122,7 +122,7 @@ fn offered(
     site: &Site,
     name: &str,
     portal: Portal,
-    facts: &Facts,
+    facts: &SiteFacts,
     network_changes: bool,
 ) -> Result<Option<Vec<String>>, (String, String)> {
     let is_near = |address: &crate::Cidr| address.contains(portal.0.ip());
@@ -164,7 +164,7 @@ fn log_in(
     portal: Portal,
     chap: Option<&(String, String)>,
     at_boot: bool,
-    facts: &Facts,
+    facts: &SiteFacts,
     work: &mut Work,
 ) {
     let record = format!("iscsiadm -m node -T {target} -p {portal}");

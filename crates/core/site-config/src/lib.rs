@@ -1,6 +1,6 @@
 //! `pure`: the site file, which describes the hosts' networks and shared storage.
 //!
-//! [`Site::read`] parses it. Each host reports its [`Facts`], and [`plan()`] compares the two to find the problems and each
+//! [`Site::read`] parses it. Each host reports its [`SiteFacts`], and [`plan()`] compares the two to find the problems and each
 //! host's steps. [`describe`] does the reverse, and generates a site file from facts. [`troubles`] reports failures at run time,
 //! such as of cables and paths.
 
@@ -29,12 +29,12 @@ mod table;
 mod work;
 
 pub use address::{Cidr, Portal};
-pub use describe::{Description, describe};
-pub use facts::Facts;
+pub use describe::{SiteDescription, describe};
+pub use facts::SiteFacts;
 pub use files::FileChange;
-pub use finding::{Finding, Findings};
+pub use finding::{SiteFinding, SiteFindings};
 pub use health::{Space, check, troubles};
-pub use interfaces::{Interface, Interfaces, Kind};
+pub use interfaces::{Interface, Interfaces, InterfaceKind};
 pub use model::{Iscsi, Lun, Pool, PoolKind, ServedLun, Site};
 pub use multipath::{CONF as MULTIPATH_CONF, OWN_FILE as MULTIPATH_FILE};
 pub use network::unmet;

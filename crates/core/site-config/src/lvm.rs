@@ -1,7 +1,7 @@
 //! LVM's configuration: its use of lvmlockd, and the devices that it must not scan.
 
-use crate::facts::Facts;
-use crate::{FileChange, Findings, Site, Work, drbd};
+use crate::facts::SiteFacts;
+use crate::{FileChange, SiteFindings, Site, Work, drbd};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/lvm/lvm.conf";
@@ -32,7 +32,7 @@ fn with_lvmlockd(text: &str) -> String {
 
 /// Returns patterns for the devices on which LVM would find volume groups that belong to guests. Once LVM has activated one, DRBD
 /// can neither attach nor demote. Logical volumes need no pattern, since LVM does not scan them.
-fn guests_devices(site: &Site, facts: &Facts) -> Vec<String> {
+fn guests_devices(site: &Site, facts: &SiteFacts) -> Vec<String> {
     if site.san_hosts.contains(&facts.host) {
         let below = facts
             .stable_names
@@ -63,7 +63,7 @@ fn with_filter(text: &str, devices: &[String]) -> Option<String> {
     }
 }
 
-pub(crate) fn work(site: &Site, facts: &Facts, work: &mut Work, findings: &mut Findings) {
+pub(crate) fn work(site: &Site, facts: &SiteFacts, work: &mut Work, findings: &mut SiteFindings) {
     let Some(before) = facts.files.get(CONF) else { return };
     let uses_locks = site.has_volume_groups() && !site.san_hosts.contains(&facts.host);
     let locked = if uses_locks { with_lvmlockd(before) } else { before.clone() };

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::facts::{Disk, Facts};
+use crate::facts::{Disk, SiteFacts};
 use crate::finding::listed;
 use crate::plan::{needs_package, needs_units};
-use crate::{FileChange, Findings, Site, WorkStep, Work, iscsi};
+use crate::{FileChange, SiteFindings, Site, WorkStep, Work, iscsi};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/multipath.conf";
@@ -13,7 +13,7 @@ pub const CONF: &str = "/etc/multipath.conf";
 pub const OWN_FILE: &str = "/etc/multipath/conf.d/hafen.conf";
 
 /// Returns the host's disks that match a LUN's section, with their WWIDs.
-pub(crate) fn found<'a>(site: &Site, name: &str, facts: &'a Facts) -> Vec<(&'a String, &'a Disk)> {
+pub(crate) fn found<'a>(site: &Site, name: &str, facts: &'a SiteFacts) -> Vec<(&'a String, &'a Disk)> {
     let lun = &site.luns[name];
     let san_address = lun
         .san_address
@@ -58,7 +58,7 @@ fn text(site: &Site, wwids: &BTreeMap<&String, &String>, level: u32) -> String {
 }
 
 /// Plans the multipath stage. With `logs_in`, more LUNs and paths may appear before this stage runs.
-pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Findings) -> Work {
+pub(crate) fn work(site: &Site, facts: &SiteFacts, logs_in: bool, findings: &mut SiteFindings) -> Work {
     let (mut work, host, mut wwids) = (Work::default(), &facts.host, BTreeMap::new());
     let first = site
         .luns

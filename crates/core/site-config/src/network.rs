@@ -4,33 +4,33 @@ mod judge;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::facts::{Facts, Files, Link, Manager};
+use crate::facts::{SiteFacts, Files, InterfaceState, NetworkService};
 use crate::finding::listed;
 use crate::interfaces::{NetworkConfig, MTU_DEFAULT, bottom_up};
 use crate::{
-    FileChange, Findings, Interface, Interfaces, Kind, Site, WorkStep, ReachabilityCheck, Work, ifupdown, networkd,
+    FileChange, SiteFindings, Interface, Interfaces, InterfaceKind, Site, WorkStep, ReachabilityCheck, Work, ifupdown, networkd,
 };
 
-pub(crate) fn configured(facts: &Facts, files: &Files) -> NetworkConfig {
+pub(crate) fn configured(facts: &SiteFacts, files: &Files) -> NetworkConfig {
     match facts.manager {
-        Manager::Ifupdown => ifupdown::read(files),
-        Manager::Networkd => networkd::read(facts, files),
-        Manager::Other => NetworkConfig::default(),
+        NetworkService::Ifupdown => ifupdown::read(files),
+        NetworkService::Networkd => networkd::read(facts, files),
+        NetworkService::Other => NetworkConfig::default(),
     }
 }
 
 /// Returns each wanted interface that differs from the kernel's current state, with a description of the difference.
-pub fn unmet(wanted: &Interfaces, links: &BTreeMap<String, Link>) -> Vec<(String, String)> {
+pub fn unmet(wanted: &Interfaces, links: &BTreeMap<String, InterfaceState>) -> Vec<(String, String)> {
     let how = |name: &String, one: &Interface| {
         let Some(link) = links.get(name) else { return Some("is missing".to_owned()) };
         let (setting, what) = match &one.kind {
-            Kind::Bond(mode) => (mode.clone(), format!("is not a bond in the mode {mode}")),
-            Kind::Vlan(id) => (id.to_string(), format!("is not the VLAN {id} on {}", listed(&one.below))),
-            Kind::Bridge { stp: true } => ("stp".to_owned(), "is not a bridge with STP".to_owned()),
+            InterfaceKind::Bond(mode) => (mode.clone(), format!("is not a bond in the mode {mode}")),
+            InterfaceKind::Vlan(id) => (id.to_string(), format!("is not the VLAN {id} on {}", listed(&one.below))),
+            InterfaceKind::Bridge { stp: true } => ("stp".to_owned(), "is not a bridge with STP".to_owned()),
             _ => (String::new(), "is not a bridge that forwards at once".to_owned()),
         };
-        let is_misplaced = matches!(one.kind, Kind::Vlan(_)) && link.parent.as_ref() != one.below.first();
-        let is_other = one.kind != Kind::Card
+        let is_misplaced = matches!(one.kind, InterfaceKind::Vlan(_)) && link.parent.as_ref() != one.below.first();
+        let is_other = one.kind != InterfaceKind::Card
             && (link.kind != one.kind.word() || link.setting != setting || is_misplaced);
         let mut ports =
             one.ports().filter(|port| links.get(*port).is_none_or(|port| port.master.as_ref() != Some(name)));
@@ -64,24 +64,24 @@ fn applied(files: &Files, changes: &[FileChange]) -> Files {
 }
 
 /// Computes the changes of a network manager's files, from the wanted interfaces and those that Hafen takes over.
-type Writer = fn(&Facts, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>;
+type Writer = fn(&SiteFacts, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>;
 
 struct Change<'a> {
     site: &'a Site,
-    facts: &'a Facts,
+    facts: &'a SiteFacts,
     wanted: &'a Interfaces,
     old: NetworkConfig,
     new: NetworkConfig,
 }
 
-pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
+pub(crate) fn work(site: &Site, facts: &SiteFacts, findings: &mut SiteFindings) -> Work {
     let (mut work, host) = (Work::default(), &facts.host);
     let Some(wanted) = site.hosts.get(host) else { return work };
     let (unit, write): (_, Writer) = match (facts.manager, wanted.keys().next()) {
-        (Manager::Ifupdown, _) => ("networking", ifupdown::changes),
-        (Manager::Networkd, _) => ("systemd-networkd", networkd::changes),
-        (Manager::Other, None) => return work,
-        (Manager::Other, Some(name)) => {
+        (NetworkService::Ifupdown, _) => ("networking", ifupdown::changes),
+        (NetworkService::Networkd, _) => ("systemd-networkd", networkd::changes),
+        (NetworkService::Other, None) => return work,
+        (NetworkService::Other, Some(name)) => {
             let fix = "Let one of them manage it, or leave this host out with a line hosts = [...] in each network section";
             findings.error(
                 site.line_of(host, name, ""),
@@ -194,7 +194,7 @@ impl Change<'_> {
             for (name, one) in &both {
                 if names.contains(name) || !one.below.is_disjoint(&names) {
                     names.insert(name.clone());
-                    names.extend(one.ports().filter(|port| both[*port].kind == Kind::Card).cloned());
+                    names.extend(one.ports().filter(|port| both[*port].kind == InterfaceKind::Card).cloned());
                 }
             }
         }
@@ -216,7 +216,7 @@ impl Change<'_> {
                     .map(|name| WorkStep::attempt(format!("ifdown --force {name}"))),
             );
             let [before, after] = [from, to].map(|all| all.interfaces.get(name));
-            let is_virtual = [before, after].into_iter().flatten().any(|one| one.kind != Kind::Card);
+            let is_virtual = [before, after].into_iter().flatten().any(|one| one.kind != InterfaceKind::Card);
             if !is_virtual {
                 let mtu =
                     before.and_then(|one| one.mtu).map(|_| format!(" mtu {MTU_DEFAULT}")).unwrap_or_default();
@@ -230,7 +230,7 @@ impl Change<'_> {
     }
 
     fn up(&self, names: &[String], to: &NetworkConfig, step: fn(String) -> WorkStep) -> Vec<WorkStep> {
-        if self.facts.manager == Manager::Networkd {
+        if self.facts.manager == NetworkService::Networkd {
             return vec![step("systemctl restart systemd-networkd".to_owned())];
         }
         // For a VLAN, --force brings the interface below up a second time. ifenslave then leaves a bond's ports down.
@@ -250,7 +250,7 @@ impl Change<'_> {
             |name: &&String| self.old.interfaces.get(*name).is_some_and(|one| !one.addresses.is_empty());
         let options: String =
             names.iter().filter(has_addresses).map(|name| format!(" --interface={name}:off")).collect();
-        (self.facts.manager == Manager::Networkd && !options.is_empty()).then(|| {
+        (self.facts.manager == NetworkService::Networkd && !options.is_empty()).then(|| {
             WorkStep::attempt(format!("/lib/systemd/systemd-networkd-wait-online --timeout=30{options}"))
         })
     }

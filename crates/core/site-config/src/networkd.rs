@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::facts::{Facts, Files};
+use crate::facts::{SiteFacts, Files};
 use crate::files::fits;
 use crate::interfaces::{NetworkConfig, MIIMON_MS, bond_mode, complete};
-use crate::{FileChange, Interface, Interfaces, Kind};
+use crate::{FileChange, Interface, Interfaces, InterfaceKind};
 
 /// The folder of systemd-networkd's files.
 pub const FOLDER: &str = "/etc/systemd/network";
@@ -71,21 +71,21 @@ fn read_into(
 fn device(all: &Sections) -> Option<(String, Interface, bool)> {
     let (mut one, mut watches) = (Interface::default(), false);
     one.kind = match values(all, "NetDev", "Kind").last()? {
-        "bond" => Kind::Bond("balance-rr".to_owned()),
-        "vlan" => Kind::Vlan(values(all, "VLAN", "Id").last()?.parse().ok()?),
-        "bridge" => Kind::Bridge { stp: false },
+        "bond" => InterfaceKind::Bond("balance-rr".to_owned()),
+        "vlan" => InterfaceKind::Vlan(values(all, "VLAN", "Id").last()?.parse().ok()?),
+        "bridge" => InterfaceKind::Bridge { stp: false },
         _ => return None,
     };
     read_into(&mut one, "netdev", all, |one, section, key, value, _| {
         match (section, key) {
             ("NetDev", "Name" | "Kind") | ("VLAN", "Id") => {}
             ("NetDev", "MTUBytes") => one.mtu = Some(value.parse().ok()?),
-            ("Bond", "Mode") => one.kind = Kind::Bond(bond_mode(value)?.to_owned()),
+            ("Bond", "Mode") => one.kind = InterfaceKind::Bond(bond_mode(value)?.to_owned()),
             ("Bond", "MIIMonitorSec" | "ARPIntervalSec") => {
                 watches |= value != "0";
                 (value == "0" || key == "MIIMonitorSec" && value == format!("{MIIMON_MS}ms")).then_some(())?;
             }
-            ("Bridge", "STP") => one.kind = Kind::Bridge { stp: hafen_cib::values::parse_boolean(value)? },
+            ("Bridge", "STP") => one.kind = InterfaceKind::Bridge { stp: hafen_cib::values::parse_boolean(value)? },
             ("Bridge", "ForwardDelaySec") if value == "0" => {}
             _ => return None,
         }
@@ -94,7 +94,7 @@ fn device(all: &Sections) -> Option<(String, Interface, bool)> {
     Some((values(all, "NetDev", "Name").last()?.to_owned(), one, watches))
 }
 
-fn matches(all: &Sections, name: &str, facts: &Facts) -> bool {
+fn matches(all: &Sections, name: &str, facts: &SiteFacts) -> bool {
     let link = facts.links.get(name);
     let holds = |(key, value): &(String, String)| {
         let any = |list: &str| {
@@ -119,11 +119,11 @@ fn matches(all: &Sections, name: &str, facts: &Facts) -> bool {
 }
 
 /// Parses the interfaces that the files configure.
-pub fn read(facts: &Facts, files: &Files) -> NetworkConfig {
+pub fn read(facts: &SiteFacts, files: &Files) -> NetworkConfig {
     let mut found = NetworkConfig::default();
     for (name, one, watches) in ending_in(files, ".netdev").filter_map(|(_, all)| device(&all)) {
         if !found.interfaces.contains_key(&name) {
-            found.blind.extend((matches!(one.kind, Kind::Bond(_)) && !watches).then(|| name.clone()));
+            found.blind.extend((matches!(one.kind, InterfaceKind::Bond(_)) && !watches).then(|| name.clone()));
             found.interfaces.insert(name, one);
         }
     }
@@ -182,12 +182,12 @@ fn netdev(name: &str, one: &Interface) -> Option<String> {
     let watches =
         extra.iter().any(|line| line.starts_with("MIIMonitorSec") || line.starts_with("ARPIntervalSec"));
     let own = match &one.kind {
-        Kind::Card => return None,
-        Kind::Bond(mode) if watches => format!("[Bond]\nMode={mode}"),
-        Kind::Bond(mode) => format!("[Bond]\nMode={mode}\nMIIMonitorSec={MIIMON_MS}ms"),
-        Kind::Vlan(id) => format!("[VLAN]\nId={id}"),
-        Kind::Bridge { stp: true } => "[Bridge]\nSTP=yes".to_owned(),
-        Kind::Bridge { .. } => "[Bridge]\nSTP=no\nForwardDelaySec=0".to_owned(),
+        InterfaceKind::Card => return None,
+        InterfaceKind::Bond(mode) if watches => format!("[Bond]\nMode={mode}"),
+        InterfaceKind::Bond(mode) => format!("[Bond]\nMode={mode}\nMIIMonitorSec={MIIMON_MS}ms"),
+        InterfaceKind::Vlan(id) => format!("[VLAN]\nId={id}"),
+        InterfaceKind::Bridge { stp: true } => "[Bridge]\nSTP=yes".to_owned(),
+        InterfaceKind::Bridge { .. } => "[Bridge]\nSTP=no\nForwardDelaySec=0".to_owned(),
     };
     let mtu = one.mtu.map(|mtu| format!("MTUBytes={mtu}\n")).unwrap_or_default();
     let extra: String = extra.iter().map(|line| format!("{line}\n")).collect();
@@ -201,8 +201,8 @@ fn network(name: &str, all: &Interfaces, level: u32) -> String {
     lines.push("[Network]".to_owned());
     lines.extend(all.iter().filter(|(_, upper)| upper.below.contains(name)).map(
         |(upper, its)| match its.kind {
-            Kind::Bond(_) => format!("Bond={upper}"),
-            Kind::Vlan(_) => format!("VLAN={upper}"),
+            InterfaceKind::Bond(_) => format!("Bond={upper}"),
+            InterfaceKind::Vlan(_) => format!("VLAN={upper}"),
             _ => format!("Bridge={upper}"),
         },
     ));
@@ -230,7 +230,7 @@ pub(crate) fn begins_to_keep_addresses(file: &FileChange) -> bool {
 
 /// Returns the changes that write Hafen's files for `wanted`, and remove the other files that configure only interfaces in
 /// `taken`.
-pub(crate) fn changes(facts: &Facts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+pub(crate) fn changes(facts: &SiteFacts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
     let files = &facts.files;
     let mut own: BTreeMap<String, Option<String>> =
         files.keys().filter(|path| path.starts_with(OWN)).map(|path| (path.clone(), None)).collect();

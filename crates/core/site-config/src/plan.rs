@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_fix::Fix;
 
-use crate::facts::Facts;
+use crate::facts::SiteFacts;
 use crate::finding::listed;
 use crate::pools::{self, NewGroup};
-use crate::{Findings, Site, Stage, WorkStep, Work, iscsi, multipath, network, san};
+use crate::{SiteFindings, Site, Stage, WorkStep, Work, iscsi, multipath, network, san};
 
 /// Passwords by the paths of their files.
 pub type Secrets = BTreeMap<String, String>;
@@ -20,7 +20,7 @@ pub type Secrets = BTreeMap<String, String>;
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Errors that block the apply, and warnings.
-    pub findings: Findings,
+    pub findings: SiteFindings,
     /// The work of each host, by stage. Hosts that already match the site file have none.
     pub works: Vec<(Stage, String, Work)>,
     /// The volume groups and file systems to create, on the first host that runs VMs.
@@ -32,7 +32,7 @@ pub struct Plan {
 }
 
 /// Adds an error if the host lacks a package. Returns whether it is installed.
-pub(crate) fn needs_package(facts: &Facts, package: &str, line: usize, findings: &mut Findings) -> bool {
+pub(crate) fn needs_package(facts: &SiteFacts, package: &str, line: usize, findings: &mut SiteFindings) -> bool {
     let has = facts.packages.contains(package);
     if !has {
         findings.error(
@@ -46,7 +46,7 @@ pub(crate) fn needs_package(facts: &Facts, package: &str, line: usize, findings:
 }
 
 /// Adds steps that enable services, before the other steps. With `now`, they also start the services.
-pub(crate) fn needs_units(facts: &Facts, units: &[&str], now: bool, work: &mut Work) {
+pub(crate) fn needs_units(facts: &SiteFacts, units: &[&str], now: bool, work: &mut Work) {
     for unit in units {
         if !facts.enabled.contains(*unit) {
             work.reasons.push(format!("{unit}.service does not start at boot"));
@@ -61,7 +61,7 @@ pub(crate) fn needs_units(facts: &Facts, units: &[&str], now: bool, work: &mut W
 }
 
 /// Plans one host's work in each stage. This needs no other host's facts, so the host can compute it again itself.
-pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findings) -> [Work; 6] {
+pub fn work(site: &Site, facts: &SiteFacts, secrets: &Secrets, findings: &mut SiteFindings) -> [Work; 6] {
     let (network, none) = (network::work(site, facts, findings), Work::default);
     if site.san_hosts.contains(&facts.host) {
         let [replication, sync] = san::work(site, facts, secrets, findings);
@@ -81,13 +81,13 @@ pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findin
 
 /// Compares a site with the facts of the hosts that replied. The requesting host must come first. `erase` names the LUNs whose
 /// content may be destroyed.
-pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
+pub fn plan(site: &Site, hosts: &[SiteFacts], cib: &Cib, erase: &[String]) -> Plan {
     let new = site.new_password.clone().map(|password| (san::PASSWORD_FILE.to_owned(), password));
     let known = hosts.iter().rev().flat_map(|facts| facts.passwords.clone());
     let secrets: Secrets =
         new.into_iter().chain(known).chain(san::replication_secrets(site, hosts)).collect();
     let mut plan = Plan {
-        findings: Findings::default(),
+        findings: SiteFindings::default(),
         works: Vec::new(),
         groups: Vec::new(),
         cib: cib.clone(),
@@ -168,8 +168,8 @@ pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
 
 /// Groups the hosts by a value from their facts.
 fn by<'a, T: Ord>(
-    hosts: &'a [Facts],
-    value: impl Fn(&'a Facts) -> Option<T>,
+    hosts: &'a [SiteFacts],
+    value: impl Fn(&'a SiteFacts) -> Option<T>,
 ) -> BTreeMap<T, Vec<&'a String>> {
     let mut all: BTreeMap<T, Vec<&String>> = BTreeMap::new();
     hosts
@@ -180,7 +180,7 @@ fn by<'a, T: Ord>(
 }
 
 /// Checks that LUNs and multipath.conf are the same on all hosts, and that initiator names are unique.
-fn compare(site: &Site, hosts: &[Facts], findings: &mut Findings) {
+fn compare(site: &Site, hosts: &[SiteFacts], findings: &mut SiteFindings) {
     if let Some(san) = site.iscsi.keys().next() {
         for (name, same) in
             by(hosts, |facts| facts.initiator.as_ref()).iter().filter(|(_, same)| same.len() > 1)

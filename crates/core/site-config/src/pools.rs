@@ -11,10 +11,10 @@ use hafen_vm_config::format_mib;
 pub(crate) use resources::{MARK, statements};
 pub use resources::{add_locks, configure, resource, users};
 
-use crate::facts::{Content, Facts};
+use crate::facts::{Content, SiteFacts};
 use crate::finding::listed;
 use crate::plan::needs_package;
-use crate::{Findings, PoolKind, Site, WorkStep, Work, lvm, multipath};
+use crate::{SiteFindings, PoolKind, Site, WorkStep, Work, lvm, multipath};
 
 /// The services that the cluster runs instead of systemd.
 const LOCK_UNITS: [&str; 3] = ["lvmlocks", "lvmlockd", "dlm"];
@@ -26,7 +26,7 @@ const SLOTS_MINIMUM: usize = 4;
 const CLUSTER_LETTERS_MAXIMUM: usize = 16;
 
 /// Adds an error if the cluster cannot mount `wanted` on this folder.
-fn mount_point(path: &str, wanted: &str, facts: &Facts, line: usize, findings: &mut Findings) {
+fn mount_point(path: &str, wanted: &str, facts: &SiteFacts, line: usize, findings: &mut SiteFindings) {
     match facts.mounts.get(path) {
         Some((_, source, _)) if source.trim_end_matches('/') != wanted.trim_end_matches('/') => {
             findings.error(
@@ -48,7 +48,7 @@ fn mount_point(path: &str, wanted: &str, facts: &Facts, line: usize, findings: &
     }
 }
 
-pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
+pub(crate) fn work(site: &Site, facts: &SiteFacts, findings: &mut SiteFindings) -> Work {
     let host = &facts.host;
     for (name, pool) in &site.pools {
         let line = site.line("pool", name, "");
@@ -127,7 +127,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
 
 /// Plans LVM's configuration, and keeps systemd from starting the services that only the cluster may start. The hosts of a SAN
 /// need this too.
-pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
+pub(crate) fn host_settings(site: &Site, facts: &SiteFacts, findings: &mut SiteFindings) -> Work {
     let (mut work, host) = (Work::default(), &facts.host);
     lvm::work(site, facts, &mut work, findings);
     let has_locks = site.has_locks() && !site.san_hosts.contains(host);
@@ -171,7 +171,7 @@ pub fn has_lasting_locks(path: &str, mounts: &BTreeMap<String, (String, String, 
     )
 }
 
-fn warn_of_lasting_locks(path: &str, facts: &Facts, line: usize, findings: &mut Findings) {
+fn warn_of_lasting_locks(path: &str, facts: &SiteFacts, line: usize, findings: &mut SiteFindings) {
     if has_lasting_locks(path, &facts.mounts) {
         let what =
             format!("{path} is on NFS 3 with locks: the VMs of a lost host cannot start until it is back");
@@ -193,7 +193,7 @@ pub struct NewGroup {
 
 /// Returns the volume groups and file systems that are missing on the LUNs, as one host sees them. `erase` names the LUNs whose
 /// content may be destroyed.
-pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut Findings) -> Vec<NewGroup> {
+pub fn new_groups(site: &Site, facts: &SiteFacts, erase: &[String], findings: &mut SiteFindings) -> Vec<NewGroup> {
     let mut all = Vec::new();
     for (name, pool) in &site.pools {
         let (Some(lun), group) = (pool.lun(), pool.group().unwrap_or_default()) else { continue };

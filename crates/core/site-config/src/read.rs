@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml_edit::{Document, TableLike};
 
 use crate::table::{Lines, Section, unknown_name_hint, is_word, line_of_key};
-use crate::{Findings, Site};
+use crate::{SiteFindings, Site};
 
 const SECTIONS: [&str; 9] = ["hosts", "card", "bond", "vlan", "bridge", "iscsi", "lun", "multipath", "pool"];
 const HOSTS_MAXIMUM: usize = 32;
@@ -25,14 +25,14 @@ struct NamedSection<'a> {
 }
 
 impl<'a> NamedSection<'a> {
-    fn open(&self, lines: &'a Lines, findings: &'a mut Findings) -> Section<'a> {
+    fn open(&self, lines: &'a Lines, findings: &'a mut SiteFindings) -> Section<'a> {
         let title = format!("[{}.{}]", self.kind, self.name);
         Section { lines, table: self.table, title, line: self.line, host: None, findings }
     }
 }
 
-pub(crate) fn site(text: String) -> Result<Site, Findings> {
-    let mut findings = Findings::default();
+pub(crate) fn site(text: String) -> Result<Site, SiteFindings> {
+    let mut findings = SiteFindings::default();
     let lines = Lines::of(&text);
     let document = match Document::parse(text.as_str()) {
         Ok(document) => document,
@@ -82,7 +82,7 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
     if findings.has_errors() { Err(findings) } else { Ok(site) }
 }
 
-fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut Findings) -> Vec<NamedSection<'a>> {
+fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut SiteFindings) -> Vec<NamedSection<'a>> {
     let mut all = Vec::new();
     for (kind, item) in root.iter().filter(|(kind, _)| *kind != "hosts") {
         let line = line_of_key(lines, root, kind);
@@ -137,7 +137,7 @@ fn hosts(
     lines: &Lines,
     root: &toml_edit::Table,
     san: &mut BTreeSet<String>,
-    findings: &mut Findings,
+    findings: &mut SiteFindings,
 ) -> BTreeMap<String, u64> {
     let line = line_of_key(lines, root, "hosts");
     let table = root.get("hosts").and_then(toml_edit::Item::as_table_like);

@@ -14,9 +14,9 @@ pub(crate) use resources::keep_off;
 use hafen_fix::{Fix, Hint};
 
 use crate::drbd::{self, FencePeerHandler};
-use crate::facts::{Content, Facts};
+use crate::facts::{Content, SiteFacts};
 use crate::plan::{Secrets, needs_package};
-use crate::{FileChange, Findings, Iscsi, ServedLun, Site, WorkStep, Work, iscsi};
+use crate::{FileChange, SiteFindings, Iscsi, ServedLun, Site, WorkStep, Work, iscsi};
 
 /// The group of the target and its addresses. The ids of all other objects of the SAN begin with `san-`.
 pub const GROUP: &str = "san";
@@ -64,8 +64,8 @@ impl Site {
 
 /// Returns the DRBD secret of each LUN, by the path of its file. A LUN gets a new secret only if both hosts have replied, and
 /// neither has that LUN yet.
-pub(crate) fn replication_secrets(site: &Site, hosts: &[Facts]) -> Secrets {
-    let servers: Vec<&Facts> = hosts.iter().filter(|facts| site.san_hosts.contains(&facts.host)).collect();
+pub(crate) fn replication_secrets(site: &Site, hosts: &[SiteFacts]) -> Secrets {
+    let servers: Vec<&SiteFacts> = hosts.iter().filter(|facts| site.san_hosts.contains(&facts.host)).collect();
     let secret = |name: &str| {
         let path = drbd::path(name);
         let files: Vec<&String> = servers.iter().filter_map(|facts| facts.files.get(&path)).collect();
@@ -79,7 +79,7 @@ pub(crate) fn replication_secrets(site: &Site, hosts: &[Facts]) -> Secrets {
 }
 
 /// Plans a SAN host's work in two stages: its DRBD resources, and then their first sync.
-pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findings) -> [Work; 2] {
+pub(crate) fn work(site: &Site, facts: &SiteFacts, secrets: &Secrets, findings: &mut SiteFindings) -> [Work; 2] {
     let (mut work, mut seed, host) = (Work::default(), Work::default(), &facts.host);
     let Some((san_name, san)) = site.own_san() else { return [work, seed] };
     let line = site.line("iscsi", san_name, "");
@@ -218,7 +218,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
 }
 
 /// Adds an error if a backing disk is itself a DRBD device, or if a portal is one of the host's own addresses.
-fn refuse_mix_ups(site: &Site, facts: &Facts, findings: &mut Findings) {
+fn refuse_mix_ups(site: &Site, facts: &SiteFacts, findings: &mut SiteFindings) {
     let (Some((san_name, san)), host) = (site.own_san(), &facts.host) else { return };
     let planned = site.hosts.get(host).into_iter().flatten().flat_map(|(_, one)| &one.addresses);
     let mut own: BTreeSet<_> = planned.map(|one| one.address).chain(facts.cluster.iter().copied()).collect();
@@ -237,7 +237,7 @@ fn refuse_mix_ups(site: &Site, facts: &Facts, findings: &mut Findings) {
 }
 
 /// Adds an error for a backing disk that holds data, or only a warning if `erase` names its LUN.
-pub(crate) fn guard_disks(site: &Site, facts: &Facts, erase: &[String], findings: &mut Findings) {
+pub(crate) fn guard_disks(site: &Site, facts: &SiteFacts, erase: &[String], findings: &mut SiteFindings) {
     for (name, _, served) in
         site.served().filter(|(name, ..)| facts.replicas.get(*name).is_none_or(|one| one.disk == "Diskless"))
     {

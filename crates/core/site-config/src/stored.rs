@@ -4,7 +4,7 @@ use std::io::Read;
 
 use hafen_cib::Cib;
 
-use crate::{Findings, Site};
+use crate::{SiteFindings, Site};
 
 /// The cluster property that holds the site file.
 pub const PROPERTY: &str = "site-file";
@@ -14,18 +14,18 @@ pub const CHANGING: &str = "#site-changing";
 /// Limit of a site file's size.
 const BYTES_MAXIMUM: usize = 256 << 10;
 
-fn unreadable(why: String) -> Findings {
-    let mut findings = Findings::default();
+fn unreadable(why: String) -> SiteFindings {
+    let mut findings = SiteFindings::default();
     findings.error(0, "", why, "Give a site file as `hafen site init` writes it");
     findings
 }
 
-fn too_long() -> Findings {
+fn too_long() -> SiteFindings {
     unreadable(format!("the site file is larger than {} KiB", BYTES_MAXIMUM >> 10))
 }
 
 /// Reads at most one byte more than a site file may have.
-fn read_bounded(source: impl Read) -> Result<Vec<u8>, Findings> {
+fn read_bounded(source: impl Read) -> Result<Vec<u8>, SiteFindings> {
     let mut bytes = Vec::new();
     let read = source.take(BYTES_MAXIMUM as u64 + 1).read_to_end(&mut bytes);
     read.map_err(|error| unreadable(error.to_string()))?;
@@ -34,7 +34,7 @@ fn read_bounded(source: impl Read) -> Result<Vec<u8>, Findings> {
 
 impl Site {
     /// Reads and parses a site file, in any of the supported encodings.
-    pub fn read(source: impl Read) -> Result<Self, Findings> {
+    pub fn read(source: impl Read) -> Result<Self, SiteFindings> {
         match hafen_cib::text::plain_within(read_bounded(source)?, BYTES_MAXIMUM) {
             Ok(bytes) => Self::parse_plain(&bytes),
             Err(hafen_cib::text::TextError::Large(_)) => Err(too_long()),
@@ -43,7 +43,7 @@ impl Site {
     }
 
     /// Parses UTF-8 text, without decompressing it.
-    fn parse_plain(bytes: &[u8]) -> Result<Self, Findings> {
+    fn parse_plain(bytes: &[u8]) -> Result<Self, SiteFindings> {
         if bytes.len() > BYTES_MAXIMUM {
             return Err(too_long());
         }

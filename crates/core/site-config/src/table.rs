@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use toml_edit::{Item, TableLike, Value};
 
-use crate::Findings;
+use crate::SiteFindings;
 use crate::finding::listed;
 
 /// The byte offsets of a text's line ends.
@@ -40,7 +40,7 @@ pub(crate) struct Section<'a> {
     pub(crate) line: usize,
     /// The host for which the section is read, and all hosts. With `None`, values cannot differ by host.
     pub(crate) host: Option<(&'a str, &'a [&'a str])>,
-    pub(crate) findings: &'a mut Findings,
+    pub(crate) findings: &'a mut SiteFindings,
 }
 
 impl<'a> Section<'a> {

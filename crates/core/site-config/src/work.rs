@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::Link;
+use crate::facts::InterfaceState;
 use crate::files::checksum;
 use crate::{FileChange, Portal};
 
@@ -146,7 +146,7 @@ impl Work {
 
     /// Adds steps that restore state which no file records: addresses set by hand or by a script, and the bridge ports of VMs
     /// that the cluster does not manage. `links` is the host's state after it has left the cluster.
-    pub fn remember(&mut self, links: &BTreeMap<String, Link>) {
+    pub fn remember(&mut self, links: &BTreeMap<String, InterfaceState>) {
         for (name, link) in links {
             if !self.restarts.contains(name) {
                 let is_bridge = |master: &&String| links.get(*master).is_some_and(|one| one.kind == "bridge");

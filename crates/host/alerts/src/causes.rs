@@ -10,7 +10,7 @@ use hafen_operations::{
 use hafen_scheduler::ResourceStatus;
 
 use crate::message::utc;
-use crate::{Alert, AlertLedger, Severity, Status};
+use crate::{Alert, AlertLedger, AlertSeverity, AlertStatus};
 
 const HOST: &str = "host-lost";
 const RESOURCE: &str = "resource-failed";
@@ -73,16 +73,16 @@ fn defects(host: &HostReport) -> Vec<String> {
 }
 
 fn firing(is_critical: bool, summary: String, details: Vec<String>) -> Alert {
-    let severity = if is_critical { Severity::Critical } else { Severity::Warning };
+    let severity = if is_critical { AlertSeverity::Critical } else { AlertSeverity::Warning };
     Alert { severity, summary, details, ..Alert::default() }
 }
 
 fn recovered(summary: String, details: Vec<String>) -> Alert {
-    Alert { status: Status::Recovered, ..firing(false, summary, details) }
+    Alert { status: AlertStatus::Recovered, ..firing(false, summary, details) }
 }
 
 fn resolved(summary: String) -> Alert {
-    Alert { status: Status::Resolved, summary, ..Alert::default() }
+    Alert { status: AlertStatus::Resolved, summary, ..Alert::default() }
 }
 
 fn of_problem(problem: &Problem, fallback: &str) -> Alert {

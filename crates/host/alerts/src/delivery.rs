@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use hafen_agent_runner::secrets::Secrets;
 use hafen_cib::Cib;
-use hafen_operations::alert_targets::{Mail, Target, Tls, Transport, Webhook, configured};
+use hafen_operations::alert_targets::{Mail, Target, Tls, AlertTransport, Webhook, configured};
 use hafen_sys::{Capture, Runner};
 
-use crate::Message;
+use crate::AlertMessage;
 use crate::accounts::{network_user, user};
 
 const TIME_LIMIT: Duration = Duration::from_secs(30);
@@ -31,11 +31,11 @@ const PAYLOAD: &str = "/proc/self/fd/1";
 ///
 /// # Errors
 /// The cause in one line, with secrets masked.
-pub fn deliver(target: &Target, message: &Message) -> Result<(), String> {
+pub fn deliver(target: &Target, message: &AlertMessage) -> Result<(), String> {
     let result = match &target.transport {
-        Transport::Mail(settings) => send_mail(settings, message),
-        Transport::Webhook(hook) => post(hook, message),
-        Transport::Command(path) => run_command(path, message),
+        AlertTransport::Mail(settings) => send_mail(settings, message),
+        AlertTransport::Webhook(hook) => post(hook, message),
+        AlertTransport::Command(path) => run_command(path, message),
     };
     result.map_err(|error| {
         let secrets = Secrets::of(&target.transport.values().into_iter().collect(), &Default::default());
@@ -44,7 +44,7 @@ pub fn deliver(target: &Target, message: &Message) -> Result<(), String> {
 }
 
 /// Delivers a message on behalf of another host, to the target with this name.
-pub fn deliver_for_peer(cib: &Cib, name: &str, message: &Message) -> Result<(), String> {
+pub fn deliver_for_peer(cib: &Cib, name: &str, message: &AlertMessage) -> Result<(), String> {
     let found = configured(cib).into_iter().find(|one| one.name == name).ok_or("the target was removed")?;
     deliver(&found.target?, message)
 }
@@ -68,7 +68,7 @@ fn run(command: Command, user: Option<(u32, u32)>, input: &str, remedy: &str) ->
     }
 }
 
-fn run_command(path: &str, message: &Message) -> Result<(), String> {
+fn run_command(path: &str, message: &AlertMessage) -> Result<(), String> {
     let json = payload::plain(message);
     let mut command = program::command(path);
     for field in ["id", "cluster", "sender", "status", "severity", "subject", "body"] {
@@ -102,7 +102,7 @@ fn curl(options: &[(&str, &str)], payload: &str) -> Result<String, String> {
     run(command, curl_user(ca_file.map(|(_, path)| *path)), &config, "install it with `apt install curl`")
 }
 
-fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
+fn post(hook: &Webhook, message: &AlertMessage) -> Result<(), String> {
     let data = format!("@{PAYLOAD}");
     let mut options = vec![
         ("url", hook.url.as_str()),
@@ -122,7 +122,7 @@ fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
     }
 }
 
-fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
+fn send_mail(settings: &Mail, message: &AlertMessage) -> Result<(), String> {
     let host =
         full_name(&message.sender).replace(|char: char| !char.is_ascii_alphanumeric() && char != '.', "-");
     let from = settings.from.clone().unwrap_or_else(|| format!("hafen@{host}"));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hafen_api::StatusReport;
 use serde::{Deserialize, Serialize};
 
-use crate::{Message, Severity};
+use crate::{AlertMessage, AlertSeverity};
 
 /// The transient node attribute in which a host publishes the ledger.
 pub const LEDGER_ATTRIBUTE: &str = "#hafen-alerts";
@@ -36,7 +36,7 @@ pub(crate) struct Record {
     pub(crate) open: bool,
     /// Whether another host reports this cause.
     pub(crate) silent: bool,
-    pub(crate) severity: Severity,
+    pub(crate) severity: AlertSeverity,
     /// How often it occurred without a quiet period in between.
     pub(crate) count: u32,
     /// When it was last reported, in milliseconds since the Unix epoch.
@@ -46,7 +46,7 @@ pub(crate) struct Record {
 /// A message, and the targets that have not accepted it yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Queued {
-    pub(crate) message: Message,
+    pub(crate) message: AlertMessage,
     pub(crate) targets: BTreeSet<String>,
 }
 

@@ -17,5 +17,5 @@ pub use accounts::user;
 pub use causes::FailureSignal;
 pub use delivery::{deliver, deliver_for_peer};
 pub use ledger::{LEDGER_ATTRIBUTE, AlertLedger};
-pub use message::{Alert, Message, Severity, Status};
-pub use notifier::{Input, Notifier, Output, Role, Saved, Scope};
+pub use message::{Alert, AlertMessage, AlertSeverity, AlertStatus};
+pub use notifier::{Input, Notifier, Output, SenderRole, Saved, LedgerScope};

@@ -14,7 +14,7 @@ const BODY_CHARS_MAXIMUM: usize = 6000;
 /// Whether a cause persists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Status {
+pub enum AlertStatus {
     /// The cause persists. Another message follows when it ends.
     #[default]
     Firing,
@@ -28,7 +28,7 @@ pub enum Status {
 /// How urgent a message is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Severity {
+pub enum AlertSeverity {
     /// There is nothing to do.
     #[default]
     Info,
@@ -43,8 +43,8 @@ pub enum Severity {
 pub struct Alert {
     /// `KIND/NAME`, the same in all messages about this cause.
     pub key: String,
-    pub status: Status,
-    pub severity: Severity,
+    pub status: AlertStatus,
+    pub severity: AlertSeverity,
     /// One line that describes the cause.
     pub summary: String,
     /// Lines for the message's body.
@@ -54,7 +54,7 @@ pub struct Alert {
 
 /// A message about one cause, or about several that came together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Message {
+pub struct AlertMessage {
     /// Stays the same across delivery attempts.
     pub id: String,
     /// The cluster's name.
@@ -64,9 +64,9 @@ pub struct Message {
     /// Creation time, in milliseconds since the Unix epoch.
     pub time_ms: u64,
     /// The status of the first cause.
-    pub status: Status,
+    pub status: AlertStatus,
     /// The severity of the first cause.
-    pub severity: Severity,
+    pub severity: AlertSeverity,
     /// One line.
     pub subject: String,
     /// Plain text.
@@ -75,14 +75,14 @@ pub struct Message {
     pub alerts: Vec<Alert>,
 }
 
-impl Message {
+impl AlertMessage {
     /// A test message for a target.
     #[must_use]
     pub fn test(cluster: &str, sender: &str, time_ms: u64, target: &str) -> Self {
         let alert = Alert {
             key: format!("test/{target}"),
-            status: Status::Test,
-            severity: Severity::Info,
+            status: AlertStatus::Test,
+            severity: AlertSeverity::Info,
             summary: format!("test message for the alert target {target}"),
             details: vec!["Alerts of this cluster arrive in the same way. There is nothing to do.".into()],
         };
@@ -110,11 +110,11 @@ impl Message {
         body += &format!("Cluster {cluster}, reported by {sender} at {}\n", utc(time_ms));
         let Alert { key, status, severity, summary, .. } = alerts.first().cloned().unwrap_or_default();
         let label = match (status, severity) {
-            (Status::Firing, Severity::Critical) => "CRITICAL",
-            (Status::Firing, _) => "WARNING",
-            (Status::Recovered, _) => "RECOVERED",
-            (Status::Resolved, _) => "RESOLVED",
-            (Status::Test, _) => "TEST",
+            (AlertStatus::Firing, AlertSeverity::Critical) => "CRITICAL",
+            (AlertStatus::Firing, _) => "WARNING",
+            (AlertStatus::Recovered, _) => "RECOVERED",
+            (AlertStatus::Resolved, _) => "RESOLVED",
+            (AlertStatus::Test, _) => "TEST",
         };
         let more = if count > 1 { format!(" (and {} more)", count - 1) } else { String::new() };
         let subject = format!("[{cluster}] {label}: {summary}{more}");

@@ -14,7 +14,7 @@ use crate::causes::ClusterProblems;
 use crate::ledger::Queued;
 use crate::outbox::Outbox;
 use crate::tracker::{GATHER_MS, Tracker};
-use crate::{AlertLedger, Message, FailureSignal};
+use crate::{AlertLedger, AlertMessage, FailureSignal};
 
 /// Intervals between cluster snapshots: while a message is pending, after other changes, and when idle.
 const CHECK_SOON_MS: u64 = 1_000;
@@ -25,7 +25,7 @@ const REPUBLISH_MS: u64 = 10_000;
 
 /// This host's role in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Role {
+pub struct SenderRole {
     /// Whether its partition has quorum.
     pub quorate: bool,
     /// Whether it coordinates its partition.
@@ -36,7 +36,7 @@ pub struct Role {
 
 /// The ledger that holds a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
+pub enum LedgerScope {
     /// The cluster's ledger.
     Cluster,
     /// This host's own ledger.
@@ -49,13 +49,13 @@ pub enum Input {
     /// The names of the enabled targets.
     Targets(BTreeSet<String>),
     /// This host's role has changed.
-    Role(Role),
+    Role(SenderRole),
     /// A host or an operation failed.
     Signal(FailureSignal),
     /// The values of [`super::LEDGER_ATTRIBUTE`], by host.
     Published(BTreeMap<String, String>),
     /// The result of an [`Output::Deliver`], with its scope and target.
-    Delivered(Scope, String, Result<(), String>),
+    Delivered(LedgerScope, String, Result<(), String>),
 }
 
 /// An action for the shell. Outputs must be carried out in order.
@@ -66,7 +66,7 @@ pub enum Output {
     /// Set or delete this host's [`super::LEDGER_ATTRIBUTE`].
     Publish(Option<String>),
     /// Deliver a message, and answer with [`Input::Delivered`].
-    Deliver { scope: Scope, target: String, message: Box<Message> },
+    Deliver { scope: LedgerScope, target: String, message: Box<AlertMessage> },
     /// Add an event to the log.
     Event {
         /// `alert-sent`, `alert-failed` or `alert-dropped`.
@@ -96,7 +96,7 @@ struct Channel {
 pub struct Notifier {
     name: String,
     targets: BTreeSet<String>,
-    role: Role,
+    role: SenderRole,
     had_quorum: bool,
     /// Since when this host has been the coordinator with quorum.
     leads_since_ms: Option<u64>,
@@ -142,8 +142,8 @@ impl Notifier {
                     }
                 }
             }
-            Input::Delivered(Scope::Cluster, target, result) => self.cluster.outbox.ended(&target, result),
-            Input::Delivered(Scope::Host, target, result) => self.host.outbox.ended(&target, result),
+            Input::Delivered(LedgerScope::Cluster, target, result) => self.cluster.outbox.ended(&target, result),
+            Input::Delivered(LedgerScope::Host, target, result) => self.host.outbox.ended(&target, result),
         }
     }
 
@@ -179,14 +179,14 @@ impl Notifier {
         if let Some(snapshot) = snapshot {
             self.evaluate(now, snapshot);
         }
-        let mut work = self.host.outbox.step(now, Scope::Host, &mut self.host.ledger, &self.targets);
+        let mut work = self.host.outbox.step(now, LedgerScope::Host, &mut self.host.ledger, &self.targets);
         if self.role.quorate && !self.lacks_quorum_on_record() {
             self.host.tracker.stand_by(now);
         }
         if self.is_sender(now) {
             work.extend(self.cluster.outbox.step(
                 now,
-                Scope::Cluster,
+                LedgerScope::Cluster,
                 &mut self.cluster.ledger,
                 &self.targets,
             ));
@@ -221,7 +221,7 @@ impl Notifier {
             let mut alerts = channel.tracker.updates(now, &cluster_problems, &mut channel.ledger);
             alerts.extend(channel.tracker.begun(now, &cluster_problems, &found, &mut channel.ledger));
             if !alerts.is_empty() {
-                let message = Message::of(&status.cluster, &status.host, now.wall_ms, alerts);
+                let message = AlertMessage::of(&status.cluster, &status.host, now.wall_ms, alerts);
                 channel.ledger.queue.push_back(Queued { message, targets: self.targets.clone() });
             }
         };

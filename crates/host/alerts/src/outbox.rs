@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::EventKind;
 use hafen_protocol::Now;
 
-use crate::{AlertLedger, Output, Scope};
+use crate::{AlertLedger, Output, LedgerScope};
 
 /// Limit of queued messages. Beyond it, the oldest is dropped.
 pub(crate) const QUEUE_MAXIMUM: usize = 32;
@@ -39,7 +39,7 @@ impl Outbox {
     pub(crate) fn step(
         &mut self,
         now: Now,
-        scope: Scope,
+        scope: LedgerScope,
         ledger: &mut AlertLedger,
         targets: &BTreeSet<String>,
     ) -> Vec<Output> {

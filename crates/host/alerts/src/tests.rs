@@ -123,7 +123,7 @@ impl World {
         status.host = host.into();
         let (coordinator, settled) =
             (status.coordinator.as_deref() == Some(host), status.waiting_for.is_none());
-        notifier.handle(now, Input::Role(Role { quorate: status.quorate, coordinator, settled }));
+        notifier.handle(now, Input::Role(SenderRole { quorate: status.quorate, coordinator, settled }));
         for output in notifier.step(now, notifier.wants_snapshot(now).then_some(&self.snapshot)) {
             match output {
                 Output::Save(saved) => _ = self.disks.insert(host.into(), *saved),

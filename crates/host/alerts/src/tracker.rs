@@ -7,7 +7,7 @@ use hafen_protocol::Now;
 use crate::causes::{ClusterProblems, FailureSignal};
 use crate::ledger::Record;
 use crate::message::utc;
-use crate::{Alert, AlertLedger, Severity, Status};
+use crate::{Alert, AlertLedger, AlertSeverity, AlertStatus};
 
 /// Causes that begin within this time share a message. A cause has ended once it has been absent for this time.
 pub(crate) const GATHER_MS: u64 = 3_000;
@@ -28,7 +28,7 @@ pub(crate) struct Tracker {
     /// Since when a cause that is not reported yet has been present.
     present: BTreeMap<String, u64>,
     /// Since when a reported cause has been over (`Resolved`), or worse (`Firing`).
-    changed: BTreeMap<String, (Status, u64)>,
+    changed: BTreeMap<String, (AlertStatus, u64)>,
 }
 
 impl Tracker {
@@ -89,14 +89,14 @@ impl Tracker {
             let record = ledger.records.entry(key).or_default();
             let count = record.count.saturating_add(1);
             if count >= FLAPS_MAXIMUM {
-                alert.status = Status::Firing;
+                alert.status = AlertStatus::Firing;
                 alert.summary += " (flapping)";
                 alert.details.push(format!(
                     "This happened {count} times. Repeats are not reported until there was none for {} minutes.",
                     QUIET_MS / 60_000
                 ));
             }
-            let (open, silent) = (alert.status == Status::Firing, !cluster_problems.is_reporter());
+            let (open, silent) = (alert.status == AlertStatus::Firing, !cluster_problems.is_reporter());
             *record = Record { open, silent, severity: alert.severity, count, at_ms: now.wall_ms };
             (!silent).then_some(alert)
         };
@@ -110,7 +110,7 @@ impl Tracker {
         for (key, record) in ledger.records.iter_mut().filter(|(_, record)| record.open) {
             let is_repeated = self.signals.remove(key).is_some();
             let mut alert = cluster_problems.describe(key, None);
-            let is_over = alert.status == Status::Resolved;
+            let is_over = alert.status == AlertStatus::Resolved;
             if !is_over && alert.severity <= record.severity {
                 continue;
             }
@@ -125,7 +125,7 @@ impl Tracker {
             }
             alert.details.push(format!("This was first reported at {}.", utc(record.at_ms)));
             record.open = !is_over;
-            record.severity = if is_over { Severity::Info } else { alert.severity };
+            record.severity = if is_over { AlertSeverity::Info } else { alert.severity };
             if !record.silent {
                 alerts.push(alert);
             }

@@ -9,9 +9,9 @@ use hafen_cib::Cib;
 use hafen_client::{Client, ClientError, REPLY_TIMEOUT};
 use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_peer::request::facts::LinkMeasure;
-use hafen_peer::request::{PeerReply, PeerRequest, Target};
+use hafen_peer::request::{PeerReply, PeerRequest, LinkTarget};
 use hafen_peer::{Credentials, PeerAccess, PeerClient};
-use hafen_site_config::{Findings, Site};
+use hafen_site_config::{SiteFindings, Site};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::{Code, Host, HostError, clock};
 
@@ -35,7 +35,7 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> CheckInp
         own: host.name.clone(),
         facts: host_facts::gather(host),
         peer_port: host.peer_port,
-        access: crate::rights::Access::of(host),
+        access: crate::rights::AccessFacts::of(host),
         now: clock::wall_seconds(),
         ..CheckInput::default()
     };
@@ -75,10 +75,10 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> CheckInp
     situation
 }
 
-fn site(host: &Host, cib: &Cib) -> Option<Findings> {
+fn site(host: &Host, cib: &Cib) -> Option<SiteFindings> {
     let checked = |site| hafen_site_apply::check(host, &site, cib).map_err(|error| error.to_string());
     Some(Site::stored(cib).transpose()?.and_then(checked).unwrap_or_else(|why| {
-        let mut findings = Findings::default();
+        let mut findings = SiteFindings::default();
         findings.warning(0, "", "the hosts were not compared with the site file", why);
         findings
     }))
@@ -173,7 +173,7 @@ fn ask(
         return (silent(&first_error.unwrap_or(none)), Vec::new());
     };
     let answer = ask_facts(&mut client);
-    let theirs: Vec<Target> = conf
+    let theirs: Vec<LinkTarget> = conf
         .nodes()
         .iter()
         .filter(|other| other.name != node.name)
@@ -186,14 +186,14 @@ fn ask(
     (answer, measures)
 }
 
-fn send_hello(credentials: &Credentials, target: &Target) -> Result<(PeerClient, u64), HostError> {
+fn send_hello(credentials: &Credentials, target: &LinkTarget) -> Result<(PeerClient, u64), HostError> {
     let began = Instant::now();
     let mut client = PeerClient::connect(credentials, &target.connecting())?;
     client.ask(&PeerRequest::Echo { number: 1 }, FACTS_TIMEOUT)?;
     Ok((client, u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX)))
 }
 
-fn measure(from: &str, target: &Target, took_us: u64, failure: Option<String>) -> LinkMeasure {
+fn measure(from: &str, target: &LinkTarget, took_us: u64, failure: Option<String>) -> LinkMeasure {
     LinkMeasure {
         from: from.to_owned(),
         to: target.name.clone(),

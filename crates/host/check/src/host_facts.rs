@@ -1,6 +1,6 @@
 //! The facts that a host reports about itself, for cluster-wide checks.
 
-use hafen_peer::request::facts::Facts;
+use hafen_peer::request::facts::HostFacts;
 use hafen_system::{Host, clock};
 
 use crate::facts;
@@ -19,8 +19,8 @@ pub fn lacks_device_vote(host: &Host) -> bool {
 }
 
 /// Gathers this host's facts. Those that cannot be determined stay empty.
-pub fn gather(host: &Host) -> Facts {
-    Facts {
+pub fn gather(host: &Host) -> HostFacts {
+    HostFacts {
         name: host.name.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         wall_ms: clock::wall_ms(),

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use hafen_cib::checks::check_watchdog;
 use hafen_fix::{Fix, Hint};
 use hafen_membership::ring_check;
-use hafen_peer::request::facts::Facts;
+use hafen_peer::request::facts::HostFacts;
 use hafen_protocol::quorum::known_after_ms;
 use hafen_system::corosync_conf::CorosyncConf;
 
@@ -159,7 +159,7 @@ fn span(ms: u64) -> String {
 
 fn versions(situation: &CheckInput, lines: &mut CheckResults) {
     let known = situation.known();
-    let mut differs = |program: &str, version: &dyn Fn(&Facts) -> Option<String>| {
+    let mut differs = |program: &str, version: &dyn Fn(&HostFacts) -> Option<String>| {
         let mut hosts: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for facts in &known {
             if let Some(version) = version(facts).filter(|version| !version.is_empty()) {

@@ -27,9 +27,9 @@ use hafen_cib::views::Resource;
 use hafen_fix::{Fix, Hint};
 use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_membership::rejoin;
-use hafen_peer::request::facts::{Facts, LinkMeasure};
+use hafen_peer::request::facts::{HostFacts, LinkMeasure};
 use hafen_system::Code;
-use hafen_system::corosync_conf::{CorosyncConf, Finding};
+use hafen_system::corosync_conf::{CorosyncConf, ConfFinding};
 use serde::{Deserialize, Serialize};
 
 pub use collect::collect;
@@ -124,7 +124,7 @@ pub struct CheckResult {
 #[derive(Debug, Clone, PartialEq)]
 pub enum HostResponse {
     Facts {
-        facts: Box<Facts>,
+        facts: Box<HostFacts>,
         /// Offset of the host's clock from ours, in milliseconds. Positive if it is ahead.
         ahead_ms: i64,
         /// Round-trip time in milliseconds, which is the uncertainty of the offset.
@@ -164,11 +164,11 @@ pub struct CheckInput {
     /// This host's name.
     pub own: String,
     /// This host's own facts.
-    pub facts: Facts,
+    pub facts: HostFacts,
     /// This host's corosync.conf, if it has a readable one.
     pub conf: Option<CorosyncConf>,
     /// Problems found in `conf`.
-    pub conf_findings: Vec<Finding>,
+    pub conf_findings: Vec<ConfFinding>,
     /// Errors from reading corosync.conf or parsing the CIB, each as message and hint.
     pub faults: Vec<(String, String)>,
     /// The other hosts, by name.
@@ -184,18 +184,18 @@ pub struct CheckInput {
     /// Whether a member has sent a corosync.conf that omits this host.
     pub has_removal_notice: bool,
     /// The users and former hosts with access to the cluster.
-    pub access: rights::Access,
+    pub access: rights::AccessFacts,
     /// The hosts' facts about libvirt and Xen.
     pub vms: LibvirtSurvey,
     /// Differences between the hosts and the site file. `None` without a site file.
-    pub site: Option<hafen_site_config::Findings>,
+    pub site: Option<hafen_site_config::SiteFindings>,
     /// Time of collection, in seconds since the Unix epoch.
     pub now: u64,
 }
 
 impl CheckInput {
     /// Returns the facts of all hosts that replied, beginning with this host's.
-    fn known(&self) -> Vec<&Facts> {
+    fn known(&self) -> Vec<&HostFacts> {
         let others = self.others.values().filter_map(|answer| match answer {
             HostResponse::Facts { facts, .. } => Some(&**facts),
             HostResponse::Silent { .. } => None,

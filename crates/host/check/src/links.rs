@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use hafen_fix::{Fix, Hint};
-use hafen_peer::request::facts::Facts;
+use hafen_peer::request::facts::HostFacts;
 use hafen_system::Host;
-use hafen_system::corosync_conf::{CorosyncConf, Transport};
+use hafen_system::corosync_conf::{CorosyncConf, TotemTransport};
 use hafen_system::corosync_links::LinkState;
 
 use crate::{HostResponse, CheckResults, CheckInput, Topic};
@@ -146,7 +146,7 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
             );
         }
     }
-    let has_links = conf.transport() == Ok(Transport::Knet) && nodes.len() > 1;
+    let has_links = conf.transport() == Ok(TotemTransport::Knet) && nodes.len() > 1;
     if open > 0 {
         lines.ok_unless_reported(Topic::Ports, format!("UDP, Corosync: {open} ways open"));
     } else if has_links && situation.facts.check.links.is_empty() {
@@ -172,7 +172,7 @@ fn udp_port(conf: &CorosyncConf, link: u8) -> u16 {
 }
 
 /// Returns the interface that a host uses for a link.
-fn interface_of<'a>(conf: &CorosyncConf, facts: &'a Facts, link: u8) -> Option<&'a str> {
+fn interface_of<'a>(conf: &CorosyncConf, facts: &'a HostFacts, link: u8) -> Option<&'a str> {
     let node = conf.node(&facts.name)?;
     let written = node.addresses.get(&link)?;
     let address: IpAddr = match written.parse() {
@@ -241,7 +241,7 @@ fn shared(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults)
     lines.ok_unless_reported(Topic::SinglePoint, format!("{} links over different interfaces", links.len()));
 }
 
-fn shared_at(conf: &CorosyncConf, facts: &Facts, links: &[u8], lines: &mut CheckResults) {
+fn shared_at(conf: &CorosyncConf, facts: &HostFacts, links: &[u8], lines: &mut CheckResults) {
     let at = &facts.name;
     let used: Vec<(u8, &str)> =
         links.iter().filter_map(|link| Some((*link, interface_of(conf, facts, *link)?))).collect();

@@ -11,7 +11,7 @@ use crate::{CheckResults, Topic, names};
 
 /// This host's information about access to the cluster.
 #[derive(Debug, Clone, Default)]
-pub struct Access {
+pub struct AccessFacts {
     /// The members of `haclient`.
     clients: Vec<String>,
     lacks_console_user: bool,
@@ -19,7 +19,7 @@ pub struct Access {
     former_hosts: Vec<String>,
 }
 
-impl Access {
+impl AccessFacts {
     pub(super) fn of(host: &Host) -> Self {
         Self {
             clients: accounts::members().into_iter().filter(|name| name != "root").collect(),
@@ -62,7 +62,7 @@ fn bans_with_probes(cib: &Cib) -> Vec<String> {
         .collect()
 }
 
-pub(crate) fn judge(cib: &Cib, access: &Access, lines: &mut CheckResults) {
+pub(crate) fn judge(cib: &Cib, access: &AccessFacts, lines: &mut CheckResults) {
     let mut advise = |what: &str, list: &[String], fix: &str| {
         if !list.is_empty() {
             lines.advice(Topic::Protection, format!("{what}: {}", names(list)), fix);
@@ -105,7 +105,7 @@ mod tests {
         let found = |clients: &[String], enabled: &str| {
             let (mut cib, mut lines) = (Cib::new(), CheckResults::default());
             cib.set_property("enable-acl", enabled);
-            judge(&cib, &Access { clients: clients.to_vec(), ..Access::default() }, &mut lines);
+            judge(&cib, &AccessFacts { clients: clients.to_vec(), ..AccessFacts::default() }, &mut lines);
             lines.0.into_iter().map(|line| line.what).collect::<String>()
         };
         assert!(found(&["ann".into()], "false").ends_with("root on all hosts: ann"));

@@ -69,7 +69,7 @@ fn healthy() -> CheckInput {
     }
 }
 
-fn second(situation: &mut CheckInput) -> &mut Facts {
+fn second(situation: &mut CheckInput) -> &mut HostFacts {
     match situation.others.get_mut("host2") {
         Some(HostResponse::Facts { facts, .. }) => facts,
         _ => panic!("host2 answers"),
@@ -453,7 +453,7 @@ fn a_host_that_is_off_is_reported_once() {
     let mut situation = healthy();
     let silent = facts::silent_host3();
     situation.others.insert("host3".into(), silent);
-    let cut = |facts: &mut Facts| {
+    let cut = |facts: &mut HostFacts| {
         facts.check.links.iter_mut().filter(|link| link.to == 3).for_each(|link| link.connected = false);
     };
     cut(&mut situation.facts);

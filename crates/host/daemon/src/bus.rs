@@ -10,7 +10,7 @@ use crate::DaemonError;
 use crate::config::{BusConfig, DaemonConfig};
 
 /// Connections between hosts that the program supplies, in place of Corosync and the peer port.
-pub struct Network {
+pub struct InjectedNetwork {
     /// Joins the group. It is called once, in the daemon's runtime.
     pub open_bus: Box<dyn FnOnce(MemberId) -> Bus>,
     /// A folder that all hosts share. Each offers its VMs' consoles to the others on a socket there.
@@ -19,7 +19,7 @@ pub struct Network {
 
 /// A bus engine that is ready to be opened.
 pub(crate) enum Engine {
-    Supplied(Network),
+    Supplied(InjectedNetwork),
     /// This host's Corosync.
     #[cfg(feature = "corosync")]
     Corosync(hafen_bus::corosync::CorosyncSettings, hafen_bus::streams::Streams),
@@ -29,7 +29,7 @@ impl Engine {
     /// Prepares the configured engine. For Corosync, this opens the peer port.
     pub(crate) async fn prepare(
         config: &DaemonConfig,
-        network: Option<Network>,
+        network: Option<InjectedNetwork>,
     ) -> Result<Self, DaemonError> {
         match &config.bus {
             BusConfig::Local { .. } => network.map(Self::Supplied).ok_or_else(|| without_engine("local")),

@@ -32,7 +32,7 @@ const SILENT_INTERVALS_MAXIMUM: u32 = 5;
 /// A request, with the number of the connection that it is for. It is dropped if that connection has ended.
 pub(crate) struct TaggedRequest {
     pub(crate) connection: u64,
-    pub(crate) request: wire::Request,
+    pub(crate) request: wire::ExecutorRequest,
 }
 
 /// The event loop's end of the link.
@@ -86,8 +86,8 @@ async fn end_when_hung(socket: PathBuf, silence: Arc<AtomicU32>) {
 }
 
 /// Applies [`equip_operation`] if the request is an operation.
-fn equip(request: &mut wire::Request) {
-    if let wire::Request::Execute(operation) = request {
+fn equip(request: &mut wire::ExecutorRequest) {
+    if let wire::ExecutorRequest::Execute(operation) = request {
         equip_operation(operation);
     }
 }
@@ -166,7 +166,7 @@ impl Task {
         recovered: bool,
     ) -> Result<String, LoopGone> {
         self.connection += 1;
-        if let Err(error) = sender.send(&wire::Request::List).await {
+        if let Err(error) = sender.send(&wire::ExecutorRequest::List).await {
             return Ok(error.to_string());
         }
         let mut session = Session::new(self.connection, recovered);
@@ -180,7 +180,7 @@ impl Task {
                     (connection == self.connection).then_some(request)
                 }
                 // The ping: a request that has no effect, and that executors of all releases answer.
-                _ = pings.tick() => Some(wire::Request::CancelRecurring { resource: String::new(), task: "".into(), interval_ms: 0 }),
+                _ = pings.tick() => Some(wire::ExecutorRequest::CancelRecurring { resource: String::new(), task: "".into(), interval_ms: 0 }),
                 event = receiver.receive() => {
                     self.silence.store(0, Ordering::Relaxed);
                     match event.map(|event| session.read(event)) {

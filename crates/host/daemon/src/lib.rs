@@ -36,7 +36,7 @@ mod times;
 mod usage;
 mod users;
 
-pub use bus::Network;
+pub use bus::InjectedNetwork;
 pub use config::{BOOT_ID_VARIABLE, BusConfig, DaemonConfig, HostEntry, WatchdogSettings};
 pub use error::DaemonError;
 pub use shell::run;

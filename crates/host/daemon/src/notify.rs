@@ -6,7 +6,7 @@ mod worker;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
-use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Role, FailureSignal};
+use hafen_alerts::{Input, LEDGER_ATTRIBUTE, SenderRole, FailureSignal};
 use hafen_api::{Event, EventKind, EventResult};
 use hafen_node::Node;
 use hafen_node::replica::{HostState, Replica};
@@ -23,7 +23,7 @@ pub(crate) struct Notify {
     has_targets: bool,
     /// This field and the next two hold the values last sent to the worker.
     digest: String,
-    role: Role,
+    role: SenderRole,
     published: BTreeMap<String, String>,
 }
 
@@ -50,7 +50,7 @@ impl Notify {
             return;
         }
         let role =
-            Role { quorate: node.quorate(), coordinator: node.is_coordinator(), settled: node.is_settled() };
+            SenderRole { quorate: node.quorate(), coordinator: node.is_coordinator(), settled: node.is_settled() };
         if role != self.role && self.send(Item::Input(Input::Role(role))) {
             self.role = role;
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use hafen_bus::streams::{ACCEPTED_MAXIMUM, BoxStream, Connecting, StreamTransport, Streams};
 use hafen_peer::{Credentials, Handler, PeerPort, StreamConnector};
-use hafen_peer_service::Service;
+use hafen_peer_service::PeerHandler;
 use hafen_protocol::HostId;
 use hafen_system::{HostError, Paths};
 use tokio::net::lookup_host;
@@ -46,7 +46,7 @@ impl Default for PeerSettings {
 pub(crate) fn open(settings: &PeerSettings) -> Streams {
     let (sender, accepted) = mpsc::channel(ACCEPTED_MAXIMUM);
     let handler: Arc<dyn Handler> =
-        Arc::new(Service::new(Paths::default()).delivering(hafen_alerts::deliver_for_peer));
+        Arc::new(PeerHandler::new(Paths::default()).delivering(hafen_alerts::deliver_for_peer));
     tokio::spawn(host(settings.clone(), handler, sender));
     Streams { transport: Arc::new(TlsTransport { settings: settings.clone() }), accepted }
 }

@@ -85,7 +85,7 @@ async fn serve(mut remote: Remote) -> Result<(), DaemonError> {
     while remote.leaving.is_none() || !remote.session.is_empty() {
         remote.step(Some(&mut signals)).await;
     }
-    remote.ask_executor(wire::Request::Shutdown).await;
+    remote.ask_executor(wire::ExecutorRequest::Shutdown).await;
     while remote.connection.is_some()
         && let Some(event) = remote.link.events.recv().await
     {
@@ -134,7 +134,7 @@ impl Remote {
         }
     }
 
-    async fn ask_executor(&self, request: wire::Request) {
+    async fn ask_executor(&self, request: wire::ExecutorRequest) {
         if let Some(connection) = self.connection {
             let _ = self.link.orders.send(TaggedRequest { connection, request }).await;
         }
@@ -206,7 +206,7 @@ impl Remote {
             Ok(operation) => {
                 *last = number;
                 self.waiting.insert(order.transition_key.clone(), sender);
-                self.ask_executor(wire::Request::Execute(operation)).await;
+                self.ask_executor(wire::ExecutorRequest::Execute(operation)).await;
                 return None;
             }
         };
@@ -234,7 +234,7 @@ impl Remote {
             LinkEvent::Connected { connection, results, .. } => {
                 self.connection = Some(connection);
                 for result in results {
-                    self.ask_executor(wire::Request::Acknowledge { sequence: result.sequence }).await;
+                    self.ask_executor(wire::ExecutorRequest::Acknowledge { sequence: result.sequence }).await;
                 }
                 return;
             }
@@ -244,7 +244,7 @@ impl Remote {
                 return self.waiting.clear();
             }
             LinkEvent::Ended(result) => {
-                self.ask_executor(wire::Request::Acknowledge { sequence: result.sequence }).await;
+                self.ask_executor(wire::ExecutorRequest::Acknowledge { sequence: result.sequence }).await;
                 let (rc, op_status) = self.outcome(&result);
                 (
                     result.order.transition_key,

@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::alerts::Alerts;
-use crate::bus::{self, Engine, Network};
+use crate::bus::{self, Engine, InjectedNetwork};
 use crate::clients::{self, ClientEvent, ReplyTo};
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -55,7 +55,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RELEASE_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
-pub fn run(config: DaemonConfig, agents: Agents, network: Option<Network>) -> Result<(), DaemonError> {
+pub fn run(config: DaemonConfig, agents: Agents, network: Option<InjectedNetwork>) -> Result<(), DaemonError> {
     if matches!(config.bus, BusConfig::Corosync { .. }) {
         hafen_sys::raise_thread_priority();
     }
@@ -66,7 +66,7 @@ pub fn run(config: DaemonConfig, agents: Agents, network: Option<Network>) -> Re
     runtime.block_on(serve(bus::complete(config)?, agents, network))
 }
 
-async fn serve(config: DaemonConfig, agents: Agents, network: Option<Network>) -> Result<(), DaemonError> {
+async fn serve(config: DaemonConfig, agents: Agents, network: Option<InjectedNetwork>) -> Result<(), DaemonError> {
     for folder in [&config.run_dir, &config.store_dir] {
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }

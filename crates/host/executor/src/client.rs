@@ -8,7 +8,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
 use crate::frame::{FrameReader, encode};
-use crate::wire::{Event, OperationKey, PROTOCOL_VERSION, Request};
+use crate::wire::{ExecutorEvent, OperationKey, PROTOCOL_VERSION, ExecutorRequest};
 
 /// An error in communicating with the executor.
 #[derive(Debug, thiserror::Error)]
@@ -28,11 +28,11 @@ pub enum ClientError {
 
 /// The contents of the executor's first event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Welcome {
+pub struct ExecutorWelcome {
     pub executor_pid: u32,
     /// The kernel's boot ID.
     pub boot_id: String,
-    /// See [`Event::Welcome`].
+    /// See [`ExecutorEvent::ExecutorWelcome`].
     pub recovered: Vec<OperationKey>,
     /// Records of the journal that could not be read.
     pub journal_records_lost: u64,
@@ -47,33 +47,33 @@ pub struct RequestSender(OwnedWriteHalf);
 pub struct EventReceiver(FrameReader<OwnedReadHalf>);
 
 /// Connects to the executor's socket. Returns after its welcome; unacknowledged results are the first events.
-pub async fn connect(socket: &Path) -> Result<(RequestSender, EventReceiver, Welcome), ClientError> {
+pub async fn connect(socket: &Path) -> Result<(RequestSender, EventReceiver, ExecutorWelcome), ClientError> {
     let (read, write) = UnixStream::connect(socket).await?.into_split();
     let (mut sender, mut receiver) = (RequestSender(write), EventReceiver(FrameReader::new(read)));
-    sender.send(&Request::Hello { protocol: PROTOCOL_VERSION }).await?;
+    sender.send(&ExecutorRequest::Hello { protocol: PROTOCOL_VERSION }).await?;
     match receiver.receive().await? {
-        Event::Welcome {
+        ExecutorEvent::Welcome {
             protocol: PROTOCOL_VERSION,
             executor_pid,
             boot_id,
             recovered,
             journal_records_lost,
-        } => Ok((sender, receiver, Welcome { executor_pid, boot_id, recovered, journal_records_lost })),
-        Event::Rejected { reason } => Err(ClientError::Rejected(reason)),
+        } => Ok((sender, receiver, ExecutorWelcome { executor_pid, boot_id, recovered, journal_records_lost })),
+        ExecutorEvent::Rejected { reason } => Err(ClientError::Rejected(reason)),
         other => Err(ClientError::Unexpected(format!("{other:?}"))),
     }
 }
 
 impl RequestSender {
     /// Sends one request. The future is not cancel-safe: dropping it can leave half a frame on the socket.
-    pub async fn send(&mut self, request: &Request) -> Result<(), ClientError> {
+    pub async fn send(&mut self, request: &ExecutorRequest) -> Result<(), ClientError> {
         Ok(self.0.write_all(&encode(request)?).await?)
     }
 }
 
 impl EventReceiver {
     /// Returns the next event. The future is cancel-safe.
-    pub async fn receive(&mut self) -> Result<Event, ClientError> {
+    pub async fn receive(&mut self) -> Result<ExecutorEvent, ClientError> {
         self.0.next().await?.ok_or(ClientError::Closed)
     }
 }

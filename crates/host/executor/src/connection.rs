@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::frame::{FrameReader, encode};
 use crate::hung::HangDetector;
-use crate::wire::{Event, OPERATION_LENGTH_LIMIT_BYTES, PROTOCOL_VERSION, Request};
+use crate::wire::{ExecutorEvent, OPERATION_LENGTH_LIMIT_BYTES, PROTOCOL_VERSION, ExecutorRequest};
 
 /// Timeout for a new connection's `Hello`.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ const QUEUED_EVENTS_LIMIT: usize = 8192;
 pub(crate) enum Incoming {
     /// A daemon has sent its hello, and replaces the previous one.
     Daemon(u64, OwnedWriteHalf, Option<UCred>),
-    Request(u64, Request),
+    Request(u64, ExecutorRequest),
     /// The connection has closed, for this reason.
     Closed(u64, String),
 }
@@ -54,7 +54,7 @@ impl DaemonConnection {
     }
 
     /// Queues an event. Fails if the daemon is gone or does not read.
-    pub(crate) fn send(&self, event: &Event) -> io::Result<()> {
+    pub(crate) fn send(&self, event: &ExecutorEvent) -> io::Result<()> {
         let frame = encode(event)?;
         self.events.try_send(frame).map_err(|error| io::Error::other(error.to_string()))
     }
@@ -75,21 +75,21 @@ async fn read(id: u64, stream: UnixStream, incoming: &mpsc::Sender<Incoming>) ->
     let peer = stream.peer_cred().ok();
     let (read, mut write) = stream.into_split();
     let mut requests = FrameReader::new(read);
-    let hello = timeout(HELLO_TIMEOUT, requests.next::<Request>()).await.map_err(io::Error::from)??;
+    let hello = timeout(HELLO_TIMEOUT, requests.next::<ExecutorRequest>()).await.map_err(io::Error::from)??;
     let reason = match hello {
-        Some(Request::Hello { protocol: PROTOCOL_VERSION }) => None,
-        Some(Request::Hello { protocol }) => {
+        Some(ExecutorRequest::Hello { protocol: PROTOCOL_VERSION }) => None,
+        Some(ExecutorRequest::Hello { protocol }) => {
             Some(format!("the daemon speaks protocol {protocol}, the executor {PROTOCOL_VERSION}"))
         }
         _ => Some("the first request must be a hello".to_owned()),
     };
     if let Some(reason) = reason {
-        write.write_all(&encode(&Event::Rejected { reason: reason.clone() })?).await?;
+        write.write_all(&encode(&ExecutorEvent::Rejected { reason: reason.clone() })?).await?;
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     let closed = || io::Error::from(io::ErrorKind::BrokenPipe);
     incoming.send(Incoming::Daemon(id, write, peer)).await.map_err(|_| closed())?;
-    while let Some(request) = requests.next::<Request>().await? {
+    while let Some(request) = requests.next::<ExecutorRequest>().await? {
         check(&request)?;
         incoming.send(Incoming::Request(id, request)).await.map_err(|_| closed())?;
     }
@@ -97,10 +97,10 @@ async fn read(id: u64, stream: UnixStream, incoming: &mpsc::Sender<Incoming>) ->
 }
 
 /// Rejects an oversized operation, because operations are kept in memory and in the journal.
-fn check(request: &Request) -> io::Result<()> {
+fn check(request: &ExecutorRequest) -> io::Result<()> {
     let length = match request {
-        Request::Execute(operation) => serde_json::to_vec(operation)?.len(),
-        Request::Fence(operation) => serde_json::to_vec(operation)?.len(),
+        ExecutorRequest::Execute(operation) => serde_json::to_vec(operation)?.len(),
+        ExecutorRequest::Fence(operation) => serde_json::to_vec(operation)?.len(),
         _ => 0,
     };
     if length > OPERATION_LENGTH_LIMIT_BYTES {

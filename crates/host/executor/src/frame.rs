@@ -78,11 +78,11 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::Request;
+    use crate::wire::ExecutorRequest;
 
     fn frames() -> Vec<u8> {
-        let request = |sequence| encode(&Request::Acknowledge { sequence }).expect("a frame");
-        [request(1), request(2), encode(&Request::List).expect("a frame")].concat()
+        let request = |sequence| encode(&ExecutorRequest::Acknowledge { sequence }).expect("a frame");
+        [request(1), request(2), encode(&ExecutorRequest::List).expect("a frame")].concat()
     }
 
     #[tokio::test]
@@ -90,11 +90,11 @@ mod tests {
         for piece in 1..frames().len() {
             let mut stream = in_pieces(piece);
             let expected =
-                [Request::Acknowledge { sequence: 1 }, Request::Acknowledge { sequence: 2 }, Request::List];
+                [ExecutorRequest::Acknowledge { sequence: 1 }, ExecutorRequest::Acknowledge { sequence: 2 }, ExecutorRequest::List];
             for request in expected {
-                assert_eq!(stream.next::<Request>().await.expect("a frame"), Some(request));
+                assert_eq!(stream.next::<ExecutorRequest>().await.expect("a frame"), Some(request));
             }
-            assert_eq!(stream.next::<Request>().await.expect("an end"), None);
+            assert_eq!(stream.next::<ExecutorRequest>().await.expect("an end"), None);
         }
     }
 
@@ -119,7 +119,7 @@ mod tests {
         ] {
             let mut reader = FrameReader::new(bytes);
             let error = loop {
-                match reader.next::<Request>().await {
+                match reader.next::<ExecutorRequest>().await {
                     Ok(request) => assert!(request.is_some()),
                     Err(error) => break error,
                 }

@@ -20,7 +20,7 @@ use hafen_agent_runner::AnnounceTo;
 use hafen_sys::{Announcement, boot_id, closed_folder, lock_file, process_status};
 use rustix::fs::{FallocateFlags, FlockOperation, fallocate, flock};
 
-use crate::state::{JOURNAL_FORMAT, JournalState, Record};
+use crate::state::{JOURNAL_FORMAT, JournalState, JournalRecord};
 
 /// Disk space that is reserved for the journal.
 const RESERVE_BYTES: u64 = 256 * 1024;
@@ -88,11 +88,11 @@ pub fn replay(bytes: &[u8], boot: &str) -> Replay {
     let mut dated = false;
     for line in bytes.split_inclusive(|byte| *byte == b'\n').filter_map(|line| line.strip_suffix(b"\n")) {
         match serde_json::from_slice(line) {
-            Ok(Record::Header { boot: other, format, .. }) if other != boot || format != JOURNAL_FORMAT => {
+            Ok(JournalRecord::Header { boot: other, format, .. }) if other != boot || format != JOURNAL_FORMAT => {
                 return Replay::default();
             }
             Ok(record) => {
-                dated |= matches!(record, Record::Header { .. });
+                dated |= matches!(record, JournalRecord::Header { .. });
                 replay.state.apply(&record);
             }
             Err(_) => replay.records_lost += 1,
@@ -131,7 +131,7 @@ impl Journal {
     }
 
     /// Appends a record. A partial write is rolled back.
-    pub fn append(&mut self, record: &Record) -> io::Result<()> {
+    pub fn append(&mut self, record: &JournalRecord) -> io::Result<()> {
         let mut line = serde_json::to_vec(record)?;
         line.push(b'\n');
         let before = self.file.metadata()?.len();
@@ -228,10 +228,10 @@ mod tests {
         };
         let (pid, start_time_ticks) = (77, 99);
         let mut records = JournalState::default().to_records("boot");
-        records.push(Record::Accepted { call_id: 1, operation: operation.clone() });
-        records.push(Record::Started { run: 1, call_id: 1, pid, start_time_ticks });
-        records.push(Record::Accepted { call_id: 2, operation });
-        records.push(Record::Acknowledged { sequence: 5 });
+        records.push(JournalRecord::Accepted { call_id: 1, operation: operation.clone() });
+        records.push(JournalRecord::Started { run: 1, call_id: 1, pid, start_time_ticks });
+        records.push(JournalRecord::Accepted { call_id: 2, operation });
+        records.push(JournalRecord::Acknowledged { sequence: 5 });
         let lines = records.iter().map(|record| serde_json::to_string(record).expect("JSON") + "\n");
         lines.collect::<String>().into_bytes()
     }

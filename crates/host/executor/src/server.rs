@@ -30,7 +30,7 @@ use crate::journal::Journal;
 use crate::recovery::end_left_processes;
 use crate::state::AgentRun;
 use crate::surroundings::{adopted_children, is_allowed, is_shutting_down, listen};
-use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, Request};
+use crate::wire::{End, ExecutorEvent, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, ExecutorRequest};
 
 /// A fatal error of the executor.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +63,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
     if let Err(error) = journal.compact(engine.state()) {
         warn!(%error, "the journal could not be rewritten");
     }
-    let welcome = Event::Welcome {
+    let welcome = ExecutorEvent::Welcome {
         protocol: PROTOCOL_VERSION,
         executor_pid: std::process::id(),
         boot_id: boot_id()?,
@@ -135,13 +135,13 @@ struct Shell {
     journal: Journal,
     agents: Agents,
     clock: Clock,
-    welcome: Event,
+    welcome: ExecutorEvent,
     ended: mpsc::UnboundedSender<Completion>,
     daemon: Option<DaemonConnection>,
     /// Children that a task here waits for. All other children are adopted orphans.
     own: BTreeSet<u32>,
     metadata_runs: usize,
-    /// Whether the daemon knows [`Event::Starts`].
+    /// Whether the daemon knows [`ExecutorEvent::Starts`].
     hears_of_starts: bool,
 }
 
@@ -202,7 +202,7 @@ impl Shell {
                         return Ok(());
                     }
                     info!("shutdown requested, waiting for running operations");
-                    self.feed(Input::Request(Request::Shutdown));
+                    self.feed(Input::Request(ExecutorRequest::Shutdown));
                 }
                 () = until(due) => self.feed(Input::Timeout),
             }
@@ -225,7 +225,7 @@ impl Shell {
         if self.hears_of_starts {
             let lasting = self.guard.refusal().filter(|refusal| refusal.lasting);
             let refused = lasting.map(|refusal| refusal.reason.clone());
-            self.send_event(&Event::Starts { refused });
+            self.send_event(&ExecutorEvent::Starts { refused });
         }
     }
 
@@ -258,10 +258,10 @@ impl Shell {
                 before.map(|before| before.id)
             }
             Incoming::Request(id, request) if self.daemon.as_ref().is_some_and(|daemon| daemon.id == id) => {
-                self.daemon_speaks(matches!(request, Request::Report { .. }));
+                self.daemon_speaks(matches!(request, ExecutorRequest::Report { .. }));
                 match request {
-                    Request::Metadata { request_id, agent } => self.start_metadata(id, request_id, &agent),
-                    Request::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms } => {
+                    ExecutorRequest::Metadata { request_id, agent } => self.start_metadata(id, request_id, &agent),
+                    ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms } => {
                         self.reported(allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms);
                     }
                     request => self.feed(Input::Request(request)),
@@ -290,7 +290,7 @@ impl Shell {
         }
     }
 
-    fn send_event(&mut self, event: &Event) {
+    fn send_event(&mut self, event: &ExecutorEvent) {
         if let Some(daemon) = &self.daemon
             && let Err(error) = daemon.send(event)
         {
@@ -405,7 +405,7 @@ impl Shell {
     fn start_metadata(&mut self, connection: u64, request_id: u64, agent: &hafen_agent_runner::AgentName) {
         if self.metadata_runs >= METADATA_RUNS_LIMIT {
             let outcome = Err("too many agents are asked for their metadata at the same time".to_owned());
-            return self.send_event(&Event::Metadata { request_id, outcome });
+            return self.send_event(&ExecutorEvent::Metadata { request_id, outcome });
         }
         let ended = self.ended.clone();
         match self.agents.start_metadata(agent) {
@@ -420,7 +420,7 @@ impl Shell {
             }
             Err(not_started) => {
                 let outcome = metadata_of(agent, not_started.outcome).map_err(|error| error.to_string());
-                self.send_event(&Event::Metadata { request_id, outcome });
+                self.send_event(&ExecutorEvent::Metadata { request_id, outcome });
             }
         }
     }
@@ -442,7 +442,7 @@ impl Shell {
                 self.own.retain(|own| Some(*own) != pid);
                 self.metadata_runs -= 1;
                 if self.daemon.as_ref().is_some_and(|daemon| daemon.id == connection) {
-                    self.send_event(&Event::Metadata { request_id, outcome });
+                    self.send_event(&ExecutorEvent::Metadata { request_id, outcome });
                 }
             }
         }

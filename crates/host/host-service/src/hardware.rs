@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use hafen_operations::hypervisor::{HypervisorFacts, Offer};
+use hafen_operations::hypervisor::{HypervisorFacts, HostSupport};
 
 use crate::xl;
 
@@ -67,16 +67,16 @@ pub(crate) fn has_numa_node(number: u32) -> Result<bool, String> {
         || of_xen.unwrap_or_else(|| Path::new(&format!("/sys/devices/system/node/node{number}")).exists()))
 }
 
-pub(crate) fn cpu_offer() -> Offer {
+pub(crate) fn cpu_offer() -> HostSupport {
     let all = text("/proc/cpuinfo");
     let field = |name| all.lines().find(|line| line.starts_with(name)).and_then(|line| line.split_once(':'));
     let words = |name| field(name).into_iter().flat_map(|(_, value)| value.split_whitespace());
     let flags =
         words("flags").filter(|flag| GUEST_FLAGS.split_whitespace().any(|start| flag.starts_with(start)));
     let more = words("flags").filter(|flag| MORE_GUEST_FLAGS.split_whitespace().any(|name| name == *flag));
-    Offer {
+    HostSupport {
         identity: words("vendor_id").chain(flags).collect::<Vec<_>>().join(" "),
         more_features: Some(more.map(str::to_owned).collect()),
-        ..Offer::default()
+        ..HostSupport::default()
     }
 }

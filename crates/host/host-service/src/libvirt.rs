@@ -6,10 +6,10 @@ use hafen_api::ConsoleKind;
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Document, Element};
 use hafen_hypervisor::libvirt::client::{Client, Domain, SOCKET, XML_DEFINED, XML_LIVE, XML_MIGRATABLE};
-use hafen_hypervisor::libvirt::identity::Identity;
+use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::DomainState;
 use hafen_hypervisor::libvirt::wire::CallError;
-use hafen_hypervisor::libvirt::{Driver, disks, qemu};
+use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu};
 use hafen_hypervisor::xen::xl::is_no_xen_host;
 use hafen_operations::hypervisor::{ReportedVm, identities};
 use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hardware, Hypervisor, ChangeScope, keeping_tpm_state};
@@ -28,12 +28,12 @@ pub(crate) fn connections() -> Result<Vec<(Hypervisor, Libvirt)>, String> {
         return Ok(Vec::new());
     }
     let mut all = Vec::new();
-    let xen = (!is_no_xen_host()).then_some((Hypervisor::LibvirtXen, Driver::Xen));
-    for (hypervisor, driver) in [(Hypervisor::Kvm, Driver::Qemu)].into_iter().chain(xen) {
+    let xen = (!is_no_xen_host()).then_some((Hypervisor::LibvirtXen, LibvirtDriver::Xen));
+    for (hypervisor, driver) in [(Hypervisor::Kvm, LibvirtDriver::Qemu)].into_iter().chain(xen) {
         match Client::open(driver.uri(), deadline()) {
             Ok(client) => all.push((hypervisor, Libvirt(client))),
             // That driver is not installed.
-            Err(CallError::Refused { .. }) if driver == Driver::Xen || !qemu::has_records() => {}
+            Err(CallError::Refused { .. }) if driver == LibvirtDriver::Xen || !qemu::has_records() => {}
             Err(error) => return Err(error.into()),
         }
     }
@@ -42,12 +42,12 @@ pub(crate) fn connections() -> Result<Vec<(Hypervisor, Libvirt)>, String> {
 
 impl Libvirt {
     pub(crate) fn of(vm: &VmDefinition) -> Result<Self, String> {
-        let driver = if vm.hypervisor == Hypervisor::Kvm { Driver::Qemu } else { Driver::Xen };
+        let driver = if vm.hypervisor == Hypervisor::Kvm { LibvirtDriver::Qemu } else { LibvirtDriver::Xen };
         Ok(Self(Client::open(driver.uri(), deadline())?))
     }
 
     fn find(&mut self, name: &str) -> Result<Option<Domain>, String> {
-        Ok(self.0.find(&Identity { name: name.to_owned(), uuid: None })?)
+        Ok(self.0.find(&DomainIdentity { name: name.to_owned(), uuid: None })?)
     }
 
     /// Returns a domain's XML, or `None` if it is not running.
@@ -94,7 +94,7 @@ impl Libvirt {
 
     /// Returns the reason why a running domain cannot migrate at the moment.
     fn why_busy(&mut self, domain: &Domain) -> Option<String> {
-        let has_job = || disks::has_block_job(&Identity { name: domain.name.clone(), uuid: None });
+        let has_job = || disks::has_block_job(&DomainIdentity { name: domain.name.clone(), uuid: None });
         let why = match self.0.has_snapshots(domain) {
             true => {
                 "libvirt has snapshots of it. `virsh snapshot-delete` removes one; with --metadata its data stays"
@@ -171,7 +171,7 @@ impl Libvirt {
 
 /// Returns a resource's console, or `None` if libvirt does not run it on this host.
 pub(crate) fn console(resource: &str, kind: ConsoleKind) -> Result<Option<Endpoint>, String> {
-    let Some(identity) = Identity::noted(resource) else { return Ok(None) };
+    let Some(identity) = DomainIdentity::noted(resource) else { return Ok(None) };
     for (_, mut libvirt) in connections()? {
         let Some(domain) = libvirt.0.find(&identity)? else { continue };
         let Some(xml) = libvirt.live_xml(&domain, XML_LIVE)? else { continue };

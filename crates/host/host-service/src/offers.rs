@@ -12,7 +12,7 @@ use hafen_cib::{Document, Element};
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::{images, program};
-use hafen_operations::hypervisor::{INCOMPATIBLE_CPU, Offer, Part};
+use hafen_operations::hypervisor::{INCOMPATIBLE_CPU, HostSupport, Part};
 use hafen_vm_config::{XlConfig, format_mib};
 use hafen_vm_definition::{Requirement, PathRole};
 
@@ -28,7 +28,7 @@ const XL_CONF: &str = "/etc/xen/xl.conf";
 const MISSING: &str = "is missing";
 
 /// Checks one requirement. `all` has every requirement of the same request.
-pub(crate) fn offer(need: &Requirement, all: &[Requirement], marks: &[String], files: &Files) -> Result<Offer, String> {
+pub(crate) fn offer(need: &Requirement, all: &[Requirement], marks: &[String], files: &Files) -> Result<HostSupport, String> {
     let lists =
         |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
     let (is_met, otherwise) = match need {
@@ -77,7 +77,7 @@ pub(crate) fn offer(need: &Requirement, all: &[Requirement], marks: &[String], f
         Requirement::HugePages(size_kib, mib) => {
             let reserved = hardware::huge_pages_mib(*size_kib);
             let lack = || format!("has {}, and the VM needs {}", format_mib(reserved), format_mib(*mib));
-            return (reserved >= *mib).then(Offer::default).ok_or_else(lack);
+            return (reserved >= *mib).then(HostSupport::default).ok_or_else(lack);
         }
         Requirement::CpuNumber(number) => (hardware::has_cpu(*number)?, MISSING),
         Requirement::NumaNode(number) => (hardware::has_numa_node(*number)?, MISSING),
@@ -94,7 +94,7 @@ pub(crate) fn offer(need: &Requirement, all: &[Requirement], marks: &[String], f
         }
         Requirement::XenHvm => (crate::xl::facts()?.is_some_and(|facts| facts.has_hardware), MISSING),
     };
-    if is_met { Ok(Offer::default()) } else { Err(otherwise.to_owned()) }
+    if is_met { Ok(HostSupport::default()) } else { Err(otherwise.to_owned()) }
 }
 
 fn has_link(name: &str) -> bool {
@@ -102,13 +102,13 @@ fn has_link(name: &str) -> bool {
     all.lines().any(|line| line.split_once(':').is_some_and(|(one, _)| one.trim() == name))
 }
 
-fn default_bridge() -> Result<Offer, String> {
+fn default_bridge() -> Result<HostSupport, String> {
     let conf = XlConfig::parse(&fs::read_to_string(XL_CONF).unwrap_or_default());
     let name = conf.value("vif.default.bridge").or(conf.value("defaultbridge")).unwrap_or("xenbr0");
     let is_routed = conf
         .value("vif.default.script")
         .is_some_and(|script| script.ends_with("vif-route") || script.ends_with("vif-nat"));
-    (is_routed || has_link(name)).then(Offer::default).ok_or_else(|| format!("({name}) {MISSING}"))
+    (is_routed || has_link(name)).then(HostSupport::default).ok_or_else(|| format!("({name}) {MISSING}"))
 }
 
 /// Returns libvirt's domain capabilities for this platform, or `None` if it is not available.
@@ -167,10 +167,10 @@ fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String>
     Ok(Part { path: path.display().to_string(), place: place(path, marks).map_err(failed)?, content })
 }
 
-fn of_path(role: PathRole, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
+fn of_path(role: PathRole, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<HostSupport, String> {
     let real = real(path).map_err(unusable)?;
     let found = fs::metadata(&real).map_err(unusable)?;
-    let mut offer = Offer { path: real.display().to_string(), ..Offer::default() };
+    let mut offer = HostSupport { path: real.display().to_string(), ..HostSupport::default() };
     match role {
         PathRole::Iso | PathRole::File | PathRole::Base if found.is_dir() => return Err("is a folder".to_owned()),
         PathRole::Uefi | PathRole::Tpm | PathRole::Folder | PathRole::OwnFolder if !found.is_dir() => {
@@ -191,12 +191,12 @@ fn of_path(role: PathRole, path: &str, is_qcow: bool, marks: &[String], files: &
         return Ok(offer);
     }
     offer.identity = place(&real, marks).map_err(unusable)?;
-    let Some(folder) = marked_folder(&real) else { return Ok(Offer { format: "raw".to_owned(), ..offer }) };
+    let Some(folder) = marked_folder(&real) else { return Ok(HostSupport { format: "raw".to_owned(), ..offer }) };
     if let Some(error) = files.why_unmarked(folder) {
         return Err(format!("cannot be written ({error})"));
     }
     let kind = rustix::fs::statfs(&real).map_err(|error| unusable(error.into()))?.f_type;
-    Ok(Offer {
+    Ok(HostSupport {
         format: if found.is_dir() { "folder" } else { images::format(&real).map_err(unusable)? }.to_owned(),
         looks_local: !SHARED_FILE_SYSTEMS.contains(&(kind as u32)),
         ..offer

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use hafen_operations::hypervisor::Offer;
+use hafen_operations::hypervisor::HostSupport;
 use hafen_storage::drbd::pool::Volume;
-use hafen_storage::volumes::{Lock, change, extend, is_pool, lvm, named, zero};
+use hafen_storage::volumes::{LockMode, change, extend, is_pool, lvm, named, zero};
 use hafen_system::HostError;
 use hafen_vm_config::format_mib;
 
@@ -35,9 +35,9 @@ fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
 }
 
 /// Checks a pool or one of its volumes, which need not be active here. Returns `None` for any other path.
-pub(crate) fn offer(path: &str) -> Option<Result<Offer, String>> {
+pub(crate) fn offer(path: &str) -> Option<Result<HostSupport, String>> {
     if path.strip_prefix("/dev/").is_some_and(is_pool) {
-        return Some(Ok(Offer::default()));
+        return Some(Ok(HostSupport::default()));
     }
     let volume = named(path)?;
     let identity = match Volume::of(&volume) {
@@ -45,7 +45,7 @@ pub(crate) fn offer(path: &str) -> Option<Result<Offer, String>> {
         None => run(&["lvs", "--noheadings", "-o", "lv_uuid", &volume]).ok(),
     };
     let identity = identity.ok_or_else(|| "is missing".to_owned());
-    Some(identity.map(|identity| Offer { identity, format: "raw".to_owned(), ..Offer::default() }))
+    Some(identity.map(|identity| HostSupport { identity, format: "raw".to_owned(), ..HostSupport::default() }))
 }
 
 /// A guard that keeps a volume active on this host, and deactivates it when dropped.
@@ -55,7 +55,7 @@ impl ActivationGuard {
     /// Activates a volume exclusively. Does nothing for other paths, or for a volume that is already active.
     pub(crate) fn of(path: &str) -> Result<Self, String> {
         let volume = named(path).filter(|_| !Path::new(path).exists());
-        error_as_text(change(Some(Lock::Exclusive), volume.as_slice()))?;
+        error_as_text(change(Some(LockMode::Exclusive), volume.as_slice()))?;
         Ok(Self(volume))
     }
 }

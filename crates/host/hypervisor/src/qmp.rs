@@ -75,7 +75,7 @@ pub fn connect(path: &Path, deadline: Deadline) -> io::Result<UnixStream> {
 
 /// An event that QEMU reported.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Event {
+pub struct QmpEvent {
     /// The event's name, such as `SHUTDOWN`.
     pub name: String,
     pub data: Value,
@@ -86,7 +86,7 @@ pub struct Event {
 pub struct Qmp {
     stream: UnixStream,
     received: Vec<u8>,
-    events: VecDeque<Event>,
+    events: VecDeque<QmpEvent>,
 }
 
 impl Qmp {
@@ -140,7 +140,7 @@ impl Qmp {
     }
 
     /// Returns the next event. Fails with `TimedOut` if none arrives before the deadline.
-    pub fn next_event(&mut self, deadline: Deadline) -> Result<Event, QmpError> {
+    pub fn next_event(&mut self, deadline: Deadline) -> Result<QmpEvent, QmpError> {
         loop {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
@@ -158,7 +158,7 @@ impl Qmp {
             self.events.pop_front();
         }
         let data = message.get_mut("data").map(Value::take).unwrap_or_default();
-        self.events.push_back(Event { name, data });
+        self.events.push_back(QmpEvent { name, data });
     }
 
     fn receive(&mut self, deadline: Deadline) -> Result<Value, QmpError> {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use hafen_system::services::{self, Manager, Service};
+use hafen_system::services::{self, ServiceManager, Service};
 use hafen_system::{Host, HostError, Paths, disk};
 
 use crate::settings::LIBVIRTD_CONF;
@@ -34,7 +34,7 @@ pub(super) fn is_installed(paths: &Paths) -> bool {
 }
 
 pub(super) fn has_systemd(host: &Host) -> bool {
-    *host.services.manager() == Manager::Systemd
+    *host.services.manager() == ServiceManager::Systemd
 }
 
 pub(super) fn systemctl(arguments: &[&str]) -> Result<(), HostError> {

@@ -22,7 +22,7 @@ use hafen_peer::token::TokenStore;
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Code, Host, HostError, Kind, disk, roster};
+use hafen_system::{Code, Host, HostError, FailureClass, disk, roster};
 
 use crate::running::{self, WaitScope};
 use crate::synced_files;
@@ -305,7 +305,7 @@ fn all_must_answer(name: &str, error: &HostError) -> HostError {
         other => (other.code(), other.to_string()),
     };
     HostError::Refused {
-        kind: if error.kind() == Kind::Unreachable { Kind::Unreachable } else { Kind::State },
+        kind: if error.kind() == FailureClass::Unreachable { FailureClass::Unreachable } else { FailureClass::State },
         code,
         what: format!("{name} must know of the change, and does not answer: {why}"),
         hint: format!(

@@ -11,11 +11,11 @@ use hafen_peer::token::{LIFETIME_SECONDS_DEFAULT, Token, TokenStore};
 use hafen_system::corosync_conf::{self, CorosyncConf, Item, NodeEntry, Section};
 use hafen_system::host::{check_name, parse_conf};
 use hafen_system::network::{self, InterfaceAddress, resolve};
-use hafen_system::services::{Manager, Service};
+use hafen_system::services::{ServiceManager, Service};
 use hafen_system::{Host, HostError, clock, disk};
 
 use crate::fencing::{DELAY_SECONDS_DEFAULT, Device, escape};
-use crate::pending::{Operation, Pending, put_store_aside};
+use crate::pending::{SetupCommand, Pending, put_store_aside};
 use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
 use crate::timing::{self, DETECTION_MS_DEFAULT};
@@ -73,7 +73,7 @@ pub struct InitReport {
 /// daemon does not start, the files stay, and the next call continues.
 pub fn init(host: &Host, options: &InitOptions) -> Result<InitReport, HostError> {
     let _lock = host.lock()?;
-    let pending = interrupted(host, Operation::Init)?;
+    let pending = interrupted(host, SetupCommand::Init)?;
     let mut notes = Vec::new();
     if pending.is_none() {
         match Membership::of(host)? {
@@ -82,7 +82,7 @@ pub fn init(host: &Host, options: &InitOptions) -> Result<InitReport, HostError>
             Membership::Ours { conf, .. } => return again(host, options, &conf),
         }
     }
-    if *host.services.manager() == Manager::Nobody {
+    if *host.services.manager() == ServiceManager::Nobody {
         // This fails without a service manager, before anything is changed.
         host.services.runs(Service::Corosync)?;
     }
@@ -173,7 +173,7 @@ fn begin(host: &Host, options: &InitOptions, notes: &mut Vec<String>) -> Result<
     if encrypted {
         files.push(("/etc/corosync/authkey", &authkey, 0o400));
     }
-    Pending::begin(&host.paths, Operation::Init, &files)
+    Pending::begin(&host.paths, SetupCommand::Init, &files)
 }
 
 /// Returns a host's certificates and keys as files: path, content and mode.

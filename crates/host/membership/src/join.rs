@@ -13,16 +13,16 @@ use std::time::{Duration, Instant};
 use hafen_peer::pki::{self, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome};
 use hafen_peer::token::Token;
-use hafen_peer::{Connecting, Credentials, PeerAccess, PeerClient};
+use hafen_peer::{PeerAddress, Credentials, PeerAccess, PeerClient};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::host::{check_name, parse_conf};
 use hafen_system::network::resolve;
 use hafen_system::roster::{self, Roster};
-use hafen_system::services::{Manager, Service};
-use hafen_system::{Code, Host, HostError, Kind, PEER_PORT_DEFAULT, disk};
+use hafen_system::services::{ServiceManager, Service};
+use hafen_system::{Code, Host, HostError, FailureClass, PEER_PORT_DEFAULT, disk};
 
 use crate::init::daemon_json;
-use crate::pending::{Operation, Pending, put_store_aside};
+use crate::pending::{SetupCommand, Pending, put_store_aside};
 use crate::rejoin::{self, MembershipStatus};
 use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
@@ -73,7 +73,7 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError>
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
     check_name(&host.name)?;
-    let pending = interrupted(host, Operation::Join)?;
+    let pending = interrupted(host, SetupCommand::Join)?;
     let mut notes = JoinNotes::default();
     if pending.is_none() {
         match Membership::of(host)? {
@@ -86,7 +86,7 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError>
     } else {
         notes.lines.push("an earlier 'hafen join' was interrupted; it is completed".to_owned());
     }
-    if *host.services.manager() == Manager::Nobody {
+    if *host.services.manager() == ServiceManager::Nobody {
         host.services.runs(Service::Corosync)?;
     }
     if let Some(pending) = pending
@@ -108,7 +108,7 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError>
     if let Err(error) = asking.ask(client, &mut pending, &mut notes) {
         // After a definite refusal, nothing has changed in the cluster. After any other error, the next run retries with the same
         // key.
-        if !maybe_member && matches!(error.kind(), Kind::Input | Kind::State | Kind::Conflict) {
+        if !maybe_member && matches!(error.kind(), FailureClass::Input | FailureClass::State | FailureClass::Conflict) {
             pending.forget()?;
         }
         return Err(error);
@@ -155,7 +155,7 @@ fn is_removed(host: &Host, options: &JoinOptions, token: &Token) -> Result<bool,
     let (name, port) = split_port(&options.host)?;
     let credentials = host.credentials()?;
     for address in resolve(&name, port)? {
-        let to = Connecting { id: token.issuer, name: name.clone(), address };
+        let to = PeerAddress { id: token.issuer, name: name.clone(), address };
         let asked = PeerClient::connect(&credentials, &to)
             .and_then(|mut client| client.ask(&PeerRequest::Hello, TIMEOUT));
         match asked {
@@ -217,7 +217,7 @@ fn come_back(host: &Host, options: &JoinOptions, token: &Token, conf: &CorosyncC
         }
         Ok(JoinReply::Renewed { .. }) => Ok(false),
         Ok(_) => Err(client.unexpected()),
-        Err(HostError::Refused { kind: Kind::Conflict, .. }) => Ok(false),
+        Err(HostError::Refused { kind: FailureClass::Conflict, .. }) => Ok(false),
         // A release that does not understand this request has never renewed its certificates.
         Err(error) if error.code() == Code::UnknownRequest => Ok(false),
         Err(error) => Err(error),
@@ -246,7 +246,7 @@ fn begin(host: &Host) -> Result<Pending, HostError> {
     let request = key.request(&host.name)?;
     let files: [(&str, &[u8], u32); 2] =
         [(KEY, key.key_pem().as_bytes(), 0o600), (REQUEST, request.as_bytes(), 0o600)];
-    Pending::begin(&host.paths, Operation::Join, &files)
+    Pending::begin(&host.paths, SetupCommand::Join, &files)
 }
 
 /// Context of a join request.
@@ -338,7 +338,7 @@ fn already_admitted(
     let stored = pending.stored(CERTIFICATE);
     let credentials = Credentials::load(stored.parent().unwrap_or(&stored))?;
     for address in addresses {
-        let to = Connecting { id: token.issuer, name: name.to_owned(), address: *address };
+        let to = PeerAddress { id: token.issuer, name: name.to_owned(), address: *address };
         let Ok(mut client) = PeerClient::connect(&credentials, &to) else { continue };
         let Ok(PeerReply::Configuration { text, .. }) = client.ask(&PeerRequest::Configuration, TIMEOUT)
         else {

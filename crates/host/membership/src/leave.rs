@@ -22,7 +22,7 @@ use hafen_scheduler::unmanaged_on;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
 use hafen_system::services::Service;
-use hafen_system::{Code, Host, HostError, Kind, clock, disk, roster};
+use hafen_system::{Code, Host, HostError, FailureClass, clock, disk, roster};
 
 use crate::pending::{Pending, put_store_aside, replaced};
 use crate::running::WaitScope;
@@ -385,7 +385,7 @@ fn reachable(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result
 
 /// Whether the error means that the other host has certificates of another CA, which was renewed without this host.
 fn is_unknown_there(error: &HostError) -> bool {
-    error.kind() == Kind::Input || error.code() == Code::OtherAuthority
+    error.kind() == FailureClass::Input || error.code() == Code::OtherAuthority
 }
 
 /// Returns the other hosts that are not off.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hafen_client::Client;
 use hafen_peer::PeerAccess;
 use hafen_peer::request::{PeerReply, PeerRequest};
-use hafen_system::corosync_conf::{CorosyncConf, LINKS_MAXIMUM, Transport};
+use hafen_system::corosync_conf::{CorosyncConf, LINKS_MAXIMUM, TotemTransport};
 use hafen_system::{Host, HostError, network};
 
 use crate::change;
@@ -80,7 +80,7 @@ fn refuse_running_dlm(host: &Host) -> Result<(), HostError> {
 pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result<AddedLink, HostError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
-    if conf.transport() != Ok(Transport::Knet) {
+    if conf.transport() != Ok(TotemTransport::Knet) {
         return Err(HostError::state(
             "the transport of this cluster has one link",
             "Only knet has more: it is chosen when a cluster begins",

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_peer::request::facts::LinkMeasure;
-use hafen_peer::request::{ECHOES_MAXIMUM, PeerReply, PeerRequest, TARGETS_MAXIMUM, Target};
+use hafen_peer::request::{ECHOES_MAXIMUM, PeerReply, PeerRequest, TARGETS_MAXIMUM, LinkTarget};
 use hafen_peer::{Credentials, PeerAccess, PeerClient, ask_all};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{Host, HostError};
@@ -21,7 +21,7 @@ const ECHO_TIMEOUT: Duration = Duration::from_secs(5);
 const AT_A_TIME: usize = 16;
 
 /// Measures this host's links to others.
-pub fn measure(host: &Host, credentials: &Credentials, targets: &[Target], echoes: u32) -> Vec<LinkMeasure> {
+pub fn measure(host: &Host, credentials: &Credentials, targets: &[LinkTarget], echoes: u32) -> Vec<LinkMeasure> {
     let echoes = echoes.clamp(1, ECHOES_MAXIMUM);
     let targets = &targets[..targets.len().min(TARGETS_MAXIMUM)];
     let mut measures = Vec::with_capacity(targets.len());
@@ -37,7 +37,7 @@ pub fn measure(host: &Host, credentials: &Credentials, targets: &[Target], echoe
     measures
 }
 
-fn measure_one(host: &Host, credentials: &Credentials, target: &Target, echoes: u32) -> LinkMeasure {
+fn measure_one(host: &Host, credentials: &Credentials, target: &LinkTarget, echoes: u32) -> LinkMeasure {
     let mut times = Vec::new();
     let failure = echo(credentials, target, echoes, &mut times).err().map(|error| match error {
         HostError::Refused { what, .. } => what,
@@ -58,7 +58,7 @@ fn measure_one(host: &Host, credentials: &Credentials, target: &Target, echoes: 
 
 fn echo(
     credentials: &Credentials,
-    target: &Target,
+    target: &LinkTarget,
     echoes: u32,
     times: &mut Vec<u64>,
 ) -> Result<(), HostError> {
@@ -93,7 +93,7 @@ pub fn measure_all(
         targets.extend(host.targets(node)?);
     }
     let timeout = Duration::from_secs(60) + (PAUSE + Duration::from_millis(200)) * echoes;
-    let own: Vec<Target> = targets.iter().filter(|target| target.name != host.name).cloned().collect();
+    let own: Vec<LinkTarget> = targets.iter().filter(|target| target.name != host.name).cloned().collect();
     thread::scope(|scope| {
         let here = scope.spawn(|| measure(host, credentials, &own, echoes));
         let asked: Vec<_> = host

@@ -14,11 +14,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::StatusReport;
-use hafen_peer::request::{Offer, PeerReply, PeerRequest, Target};
+use hafen_peer::request::{ConfigOffer, PeerReply, PeerRequest, LinkTarget};
 use hafen_peer::{Credentials, PEER_ALPN, PeerAccess, PeerClient};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Code, Host, HostError, Kind, Paths, clock, disk, roster};
+use hafen_system::{Code, Host, HostError, FailureClass, Paths, clock, disk, roster};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +47,7 @@ const UNAWARE_PATH: &str = "/var/lib/hafen/unaware-hosts.json";
 pub struct ReceivedOffer {
     /// The sender's node ID.
     pub(crate) from: u32,
-    pub(crate) offer: Offer,
+    pub(crate) offer: ConfigOffer,
 }
 
 impl ReceivedOffer {
@@ -84,7 +84,7 @@ pub fn pending(paths: &Paths) -> Option<ReceivedOffer> {
 ///
 /// # Errors
 /// When the offer is invalid or of another cluster, or cannot be stored.
-pub fn receive(host: &Host, from: u32, offer: Offer) -> Result<(), HostError> {
+pub fn receive(host: &Host, from: u32, offer: ConfigOffer) -> Result<(), HostError> {
     // Offers arrive from all hosts and over all links at once.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
@@ -144,7 +144,7 @@ pub(crate) fn unaware_peers(paths: &Paths) -> BTreeSet<String> {
 /// Sends this host's offers, and remembers which hosts have replied.
 #[derive(Debug, Default)]
 pub struct Sender {
-    offer: Option<Offer>,
+    offer: Option<ConfigOffer>,
     /// The time at which each host replied to that offer, by node ID.
     replied: BTreeMap<u32, Instant>,
 }
@@ -156,7 +156,7 @@ impl Sender {
     /// When this host's certificate cannot be read, or its records cannot be written.
     pub fn send(&mut self, host: &Host) -> Result<(), HostError> {
         let Some(roster) = roster::now(&host.paths) else { return Ok(()) };
-        let offer = agreed_text(host).map(|text| Offer {
+        let offer = agreed_text(host).map(|text| ConfigOffer {
             text,
             highest_id: roster.highest_id,
             removed: roster.removed.clone(),
@@ -181,7 +181,7 @@ impl Sender {
         let mut still_unaware = unaware.clone();
         for (target, reply) in send_to_all(host, &host.credentials()?, &due, &members, offer.as_ref()) {
             match reply {
-                Err(error) if matches!(error.kind(), Kind::Unreachable | Kind::System) => continue,
+                Err(error) if matches!(error.kind(), FailureClass::Unreachable | FailureClass::System) => continue,
                 Err(error) if error.code().is_not_a_member() || error.code() == Code::OtherAuthority => {}
                 // An earlier version of hafen refuses the request as unknown, but only if the sender is a member.
                 _ => drop(still_unaware.remove(&target.name)),
@@ -203,9 +203,9 @@ fn send_to_all(
     credentials: &Credentials,
     nodes: &[NodeEntry],
     members: &BTreeSet<u32>,
-    offer: Option<&Offer>,
-) -> Vec<(Target, Result<PeerReply, HostError>)> {
-    let send = |to: &Target| {
+    offer: Option<&ConfigOffer>,
+) -> Vec<(LinkTarget, Result<PeerReply, HostError>)> {
+    let send = |to: &LinkTarget| {
         let mut offer = offer.cloned();
         let of_removed = offer.as_mut().filter(|_| !members.contains(&to.id));
         let retired = of_removed.map(|offer| std::mem::take(&mut offer.retired)).unwrap_or_default();

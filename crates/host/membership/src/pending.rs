@@ -15,7 +15,7 @@ const MANIFEST: &str = "manifest.json";
 /// The command that began a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Operation {
+pub enum SetupCommand {
     /// `hafen init`
     Init,
     /// `hafen join`
@@ -24,7 +24,7 @@ pub enum Operation {
     SwitchOver,
 }
 
-impl std::fmt::Display for Operation {
+impl std::fmt::Display for SetupCommand {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str(match self {
             Self::Init => "hafen init",
@@ -37,7 +37,7 @@ impl std::fmt::Display for Operation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Manifest {
-    operation: Operation,
+    operation: SetupCommand,
     files: Vec<Entry>,
 }
 
@@ -58,7 +58,7 @@ pub struct Pending {
 
 impl Pending {
     /// Returns the command that began the pending change, if any. Changes nothing.
-    pub(crate) fn begun(paths: &Paths) -> Option<Operation> {
+    pub(crate) fn begun(paths: &Paths) -> Option<SetupCommand> {
         let bytes = disk::read_optional(&paths.pending_dir().join(MANIFEST)).ok()??;
         serde_json::from_slice(&bytes).ok().map(|manifest: Manifest| manifest.operation)
     }
@@ -88,7 +88,7 @@ impl Pending {
     /// The files cannot be staged. No change is pending then.
     pub fn begin(
         paths: &Paths,
-        operation: Operation,
+        operation: SetupCommand,
         files: &[(&str, &[u8], u32)],
     ) -> Result<Self, HostError> {
         let staging = paths.staging_dir();
@@ -106,7 +106,7 @@ impl Pending {
         Ok(Self { paths: paths.clone(), manifest })
     }
 
-    pub(crate) fn operation(&self) -> Operation {
+    pub(crate) fn operation(&self) -> SetupCommand {
         self.manifest.operation
     }
 
@@ -270,7 +270,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let paths = Paths::new(folder.path());
         write(&paths, "/etc/a", "old");
-        Pending::begin(&paths, Operation::Init, &FILES).unwrap();
+        Pending::begin(&paths, SetupCommand::Init, &FILES).unwrap();
         assert_eq!(text(&paths, "/etc/a").as_deref(), Some("old"), "nothing is in place yet");
         // Resume, as a later process would.
         let pending = Pending::load(&paths).unwrap().expect("it is known");
@@ -289,7 +289,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let paths = Paths::new(folder.path());
         write(&paths, "/etc/a", "old");
-        let pending = Pending::begin(&paths, Operation::Join, &FILES).unwrap();
+        let pending = Pending::begin(&paths, SetupCommand::Join, &FILES).unwrap();
         pending.install().unwrap();
         pending.roll_back().unwrap();
         assert_eq!(text(&paths, "/etc/a").as_deref(), Some("old"));

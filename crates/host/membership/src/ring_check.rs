@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use hafen_cib::Cib;
 use hafen_client::{Client, ClientError};
-use hafen_peer::request::facts::Facts;
+use hafen_peer::request::facts::HostFacts;
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{PeerAccess, ask_all};
 use hafen_system::corosync_conf::NodeEntry;
@@ -158,12 +158,12 @@ fn obstacle(host: &Host) -> Result<Option<String>, HostError> {
 
 /// Returns the reason why this host must stay out, if any, from the facts of the reachable hosts and the list of unreachable
 /// ones.
-fn judge(own: u32, reached: &[Facts], unreached: &[NodeEntry]) -> Option<String> {
-    let connected = |facts: &Facts, id: u32| {
+fn judge(own: u32, reached: &[HostFacts], unreached: &[NodeEntry]) -> Option<String> {
+    let connected = |facts: &HostFacts, id: u32| {
         facts.ring_members.contains(&id)
             || facts.check.links.iter().any(|link| link.to == id && link.connected)
     };
-    let quorate: Vec<&Facts> = reached.iter().filter(|facts| facts.quorate == Some(true)).collect();
+    let quorate: Vec<&HostFacts> = reached.iter().filter(|facts| facts.quorate == Some(true)).collect();
     let mut alive: Vec<&NodeEntry> = Vec::new();
     if quorate.is_empty() {
         alive.extend(unreached.iter().filter(|node| reached.iter().any(|facts| connected(facts, node.id))));
@@ -230,16 +230,16 @@ mod tests {
     use hafen_system::corosync_links::LinkState;
 
     /// Returns the facts of a host with links to `others`. With quorum it is in a ring with them, otherwise alone.
-    fn sees(id: u32, others: &[u32], quorate: bool) -> Facts {
+    fn sees(id: u32, others: &[u32], quorate: bool) -> HostFacts {
         let links = others.iter().map(|&to| LinkState { link: 0, to, connected: true }).collect();
         let ring = if quorate { others.iter().copied().chain([id]).collect() } else { vec![id] };
         let check = CheckFacts { links, ..CheckFacts::default() };
-        Facts {
+        HostFacts {
             name: format!("host{id}"),
             ring_members: ring,
             quorate: Some(quorate),
             check,
-            ..Facts::default()
+            ..HostFacts::default()
         }
     }
 
@@ -266,7 +266,7 @@ mod tests {
         };
         let reached = |id: u32| (1..=hosts).filter(move |&other| reaches(id, other)).collect::<Vec<u32>>();
         let stays = |&id: &u32| {
-            let facts: Vec<Facts> =
+            let facts: Vec<HostFacts> =
                 reached(id).into_iter().map(|one| sees(one, &reached(one), false)).collect();
             let unreached: Vec<u32> =
                 (1..=hosts).filter(|&other| other != id && !reaches(id, other)).collect();

@@ -5,7 +5,7 @@ use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::surroundings::{can_be_member, pacemaker_runs};
 use hafen_system::{Host, HostError, disk};
 
-use crate::pending::{Operation, Pending};
+use crate::pending::{SetupCommand, Pending};
 
 /// The kind of cluster that this host belongs to.
 #[derive(Debug)]
@@ -98,10 +98,10 @@ pub(crate) fn nothing_runs(host: &Host) -> Result<(), HostError> {
 }
 
 /// Returns the interrupted run of the command `wanted`, if any. Fails if a different command was interrupted.
-pub fn interrupted(host: &Host, wanted: Operation) -> Result<Option<Pending>, HostError> {
+pub fn interrupted(host: &Host, wanted: SetupCommand) -> Result<Option<Pending>, HostError> {
     match Pending::load(&host.paths)? {
         Some(pending) if pending.operation() == wanted => Ok(Some(pending)),
-        Some(pending) if pending.operation() == Operation::SwitchOver => Err(switch_over_interrupted()),
+        Some(pending) if pending.operation() == SetupCommand::SwitchOver => Err(switch_over_interrupted()),
         Some(pending) => Err(HostError::state(
             format!("'{}' was begun on this host and interrupted", pending.operation()),
             format!("Run '{}' again to complete it, or 'hafen leave' to drop it", pending.operation()),
@@ -112,7 +112,7 @@ pub fn interrupted(host: &Host, wanted: Operation) -> Result<Option<Pending>, Ho
 
 /// Fails if Corosync and its files belong to Pacemaker.
 pub(crate) fn not_pacemakers(host: &Host) -> Result<(), HostError> {
-    if Pending::begun(&host.paths) == Some(Operation::SwitchOver) {
+    if Pending::begun(&host.paths) == Some(SetupCommand::SwitchOver) {
         return Err(switch_over_interrupted());
     }
     if pacemaker_runs(&host.paths) && !host.paths.daemon_json().exists() {

@@ -16,7 +16,7 @@ use std::fmt;
 
 use hafen_peer::request::facts::LinkMeasure;
 use hafen_system::HostError;
-use hafen_system::corosync_conf::{CorosyncConf, Transport};
+use hafen_system::corosync_conf::{CorosyncConf, TotemTransport};
 use serde::{Deserialize, Serialize};
 
 /// Default time to detect a lost host (2.5 s).
@@ -134,7 +134,7 @@ pub fn propose(detection_ms: u64, hosts: usize, measures: &[LinkMeasure]) -> Res
 /// Writes the timings into a configuration.
 pub fn apply(timing: &Timing, conf: &mut CorosyncConf) {
     let links = conf.links();
-    let knet = conf.transport() == Ok(Transport::Knet);
+    let knet = conf.transport() == Ok(TotemTransport::Knet);
     let totem = conf.top("totem");
     totem.set("token", timing.token_ms.to_string());
     // Corosync would add 650 ms for each host above two, and the detection time would grow with the cluster.

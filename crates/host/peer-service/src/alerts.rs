@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hafen_alerts::Message;
+use hafen_alerts::AlertMessage;
 use hafen_cib::Cib;
 use hafen_peer::PeerAccess;
 use hafen_peer::request::PeerRequest;
@@ -13,15 +13,15 @@ use hafen_system::{Host, HostError};
 const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Delivers a message to a target of a configuration.
-pub type Deliver = fn(&Cib, &str, &Message) -> Result<(), String>;
+pub type Deliver = fn(&Cib, &str, &AlertMessage) -> Result<(), String>;
 
 /// Asks each of these hosts to deliver its message, in parallel.
 pub fn deliver_from(
     host: &Host,
     target: &str,
-    messages: BTreeMap<String, Message>,
+    messages: BTreeMap<String, AlertMessage>,
 ) -> BTreeMap<String, Result<(), HostError>> {
-    let ask = |name: &str, message: Message| {
+    let ask = |name: &str, message: AlertMessage| {
         let node = host
             .corosync_conf()?
             .node(name)

@@ -30,7 +30,7 @@ const WELCOME_BYTES_MAXIMUM: usize = 4 << 20;
 
 /// Handles the requests to this host.
 #[derive(Debug)]
-pub struct Service {
+pub struct PeerHandler {
     source: Source,
     deliver: Deliver,
 }
@@ -43,7 +43,7 @@ enum Source {
     Fixed(Box<Host>),
 }
 
-impl Service {
+impl PeerHandler {
     /// Creates the service for the host that this process runs on.
     pub fn new(paths: Paths) -> Self {
         Self::with(Source::This(paths))
@@ -235,7 +235,7 @@ fn carry_out(host: &Host, from: u32, request: PeerRequest) -> Result<(), HostErr
     }
 }
 
-impl Handler for Service {
+impl Handler for PeerHandler {
     fn is_member(&self, id: u32) -> bool {
         roster::now(self.paths()).is_some_and(|roster| roster.hosts.contains(&id))
     }

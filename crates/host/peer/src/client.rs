@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::released_texts::{self, OTHER_AUTHORITY, REFUSED_CERTIFICATE};
-use crate::request::{Capability, JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
+use crate::request::{Capability, JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal};
 use crate::tls::{Credentials, PEER_ALPN, pinned_client};
 use crate::token::Token;
 use crate::{pki, wire};
@@ -28,7 +28,7 @@ pub struct PeerClient {
 
 /// The host to connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Connecting {
+pub struct PeerAddress {
     /// The node ID.
     pub id: u32,
     /// The name to use in messages.
@@ -78,7 +78,7 @@ impl PeerClient {
     /// # Errors
     ///
     /// The connection fails, or the server is not the expected host.
-    pub fn connect(credentials: &Credentials, to: &Connecting) -> Result<Self, HostError> {
+    pub fn connect(credentials: &Credentials, to: &PeerAddress) -> Result<Self, HostError> {
         let config = credentials.client(PEER_ALPN)?;
         Self::open(config, to.id, to.name.clone(), to.address, CONNECT_TIMEOUT)
     }
@@ -150,7 +150,7 @@ impl PeerClient {
         }
     }
 
-    fn refused(&self, Refusal { kind, code, what, hint }: Refusal) -> HostError {
+    fn refused(&self, PeerRefusal { kind, code, what, hint }: PeerRefusal) -> HostError {
         let code = code.unwrap_or_else(|| released_texts::code_of(&what));
         HostError::Refused { kind, code, what: format!("{}: {what}", self.label), hint }
     }

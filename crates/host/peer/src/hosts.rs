@@ -10,8 +10,8 @@ use hafen_system::corosync_conf::NodeEntry;
 use hafen_system::network::resolve;
 use hafen_system::{Host, HostError};
 
-use crate::request::{PeerReply, PeerRequest, Target};
-use crate::{Connecting, Credentials, PeerClient};
+use crate::request::{PeerReply, PeerRequest, LinkTarget};
+use crate::{PeerAddress, Credentials, PeerClient};
 
 /// A host's access to the peer ports of the others.
 pub trait PeerAccess {
@@ -25,7 +25,7 @@ pub trait PeerAccess {
     ///
     /// # Errors
     /// If one of its addresses is a name that does not resolve.
-    fn targets(&self, node: &NodeEntry) -> Result<Vec<Target>, HostError>;
+    fn targets(&self, node: &NodeEntry) -> Result<Vec<LinkTarget>, HostError>;
 
     /// Connects to a host's daemon over the first link that works.
     ///
@@ -39,12 +39,12 @@ impl PeerAccess for Host {
         Credentials::load(&self.pki_dir()?)
     }
 
-    fn targets(&self, node: &NodeEntry) -> Result<Vec<Target>, HostError> {
+    fn targets(&self, node: &NodeEntry) -> Result<Vec<LinkTarget>, HostError> {
         let mut targets = Vec::new();
         for (&link, address) in &node.addresses {
             let resolved = resolve(address, self.peer_port)?;
             let address: Option<&SocketAddr> = resolved.first();
-            targets.extend(address.map(|address| Target {
+            targets.extend(address.map(|address| LinkTarget {
                 id: node.id,
                 name: node.name.clone(),
                 link,
@@ -57,7 +57,7 @@ impl PeerAccess for Host {
     fn connect(&self, credentials: &Credentials, node: &NodeEntry) -> Result<PeerClient, HostError> {
         let mut first = None;
         for target in self.targets(node)? {
-            let to = Connecting { id: node.id, name: node.name.clone(), address: target.address };
+            let to = PeerAddress { id: node.id, name: node.name.clone(), address: target.address };
             match PeerClient::connect(credentials, &to) {
                 Ok(client) => return Ok(client),
                 Err(error) => first = first.or(Some(error)),

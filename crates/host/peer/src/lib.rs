@@ -23,7 +23,7 @@ pub mod tls;
 pub mod token;
 pub mod wire;
 
-pub use client::{Connecting, PeerClient, timed_out};
+pub use client::{PeerAddress, PeerClient, timed_out};
 pub use hosts::{PeerAccess, ask_all, on_all};
 pub use listener::{
     AcceptedStream, Handler, NonMemberStatus, PeerPort, StreamConnector, not_a_member, unknown_request,

@@ -12,11 +12,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hafen_system::network::InterfaceAddress;
 use hafen_system::roster::RemovedHost;
-use hafen_system::{Code, HostError, Kind};
+use hafen_system::{Code, HostError, FailureClass};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::Connecting;
-use crate::request::facts::{Facts, LinkMeasure, RunningConfig};
+use crate::PeerAddress;
+use crate::request::facts::{HostFacts, LinkMeasure, RunningConfig};
 use crate::request::vm::{LibvirtOutcome, LibvirtRequest, VmFacts};
 
 /// Limit of echoes in one measurement.
@@ -37,7 +37,7 @@ pub enum PeerRequest {
     },
     /// Makes the host measure its links to other hosts.
     Measure {
-        targets: Vec<Target>,
+        targets: Vec<LinkTarget>,
         /// The number of echoes per link.
         echoes: u32,
     },
@@ -70,7 +70,7 @@ pub enum PeerRequest {
     Configuration,
     /// The sender's agreed corosync.conf. The only request that a host outside the node list may send. Earlier versions
     /// of hafen refuse it.
-    Offer(Offer),
+    Offer(ConfigOffer),
     /// Prepares a change of corosync.conf, as the first phase of a two-phase commit.
     Prepare {
         /// The SHA-256 of the file to replace.
@@ -104,7 +104,7 @@ pub enum PeerRequest {
     Alert {
         /// The name of its target.
         target: String,
-        message: Box<hafen_alerts::Message>,
+        message: Box<hafen_alerts::AlertMessage>,
     },
     /// Checks that the host manages remote nodes. For releases without capabilities in `Hello`. The earliest do not support it.
     ServesRemoteNodes,
@@ -172,7 +172,7 @@ impl std::fmt::Debug for RenewalUnderWay {
 
 /// Another host's end of one Corosync link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Target {
+pub struct LinkTarget {
     /// The host's node ID.
     pub id: u32,
     /// The host's name.
@@ -183,9 +183,9 @@ pub struct Target {
     pub address: std::net::SocketAddr,
 }
 
-impl Target {
-    pub fn connecting(&self) -> Connecting {
-        Connecting { id: self.id, name: self.name.clone(), address: self.address }
+impl LinkTarget {
+    pub fn connecting(&self) -> PeerAddress {
+        PeerAddress { id: self.id, name: self.name.clone(), address: self.address }
     }
 }
 
@@ -222,8 +222,8 @@ pub struct FileState {
 
 /// The reason why a request was refused or failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refusal {
-    pub kind: Kind,
+pub struct PeerRefusal {
+    pub kind: FailureClass,
     /// `None` only from a release that sends no codes.
     #[serde(default)]
     pub code: Option<Code>,
@@ -233,7 +233,7 @@ pub struct Refusal {
     #[serde(rename = "mend")] pub hint: String,
 }
 
-impl From<HostError> for Refusal {
+impl From<HostError> for PeerRefusal {
     fn from(error: HostError) -> Self {
         let (kind, code) = (error.kind(), Some(error.code()));
         match error {
@@ -262,7 +262,7 @@ pub const CAPABILITIES: [Capability; 1] = [Capability::RemoteNodes];
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum PeerReply {
     /// The request was refused or failed.
-    Refused(Refusal),
+    Refused(PeerRefusal),
     Done,
     /// Reply to `Hello`.
     Hello {
@@ -286,8 +286,8 @@ pub enum PeerReply {
         /// One for each link.
         measures: Vec<LinkMeasure>,
     },
-    /// Reply to `Facts`.
-    Facts(Box<Facts>),
+    /// Reply to `HostFacts`.
+    Facts(Box<HostFacts>),
     /// Reply to `RunningConfig`.
     Running(RunningConfig),
     /// Reply to `Files`.
@@ -375,7 +375,7 @@ fn by_link<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<u8, St
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum JoinReply {
     /// The request was refused or failed.
-    Refused(Refusal),
+    Refused(PeerRefusal),
     /// Reply to `Join`.
     Welcome(Box<Welcome>),
     /// Reply to `Confirm`: the host was added to the cluster's configuration.
@@ -437,7 +437,7 @@ pub struct Welcome {
 
 /// A host's agreed corosync.conf, and the removals that it knows of.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Offer {
+pub struct ConfigOffer {
     /// The text of corosync.conf.
     pub text: String,
     /// The highest node ID that the cluster has ever had.

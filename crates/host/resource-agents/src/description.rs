@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 /// The metadata of one parameter.
-pub struct Description {
+pub struct ParameterMetadata {
     pub name: &'static str,
     /// The type, such as `string`, `integer` or `time`.
     pub kind: &'static str,
@@ -18,7 +18,7 @@ pub struct Description {
 
 macro_rules! parameter {
     ($name:literal, $kind:literal, $default:expr, $required:literal, $short:literal, $long:literal) => {
-        Description {
+        ParameterMetadata {
             name: $name,
             kind: $kind,
             default: $default,
@@ -40,7 +40,7 @@ pub(crate) struct Agent<'a> {
     pub(crate) unique: &'a str,
     /// The parameters whose change needs a restart. The others are reloadable. With `None`, every change needs a restart.
     pub(crate) fixed: Option<&'a [&'a str]>,
-    pub(crate) parameters: &'a [Description],
+    pub(crate) parameters: &'a [ParameterMetadata],
     /// Each action's name, and its suggested timeout and interval in seconds.
     pub(crate) actions: &'a [(&'a str, u32, Option<u32>)],
 }

@@ -8,14 +8,14 @@ use std::time::Duration;
 use hafen_hypervisor::outcome::AgentError;
 use hafen_sys::Deadline;
 
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 
 /// The pause between two tries.
 const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Retries a start while it fails because an image is locked, as long as there is time for another attempt.
 pub(crate) fn when_unlocked<T>(
-    operation: &Operation,
+    operation: &OperationMeta,
     deadline: Deadline,
     mut start: impl FnMut() -> Result<T, AgentError>,
 ) -> Result<T, AgentError> {

@@ -20,7 +20,7 @@ pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, Age
 
 /// The meta attributes of the operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Operation {
+pub struct OperationMeta {
     pub timeout: Duration,
     /// The target host of a migration.
     pub migrate_target: Option<String>,
@@ -33,7 +33,7 @@ pub struct Operation {
 /// Default timeout, if the caller passes none.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-impl Operation {
+impl OperationMeta {
     /// Reads the operation from environment variables. `variable` gets a variable's full name.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let value =

@@ -19,7 +19,7 @@ use hafen_system::HostError;
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::VmDefinition;
 
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 
 /// Timeout for changing the locks after an action. Hung storage must not make a stop fail.
 const AFTERWARDS: Duration = Duration::from_secs(20);
@@ -50,7 +50,7 @@ pub(crate) fn with_volumes(
     if !matters || !Path::new(POOLS_DIR).exists() {
         return act(action);
     }
-    let operation = Operation::from_variables(|name| std::env::var(name).ok());
+    let operation = OperationMeta::from_variables(|name| std::env::var(name).ok());
     let (resource, deadline) =
         (std::env::var("OCF_RESOURCE_INSTANCE").unwrap_or_default(), Deadline::after(operation.own_limit()));
     let before = |work: &dyn Fn(&[String]) -> Result<(), HostError>| match &of(&resource, file_parameter)[..]

@@ -11,7 +11,7 @@ use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_membership::running;
 use hafen_operations::{Failure, HostMode, TransientChange};
-use hafen_peer::request::site::{SitePeerReply, WorkRequest, Phase, SitePeerRequest};
+use hafen_peer::request::site::{SitePeerReply, WorkRequest, NetworkChangePhase, SitePeerRequest};
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
 use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError};
@@ -38,10 +38,10 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
     let mut heard = began;
     loop {
         let doing = match ask(host, name, SitePeerRequest::Resume) {
-            Ok(SitePeerReply::Progress(Phase::Ended(failure))) => return Ok(failure),
+            Ok(SitePeerReply::Progress(NetworkChangePhase::Ended(failure))) => return Ok(failure),
             Ok(answer) => {
                 heard = Instant::now();
-                if answer == SitePeerReply::Progress(Phase::Leaving) { "leave the cluster" } else { "come back" }
+                if answer == SitePeerReply::Progress(NetworkChangePhase::Leaving) { "leave the cluster" } else { "come back" }
             }
             Err(_) => "come back",
         };
@@ -61,7 +61,7 @@ pub fn await_changes(host: &Host, tell: &mut dyn FnMut(&str)) -> Result<(), Host
     for (name, answer) in ask_all(host, &SitePeerRequest::Progress(None))? {
         if answer.map_or_else(
             |_| worker::is_leaver(host, &name),
-            |answer| !matches!(answer, SitePeerReply::Progress(Phase::Ended(_))),
+            |answer| !matches!(answer, SitePeerReply::Progress(NetworkChangePhase::Ended(_))),
         ) {
             tell(&format!("{name} is changing its network. Waiting for it."));
             if let Some(failure) = await_change(host, &name)? {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use hafen_operations::{HostFix, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
 use hafen_sys::{Capture, CommandHooks, Runner};
-use hafen_system::services::{self, Manager};
+use hafen_system::services::{self, ServiceManager};
 use hafen_system::{Host, HostError, disk};
 use serde::{Deserialize, Serialize};
 
@@ -101,7 +101,7 @@ pub fn begin(host: &Host, order: SiteRequest) -> Result<(), HostError> {
     let log = file(host, "log");
     disk::write_whole(&log, b"", 0o600)?;
     Record { order, succeeded: None }.save(host)?;
-    if *host.services.manager() == Manager::Systemd {
+    if *host.services.manager() == ServiceManager::Systemd {
         // After an upgrade, this process's executable is deleted, and its path ends in " (deleted)".
         let program =
             std::env::current_exe().map_err(HostError::system("find", "this program"))?.display().to_string();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use hafen_peer::PeerAccess;
-use hafen_site_config::facts::{self, Facts, Files, Manager, PACKAGES, UNITS};
+use hafen_site_config::facts::{self, SiteFacts, Files, NetworkService, PACKAGES, UNITS};
 use hafen_site_config::{MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, lvm, networkd};
 use hafen_storage::inventory::{quick_facts, lockspaces};
 use hafen_storage::{disks, drbd};
@@ -20,7 +20,7 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 const FILES_MAXIMUM: usize = 2000;
 
 /// Collects the facts that a site needs. Without one, collects those that any site may need.
-pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, HostError> {
+pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<SiteFacts, HostError> {
     let mut facts = quick_facts(&host.name)?;
     let conf = host.corosync_conf()?;
     facts.level = facts::LEVEL;
@@ -51,7 +51,7 @@ pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, HostError> 
     Ok(facts)
 }
 
-fn for_site(site: &Site, facts: &mut Facts) -> Result<(), HostError> {
+fn for_site(site: &Site, facts: &mut SiteFacts) -> Result<(), HostError> {
     for (_, path) in site.iscsi.values().filter_map(|san| san.chap.as_ref()) {
         let text = disk::read_text_optional(Path::new(path))?.unwrap_or_default();
         let password = text.trim_start_matches('\u{feff}').lines().next().filter(|line| !line.is_empty());
@@ -85,7 +85,7 @@ fn for_site(site: &Site, facts: &mut Facts) -> Result<(), HostError> {
     Ok(())
 }
 
-fn for_san(site: &Site, facts: &mut Facts) -> Result<(), HostError> {
+fn for_san(site: &Site, facts: &mut SiteFacts) -> Result<(), HostError> {
     facts.drbd_version = drbd::version();
     for (name, _, served) in site.served() {
         read_into(&mut facts.files, hafen_site_config::drbd::path(name).as_ref())?;
@@ -101,7 +101,7 @@ fn for_san(site: &Site, facts: &mut Facts) -> Result<(), HostError> {
 }
 
 /// Returns a portal's iSCSI targets. The list is empty if the portal is reachable but refuses discovery.
-fn discover(portal: Portal, facts: &Facts) -> Result<Vec<String>, String> {
+fn discover(portal: Portal, facts: &SiteFacts) -> Result<Vec<String>, String> {
     TcpStream::connect_timeout(&portal.0, CONNECT_TIMEOUT).map_err(|error| error.kind().to_string())?;
     let line = format!("iscsiadm -m discovery -t sendtargets -p {portal} -o nonpersistent");
     let found = facts.packages.contains("open-iscsi").then(|| output(&line)).flatten().unwrap_or_default();
@@ -111,7 +111,7 @@ fn discover(portal: Portal, facts: &Facts) -> Result<Vec<String>, String> {
 
 /// Returns the pairs of cluster interfaces that share a network segment. A link-local address is reachable only within its
 /// segment, so each interface pings the other's.
-fn joined_links(facts: &Facts) -> Vec<(String, String)> {
+fn joined_links(facts: &SiteFacts) -> Vec<(String, String)> {
     let used: Vec<&String> = facts.cluster.iter().filter_map(|address| facts.link_with(*address)).collect();
     let pairs =
         used.iter().enumerate().flat_map(|(at, one)| used[at + 1..].iter().map(move |other| (*one, *other)));
@@ -121,8 +121,8 @@ fn joined_links(facts: &Facts) -> Vec<(String, String)> {
     joined.map(|(one, other)| (one.clone(), other.clone())).collect()
 }
 
-fn units(host: &Host, facts: &mut Facts) {
-    if *host.services.manager() != services::Manager::Systemd {
+fn units(host: &Host, facts: &mut SiteFacts) {
+    if *host.services.manager() != services::ServiceManager::Systemd {
         facts.enabled.insert("networking".to_owned());
         return;
     }
@@ -161,7 +161,7 @@ fn read_into(files: &mut Files, path: &Path) -> Result<bool, HostError> {
 
 /// Detects the network manager, and reads its files. If ifupdown and networkd are both in use, ifupdown wins if it configures a
 /// cluster address.
-fn network_files(facts: &mut Facts) -> Result<(), HostError> {
+fn network_files(facts: &mut SiteFacts) -> Result<(), HostError> {
     let mut open = vec![PathBuf::from(ifupdown::OWN), PathBuf::from(ifupdown::MAIN)];
     while let Some(path) = open.pop() {
         let name = path.display().to_string();
@@ -177,22 +177,22 @@ fn network_files(facts: &mut Facts) -> Result<(), HostError> {
         of_ifupdown.values().flat_map(|one| &one.addresses).any(|cidr| facts.cluster.contains(&cidr.address));
     let states: String = entries("/run/systemd/netif/links").iter().map(|path| text(path) + "\n").collect();
     facts.manager = match () {
-        () if has_cluster => Manager::Ifupdown,
+        () if has_cluster => NetworkService::Ifupdown,
         () if !facts.active.contains("systemd-networkd") && facts.active.contains("NetworkManager") => {
-            Manager::Other
+            NetworkService::Other
         }
         () if facts.active.contains("systemd-networkd") && states.contains("NETWORK_FILE=/run/") => {
-            Manager::Other
+            NetworkService::Other
         }
         () if facts.active.contains("systemd-networkd")
             && (of_ifupdown.is_empty() || states.contains("NETWORK_FILE=/etc/")) =>
         {
-            Manager::Networkd
+            NetworkService::Networkd
         }
-        () if Path::new("/sbin/ifup").exists() => Manager::Ifupdown,
-        () => Manager::Other,
+        () if Path::new("/sbin/ifup").exists() => NetworkService::Ifupdown,
+        () => NetworkService::Other,
     };
-    if facts.manager == Manager::Networkd {
+    if facts.manager == NetworkService::Networkd {
         for path in entries(networkd::FOLDER)
             .into_iter()
             .flat_map(|path| if path.is_dir() { entries(path) } else { [path].into() })

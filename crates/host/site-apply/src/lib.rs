@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_peer::request::site::{SitePeerReply, WorkRequest, Phase, SitePeerRequest};
-use hafen_site_config::{Facts, Findings, Site, Stage};
+use hafen_peer::request::site::{SitePeerReply, WorkRequest, NetworkChangePhase, SitePeerRequest};
+use hafen_site_config::{SiteFacts, SiteFindings, Site, Stage};
 use hafen_storage::requests::{self, Answers, FACTS_TIMEOUT};
 use hafen_storage::{disks, space};
 use hafen_system::local_daemon::cluster;
@@ -36,7 +36,7 @@ fn understood(text: &str) -> Result<Site, HostError> {
 /// Handles a request on this host.
 pub fn answer(host: &Host, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     match question {
-        SitePeerRequest::Facts(_) if !matches!(worker::progress(host)?, Phase::Ended(_)) => Err(HostError::state(
+        SitePeerRequest::Facts(_) if !matches!(worker::progress(host)?, NetworkChangePhase::Ended(_)) => Err(HostError::state(
             "it is in the middle of a change of its network",
             "`hafen site apply` takes that to its end",
         )),
@@ -62,7 +62,7 @@ fn carry_out(host: &Host, order: &WorkRequest) -> Result<(), HostError> {
     let site = understood(&order.site)?;
     let mut facts = gather::all(host, Some(&site))?;
     facts.level = facts.level.min(order.level);
-    let works = hafen_site_config::work(&site, &facts, &order.secrets, &mut Findings::default());
+    let works = hafen_site_config::work(&site, &facts, &order.secrets, &mut SiteFindings::default());
     let work =
         works.into_iter().nth(order.stage as usize).filter(|work| work.digest() == order.digest).ok_or_else(
             || HostError::conflict("it has changed since the plan was made", "Run `hafen site apply` again"),
@@ -90,7 +90,7 @@ fn ask_all(host: &Host, question: &SitePeerRequest) -> Result<Answers, HostError
 #[derive(Debug, Default)]
 pub struct SiteSurvey {
     /// The facts of the hosts that answered, this one first.
-    pub hosts: Vec<Facts>,
+    pub hosts: Vec<SiteFacts>,
     /// The errors of the other hosts, by name.
     pub silent: BTreeMap<String, HostError>,
 }
@@ -112,18 +112,18 @@ impl SiteSurvey {
     }
 
     /// Returns the facts, or an error if any host did not answer.
-    pub fn complete(mut self) -> Result<Vec<Facts>, HostError> {
+    pub fn complete(mut self) -> Result<Vec<SiteFacts>, HostError> {
         self.silent.pop_first().map_or(Ok(self.hosts), |(_, error)| Err(error))
     }
 }
 
 /// Reports how the hosts differ from a site, and which parts would not survive a failure.
-pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, HostError> {
+pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<SiteFindings, HostError> {
     Ok(judged(host, site, cib, &SiteSurvey::take(host, Some(site))?))
 }
 
-fn unanswered(survey: &SiteSurvey) -> Findings {
-    let mut findings = Findings::default();
+fn unanswered(survey: &SiteSurvey) -> SiteFindings {
+    let mut findings = SiteFindings::default();
     survey
         .silent
         .iter()
@@ -132,7 +132,7 @@ fn unanswered(survey: &SiteSurvey) -> Findings {
 }
 
 /// Does the same as [`check`] with a survey that was already taken.
-pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &SiteSurvey) -> Findings {
+pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &SiteSurvey) -> SiteFindings {
     let mut findings = hafen_site_config::check(site, &survey.hosts, cib);
     findings.0.extend(unanswered(survey).0);
     for (name, pool) in site.pools.iter().filter(|_| !site.san_hosts.contains(&host.name)) {
@@ -155,29 +155,29 @@ pub fn judged(host: &Host, site: &Site, cib: &Cib, survey: &SiteSurvey) -> Findi
 
 /// The hosts' links and disks, without secrets, and their differences from the stored site.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Overview {
+pub struct SiteOverview {
     /// The hosts that answered.
-    pub hosts: Vec<Facts>,
+    pub hosts: Vec<SiteFacts>,
     /// Each finding as (is an error, description, fix).
     pub findings: Vec<(bool, String, String)>,
 }
 
 /// Collects the overview from all hosts.
-pub fn overview(host: &Host) -> Result<Overview, HostError> {
+pub fn overview(host: &Host) -> Result<SiteOverview, HostError> {
     let cib = cluster(host)?.cib(false).map_err(|failure| HostError::state(failure.to_string(), ""))?;
     let site = Site::stored(&cib).map_err(|why| HostError::state(why, ""))?;
     let survey = SiteSurvey::take(host, site.as_ref())?;
     let findings = site.map_or_else(|| unanswered(&survey), |site| judged(host, &site, &cib, &survey));
-    let public = |Facts { host, manager, links, sessions, disks, replicas, .. }| Facts {
+    let public = |SiteFacts { host, manager, links, sessions, disks, replicas, .. }| SiteFacts {
         replicas,
         host,
         manager,
         links,
         sessions,
         disks,
-        ..Facts::default()
+        ..SiteFacts::default()
     };
-    Ok(Overview {
+    Ok(SiteOverview {
         hosts: survey.hosts.into_iter().map(public).collect(),
         findings: findings.0.into_iter().map(|one| (one.is_error, one.text(), one.fix)).collect(),
     })

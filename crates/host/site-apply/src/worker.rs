@@ -12,15 +12,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_membership::{running, start};
-use hafen_peer::request::Target;
-use hafen_peer::request::site::{SitePeerReply, Phase, SitePeerRequest};
+use hafen_peer::request::LinkTarget;
+use hafen_peer::request::site::{SitePeerReply, NetworkChangePhase, SitePeerRequest};
 use hafen_peer::{PeerAccess, PeerClient};
 use hafen_site_config::{Site, WorkStep, ReachabilityCheck, Work};
 use hafen_storage::inventory::{quick_facts, lockspaces};
 use hafen_sys::CommandHooks;
 use hafen_system::corosync_links::{LinkState, links};
 use hafen_system::inspect::{output, text};
-use hafen_system::services::{self, Manager, Service};
+use hafen_system::services::{self, ServiceManager, Service};
 use hafen_system::{Host, HostError, disk};
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +35,7 @@ pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 
 #[derive(Serialize, Deserialize)]
 struct Record {
-    phase: Phase,
+    phase: NetworkChangePhase,
     boot: String,
     site: String,
     work: Work,
@@ -58,7 +58,7 @@ impl Record {
         disk::read_optional(&path)?.map(|bytes| serde_json::from_slice(&bytes).map_err(damaged)).transpose()
     }
 
-    fn enter(&mut self, host: &Host, phase: Phase) -> Result<(), HostError> {
+    fn enter(&mut self, host: &Host, phase: NetworkChangePhase) -> Result<(), HostError> {
         self.phase = phase;
         disk::write_whole(&record_path(host), &serde_json::to_vec(self).unwrap_or_default(), 0o600)
     }
@@ -72,7 +72,7 @@ fn lock_file(host: &Host) -> Result<File, HostError> {
 }
 
 fn launch(host: &Host) -> Result<(), HostError> {
-    if *host.services.manager() == Manager::Systemd {
+    if *host.services.manager() == ServiceManager::Systemd {
         return services::output(Path::new("systemctl"), &["start", "--no-block", "hafen-site"], TRIAL)
             .map(drop);
     }
@@ -85,14 +85,14 @@ fn launch(host: &Host) -> Result<(), HostError> {
 }
 
 /// Returns the phase of the last change.
-pub(super) fn progress(host: &Host) -> Result<Phase, HostError> {
-    Ok(Record::load(host)?.map_or(Phase::Ended(None), |record| record.phase))
+pub(super) fn progress(host: &Host) -> Result<NetworkChangePhase, HostError> {
+    Ok(Record::load(host)?.map_or(NetworkChangePhase::Ended(None), |record| record.phase))
 }
 
 /// Like [`progress`], and starts a new worker if an unfinished change has none.
-pub(super) fn resume(host: &Host) -> Result<Phase, HostError> {
+pub(super) fn resume(host: &Host) -> Result<NetworkChangePhase, HostError> {
     let phase = progress(host)?;
-    if !matches!(phase, Phase::Ended(_)) && lock_file(host)?.try_lock().is_ok() {
+    if !matches!(phase, NetworkChangePhase::Ended(_)) && lock_file(host)?.try_lock().is_ok() {
         launch(host)?;
     }
     Ok(phase)
@@ -123,17 +123,17 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), HostErro
     };
     let lock = lock_file(host)?;
     if lock.try_lock().is_err()
-        || Record::load(host)?.is_some_and(|record| !matches!(record.phase, Phase::Ended(_)))
+        || Record::load(host)?.is_some_and(|record| !matches!(record.phase, NetworkChangePhase::Ended(_)))
     {
         return Err(busy(&host.name));
     }
     let has_quorum_device = host.services.runs(Service::QuorumDevice)?;
     // Write the record before asking, so that of two hosts that begin at once, at least one sees the other.
-    Record { phase: Phase::Leaving, boot: boot(), site: site.text.clone(), work, has_quorum_device }
-        .enter(host, Phase::Leaving)?;
+    Record { phase: NetworkChangePhase::Leaving, boot: boot(), site: site.text.clone(), work, has_quorum_device }
+        .enter(host, NetworkChangePhase::Leaving)?;
     let mut others = ask_all(host, &SitePeerRequest::Progress(Some(host.name.clone())))?.into_iter().skip(1);
     let begun = others.try_for_each(|(name, answer)| {
-        if matches!(answer?, SitePeerReply::Progress(Phase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
+        if matches!(answer?, SitePeerReply::Progress(NetworkChangePhase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
     });
     begun.and_then(|()| launch(host)).inspect_err(|_| drop(disk::remove(&record_path(host))))
 }
@@ -142,14 +142,14 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), HostErro
 pub fn restore_at_boot(host: &Host) -> Result<(), HostError> {
     let Some(mut record) = Record::load(host)?.filter(|record| record.boot != boot()) else { return Ok(()) };
     let failure = match record.phase.clone() {
-        Phase::Ended(_) => return Ok(()),
-        Phase::Returning(failure) => failure,
-        Phase::Leaving | Phase::Changing => {
+        NetworkChangePhase::Ended(_) => return Ok(()),
+        NetworkChangePhase::Returning(failure) => failure,
+        NetworkChangePhase::Leaving | NetworkChangePhase::Changing => {
             steps::undo(host, record.work.undo.iter().filter(|step| matches!(step, WorkStep::File(_))))?;
             Some("it was reset before its new network was confirmed".to_owned())
         }
     };
-    record.enter(host, Phase::Ended(failure))
+    record.enter(host, NetworkChangePhase::Ended(failure))
 }
 
 /// `hafen site worker`: runs the recorded change to its end, and rolls it back on a failure.
@@ -158,12 +158,12 @@ pub fn run(host: &Host) -> Result<(), HostError> {
     lock.lock().map_err(HostError::system("lock", "site.lock"))?;
     let Some(mut record) = Record::load(host)? else { return Ok(()) };
     let failure = match record.phase.clone() {
-        Phase::Ended(_) => return Ok(()),
-        Phase::Returning(failure) => failure,
-        Phase::Changing => Some("the change was interrupted".to_owned()),
-        Phase::Leaving => change(host, &mut record).err().map(|error| error.to_string()),
+        NetworkChangePhase::Ended(_) => return Ok(()),
+        NetworkChangePhase::Returning(failure) => failure,
+        NetworkChangePhase::Changing => Some("the change was interrupted".to_owned()),
+        NetworkChangePhase::Leaving => change(host, &mut record).err().map(|error| error.to_string()),
     };
-    if failure.is_some() && record.phase == Phase::Changing {
+    if failure.is_some() && record.phase == NetworkChangePhase::Changing {
         leave(host, &record)?;
         if let Err(error) = steps::undo(host, &record.work.undo) {
             eprintln!("the old network is not fully restored: {error}");
@@ -171,15 +171,15 @@ pub fn run(host: &Host) -> Result<(), HostError> {
         reattach(host, &record);
     }
     // The host must rejoin even if the disk is full.
-    let noted = record.enter(host, Phase::Returning(failure.clone()));
+    let noted = record.enter(host, NetworkChangePhase::Returning(failure.clone()));
     come_back(host, &record)?;
-    noted.and(record.enter(host, Phase::Ended(failure)))
+    noted.and(record.enter(host, NetworkChangePhase::Ended(failure)))
 }
 
 /// Stops the daemon, which drains the host and disarms its watchdog, and then Corosync.
 fn leave(host: &Host, record: &Record) -> Result<(), HostError> {
     host.services.pause(Service::Hafen, CHANGE_TIMEOUT)?;
-    if let Some(name) = lockspaces().first().filter(|_| record.phase == Phase::Leaving) {
+    if let Some(name) = lockspaces().first().filter(|_| record.phase == NetworkChangePhase::Leaving) {
         let what =
             format!("something outside the cluster uses the DLM ({name}), so the host would be fenced");
         return Err(HostError::state(what, "Stop it, or make it a resource"));
@@ -231,7 +231,7 @@ fn until(end: Instant, mut wrong: impl FnMut() -> Option<String>) -> Result<(), 
 /// then, since a host that keeps joining and leaving would be fenced.
 fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
     let (site, credentials) = (understood(&record.site)?, host.credentials()?);
-    let reaches = |target: &Target| PeerClient::connect(&credentials, &target.connecting()).is_ok();
+    let reaches = |target: &LinkTarget| PeerClient::connect(&credentials, &target.connecting()).is_ok();
     let mut peers = Vec::new();
     for node in host.others(&host.corosync_conf()?) {
         peers.extend(host.targets(&node)?.into_iter().filter(reaches));
@@ -240,7 +240,7 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
     let ways: Vec<LinkState> = links(host).into_iter().filter(|way| way.connected).collect();
     leave(host, record)?;
     record.work.remember(&quick_facts(&host.name)?.links);
-    record.enter(host, Phase::Changing)?;
+    record.enter(host, NetworkChangePhase::Changing)?;
     steps::all(host, &record.work.steps)?;
     let (end, wanted) = (Instant::now() + TRIAL, site.hosts.get(&host.name).cloned().unwrap_or_default());
     until(end, || {
@@ -273,5 +273,5 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
         let missing = ways.iter().find(|way| !now.contains(way) || !ring.contains(&way.to));
         missing.map(|way| format!("Corosync does not reach host {} on link {}", way.to, way.link))
     })?;
-    record.enter(host, Phase::Returning(None)).inspect_err(|_| record.phase = Phase::Changing)
+    record.enter(host, NetworkChangePhase::Returning(None)).inspect_err(|_| record.phase = NetworkChangePhase::Changing)
 }

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use hafen_site_config::Portal;
-use hafen_site_config::facts::{Content, Disk, Facts};
+use hafen_site_config::facts::{Content, Disk, SiteFacts};
 use hafen_system::inspect::{entries, name_of, printed, text};
 use hafen_system::services;
 
@@ -87,7 +87,7 @@ pub(super) fn all() -> BTreeMap<String, Disk> {
 }
 
 /// Adds the disk facts that need external tools. With `reads`, also reads the disks' content.
-pub fn add_details(facts: &mut Facts, reads: bool) {
+pub fn add_details(facts: &mut SiteFacts, reads: bool) {
     let has_maps = facts.disks.values().any(|disk| disk.map.is_some());
     let ask = |program: &str, words: &[&str]| {
         has_maps.then(|| printed(program, words)).flatten().unwrap_or_default()

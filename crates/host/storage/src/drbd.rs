@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use hafen_api::NodeState;
 use hafen_peer::request::site::{DrbdAction, SitePeerReply, SitePeerRequest};
-use hafen_site_config::drbd::{self, Replica};
+use hafen_site_config::drbd::{self, DrbdState};
 use hafen_system::inspect::{entries, name_of, output, printed, text};
 use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError, disk, services};
@@ -51,7 +51,7 @@ fn forced_mark(name: &str) -> PathBuf {
 }
 
 /// Returns the state of all resources that are up. Clears the split-brain marker of those that are connected again.
-fn states() -> BTreeMap<String, Replica> {
+fn states() -> BTreeMap<String, DrbdState> {
     if !entries("/sys/block").iter().any(|path| name_of(path).starts_with("drbd")) {
         return BTreeMap::new();
     }
@@ -64,9 +64,9 @@ fn states() -> BTreeMap<String, Replica> {
 }
 
 /// Like [`states`], with the rate of each resync. Measuring a rate takes a second.
-pub(super) fn measured() -> BTreeMap<String, Replica> {
+pub(super) fn measured() -> BTreeMap<String, DrbdState> {
     let (before, began) = (states(), Instant::now());
-    if !before.values().any(Replica::is_catching_up) {
+    if !before.values().any(DrbdState::is_catching_up) {
         return before;
     }
     thread::sleep(RATE_TIME);
@@ -79,14 +79,14 @@ pub(super) fn measured() -> BTreeMap<String, Replica> {
     all
 }
 
-fn state(name: &str) -> Result<Replica, HostError> {
+fn state(name: &str) -> Result<DrbdState, HostError> {
     states()
         .remove(name)
         .ok_or_else(|| HostError::state(format!("DRBD does not have {name} up"), "See `hafen status`"))
 }
 
 /// Polls a resource until `holds` is true or the timeout expires. Returns its last state in both cases.
-fn awaited(name: &str, holds: impl Fn(&Replica) -> bool) -> Result<Replica, HostError> {
+fn awaited(name: &str, holds: impl Fn(&DrbdState) -> bool) -> Result<DrbdState, HostError> {
     let end = Instant::now() + CONNECT_TIMEOUT;
     loop {
         let now = state(name)?;
@@ -212,7 +212,7 @@ pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, HostError>
         ));
     }
     let send = |to: &str, act| order(host, to, name, act).map(drop);
-    if !discard(keep, loser, send, || Ok(awaited(name, Replica::is_connected)?.is_connected()))? {
+    if !discard(keep, loser, send, || Ok(awaited(name, DrbdState::is_connected)?.is_connected()))? {
         return Err(HostError::unreachable(
             format!("the copies of {name} do not connect. Nothing was discarded"),
             "Check the replication network, and `dmesg` on both hosts",

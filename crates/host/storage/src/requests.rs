@@ -23,7 +23,7 @@ pub type LocalHandler = fn(&Host, SitePeerRequest) -> Result<SitePeerReply, Host
 pub fn answer(host: &Host, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     match question {
         SitePeerRequest::Share(resource, all) => {
-            volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| SitePeerReply::Done)
+            volumes::activate(&resource, &all, volumes::LockMode::Shared).map(|()| SitePeerReply::Done)
         }
         SitePeerRequest::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| SitePeerReply::Done),
         SitePeerRequest::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| SitePeerReply::Done),

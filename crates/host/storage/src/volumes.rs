@@ -27,7 +27,7 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The lock mode of an active volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lock {
+pub enum LockMode {
     /// No other host may activate the volume.
     Exclusive,
     /// Other hosts may activate it with a shared lock.
@@ -75,11 +75,11 @@ pub fn extend(volume: &str, mib: u64) -> Result<(), HostError> {
 }
 
 /// Activates volumes with a lock, or with `None` deactivates them.
-pub fn change(lock: Option<Lock>, volumes: &[String]) -> Result<(), HostError> {
+pub fn change(lock: Option<LockMode>, volumes: &[String]) -> Result<(), HostError> {
     for volume in volumes.iter().filter_map(|volume| Volume::of(volume)) {
         lock.map_or_else(|| volume.release(), |lock| volume.activate(lock))?;
     }
-    let option = lock.map_or("-an", |lock| if lock == Lock::Shared { "-asy" } else { "-aey" });
+    let option = lock.map_or("-an", |lock| if lock == LockMode::Shared { "-asy" } else { "-aey" });
     match &Vec::from_iter(volumes.iter().map(String::as_str).filter(|volume| Volume::of(volume).is_none()))[..]
     {
         [] => Ok(()),
@@ -99,7 +99,7 @@ pub fn with_noted(resource: &str, volumes: &[String]) -> Vec<String> {
 }
 
 /// Activates volumes on this host, or changes their lock.
-pub fn activate(resource: &str, volumes: &[String], lock: Lock) -> Result<(), HostError> {
+pub fn activate(resource: &str, volumes: &[String], lock: LockMode) -> Result<(), HostError> {
     if let Some(volume) = volumes.iter().find(|volume| named(&format!("/dev/{volume}")).is_none()) {
         return Err(HostError::state(format!("the pool of {volume} is not started"), "See `hafen status`"));
     }
@@ -151,7 +151,7 @@ pub fn unlock(host: &Host, resource: &str, disks: &[String]) -> Result<Vec<(Stri
 /// Activates volumes exclusively. If that fails, asks the other hosts to release what a migration left active but unused, and
 /// retries.
 pub fn own(resource: &str, volumes: &[String]) -> Result<(), HostError> {
-    activate(resource, volumes, Lock::Exclusive).or_else(|_| {
+    activate(resource, volumes, LockMode::Exclusive).or_else(|_| {
         let host = Host::this(Paths::default())?;
         std::thread::scope(|scope| {
             for node in host.others(&host.corosync_conf()?) {
@@ -160,13 +160,13 @@ pub fn own(resource: &str, volumes: &[String]) -> Result<(), HostError> {
             }
             Ok::<_, HostError>(())
         })?;
-        activate(resource, volumes, Lock::Exclusive)
+        activate(resource, volumes, LockMode::Exclusive)
     })
 }
 
 /// Activates volumes with a shared lock on this host and on a migration's target.
 pub fn share(resource: &str, volumes: &[String], target: &str) -> Result<(), HostError> {
-    activate(resource, volumes, Lock::Shared)?;
+    activate(resource, volumes, LockMode::Shared)?;
     ask(&Host::this(Paths::default())?, target, SitePeerRequest::Share(resource.to_owned(), volumes.to_vec()))
         .map(drop)
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 /// Class of a failure. Callers and exit statuses depend on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+pub enum FailureClass {
     /// The command line, a token or a file is invalid. Retrying does not help.
     Input,
     /// The state of the cluster or of this host does not allow the operation.
@@ -59,7 +59,7 @@ pub enum HostError {
     /// The operation was refused, by this host or another.
     #[error("{what}{}{hint}", separator(what, hint))]
     Refused {
-        kind: Kind,
+        kind: FailureClass,
         code: Code,
         /// The problem and its location, as a sentence without a full stop.
         what: String,
@@ -86,19 +86,19 @@ fn separator(what: &str, hint: &str) -> &'static str {
 
 impl HostError {
     pub fn input(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Input, code: Code::Other, what: what.into(), hint: hint.into() }
+        Self::Refused { kind: FailureClass::Input, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
     pub fn state(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::State, code: Code::Other, what: what.into(), hint: hint.into() }
+        Self::Refused { kind: FailureClass::State, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
     pub fn unreachable(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Unreachable, code: Code::Other, what: what.into(), hint: hint.into() }
+        Self::Refused { kind: FailureClass::Unreachable, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
     pub fn conflict(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Refused { kind: Kind::Conflict, code: Code::Other, what: what.into(), hint: hint.into() }
+        Self::Refused { kind: FailureClass::Conflict, code: Code::Other, what: what.into(), hint: hint.into() }
     }
 
     /// Returns a closure for `map_err` that wraps an I/O error.
@@ -123,10 +123,10 @@ impl HostError {
         }
     }
 
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> FailureClass {
         match self {
             Self::Refused { kind, .. } => *kind,
-            Self::System { .. } => Kind::System,
+            Self::System { .. } => FailureClass::System,
         }
     }
 }

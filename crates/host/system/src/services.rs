@@ -58,7 +58,7 @@ impl Service {
 
 /// The service manager of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Manager {
+pub enum ServiceManager {
     Systemd,
     /// The program that `/etc/hafen/service-command` names: `PROGRAM start|stop|restart|status NAME`.
     Program(PathBuf),
@@ -69,7 +69,7 @@ pub enum Manager {
 /// Services and tools of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Services {
-    manager: Manager,
+    manager: ServiceManager,
     /// A folder that is searched for tools before `PATH`.
     tools: Option<PathBuf>,
     /// Corosync's PID file.
@@ -102,11 +102,11 @@ impl Services {
                     "It holds the absolute path of a program that takes 'start NAME', 'stop NAME', 'status NAME'",
                 ));
             }
-            Manager::Program(program)
+            ServiceManager::Program(program)
         } else if paths.at("/run/systemd/system").is_dir() {
-            Manager::Systemd
+            ServiceManager::Systemd
         } else {
-            Manager::Nobody
+            ServiceManager::Nobody
         };
         Ok(Self { manager, tools: None, corosync_pid: paths.at("/run/corosync.pid") })
     }
@@ -118,13 +118,13 @@ impl Services {
         self
     }
 
-    pub fn manager(&self) -> &Manager {
+    pub fn manager(&self) -> &ServiceManager {
         &self.manager
     }
 
     /// Starts a service unless it is running. Under systemd, also enables it at boot.
     pub fn start(&self, service: Service) -> Result<(), HostError> {
-        if self.manager == Manager::Systemd
+        if self.manager == ServiceManager::Systemd
             && !run("systemctl", &["is-enabled", service.name()], SERVICE_TIMEOUT)?.status.success()
         {
             self.order(&["enable"], service)?;
@@ -142,7 +142,7 @@ impl Services {
     /// systemd refuses, or is not the service manager.
     pub fn power_off(&self) -> Result<(), HostError> {
         let refusal = match self.manager {
-            Manager::Systemd => {
+            ServiceManager::Systemd => {
                 let output = run(
                     "systemctl",
                     &["--no-block", "start", "--job-mode=replace-irreversibly", "poweroff.target"],
@@ -157,7 +157,7 @@ impl Services {
 
     /// Stops a service if it is running. Under systemd, also disables it at boot.
     pub fn stop(&self, service: Service) -> Result<(), HostError> {
-        if self.manager == Manager::Systemd {
+        if self.manager == ServiceManager::Systemd {
             self.order(&["disable"], service)?;
         } else if !self.runs(service)? {
             return Ok(());
@@ -181,9 +181,9 @@ impl Services {
     /// There is no service manager, or it does not answer.
     pub fn runs(&self, service: Service) -> Result<bool, HostError> {
         let output = match &self.manager {
-            Manager::Systemd => run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?,
-            Manager::Program(program) => run(program, &["status", service.name()], SERVICE_TIMEOUT)?,
-            Manager::Nobody => return Err(nobody("check", service)),
+            ServiceManager::Systemd => run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?,
+            ServiceManager::Program(program) => run(program, &["status", service.name()], SERVICE_TIMEOUT)?,
+            ServiceManager::Nobody => return Err(nobody("check", service)),
         };
         Ok(output.status.success())
     }
@@ -194,7 +194,7 @@ impl Services {
 
     fn order_within(&self, words: &[&str], service: Service, timeout: Duration) -> Result<(), HostError> {
         let mut arguments = words.to_vec();
-        if self.manager == Manager::Systemd
+        if self.manager == ServiceManager::Systemd
             && service == Service::Corosync
             && matches!(words, ["stop" | "restart"])
         {
@@ -203,16 +203,16 @@ impl Services {
         }
         arguments.push(service.name());
         let program: &Path = match &self.manager {
-            Manager::Systemd => Path::new("systemctl"),
-            Manager::Program(program) => program,
-            Manager::Nobody => return Err(nobody(words[0], service)),
+            ServiceManager::Systemd => Path::new("systemctl"),
+            ServiceManager::Program(program) => program,
+            ServiceManager::Nobody => return Err(nobody(words[0], service)),
         };
         let output = run(program, &arguments, timeout)?;
         if output.status.success() {
             return Ok(());
         }
         let log_hint = match self.manager {
-            Manager::Systemd => format!("Check 'systemctl status {}' and its log", service.name()),
+            ServiceManager::Systemd => format!("Check 'systemctl status {}' and its log", service.name()),
             _ => format!("Check the log of {}", service.name()),
         };
         Err(HostError::state(

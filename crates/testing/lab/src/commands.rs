@@ -11,9 +11,9 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches, Subcommand};
-use hafen_commands::arguments::{Arguments, Connection};
+use hafen_commands::arguments::{Arguments, ConnectionOptions};
 use hafen_commands::exit::{self, WrongInput};
-use hafen_commands::{Services, hand_over};
+use hafen_commands::{ProgramParts, hand_over};
 use hafen_vm_config::PlainVmDefinition;
 
 use crate::{Lab, LabError, Layout, fence_agent, guests};
@@ -45,8 +45,8 @@ fn in_place_of(placeholder: &Command, command: Command) -> Command {
 }
 
 /// Runs a command that [`command_line`] has parsed.
-pub fn run(matches: &ArgMatches, services: &dyn Services) -> anyhow::Result<ExitCode> {
-    let connection = Connection::from_arg_matches(matches)?;
+pub fn run(matches: &ArgMatches, services: &dyn ProgramParts) -> anyhow::Result<ExitCode> {
+    let connection = ConnectionOptions::from_arg_matches(matches)?;
     match matches.subcommand() {
         Some(("demo", own)) => return demo::standalone(LabDemo::from_arg_matches(own)?, &connection),
         Some(("lab", own)) => return lab::run(LabCommand::from_arg_matches(own)?, &connection),

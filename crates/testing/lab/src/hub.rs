@@ -37,10 +37,10 @@ pub fn run(layout: &Layout) -> Result<(), LabError> {
 }
 
 /// Returns the network for a daemon whose configuration names a hub.
-pub fn network(config: &DaemonConfig) -> Option<hafen_daemon::Network> {
+pub fn network(config: &DaemonConfig) -> Option<hafen_daemon::InjectedNetwork> {
     let BusConfig::Local { hub } = config.bus.clone() else { return None };
     let console_sockets = hub.parent()?.to_owned();
-    Some(hafen_daemon::Network {
+    Some(hafen_daemon::InjectedNetwork {
         open_bus: Box::new(|member| hafen_hub::open_bus(hub, member)),
         console_sockets,
     })

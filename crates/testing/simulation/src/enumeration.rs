@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::{HashMap, HashSet};
-use hafen_ownership::{OperationKind, Claims, Evidence, LostSites, Operation, Role, Rule, Site, SiteState, admit};
+use hafen_ownership::{OperationKind, Claims, Evidence, LostSites, LedgerOperation, Role, Rule, Holder, SiteState, admit};
 
 const NAMES: [&str; 2] = ["a", "b"];
 
@@ -49,7 +49,7 @@ struct Job {
     phase: Phase,
 }
 
-impl Operation for Job {
+impl LedgerOperation for Job {
     fn resource(&self) -> &str {
         NAMES[self.name]
     }
@@ -294,7 +294,7 @@ impl Model {
             };
             let sites = state.iter().enumerate().map(|(id, number)| {
                 let Host { claims, standing, .. } = self.host(*number);
-                Site { id, claims, state: *standing, is_probed: true }
+                Holder { id, claims, state: *standing, is_probed: true }
             });
             let Ok(permit) = admit(job, at, &rule, sites) else { continue };
             let ordered = self.changed(state, at, Change::Ordered(job), |host| {

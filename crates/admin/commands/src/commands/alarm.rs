@@ -7,13 +7,13 @@ use jiff::Timestamp;
 
 use super::editing::{cluster, guard_settings};
 use super::text::wrapped;
-use crate::arguments::{AlarmArguments, AlarmCommand, Connection};
+use crate::arguments::{AlarmArguments, AlarmCommand, ConnectionOptions};
 use crate::target;
 
 /// Wildcard for all resources, or for all hosts.
 pub(super) const ALL: &str = "*";
 
-pub(super) fn run(arguments: AlarmArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(arguments: AlarmArguments, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut client = target::connect(connection)?;
     if let Some(AlarmCommand::Ack { resource, .. }) = arguments.command {
         let resource = resource.unwrap_or_else(|| ALL.to_owned());

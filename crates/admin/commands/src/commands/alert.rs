@@ -3,21 +3,21 @@
 use std::io;
 use std::process::ExitCode;
 
-use hafen_alerts::{AlertLedger, Message};
+use hafen_alerts::{AlertLedger, AlertMessage};
 use hafen_api::{Edit, StatusReport};
 use hafen_operations::Cluster;
-use hafen_operations::alert_targets::{ConfiguredTarget, Mail, Smtp, Target, Tls, Transport, Webhook, configured};
+use hafen_operations::alert_targets::{ConfiguredTarget, Mail, Smtp, Target, Tls, AlertTransport, Webhook, configured};
 use serde_json::json;
 
 use super::alarm::utc;
 use super::{editing, secret};
-use crate::arguments::{AlertCommand, AlertMail, AlertTarget, Connection};
+use crate::arguments::{AlertCommand, AlertMail, AlertTarget, ConnectionOptions};
 use crate::exit::WrongInput;
 use crate::target;
 
 const NO_TARGETS: &str = "Add one with `hafen alert add mail ADDRESS`.";
 
-pub(super) fn run(command: AlertCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: AlertCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
         AlertCommand::Add { target, name, no_test } => {
             return add(transport(target)?, name, no_test, connection);
@@ -37,11 +37,11 @@ pub(super) fn run(command: AlertCommand, connection: &Connection) -> anyhow::Res
     Ok(ExitCode::SUCCESS)
 }
 
-fn open(connection: &Connection) -> anyhow::Result<Cluster> {
+fn open(connection: &ConnectionOptions) -> anyhow::Result<Cluster> {
     Ok(Cluster::of_daemon(target::connect(connection)?))
 }
 
-fn change(edit: Edit, what: &str, connection: &Connection) -> anyhow::Result<()> {
+fn change(edit: Edit, what: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = open(connection)?.by(target::origin(&format!("alert {what}")));
     cluster.edit(vec![edit], false)?;
     editing::print_note(&mut cluster);
@@ -61,15 +61,15 @@ fn asked(name: &str) -> anyhow::Result<String> {
     Ok(value)
 }
 
-fn transport(given: AlertTarget) -> anyhow::Result<Transport> {
+fn transport(given: AlertTarget) -> anyhow::Result<AlertTransport> {
     let transport = match given {
-        AlertTarget::Command { path } => Transport::Command(path),
+        AlertTarget::Command { path } => AlertTransport::Command(path),
         AlertTarget::Webhook { url, mut headers, ca_file } => {
             let url = if url == "-" { asked("URL")? } else { url };
             for header in headers.iter_mut().filter(|header| !header.contains(':')) {
                 *header = format!("{header}: {}", asked(header)?);
             }
-            Transport::Webhook(Webhook { url, headers, ca_file })
+            AlertTransport::Webhook(Webhook { url, headers, ca_file })
         }
         AlertTarget::Mail(AlertMail { to, from, sendmail, smtp, tls, user, ca_file }) => {
             let settings = |server: String| -> anyhow::Result<Smtp> {
@@ -78,7 +78,7 @@ fn transport(given: AlertTarget) -> anyhow::Result<Transport> {
                     user.map(|user| asked("password").map(|password| (user, password))).transpose()?;
                 Ok(Smtp { server, tls, login, ca_file })
             };
-            Transport::Mail(Mail { to, from, sendmail, smtp: smtp.map(settings).transpose()? })
+            AlertTransport::Mail(Mail { to, from, sendmail, smtp: smtp.map(settings).transpose()? })
         }
     };
     transport.check().map_err(WrongInput)?;
@@ -86,10 +86,10 @@ fn transport(given: AlertTarget) -> anyhow::Result<Transport> {
 }
 
 fn add(
-    transport: Transport,
+    transport: AlertTransport,
     name: Option<String>,
     no_test: bool,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<ExitCode> {
     let mut cluster = open(connection)?;
     let (cib, kind) = (cluster.cib(false)?, transport.kind());
@@ -123,7 +123,7 @@ fn test_from_others(target: &Target, status: &StatusReport) -> anyhow::Result<bo
     let (name, now_ms) = (&target.name, u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0));
     let others = status.hosts.iter().filter(|one| one.name != status.host);
     let messages =
-        others.map(|one| (one.name.clone(), Message::test(&status.cluster, &one.name, now_ms, name)));
+        others.map(|one| (one.name.clone(), AlertMessage::test(&status.cluster, &one.name, now_ms, name)));
     let outcomes =
         hafen_peer_service::alerts::deliver_from(&super::setup::this_host()?, name, messages.collect());
     for (host, outcome) in &outcomes {
@@ -142,7 +142,7 @@ fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     }
     let (name, destination) = (&target.name, target.transport.destination());
     let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
-    let result = hafen_alerts::deliver(target, &Message::test(&status.cluster, &status.host, now_ms, name));
+    let result = hafen_alerts::deliver(target, &AlertMessage::test(&status.cluster, &status.host, now_ms, name));
     match &result {
         Ok(()) => outln!("Sent a test message to {name} ({destination})."),
         Err(error) => eprintln!("hafen: cannot send a test message to {name} ({destination}): {error}"),
@@ -150,7 +150,7 @@ fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     Ok(result.is_ok())
 }
 
-fn test(name: Option<&str>, all_hosts: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
+fn test(name: Option<&str>, all_hosts: bool, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut cluster = open(connection)?;
     let (all, status) = (configured(&cluster.cib(false)?), cluster.running()?.status()?);
     let chosen = match name {
@@ -174,13 +174,13 @@ fn test(name: Option<&str>, all_hosts: bool, connection: &Connection) -> anyhow:
     Ok(if works { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn list(as_json: bool, connection: &Connection) -> anyhow::Result<()> {
+fn list(as_json: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = open(connection)?;
     let (all, ledger) = (configured(&cluster.cib(false)?), AlertLedger::of_cluster(&cluster.running()?.status()?));
     let (mut rows, mut text) = (Vec::new(), String::new());
     for ConfiguredTarget { name, enabled, target } in &all {
         let transport = target.as_ref().ok().map(|target| &target.transport);
-        let (kind, destination) = (transport.map(Transport::kind), transport.map(Transport::destination));
+        let (kind, destination) = (transport.map(AlertTransport::kind), transport.map(AlertTransport::destination));
         let error = target.as_ref().err().or(ledger.errors.get(name));
         let (waiting, delivered_ms) = (ledger.waiting(name), ledger.delivered_ms.get(name));
         rows.push(json!({

@@ -11,10 +11,10 @@ use serde_json::json;
 use super::fence::check_host;
 use super::table::Column::Right;
 use super::text::{span, wrapped};
-use crate::arguments::{BudgetArguments, Connection};
+use crate::arguments::{BudgetArguments, ConnectionOptions};
 use crate::target;
 
-pub(super) fn run(arguments: &BudgetArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(arguments: &BudgetArguments, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut client = target::connect(connection)?;
     let status = client.status()?;
     if let Some(host) = &arguments.target {

@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use super::editing::{cluster, guard_settings};
 use super::table::Column::{Left, Right};
 use super::text::wrapped;
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::target;
 
 pub(super) fn capacity(
-    connection: &Connection,
+    connection: &ConnectionOptions,
     hosts_lost: Option<usize>,
     json: bool,
 ) -> anyhow::Result<ExitCode> {
@@ -88,7 +88,7 @@ fn print_report(report: &CapacityReport) {
     tell_unsized(&report.unsized_vms);
 }
 
-pub(super) fn balance(connection: &Connection, apply: bool, json: bool) -> anyhow::Result<ExitCode> {
+pub(super) fn balance(connection: &ConnectionOptions, apply: bool, json: bool) -> anyhow::Result<ExitCode> {
     let mut cluster = cluster(target::connect(connection)?, guard_settings(false, &[]), "balance");
     let (balance, unsized_vms) = cluster.balance()?;
     if json {

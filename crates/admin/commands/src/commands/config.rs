@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use hafen_api::Edit;
 use hafen_cib::old_names::{TranslationNote, translate};
-use hafen_cib::upgrade::{Loss, losses, upgrade};
+use hafen_cib::upgrade::{DroppedSetting, losses, upgrade};
 use hafen_cib::{Cib, Document, Patchset};
 use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
 use hafen_terminal::guard;
@@ -16,14 +16,14 @@ use super::alarm::utc;
 use super::editing::{cluster, guarded, guard_settings, print_note};
 use super::table::Column::Left;
 use super::text::wrapped;
-use crate::arguments::{ConfigCommand, Connection};
+use crate::arguments::{ConfigCommand, ConnectionOptions};
 use crate::exit::WrongInput;
 use crate::{target, trial};
 
 /// Size limit of a configuration file. It stays below the daemon's limit of 64 MiB for a request.
 const FILE_BYTES_MAXIMUM: usize = 60 << 20;
 
-pub(super) fn run(command: ConfigCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: ConfigCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
         ConfigCommand::Show { status } => {
             let xml = target::connect(connection)?.cib(status)?;
@@ -48,7 +48,7 @@ fn load(
     force: bool,
     yes: bool,
     without_quorum: bool,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
     let xml = read(file)?;
     let name = if file == Path::new("-") { "standard input".to_owned() } else { file.display().to_string() };
@@ -77,7 +77,7 @@ fn load(
 
 /// Returns the parts of `given` that the schema upgrade drops on loading. If `given` names no schema, that of the cluster's CIB
 /// (`present`) applies.
-fn lost_by_loading(given: &Document, present: &str) -> Vec<Loss> {
+fn lost_by_loading(given: &Document, present: &str) -> Vec<DroppedSetting> {
     let (Ok(mut cib), root) = (Cib::parse(present), given.root()) else { return Vec::new() };
     let configuration = if root.name() == "cib" { root.child("configuration") } else { Some(root) };
     let Some(configuration) = configuration else { return Vec::new() };
@@ -93,12 +93,12 @@ fn lost_by_loading(given: &Document, present: &str) -> Vec<Loss> {
 }
 
 /// Returns the parts that a schema upgrade would still drop after the translation, except those that an open note covers.
-fn left(after: &Cib, notes: &[TranslationNote]) -> Vec<Loss> {
-    let is_reported = |loss: &Loss| notes.iter().any(|note| !note.done && note.id == loss.id);
+fn left(after: &Cib, notes: &[TranslationNote]) -> Vec<DroppedSetting> {
+    let is_reported = |loss: &DroppedSetting| notes.iter().any(|note| !note.done && note.id == loss.id);
     losses(after).into_iter().filter(|loss| !is_reported(loss)).collect()
 }
 
-fn history(last: usize, json: bool, connection: &Connection) -> anyhow::Result<()> {
+fn history(last: usize, json: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let past = Cluster::of_daemon(target::connect(connection)?).history(last)?;
     if json {
         let records: Vec<_> = past.iter().map(|one| &one.record).collect();
@@ -117,7 +117,7 @@ fn history(last: usize, json: bool, connection: &Connection) -> anyhow::Result<(
     Ok(())
 }
 
-fn undo(version: Option<&str>, yes: bool, connection: &Connection) -> anyhow::Result<()> {
+fn undo(version: Option<&str>, yes: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = cluster(target::connect(connection)?, guard_settings(yes, &[]), "config undo");
     let record = cluster.undo(version)?;
     print_note(&mut cluster);
@@ -147,7 +147,7 @@ fn translate_file(file: &Path, dry_run: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn translate_cluster(dry_run: bool, without_quorum: bool, connection: &Connection) -> anyhow::Result<()> {
+fn translate_cluster(dry_run: bool, without_quorum: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     let before = parsed(&client.cib(false)?, "the cluster's configuration")?;
     let (after, notes) = translate(&before);
@@ -178,7 +178,7 @@ fn parsed(xml: &str, name: &str) -> anyhow::Result<Cib> {
     Ok(Cib::parse(xml).map_err(|error| WrongInput(format!("{name}: {error}")))?)
 }
 
-fn tell_notes(notes: &[TranslationNote], left: &[Loss], dry_run: bool) {
+fn tell_notes(notes: &[TranslationNote], left: &[DroppedSetting], dry_run: bool) {
     notes.iter().for_each(|note| outln!("{note}"));
     left.iter().for_each(|loss| outln!("{loss}"));
     // A loss without a hint only follows from another loss, so it needs no fix of its own.

@@ -7,7 +7,7 @@ use hafen_api::{Event, EventKind};
 use jiff::Timestamp;
 
 use super::table::Column::{Left, Right};
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::target;
 
 /// Output format of an event.
@@ -25,7 +25,7 @@ pub(super) enum EventFormat {
 const COLUMNS: usize = 80;
 
 pub(super) fn run(
-    connection: &Connection,
+    connection: &ConnectionOptions,
     follow: bool,
     after: Option<u64>,
     last: Option<usize>,

@@ -5,16 +5,16 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_analysis::explain::{Contribution, Counterfactual, Explanation, PrimitiveExplanation, HostScore, explain};
 use hafen_cib::Cib;
-use hafen_scheduler::{Change, score};
+use hafen_scheduler::{ScoreChange, score};
 use serde_json::{Value, json};
 
-use crate::arguments::{Connection, ExplainArguments};
+use crate::arguments::{ConnectionOptions, ExplainArguments};
 use crate::exit::WrongInput;
 use crate::{target, trial};
 
 use super::config::read;
 
-pub(super) fn run(arguments: &ExplainArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(arguments: &ExplainArguments, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let clock = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let file = arguments.file.clone().or_else(|| arguments.at.is_none().then(trial::file).flatten());
     let (source, date) = match (file, arguments.at) {
@@ -42,7 +42,7 @@ pub(super) fn run(arguments: &ExplainArguments, connection: &Connection) -> anyh
 
 /// Fetches the saved input of a transition from all daemons that the command addresses. Only the host that planned it has
 /// the input. Each host numbers its own transitions, so the newest input with this number wins.
-fn past(number: u64, connection: &Connection) -> anyhow::Result<String> {
+fn past(number: u64, connection: &ConnectionOptions) -> anyhow::Result<String> {
     let mut found = None;
     let mut refusal = None;
     for mut client in target::connect_all(connection)? {
@@ -92,8 +92,8 @@ fn standing(standing: &HostScore) -> Value {
 
 fn contribution(step: &Contribution) -> Value {
     let (change, value) = match step.change {
-        Change::Add(value) => ("add", value),
-        Change::Set(value) => ("set", value),
+        ScoreChange::Add(value) => ("add", value),
+        ScoreChange::Set(value) => ("set", value),
     };
     json!({
         "change": change, "value": score::text(value), "after": score::text(step.after),

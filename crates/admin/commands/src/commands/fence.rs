@@ -16,14 +16,14 @@ use hafen_operations::{Cluster, Fence};
 
 use super::editing::{cluster, guard_settings};
 use super::text::{confirm, wrapped};
-use crate::arguments::{Connection, FenceCommand, HostConfirmation};
+use crate::arguments::{ConnectionOptions, FenceCommand, HostConfirmation};
 use crate::exit::WrongInput;
 use crate::target;
 
 /// Limit of the wait for the result of a fencing.
 const FENCING_TIMEOUT: Duration = Duration::from_secs(300);
 
-pub(super) fn run(command: FenceCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: FenceCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
         FenceCommand::History { target, verbose, json } => {
             history::run(target, verbose, json, connection)?;
@@ -42,10 +42,10 @@ pub(super) fn run(command: FenceCommand, connection: &Connection) -> anyhow::Res
 }
 
 /// Connects with a timeout that is long enough for a fencing.
-pub(super) fn connect_for_fencing(connection: &Connection) -> anyhow::Result<Client> {
+pub(super) fn connect_for_fencing(connection: &ConnectionOptions) -> anyhow::Result<Client> {
     let seconds = u32::try_from(FENCING_TIMEOUT.as_secs()).unwrap_or(u32::MAX);
     let patient =
-        Connection { timeout_seconds: connection.timeout_seconds.max(seconds), ..connection.clone() };
+        ConnectionOptions { timeout_seconds: connection.timeout_seconds.max(seconds), ..connection.clone() };
     target::connect(&patient)
 }
 
@@ -84,7 +84,7 @@ pub(super) fn what_runs(status: &StatusReport, host: &str) -> String {
 /// # Errors
 ///
 /// Fails if a device reports that the host is on. A manual confirmation that it is off must then not be accepted.
-pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<String> {
+pub(super) fn read_power(connection: &ConnectionOptions, host: &str) -> anyhow::Result<String> {
     eprintln!("Asking the fence devices whether {host} has power ...");
     let checks = match target::connect(connection)?.fence_drill(Some(host)) {
         Err(ClientError::TimedOut { after, .. }) => {
@@ -157,7 +157,7 @@ fn tell_end(cluster: &mut Cluster, host: &str, record: Option<FenceRecord>) -> a
     }
 }
 
-fn now(host: &str, off: bool, confirmation: &HostConfirmation, connection: &Connection) -> anyhow::Result<ExitCode> {
+fn now(host: &str, off: bool, confirmation: &HostConfirmation, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;
@@ -171,7 +171,7 @@ fn now(host: &str, off: bool, confirmation: &HostConfirmation, connection: &Conn
     tell_end(&mut cluster, host, record)
 }
 
-fn confirm_off(host: &str, confirmation: &HostConfirmation, connection: &Connection) -> anyhow::Result<()> {
+fn confirm_off(host: &str, confirmation: &HostConfirmation, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;
@@ -189,7 +189,7 @@ fn confirm_off(host: &str, confirmation: &HostConfirmation, connection: &Connect
 }
 
 /// Clears the fencing history of a host, or of all hosts for `None`.
-fn forget(host: Option<String>, connection: &Connection) -> anyhow::Result<()> {
+fn forget(host: Option<String>, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     if let Some(host) = &host {
         check_host(&client.status()?, host)?;

@@ -32,12 +32,12 @@ mod vm;
 use std::process::ExitCode;
 
 use crate::arguments::{Arguments, Command, LinkCommand};
-use crate::{Services, hand_over, trial};
+use crate::{ProgramParts, hand_over, trial};
 
 /// Runs a subcommand. `command_line` describes the calling program, for completions and man pages.
 pub fn run(
     arguments: Arguments,
-    services: &dyn Services,
+    services: &dyn ProgramParts,
     command_line: fn() -> clap::Command,
 ) -> anyhow::Result<ExitCode> {
     let connection = &arguments.connection;

@@ -6,10 +6,10 @@ use hafen_operations::HostMode;
 use hafen_terminal::guard;
 
 use super::editing::{cluster, guard_settings, print_note};
-use crate::arguments::{Connection, NodeCommand};
+use crate::arguments::{ConnectionOptions, NodeCommand};
 use crate::target;
 
-pub(super) fn run(command: NodeCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: NodeCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let dry_run = matches!(command, NodeCommand::Standby { dry_run: true, .. });
     let (word, mode, node, assume_yes) = match command {
         NodeCommand::Standby { node, assume_yes, .. } => ("standby", HostMode::Standby, node, assume_yes),

@@ -14,7 +14,7 @@ use super::editing::{cluster, guard_settings};
 use super::fence::{check_host, connect_for_fencing, read_power, print_confirmation, what_runs};
 use super::table::Column::Left;
 use super::text::{confirm, wrapped};
-use crate::arguments::{Connection, QuorumArguments, QuorumCommand, HostConfirmation};
+use crate::arguments::{ConnectionOptions, QuorumArguments, QuorumCommand, HostConfirmation};
 use crate::target;
 
 /// Timeout for Corosync to recount its votes.
@@ -22,7 +22,7 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between polls of the status.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(super) fn run(arguments: QuorumArguments, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(arguments: QuorumArguments, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match arguments.command {
         None => status(arguments.json, connection),
         Some(QuorumCommand::Tune(options)) => super::setup::tune(&options),
@@ -88,7 +88,7 @@ fn is_here(host: &HostReport) -> bool {
     !matches!(host.state, NodeState::Offline | NodeState::Unclean)
 }
 
-fn status(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
+fn status(json: bool, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let status = target::connect(connection)?.status()?;
     let corosync = Corosync::of_this_host();
     if json {
@@ -168,7 +168,7 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
     text
 }
 
-fn proceed_without(host: &str, confirmation: &HostConfirmation, connection: &Connection) -> anyhow::Result<()> {
+fn proceed_without(host: &str, confirmation: &HostConfirmation, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;

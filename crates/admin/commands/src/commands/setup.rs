@@ -17,7 +17,7 @@ use hafen_terminal::guard::{self, TerminalConsent};
 use super::editing::guard_settings;
 use super::secret;
 use super::token::given;
-use crate::arguments::{Connection, InitArguments, JoinArguments};
+use crate::arguments::{ConnectionOptions, InitArguments, JoinArguments};
 use crate::exit::WrongInput;
 use crate::target;
 
@@ -230,7 +230,7 @@ pub(super) fn leave(last: bool, removed: bool, yes: bool) -> anyhow::Result<Exit
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn remove(names: &[String], keep_keys: bool, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     // Require a running daemon: only it knows whether a host may be removed.
     drop(target::connect(connection)?.status()?);

@@ -6,12 +6,12 @@ use hafen_analysis::explain::names;
 use hafen_terminal::guard::at_terminal;
 
 use super::editing::{confirm_or_decline, cluster, guard_settings};
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::exit::WrongInput;
 use crate::target;
 
 pub(super) fn all(
-    connection: &Connection,
+    connection: &ConnectionOptions,
     power_off: bool,
     within_ms: Option<u64>,
     yes: bool,
@@ -46,7 +46,7 @@ pub(super) fn all(
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) fn cancel(connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn cancel(connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let missed =
         cluster(target::connect(connection)?, guard_settings(true, &[]), "shutdown --cancel").cancel_shutdown()?;
     outln!("The cluster is not shutting down.");

@@ -11,7 +11,7 @@ use hafen_cib::text::printable;
 use hafen_fix::Fix;
 use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
 use hafen_site_apply::{Apply, SiteSurvey, background_apply, worker};
-use hafen_site_config::{Findings, Plan, Site, WorkStep, Work};
+use hafen_site_config::{SiteFindings, Plan, Site, WorkStep, Work};
 use hafen_storage::drbd;
 use hafen_system::{Host, disk, local_daemon};
 use hafen_terminal::guard;
@@ -97,8 +97,8 @@ fn read(file: &Path) -> anyhow::Result<Site> {
     }
 }
 
-fn lines(findings: &Findings) -> String {
-    let line = |one: &hafen_site_config::Finding| {
+fn lines(findings: &SiteFindings) -> String {
+    let line = |one: &hafen_site_config::SiteFinding| {
         wrapped(if one.is_error { "ERROR   " } else { "warning " }, &one.text())
             + &wrapped("        -> ", &one.fix)
     };

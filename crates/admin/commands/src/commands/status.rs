@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use hafen_api::{GapExtent, HostReport, ProtectionGap, RemoteReport, ResourceReport, StatusReport};
 use hafen_operations::{Cluster, Overview, ClusterSnapshot, Problem, Urgency, problems};
-use hafen_terminal::screen::{self, FailureText, View};
+use hafen_terminal::screen::{self, FailureText, ViewSettings};
 
 use super::alarm::utc;
 use super::table::Column::Left;
 use super::table::widest;
 use super::text::wrapped;
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::{exit, target};
 
 /// Width at which lines are wrapped.
@@ -25,7 +25,7 @@ const SCREEN_INTERVAL: Duration = Duration::from_secs(2);
 const FENCINGS_SHOWN: usize = 5;
 
 pub(super) fn run(
-    connection: &Connection,
+    connection: &ConnectionOptions,
     watch: bool,
     json: bool,
     failure_text: FailureText,
@@ -56,11 +56,11 @@ pub(super) fn run(
 }
 
 /// Runs the full-screen view. If no daemon is reachable at the start, it fails with the usual error.
-fn on_screen(connection: &Connection, failure_text: FailureText) -> anyhow::Result<ExitCode> {
+fn on_screen(connection: &ConnectionOptions, failure_text: FailureText) -> anyhow::Result<ExitCode> {
     drop(target::connect(connection)?);
     let connection = connection.clone();
     let connect = move || target::connect(&connection).map_err(|error| exit::error_text(&error));
-    screen::run(connect, failure_text, View { with_idle: true, ..View::default() }, SCREEN_INTERVAL)?;
+    screen::run(connect, failure_text, ViewSettings { with_idle: true, ..ViewSettings::default() }, SCREEN_INTERVAL)?;
     Ok(ExitCode::SUCCESS)
 }
 

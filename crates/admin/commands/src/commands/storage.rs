@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::editing::confirm_or_decline;
 use super::setup::this_host;
 use super::table::fitted;
-use crate::arguments::{Connection, StorageCommand};
+use crate::arguments::{ConnectionOptions, StorageCommand};
 use crate::exit::WrongInput;
 use crate::target;
 
@@ -28,7 +28,7 @@ struct Row<'a> {
     warning: Option<String>,
 }
 
-pub(super) fn run(command: StorageCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: StorageCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
         StorageCommand::List { json } => list(json, connection),
         StorageCommand::Unlock { vm } => unlock(&vm, connection).map(|()| ExitCode::SUCCESS),
@@ -47,7 +47,7 @@ pub(super) fn run(command: StorageCommand, connection: &Connection) -> anyhow::R
     }
 }
 
-fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
+fn unlock(vm: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = Cluster::of_daemon(target::connect(connection)?);
     let (cib, status) = (cluster.cib(false)?, cluster.running()?.status()?);
     let report = status
@@ -82,7 +82,7 @@ fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn list(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
+fn list(json: bool, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut cluster = Cluster::of_daemon(target::connect(connection)?);
     let (cib, reported) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
     let (site, may_measure) =

@@ -17,13 +17,13 @@ use hafen_vm_config::{VmAgent, virtual_machines};
 use super::setup::this_host;
 use super::text::difference;
 use super::token::given;
-use crate::arguments::{Connection, SwitchOverCommand};
+use crate::arguments::{ConnectionOptions, SwitchOverCommand};
 use crate::target;
 
 /// Interval between checks whether all hosts have probed their resources.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: SwitchOverCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let host = hafen_switch_over::as_node(this_host()?);
     match command {
         SwitchOverCommand::Check => {
@@ -74,7 +74,7 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
     Ok(ExitCode::SUCCESS)
 }
 
-fn cancel(host: &Host, connection: &Connection) -> anyhow::Result<()> {
+fn cancel(host: &Host, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let shown = |mut cib: Cib| {
         cib.set_property(MAINTENANCE, "true");
         hafen_crm_language::show(&cib, &hafen_crm_language::Filter::default())
@@ -131,7 +131,7 @@ fn unusable_agents(cib: &Cib) -> Vec<String> {
 }
 
 /// Ends maintenance mode. Without `force`, it refuses if that would start, stop or move a resource.
-fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<Cluster> {
+fn finish(host: &Host, force: bool, connection: &ConnectionOptions) -> anyhow::Result<Cluster> {
     switch_over_state::must_have_begun(host)?;
     let mut client = target::connect(connection)?;
     await_all_hosts(&mut client, Duration::from_secs(connection.timeout_seconds.into()))?;

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_cib::acl::roles::{self, Grantee, Role};
+use hafen_cib::acl::roles::{self, Grantee, AccessRole};
 use hafen_cib::{Cib, Element};
 use hafen_operations::{Cluster, Failure, HostAccounts, administers, grant, without_role};
 use hafen_sys::tickets::SERVER_USER;
@@ -11,13 +11,13 @@ use serde_json::json;
 use super::editing;
 use super::table::Column::Left;
 use super::table::widest;
-use crate::arguments::{Connection, RoleName, UserCommand, UserGrant};
+use crate::arguments::{ConnectionOptions, RoleName, UserCommand, UserGrant};
 use crate::exit::WrongInput;
 use crate::target;
 
 const NAME_BYTES_MAXIMUM: usize = 200;
 
-pub(super) fn run(command: UserCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: UserCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut cluster = Cluster::of_daemon(target::connect(connection)?);
     match command {
         UserCommand::Add { grant, role, assume_yes } => add(&mut cluster, &grant, role, assume_yes.yes)?,
@@ -41,11 +41,11 @@ fn grantee(given: &UserGrant) -> Result<Grantee, WrongInput> {
     Ok(Grantee { is_group: given.group, name: name.to_owned() })
 }
 
-fn scoped_roles(given: &UserGrant) -> Vec<Role> {
-    given.vm.iter().chain(&given.tag).map(|id| Role::OperatorOf(id.trim().to_owned())).collect()
+fn scoped_roles(given: &UserGrant) -> Vec<AccessRole> {
+    given.vm.iter().chain(&given.tag).map(|id| AccessRole::OperatorOf(id.trim().to_owned())).collect()
 }
 
-fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<Role>, WrongInput> {
+fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<AccessRole>, WrongInput> {
     for id in &given.vm {
         match cib.resource(id.trim()) {
             None => {
@@ -69,9 +69,9 @@ fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<Role
     match (role, scoped.is_empty()) {
         (RoleName::Operator, false) => Ok(scoped),
         (_, false) => Err(WrongInput("--vm and --tag go only with --role operator".to_owned())),
-        (RoleName::Viewer, _) => Ok(vec![Role::Viewer]),
-        (RoleName::Operator, _) => Ok(vec![Role::Operator]),
-        (RoleName::Administrator, _) => Ok(vec![Role::Administrator]),
+        (RoleName::Viewer, _) => Ok(vec![AccessRole::Viewer]),
+        (RoleName::Operator, _) => Ok(vec![AccessRole::Operator]),
+        (RoleName::Administrator, _) => Ok(vec![AccessRole::Administrator]),
     }
 }
 
@@ -88,9 +88,9 @@ fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
     Err(WrongInput(format!("you would lose the right to grant roles. {fix}")).into())
 }
 
-fn role_names(roles: &[Role]) -> Vec<String> {
-    let is_scoped = roles.iter().any(|role| matches!(role, Role::OperatorOf(_)));
-    roles.iter().filter(|role| !is_scoped || **role != Role::Viewer).map(Role::to_string).collect()
+fn role_names(roles: &[AccessRole]) -> Vec<String> {
+    let is_scoped = roles.iter().any(|role| matches!(role, AccessRole::OperatorOf(_)));
+    roles.iter().filter(|role| !is_scoped || **role != AccessRole::Viewer).map(AccessRole::to_string).collect()
 }
 
 fn print_roles(cib: &Cib, grantee: &Grantee) {
@@ -193,8 +193,8 @@ fn list(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()> {
     let kind = |one: &Grantee| if one.is_group { "group" } else { "user" };
     if as_json {
         let rows = all.iter().map(|(one, roles)| {
-            let (scoped, plain): (Vec<_>, Vec<_>) = roles.iter().partition(|role| matches!(role, Role::OperatorOf(_)));
-            let word = |role: &Role| if let Role::OperatorOf(id) | Role::Custom(id) = role { id.clone() } else { role.to_string() };
+            let (scoped, plain): (Vec<_>, Vec<_>) = roles.iter().partition(|role| matches!(role, AccessRole::OperatorOf(_)));
+            let word = |role: &AccessRole| if let AccessRole::OperatorOf(id) | AccessRole::Custom(id) = role { id.clone() } else { role.to_string() };
             let [operates, roles] = [scoped, plain].map(|all| Vec::from_iter(all.into_iter().map(word)));
             json!({ "name": one.name, "type": kind(one), "roles": roles, "operates": operates, "missing_on": accounts.lacking(one) })
         });

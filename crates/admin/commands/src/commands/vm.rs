@@ -20,11 +20,11 @@ use super::alarm::utc;
 use super::editing::{self, guard_settings};
 use super::vm_hosts;
 use super::table::Column::{Left, Right};
-use crate::arguments::{Connection, VmCommand};
+use crate::arguments::{ConnectionOptions, VmCommand};
 use crate::exit::WrongInput;
 use crate::target;
 
-pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: VmCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
         VmCommand::Create(options) => life::create(&options, connection)?,
         VmCommand::Import { guests, how, .. } => life::import(&guests, &how, connection)?,
@@ -100,7 +100,7 @@ fn known(cib: &Cib, vm: &str) -> anyhow::Result<()> {
     Err(WrongInput(format!("there is no virtual machine '{vm}': there are {names}")).into())
 }
 
-fn list(connection: &Connection) -> anyhow::Result<()> {
+fn list(connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     let (cib, status) = (configuration(&mut client)?, client.status()?);
     let row = |[name, state, host, memory, cpus, live, since, used, load]: [&str; 9]| {
@@ -141,13 +141,13 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
 }
 
 /// Opens the cluster for a command on a VM. Fails if the VM does not exist.
-fn cluster_of(vm: &str, connection: &Connection, what: &str) -> anyhow::Result<Cluster> {
+fn cluster_of(vm: &str, connection: &ConnectionOptions, what: &str) -> anyhow::Result<Cluster> {
     let mut client = target::connect(connection)?;
     known(&configuration(&mut client)?, vm)?;
     Ok(editing::cluster(client, guard_settings(false, &[vm]), what))
 }
 
-fn switch(vm: &str, to: Switch, what: &str, connection: &Connection) -> anyhow::Result<()> {
+fn switch(vm: &str, to: Switch, what: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm {what} {vm}"))?;
     cluster.switch(&[vm], to)?;
     editing::print_note(&mut cluster);
@@ -159,7 +159,7 @@ fn migrate(
     to: &str,
     until: Option<&str>,
     yes: bool,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let now = i64::try_from(now).unwrap_or(i64::MAX);
@@ -186,7 +186,7 @@ fn migrate(
     Ok(())
 }
 
-fn clear(vm: &str, connection: &Connection) -> anyhow::Result<()> {
+fn clear(vm: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm migrate {vm} --clear"))?;
     match cluster.clear(vm, None)?.as_slice() {
         [] => outln!("nothing is left over from moves of {vm}"),

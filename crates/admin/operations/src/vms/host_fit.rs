@@ -11,7 +11,7 @@ use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
 use super::hosts::{Hosts, in_parallel};
 use super::refuse;
 use super::storage::{providers, storage_of};
-use crate::hypervisor::{Offer, HypervisorRequest, Session, identities};
+use crate::hypervisor::{HostSupport, HypervisorRequest, Session, identities};
 use crate::{Cluster, Failure};
 
 /// How a host falls short of a need. The text completes a sentence about the need.
@@ -35,7 +35,7 @@ pub(super) struct Fit {
     /// The reference host, which the others are compared with.
     pub(super) home: String,
     /// The offers of the reference host.
-    pub(super) offers: BTreeMap<Requirement, Offer>,
+    pub(super) offers: BTreeMap<Requirement, HostSupport>,
     /// The hosts that do not meet a need, by need and shortfall.
     pub(super) ties: BTreeMap<(Requirement, Shortfall), Vec<String>>,
     /// The hosts whose release cannot check all of the needs.
@@ -71,9 +71,9 @@ impl Fit {
 }
 
 /// The features of one host's CPU that another lacks.
-fn lacking_features(wanted: &Offer, offer: &Offer) -> Vec<String> {
+fn lacking_features(wanted: &HostSupport, offer: &HostSupport) -> Vec<String> {
     let is_detailed = wanted.more_features.is_some() && offer.more_features.is_some();
-    let features = |offer: &Offer| {
+    let features = |offer: &HostSupport| {
         let more = offer.more_features.iter().flatten().filter(|_| is_detailed).cloned();
         offer.identity.split_whitespace().map(str::to_owned).chain(more).collect::<BTreeSet<_>>()
     };
@@ -81,7 +81,7 @@ fn lacking_features(wanted: &Offer, offer: &Offer) -> Vec<String> {
 }
 
 /// Describes how a host's offer differs from that of the reference host.
-fn difference(need: &Requirement, home: &str, wanted: &Offer, offer: &Offer) -> Option<String> {
+fn difference(need: &Requirement, home: &str, wanted: &HostSupport, offer: &HostSupport) -> Option<String> {
     let not_the_one = format!("is not the one that {home} has");
     match need {
         Requirement::Device(_) => Some("is missing".to_owned()),
@@ -101,7 +101,7 @@ fn difference(need: &Requirement, home: &str, wanted: &Offer, offer: &Offer) -> 
 /// The hosts' replies about needs. Needs that a host's release cannot check have no entry.
 pub(super) struct OfferReplies(Vec<(String, Offers)>);
 
-type Offers = BTreeMap<Requirement, Result<Offer, String>>;
+type Offers = BTreeMap<Requirement, Result<HostSupport, String>>;
 
 impl OfferReplies {
     /// Returns the fit of a VM with a subset of these needs. The reference host is the first of `homes`, or else of all hosts,
@@ -178,7 +178,7 @@ impl Hosts {
         });
         marked.into_iter().collect::<Result<(), _>>()?;
         let answers = in_parallel(able.into_iter(), |(host, own, asked)| {
-            let offers: Vec<Result<Offer, String>> =
+            let offers: Vec<Result<HostSupport, String>> =
                 host.session.ask(&HypervisorRequest::Offers(asked, marks.clone()))?;
             Ok((host.name().to_owned(), own.into_iter().cloned().zip(offers).collect()))
         });
@@ -213,7 +213,7 @@ impl Cluster {
         let client = self.running()?;
         let (here, question) = (client.status()?.host, HypervisorRequest::Offers(vec![Requirement::HostCpu], Vec::new()));
         let offer = |host: &str| {
-            let offers: Vec<Result<Offer, String>> = Session::open(client, host)?.ask(&question)?;
+            let offers: Vec<Result<HostSupport, String>> = Session::open(client, host)?.ask(&question)?;
             offers
                 .into_iter()
                 .flatten()
@@ -268,9 +268,9 @@ impl Cluster {
 mod tests {
     use super::*;
 
-    fn cpu(identity: &str, more: Option<&[&str]>) -> Offer {
+    fn cpu(identity: &str, more: Option<&[&str]>) -> HostSupport {
         let more_features = more.map(|all| all.iter().map(|flag| (*flag).to_owned()).collect());
-        Offer { identity: identity.to_owned(), more_features, ..Offer::default() }
+        HostSupport { identity: identity.to_owned(), more_features, ..HostSupport::default() }
     }
 
     /// Returns the fit of a disk on a cloned mount that libvirt considers local. `identity` is host2's reply.
@@ -283,7 +283,7 @@ mod tests {
         );
         let need = Requirement::Path(role, "/srv/vms/web".to_owned());
         let offer =
-            |identity: &str| Offer { identity: identity.to_owned(), looks_local: true, ..Offer::default() };
+            |identity: &str| HostSupport { identity: identity.to_owned(), looks_local: true, ..HostSupport::default() };
         let answer = |host: &str, identity: Result<&str, &str>| {
             (host.to_owned(), Offers::from([(need.clone(), identity.map(offer).map_err(str::to_owned))]))
         };

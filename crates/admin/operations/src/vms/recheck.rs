@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_analysis::preview;
 use hafen_cib::Cib;
-use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, Obstacle};
+use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, MigrationObstacle};
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
 use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement};
 
@@ -141,7 +141,7 @@ impl PreparedChange {
         Some(())
     }
 
-    fn obstacles(&self, subject: &Subject, answers: &OfferReplies) -> Vec<Obstacle> {
+    fn obstacles(&self, subject: &Subject, answers: &OfferReplies) -> Vec<MigrationObstacle> {
         let Some((home, found)) = subject.running.as_ref().filter(|_| subject.vm.allow_migrate) else {
             return Vec::new();
         };
@@ -149,7 +149,7 @@ impl PreparedChange {
         let Some(fit) = answers.fit(&self.base, &live.needs, std::slice::from_ref(home)) else {
             return Vec::new();
         };
-        let obstacle = |hosts: &[String], reason: String| Obstacle {
+        let obstacle = |hosts: &[String], reason: String| MigrationObstacle {
             resource: subject.vm.id.clone(),
             hosts: hosts.to_vec(),
             reason: reason.chars().take(REASON_LETTERS_MAXIMUM).collect(),
@@ -196,7 +196,7 @@ impl Cluster {
                     obstacles
                         .entry(host)
                         .or_default()
-                        .extend(change.obstacles(subject, &answers).iter().map(Obstacle::line));
+                        .extend(change.obstacles(subject, &answers).iter().map(MigrationObstacle::line));
                 }
                 troubles.extend(change.why_tied(subject, &answers));
                 if subject.is_stored {

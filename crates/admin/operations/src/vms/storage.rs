@@ -11,7 +11,7 @@ use super::resource::constrain;
 use super::host_fit::Fit;
 use crate::Failure;
 use crate::capacity::set_value;
-use crate::hypervisor::{ReportedVm, Offer, HypervisorRequest, Session};
+use crate::hypervisor::{ReportedVm, HostSupport, HypervisorRequest, Session};
 
 /// The meta attribute that lists the storage that was dropped from a VM's definition while the VM ran.
 pub const OLD_STORAGE: &str = "old-storage";
@@ -69,7 +69,7 @@ pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {
 }
 
 /// The resources that provide a path, as written or as resolved, and those that provide a disk's backing files.
-pub(super) fn providers<'c>(cib: &'c Cib, need: &Requirement, offer: Option<&Offer>) -> Vec<Resource<'c>> {
+pub(super) fn providers<'c>(cib: &'c Cib, need: &Requirement, offer: Option<&HostSupport>) -> Vec<Resource<'c>> {
     let Requirement::Path(_, path) = need else { return Vec::new() };
     let own = storage_of(cib, path).or_else(|| storage_of(cib, &offer?.path));
     let parts =
@@ -133,7 +133,7 @@ pub(super) fn left_by<'c>(
     after.extend(running.flat_map(|one| files_of(one.live.as_ref().unwrap_or(old))));
     let mut examine = |needs: BTreeSet<Requirement>| -> Result<(BTreeSet<&'c str>, bool), Failure> {
         let needs = Vec::from_iter(needs);
-        let offers: Vec<Result<Offer, String>> = session.ask(&HypervisorRequest::Offers(needs.clone(), Vec::new()))?;
+        let offers: Vec<Result<HostSupport, String>> = session.ask(&HypervisorRequest::Offers(needs.clone(), Vec::new()))?;
         let all =
             needs.iter().zip(&offers).flat_map(|(need, offer)| providers(cib, need, offer.as_ref().ok()));
         Ok((all.map(Resource::id).collect(), offers.iter().all(Result::is_ok)))

@@ -2,7 +2,7 @@
 
 use hafen_api::{Alarm, FenceOutcome};
 use hafen_operations::OfferedAction;
-use hafen_tui::{ScreenReply, ScreenRequest, Screen, View};
+use hafen_tui::{ScreenReply, ScreenRequest, Screen, ViewSettings};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use crate::cluster::{Cluster, event};
@@ -78,7 +78,7 @@ fn what_is_stopped_on_purpose_is_shown_when_it_is_asked_for() {
         after.contains(" old ") && after.contains("(disabled)") && !after.contains("on purpose"),
         "{after}"
     );
-    let mut screen = Screen::new(View { with_idle: true, ..View::default() });
+    let mut screen = Screen::new(ViewSettings { with_idle: true, ..ViewSettings::default() });
     screen.show(Cluster::healthy().snapshot());
     assert!(seen(&screen, 80, 24).contains(" old "), "or from the beginning");
 }
@@ -234,7 +234,7 @@ fn where_no_resource_is_chosen_a_word_says_so() {
             "{key}"
         );
     }
-    let mut empty = Screen::new(View::default());
+    let mut empty = Screen::new(ViewSettings::default());
     assert_eq!(press(&mut empty, "jkGg\nemcnif?q/x\n"), None, "nothing to look at, nothing breaks");
 }
 

@@ -2,7 +2,7 @@
 
 use hafen_api::{FenceOutcome, GapExtent, ProtectionGap};
 use hafen_operations::OfferedAction;
-use hafen_tui::{ScreenReply, Screen, View};
+use hafen_tui::{ScreenReply, Screen, ViewSettings};
 use insta::assert_snapshot;
 
 use crate::cluster::{Cluster, event, host};
@@ -34,7 +34,7 @@ fn failed() -> Cluster {
 
 #[test]
 fn nothing_has_been_seen_yet() {
-    assert_snapshot!(seen(&Screen::new(View::default()), 80, 10));
+    assert_snapshot!(seen(&Screen::new(ViewSettings::default()), 80, 10));
 }
 
 #[test]

@@ -5,7 +5,7 @@ mod keys;
 mod looks;
 mod remote;
 
-use hafen_tui::{ScreenRequest, Screen, View, draw};
+use hafen_tui::{ScreenRequest, Screen, ViewSettings, draw};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
@@ -22,7 +22,7 @@ pub(crate) fn seen(screen: &Screen, columns: u16, lines: u16) -> String {
 }
 
 pub(crate) fn screen_of(cluster: &Cluster) -> Screen {
-    let mut screen = Screen::new(View::default());
+    let mut screen = Screen::new(ViewSettings::default());
     screen.show(cluster.snapshot());
     screen
 }

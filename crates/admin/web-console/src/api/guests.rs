@@ -11,7 +11,7 @@ use hafen_fix::Fix;
 use hafen_operations::{
     Cluster, DiskSpec, Failure, Import, VmSpec, PreparedChange, Resize, Storage, VmKind, pool_spaces,
 };
-use hafen_site_config::{Kind, Site};
+use hafen_site_config::{InterfaceKind, Site};
 use hafen_vm_config::parse_mib;
 use hafen_vm_definition::{VmDefinition, Requirement, DefinitionSpec, Sizes};
 use serde::{Deserialize, Serialize};
@@ -385,7 +385,7 @@ pub(crate) async fn supplies(
             machines: hafen_site_config::pools::users(&cib, &pool.folder()),
         });
         let bridges =
-            site.hosts.values().flatten().filter(|(_, one)| matches!(one.kind, Kind::Bridge { .. }));
+            site.hosts.values().flatten().filter(|(_, one)| matches!(one.kind, InterfaceKind::Bridge { .. }));
         Ok(NewVmChoices {
             pools: pools.collect(),
             bridges: bridges.map(|(name, _)| name.clone()).collect(),

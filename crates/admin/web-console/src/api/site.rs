@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use hafen_operations::{Cluster, Failure, HostRequest, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
-use hafen_site_apply::Overview;
-use hafen_site_config::{Facts, Site};
+use hafen_site_apply::SiteOverview;
+use hafen_site_config::{SiteFacts, Site};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -110,7 +110,7 @@ pub(crate) fn here<T: DeserializeOwned>(cluster: &mut Cluster, request: HostRequ
     cluster.ask_host(&host, request)
 }
 
-fn host(facts: Facts) -> SiteHost {
+fn host(facts: SiteFacts) -> SiteHost {
     // Omit the interfaces of VMs, which come and go.
     let is_of_guest =
         |name: &str| ["vnet", "vif", "tap", "macvtap"].iter().any(|start| name.starts_with(start));
@@ -140,7 +140,7 @@ fn host(facts: Facts) -> SiteHost {
 /// The interfaces and LUNs of all hosts, and their drift.
 #[utoipa::path(get, path = "/api/v1/site", responses((status = 200, body = SiteView), (status = 403, body = ApiError)))]
 pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteView>, ApiError> {
-    let mut found: Overview = console.work(&user, |cluster| Ok(here(cluster, HostRequest::Site)?)).await?;
+    let mut found: SiteOverview = console.work(&user, |cluster| Ok(here(cluster, HostRequest::Site)?)).await?;
     found.hosts.sort_by(|one, other| one.host.cmp(&other.host));
     let findings =
         found.findings.into_iter().map(|(is_error, what, fix)| Finding::of_site(is_error, what, fix));

@@ -2,7 +2,7 @@
 
 use hafen_cib::Cib;
 use hafen_scheduler::cluster::{Cluster, SchedulerRun};
-use hafen_scheduler::simulation::{self, Settings};
+use hafen_scheduler::simulation::{self, SimulationSettings};
 use hafen_scheduler::{Options, Plan, date, report};
 
 use super::arguments::{Arguments, Format, Source};
@@ -183,7 +183,7 @@ impl Flow<'_> {
         };
         let Some((plan, names)) = planned.filter(|_| self.arguments.simulate) else { return Ok(exit::OK) };
         self.out.spacer();
-        let settings = Settings { failing: &self.arguments.failing, names: &names, now: clock };
+        let settings = SimulationSettings { failing: &self.arguments.failing, names: &names, now: clock };
         let shell = &mut *self.shell;
         let played = play(&plan, &settings, cib, self.out, &mut |line| shell.complain(line));
         drop(plan);

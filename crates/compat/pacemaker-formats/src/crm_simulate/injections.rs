@@ -2,7 +2,7 @@
 
 use hafen_cib::Cib;
 use hafen_scheduler::cluster::{Cluster, Variant};
-use hafen_scheduler::simulation::{Agent, OperationResult, Status, leading_number};
+use hafen_scheduler::simulation::{Agent, OperationResult, StatusWriter, leading_number};
 
 use super::out::Out;
 use super::playing::print_attribute;
@@ -144,7 +144,7 @@ pub(super) fn inject(
         .filter_map(|(name, value)| Some((name, value.as_deref()?)))
         .collect();
     out.start("modifications", &named);
-    let mut status = Status::new(cib, now);
+    let mut status = StatusWriter::new(cib, now);
     cluster_wide(injections, &mut status, out)?;
     nodes(injections, &mut status, out)?;
     tickets(injections, &mut status, out);
@@ -155,7 +155,7 @@ pub(super) fn inject(
     Ok(())
 }
 
-fn cluster_wide(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Result<(), InjectionError> {
+fn cluster_wide(injections: &Injections, status: &mut StatusWriter<'_>, out: &mut Out) -> Result<(), InjectionError> {
     if let Some(quorum) = &injections.quorum {
         out.item(format_args!("Setting quorum: {quorum}"));
         if !matches!(quorum.as_str(), "0" | "1" | "true" | "false") {
@@ -174,7 +174,7 @@ fn cluster_wide(injections: &Injections, status: &mut Status<'_>, out: &mut Out)
     Ok(())
 }
 
-fn nodes(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Result<(), InjectionError> {
+fn nodes(injections: &Injections, status: &mut StatusWriter<'_>, out: &mut Out) -> Result<(), InjectionError> {
     let online = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
     let offline = [("in_ccm", "false"), ("crmd", "offline"), ("join", "down"), ("expected", "down")];
     let lost = [("in_ccm", "false")];
@@ -203,7 +203,7 @@ fn nodes(injections: &Injections, status: &mut Status<'_>, out: &mut Out) -> Res
     Ok(())
 }
 
-fn tickets(injections: &Injections, status: &mut Status<'_>, out: &mut Out) {
+fn tickets(injections: &Injections, status: &mut StatusWriter<'_>, out: &mut Out) {
     let kinds: [(&[String], &str, &str, &str, &str); 4] = [
         (&injections.ticket_grant, "Granting", "", "granted", "true"),
         (&injections.ticket_revoke, "Revoking", "", "granted", "false"),
@@ -226,7 +226,7 @@ fn tickets(injections: &Injections, status: &mut Status<'_>, out: &mut Out) {
 fn operation(
     text: &str,
     agent: Option<&KnownAgent>,
-    status: &mut Status<'_>,
+    status: &mut StatusWriter<'_>,
     out: &mut Out,
     complain: &mut dyn FnMut(&str),
 ) -> Result<(), InjectionError> {

@@ -1,7 +1,7 @@
 //! Prints the steps of a simulated transition.
 
 use hafen_cib::Cib;
-use hafen_scheduler::simulation::{self, Event, Settings};
+use hafen_scheduler::simulation::{self, SimulationEvent, SimulationSettings};
 use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::out::Out;
@@ -10,7 +10,7 @@ use super::out::Out;
 /// failure.
 pub(super) fn play(
     plan: &Plan,
-    settings: &Settings<'_>,
+    settings: &SimulationSettings<'_>,
     cib: &mut Cib,
     out: &mut Out,
     complain: &mut dyn FnMut(&str),
@@ -28,22 +28,22 @@ pub(super) fn play(
     is_done
 }
 
-fn print_event(event: Event<'_>, out: &mut Out, complain: &mut dyn FnMut(&str)) {
+fn print_event(event: SimulationEvent<'_>, out: &mut Out, complain: &mut dyn FnMut(&str)) {
     match event {
-        Event::Step(action) => print_step(action, out),
-        Event::Operation { resource, task, host, interval_ms } => {
+        SimulationEvent::Step(action) => print_step(action, out),
+        SimulationEvent::Operation { resource, task, host, interval_ms } => {
             print_operation(out, resource, task, host, interval_ms);
         }
-        Event::Failure { action, rc } => {
+        SimulationEvent::Failure { action, rc } => {
             out.line(format_args!("Pretending action {action} failed with rc={rc}"));
         }
-        Event::Attribute { state, name, value } => print_attribute(out, state, name, value),
-        Event::NoResult(text) => {
+        SimulationEvent::Attribute { state, name, value } => print_attribute(out, state, name, value),
+        SimulationEvent::NoResult(text) => {
             let message = format!("Invalid failed operation '{text}' (result code must be integer)");
             complain(&message);
             out.remember_error(&message);
         }
-        Event::Unwritten(why) => complain(why),
+        SimulationEvent::Unwritten(why) => complain(why),
     }
 }
 

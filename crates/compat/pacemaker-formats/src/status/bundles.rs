@@ -1,6 +1,6 @@
 //! Bundles, with a line for each of their replicas.
 
-use hafen_scheduler::cluster::{Replica, ResourceId, container_of};
+use hafen_scheduler::cluster::{ReplicaResources, ResourceId, container_of};
 
 use super::{DisplayOptions, Listing, StatusFilter, StatusFormatter};
 use crate::xml::XmlWriter;
@@ -13,8 +13,8 @@ impl StatusFormatter<'_, '_> {
 
     /// Returns the replicas to show, with their numbers. One of a replica's parts must be selected, and its container must run on
     /// a selected node or not at all.
-    fn shown_replicas(&self, bundle: ResourceId, only: &StatusFilter) -> Vec<(usize, &Replica)> {
-        let is_shown = |(_, replica): &(usize, &Replica)| {
+    fn shown_replicas(&self, bundle: ResourceId, only: &StatusFilter) -> Vec<(usize, &ReplicaResources)> {
+        let is_shown = |(_, replica): &(usize, &ReplicaResources)| {
             let places = &self.cluster.rsc(replica.container).running_on;
             (places.is_empty() || places.iter().any(|node| only.node(*node)))
                 && replica.parts().any(|part| only.resource(part))
@@ -54,7 +54,7 @@ impl StatusFormatter<'_, '_> {
     }
 
     /// Shows a replica in one line: the state of the contained resource, with the container's node.
-    fn show_replica(&self, out: &mut Listing, depth: usize, replica: &Replica, how: DisplayOptions<'_>) {
+    fn show_replica(&self, out: &mut Listing, depth: usize, replica: &ReplicaResources, how: DisplayOptions<'_>) {
         let container = replica.container;
         let shown_resource = replica.inside.unwrap_or(container);
         let mut words = self.cluster.rsc(replica.connection.unwrap_or(container)).id.clone();

@@ -1,6 +1,6 @@
 //! Formats an agent's metadata for `ra info`.
 
-use hafen_cib::metadata::{Action, AgentMetadata, Parameter};
+use hafen_cib::metadata::{AgentAction, AgentMetadata, Parameter};
 use hafen_validation::primitives::time;
 
 /// Line width. Only unbreakable text exceeds it.
@@ -58,10 +58,10 @@ fn of_parameter(parameter: &Parameter) -> String {
 }
 
 /// Formats actions as a table, one per line.
-fn actions(actions: &[Action]) -> String {
+fn actions(actions: &[AgentAction]) -> String {
     let of_user =
-        |action: &&Action| !matches!(action.name.as_str(), "meta-data" | "metadata" | "validate-all");
-    let shown: Vec<&Action> = actions.iter().filter(of_user).collect();
+        |action: &&AgentAction| !matches!(action.name.as_str(), "meta-data" | "metadata" | "validate-all");
+    let shown: Vec<&AgentAction> = actions.iter().filter(of_user).collect();
     let width = shown.iter().map(|action| action.name.chars().count()).max().unwrap_or(0);
     let mut text = String::new();
     for action in shown {

@@ -3,35 +3,35 @@
 use std::collections::BTreeSet;
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role, Task, Variant, base_name};
-use hafen_scheduler::{Change, Ledger, Reason};
+use hafen_scheduler::{ScoreChange, Ledger, ScoreReason};
 
-use super::{DRBD_FENCE, Edit};
+use super::{DRBD_FENCE, Hypothesis};
 use crate::view::ClusterView;
 
 /// Returns edits for the causes that can hold a resource back on every host.
-pub(super) fn general(cluster: &ClusterView<'_>, parts: &[ResourceId]) -> Vec<Edit> {
+pub(super) fn general(cluster: &ClusterView<'_>, parts: &[ResourceId]) -> Vec<Hypothesis> {
     let mut edits = Vec::new();
     let properties = &cluster.properties;
     if !properties.have_quorum {
-        edits.push(Edit::Quorum);
+        edits.push(Hypothesis::Quorum);
     }
     if properties.stop_all {
-        edits.push(Edit::Property { name: "stop-all-resources", value: "false" });
+        edits.push(Hypothesis::Property { name: "stop-all-resources", value: "false" });
     }
     if properties.maintenance {
-        edits.push(Edit::Property { name: "maintenance-mode", value: "false" });
+        edits.push(Hypothesis::Property { name: "maintenance-mode", value: "false" });
     }
     if cluster.hold_still {
-        edits.push(Edit::Property { name: "stonith-enabled", value: "false" });
+        edits.push(Hypothesis::Property { name: "stonith-enabled", value: "false" });
     }
     for part in parts {
         let resources = chain(cluster, *part);
         let known = cluster.rsc(*part);
         if cluster.target_role(*part).is_some() {
-            edits.push(Edit::Meta { resources: resources.clone(), name: "target-role", value: "Started" });
+            edits.push(Hypothesis::Meta { resources: resources.clone(), name: "target-role", value: "Started" });
         }
         if !known.managed && !properties.maintenance && !known.blocked && !cluster.hold_still {
-            edits.push(Edit::Meta { resources, name: "is-managed", value: "true" });
+            edits.push(Hypothesis::Meta { resources, name: "is-managed", value: "true" });
         }
     }
     edits.dedup();
@@ -58,9 +58,9 @@ pub(super) fn hindrances(
     parts: &[ResourceId],
     ledger: &Ledger,
     host: &str,
-) -> Vec<Edit> {
-    let negative = |change: Change| match change {
-        Change::Add(amount) | Change::Set(amount) => amount < 0,
+) -> Vec<Hypothesis> {
+    let negative = |change: ScoreChange| match change {
+        ScoreChange::Add(amount) | ScoreChange::Set(amount) => amount < 0,
     };
     let entries = ledger.entries.iter().filter(|entry| entry.node == host && negative(entry.change));
     let there = Ledger { entries: entries.cloned().collect(), decisions: Vec::new() };
@@ -72,11 +72,11 @@ pub(super) fn stopped_primaries(
     cluster: &ClusterView<'_>,
     parts: &[ResourceId],
     ledger: &Ledger,
-) -> Vec<Edit> {
+) -> Vec<Hypothesis> {
     let ids: BTreeSet<&str> = parts.iter().map(|part| cluster.rsc(*part).id.as_str()).collect();
     let mut firsts: BTreeSet<ResourceId> = BTreeSet::new();
     for entry in ledger.entries.iter().filter(|entry| ids.contains(entry.resource.as_str())) {
-        if let Reason::ColocatedWith { primary } = &entry.reason {
+        if let ScoreReason::ColocatedWith { primary } = &entry.reason {
             firsts.extend(cluster.by_id.get(primary).copied());
         }
     }
@@ -90,7 +90,7 @@ pub(super) fn stopped_primaries(
     let mut edits = Vec::new();
     for first in firsts.into_iter().flat_map(|first| cluster.family(first)) {
         if !parts.contains(&first) && cluster.target_role(first) == Some(Role::Stopped) {
-            edits.push(Edit::Meta {
+            edits.push(Hypothesis::Meta {
                 resources: chain(cluster, first),
                 name: "target-role",
                 value: "Started",
@@ -123,33 +123,33 @@ pub(super) fn from_ledger(
     parts: &[ResourceId],
     ledger: &Ledger,
     host: Option<&str>,
-) -> Vec<Edit> {
+) -> Vec<Hypothesis> {
     let ids: BTreeSet<&str> = parts.iter().map(|part| cluster.rsc(*part).id.as_str()).collect();
-    let mut edits: Vec<Edit> = Vec::new();
+    let mut edits: Vec<Hypothesis> = Vec::new();
     for entry in ledger.entries.iter().filter(|entry| ids.contains(entry.resource.as_str())) {
         let elsewhere = host.is_some_and(|host| entry.node != host);
-        let remove = |kind| Edit::Remove { id: entry.source.clone(), kind };
+        let remove = |kind| Hypothesis::Remove { id: entry.source.clone(), kind };
         let edit = match &entry.reason {
             // Never suggest removing this constraint: an outdated copy would be promoted, and newer data lost.
             _ if entry.source.starts_with(DRBD_FENCE) => continue,
-            Reason::ColocatedWith { primary } if is_drbd(cluster, primary) => continue,
-            Reason::Location => remove("location constraint"),
-            Reason::PromotionScore if !entry.source.is_empty() => remove("location constraint"),
-            Reason::ColocatedWith { .. } | Reason::DependentPreference { .. } => remove("colocation constraint"),
-            Reason::FailureThreshold | Reason::FailedOperation | Reason::FailedStop if !elsewhere => {
+            ScoreReason::ColocatedWith { primary } if is_drbd(cluster, primary) => continue,
+            ScoreReason::Location => remove("location constraint"),
+            ScoreReason::PromotionScore if !entry.source.is_empty() => remove("location constraint"),
+            ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } => remove("colocation constraint"),
+            ScoreReason::FailureThreshold | ScoreReason::FailedOperation | ScoreReason::FailedStop if !elsewhere => {
                 let resource = cluster.by_id.get(&entry.resource).map(|id| cluster.shared_name(*id));
-                Edit::Cleanup { resource: resource.unwrap_or_default(), host: entry.node.clone() }
+                Hypothesis::Cleanup { resource: resource.unwrap_or_default(), host: entry.node.clone() }
             }
-            Reason::Health if !elsewhere => Edit::Healthy { host: entry.node.clone() },
-            Reason::Ticket => {
+            ScoreReason::Health if !elsewhere => Hypothesis::Healthy { host: entry.node.clone() },
+            ScoreReason::Ticket => {
                 let constraint = cluster.ticket_constraints.iter().find(|known| known.id == entry.source);
                 let Some(constraint) = constraint else { continue };
-                Edit::Grant { ticket: constraint.ticket.clone() }
+                Hypothesis::Grant { ticket: constraint.ticket.clone() }
             }
             _ => continue,
         };
         let exists = match &edit {
-            Edit::Remove { id, .. } => {
+            Hypothesis::Remove { id, .. } => {
                 cluster.document.by_id(id).is_some_and(|found| found.name().starts_with("rsc_"))
             }
             _ => true,
@@ -162,7 +162,7 @@ pub(super) fn from_ledger(
 }
 
 /// Returns edits of host states: unavailable hosts return, and the hosts assigned to the parts are lost.
-pub(super) fn from_hosts(cluster: &ClusterView<'_>, parts: &[ResourceId], host: Option<&str>) -> Vec<Edit> {
+pub(super) fn from_hosts(cluster: &ClusterView<'_>, parts: &[ResourceId], host: Option<&str>) -> Vec<Hypothesis> {
     /// Limit of hosts tried for each of the two kinds.
     const HOSTS_MAXIMUM: usize = 8;
     let mut back = Vec::new();
@@ -173,25 +173,25 @@ pub(super) fn from_hosts(cluster: &ClusterView<'_>, parts: &[ResourceId], host: 
         let host = node.uname.clone();
         let mut edits = Vec::new();
         if !node.online || node.unclean || node.shutdown || node.pending {
-            edits.push(Edit::Online { host: host.clone() });
+            edits.push(Hypothesis::Online { host: host.clone() });
         }
         if node.standby {
-            edits.push(Edit::Clear { host: host.clone(), name: "standby" });
+            edits.push(Hypothesis::Clear { host: host.clone(), name: "standby" });
         }
         if node.maintenance && !cluster.properties.maintenance {
-            edits.push(Edit::Clear { host, name: "maintenance" });
+            edits.push(Hypothesis::Clear { host, name: "maintenance" });
         }
         match edits.len() {
             0 => {}
             1 => back.extend(edits),
-            _ => back.push(Edit::All(edits)),
+            _ => back.push(Hypothesis::All(edits)),
         }
     }
     back.truncate(HOSTS_MAXIMUM);
     let used: BTreeSet<NodeIndex> =
         parts.iter().filter_map(|part| cluster.rsc(*part).placing.assigned_to).collect();
     let used = used.into_iter().map(|node| cluster.node(node));
-    let lost = used.filter(|node| node.available()).map(|node| Edit::Lost { host: node.uname.clone() });
+    let lost = used.filter(|node| node.available()).map(|node| Hypothesis::Lost { host: node.uname.clone() });
     back.extend(lost.take(HOSTS_MAXIMUM));
     back
 }

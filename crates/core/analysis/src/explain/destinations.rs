@@ -6,7 +6,7 @@ use hafen_scheduler::Options;
 use hafen_scheduler::cluster::ResourceId;
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::score::INFINITY;
-use hafen_scheduler::{Change, Entry, Measure, Reason};
+use hafen_scheduler::{ScoreChange, Entry, Measure, ScoreReason};
 
 use super::{UnknownName, unknown_host, unknown_resource};
 use crate::view::ClusterView;
@@ -73,9 +73,9 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
 }
 
 fn is_colocation_ban(entry: &Entry) -> bool {
-    let (Change::Add(amount) | Change::Set(amount)) = entry.change;
+    let (ScoreChange::Add(amount) | ScoreChange::Set(amount)) = entry.change;
     amount <= -INFINITY
-        && matches!(entry.reason, Reason::ColocatedWith { .. } | Reason::DependentPreference { .. })
+        && matches!(entry.reason, ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. })
         && entry.source != "#group-members"
 }
 

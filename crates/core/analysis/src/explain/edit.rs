@@ -10,7 +10,7 @@ const PREFIX: &str = "hafen-explain";
 
 /// A hypothetical change of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Edit {
+pub enum Hypothesis {
     /// A constraint is removed.
     Remove {
         id: String,
@@ -61,56 +61,56 @@ pub enum Edit {
         amount: i64,
     },
     /// Several edits together.
-    All(Vec<Edit>),
+    All(Vec<Hypothesis>),
 }
 
-impl Edit {
+impl Hypothesis {
     /// Formats the edit as the condition in "would move to host3 if ...".
     #[must_use]
     pub fn words(&self) -> String {
         match self {
-            Edit::Remove { id, kind } => format!("{kind} {id} did not exist"),
-            Edit::StickinessUnder { primitives, bound } if primitives.len() == 1 => {
+            Hypothesis::Remove { id, kind } => format!("{kind} {id} did not exist"),
+            Hypothesis::StickinessUnder { primitives, bound } if primitives.len() == 1 => {
                 format!("resource-stickiness of {} were under {bound}", primitives[0])
             }
-            Edit::StickinessUnder { primitives, bound } => {
+            Hypothesis::StickinessUnder { primitives, bound } => {
                 format!(
                     "resource-stickiness of each of {} were under {bound}",
                     super::words::list(primitives)
                 )
             }
-            Edit::Prefer { resource, host, score } => format!(
+            Hypothesis::Prefer { resource, host, score } => format!(
                 "a location constraint preferred {host} for {resource} by {}",
                 match *score {
                     hafen_scheduler::score::INFINITY => "INFINITY".to_owned(),
                     score => format!("{score} or more"),
                 }
             ),
-            Edit::Meta { resources, name, value } => {
+            Hypothesis::Meta { resources, name, value } => {
                 format!("{name} of {} were {value}", resources.last().map_or("it", String::as_str))
             }
-            Edit::Property { name, value } => format!("{name} were {value}"),
-            Edit::Quorum => "there were quorum".to_owned(),
-            Edit::Clear { host, name } => format!("{host} were not in {name}"),
-            Edit::Healthy { host } => format!("{host} were healthy"),
-            Edit::Online { host } => format!("{host} were online"),
-            Edit::Lost { host } => format!("{host} were lost and fenced"),
-            Edit::Cleanup { resource, host } => {
+            Hypothesis::Property { name, value } => format!("{name} were {value}"),
+            Hypothesis::Quorum => "there were quorum".to_owned(),
+            Hypothesis::Clear { host, name } => format!("{host} were not in {name}"),
+            Hypothesis::Healthy { host } => format!("{host} were healthy"),
+            Hypothesis::Online { host } => format!("{host} were online"),
+            Hypothesis::Lost { host } => format!("{host} were lost and fenced"),
+            Hypothesis::Cleanup { resource, host } => {
                 format!("the failures of {resource} on {host} were cleaned up")
             }
-            Edit::Grant { ticket } => format!("ticket {ticket} were granted"),
-            Edit::Room { host, name, amount } => format!("{host} had {name}={amount} or more"),
-            Edit::All(edits) => edits.iter().map(Edit::words).collect::<Vec<_>>().join(", and "),
+            Hypothesis::Grant { ticket } => format!("ticket {ticket} were granted"),
+            Hypothesis::Room { host, name, amount } => format!("{host} had {name}={amount} or more"),
+            Hypothesis::All(edits) => edits.iter().map(Hypothesis::words).collect::<Vec<_>>().join(", and "),
         }
     }
 
     /// Returns a copy of the CIB with the edit applied, or `None` if the object to change does not exist.
     #[must_use]
     pub fn apply(&self, cib: &Cib) -> Option<Cib> {
-        if let Edit::Lost { host } = self {
+        if let Hypothesis::Lost { host } = self {
             return without_host(cib, host, LossKind::Fenced);
         }
-        if let Edit::All(edits) = self {
+        if let Hypothesis::All(edits) = self {
             return edits.iter().try_fold(cib.clone(), |cib, edit| edit.apply(&cib));
         }
         let mut changed = cib.clone();
@@ -120,18 +120,18 @@ impl Edit {
 
     fn change(&self, cib: &mut Cib) -> Option<()> {
         match self {
-            Edit::Remove { id, .. } => {
+            Hypothesis::Remove { id, .. } => {
                 let node = cib.document().by_id(id)?.node();
                 cib.document_mut().remove(node);
             }
-            Edit::StickinessUnder { primitives, bound } => {
+            Hypothesis::StickinessUnder { primitives, bound } => {
                 for primitive in primitives {
                     let owner = cib.document().by_id(base_name(primitive))?.node();
                     let value = bound.saturating_sub(1).to_string();
                     set(cib, owner, "meta_attributes", "resource-stickiness", &value);
                 }
             }
-            Edit::Prefer { resource, host, score } => {
+            Hypothesis::Prefer { resource, host, score } => {
                 let section = cib.section_or_new("constraints");
                 let document = cib.document_mut();
                 let constraint = document.append_element(section, "rsc_location");
@@ -141,7 +141,7 @@ impl Edit {
                     document.set_attribute(constraint, name, value);
                 }
             }
-            Edit::Meta { resources, name, value } => {
+            Hypothesis::Meta { resources, name, value } => {
                 for resource in resources {
                     // A remote node may have the same id as its connection.
                     if let Some(owner) = cib.resource(base_name(resource)).map(|found| found.element().node())
@@ -150,29 +150,29 @@ impl Edit {
                     }
                 }
             }
-            Edit::Property { name, value } => {
+            Hypothesis::Property { name, value } => {
                 let owner = cib.section_or_new("crm_config");
                 set(cib, owner, "cluster_property_set", name, value);
             }
-            Edit::Quorum => {
+            Hypothesis::Quorum => {
                 let root = cib.root().node();
                 cib.document_mut().set_attribute(root, "have-quorum", "1");
             }
-            Edit::Clear { host, name } => {
+            Hypothesis::Clear { host, name } => {
                 forget(cib, host, |attribute| attribute == *name)?;
                 let owner = cib.configured_node(host)?.element().node();
                 set(cib, owner, "instance_attributes", name, "off");
             }
-            Edit::Healthy { host } => forget(cib, host, |attribute| attribute.starts_with("#health"))?,
-            Edit::Online { host } if remote::is_managed(cib, host) => remote::bring_back(cib, host),
-            Edit::Online { host } => online(cib, host)?,
-            Edit::Cleanup { resource, host } => cleanup(cib, resource, host)?,
-            Edit::Grant { ticket } => grant(cib, ticket),
-            Edit::Room { host, name, amount } => {
+            Hypothesis::Healthy { host } => forget(cib, host, |attribute| attribute.starts_with("#health"))?,
+            Hypothesis::Online { host } if remote::is_managed(cib, host) => remote::bring_back(cib, host),
+            Hypothesis::Online { host } => online(cib, host)?,
+            Hypothesis::Cleanup { resource, host } => cleanup(cib, resource, host)?,
+            Hypothesis::Grant { ticket } => grant(cib, ticket),
+            Hypothesis::Room { host, name, amount } => {
                 let owner = cib.configured_node(host)?.element().node();
                 set(cib, owner, "utilization", name, &amount.to_string());
             }
-            Edit::Lost { .. } | Edit::All(_) => return None,
+            Hypothesis::Lost { .. } | Hypothesis::All(_) => return None,
         }
         Some(())
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::Element;
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 use hafen_scheduler::score::{self, INFINITY};
-use hafen_scheduler::{Entry, Ledger, Measure, Reason, execution_status, exit_status};
+use hafen_scheduler::{Entry, Ledger, Measure, ScoreReason, execution_status, exit_status};
 
 use super::{Contribution, HostScore, words};
 use crate::view::ClusterView;
@@ -19,8 +19,8 @@ pub(crate) struct FailureOnRecord<'a> {
 }
 
 /// Whether a score changed because of a failure.
-fn is_failure(reason: &Reason) -> bool {
-    matches!(reason, Reason::FailureThreshold | Reason::FailedOperation | Reason::FailedStop)
+fn is_failure(reason: &ScoreReason) -> bool {
+    matches!(reason, ScoreReason::FailureThreshold | ScoreReason::FailedOperation | ScoreReason::FailedStop)
 }
 
 impl<'a> ClusterView<'a> {
@@ -134,9 +134,9 @@ impl ClusterView<'_> {
                 .failure_on_record(resource, node)
                 .map(|failure| self.failure_in_words(resource, node, &failure))
                 .or_else(|| self.failures_in_figures(resource, node)),
-            Reason::FailureThreshold => self.failures_in_figures(resource, node),
-            Reason::ColocatedWith { ref primary } => self.bond_in_words(entry, primary),
-            Reason::Capacity => self.lack_in_figures(resource, node),
+            ScoreReason::FailureThreshold => self.failures_in_figures(resource, node),
+            ScoreReason::ColocatedWith { ref primary } => self.bond_in_words(entry, primary),
+            ScoreReason::Capacity => self.lack_in_figures(resource, node),
             _ => None,
         };
         figures.unwrap_or_else(|| match ban {
@@ -274,7 +274,7 @@ impl ClusterView<'_> {
         let id = &self.rsc(resource).id;
         let entries = ledger.of(id, &host_score.host, Measure::Placement);
         let amount = |entry: &Entry| match entry.change {
-            hafen_scheduler::Change::Add(amount) | hafen_scheduler::Change::Set(amount) => amount,
+            hafen_scheduler::ScoreChange::Add(amount) | hafen_scheduler::ScoreChange::Set(amount) => amount,
         };
         let negative: Vec<&Entry> = entries.filter(|entry| amount(entry) < 0).collect();
         let bans = negative.iter().any(|entry| amount(entry) <= -INFINITY);

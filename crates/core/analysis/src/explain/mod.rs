@@ -15,12 +15,12 @@ use hafen_cib::Cib;
 use hafen_scheduler::cluster::{ResourceId, Variant, base_name};
 use hafen_scheduler::corrections::{self, Correction, CorrectionEffect};
 use hafen_scheduler::date::Seconds;
-use hafen_scheduler::{Change, Options};
+use hafen_scheduler::{ScoreChange, Options};
 
 use crate::view::ClusterView;
 
 pub use destinations::{Destination, destinations, turned_away};
-pub use edit::Edit;
+pub use edit::Hypothesis;
 pub(crate) use edit::cleanup;
 pub use variations::{Counterfactual, RUNS_MAXIMUM};
 pub use words::names;
@@ -116,7 +116,7 @@ pub struct HostScore {
 /// One step in the calculation of a score.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contribution {
-    pub change: Change,
+    pub change: ScoreChange,
     /// The score after this step.
     pub after: i32,
     /// The id of the constraint, or the name of the property or attribute; empty where there is none.

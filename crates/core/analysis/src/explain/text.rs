@@ -1,6 +1,6 @@
 //! Formats an explanation as text, within 80 columns.
 
-use hafen_scheduler::Change;
+use hafen_scheduler::ScoreChange;
 use hafen_scheduler::score;
 
 use super::{Contribution, Counterfactual, Explanation, PrimitiveExplanation, HostScore};
@@ -92,9 +92,9 @@ fn row(host_score: &HostScore) -> String {
 
 fn line(contribution: &Contribution) -> String {
     let change = match contribution.change {
-        Change::Add(amount) if amount >= 0 => format!("+{}", score::text(amount)),
-        Change::Add(amount) => score::text(amount),
-        Change::Set(value) => format!("={}", score::text(value)),
+        ScoreChange::Add(amount) if amount >= 0 => format!("+{}", score::text(amount)),
+        ScoreChange::Add(amount) => score::text(amount),
+        ScoreChange::Set(value) => format!("={}", score::text(value)),
     };
     wrapped(&format!("      {change:>10}  "), &contribution.reason)
 }

@@ -9,7 +9,7 @@ use hafen_scheduler::score::INFINITY;
 use hafen_scheduler::{Ledger, Measure, Options};
 
 use super::candidates::{from_hosts, from_ledger, general, hindrances, sticking, stopped_primaries};
-use super::{Edit, words};
+use super::{Hypothesis, words};
 use crate::view::ClusterView;
 
 /// Limit of scheduler runs for one explanation.
@@ -18,7 +18,7 @@ pub const RUNS_MAXIMUM: usize = 64;
 /// A hypothetical change and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterfactual {
-    pub edit: Edit,
+    pub edit: Hypothesis,
     /// The edit as text.
     pub condition: String,
     /// The outcome for the requested resource, as text.
@@ -93,14 +93,14 @@ struct Search<'s> {
     /// The placement of all other resources in the current plan.
     others: PlannedHosts,
     running: BTreeMap<String, BTreeSet<String>>,
-    tried: BTreeMap<Edit, Option<EditOutcome>>,
+    tried: BTreeMap<Hypothesis, Option<EditOutcome>>,
     found: SearchResult,
     host: Option<String>,
 }
 
 impl Search<'_> {
     /// Returns the placement after an edit. Returns `None` if the edit does not apply, or if no scheduler runs are left.
-    fn fate(&mut self, edit: &Edit) -> Option<EditOutcome> {
+    fn fate(&mut self, edit: &Hypothesis) -> Option<EditOutcome> {
         if let Some(known) = self.tried.get(edit) {
             return known.clone();
         }
@@ -121,13 +121,13 @@ impl Search<'_> {
         fate
     }
 
-    fn places(&mut self, edit: &Edit) -> Option<PlannedHosts> {
+    fn places(&mut self, edit: &Hypothesis) -> Option<PlannedHosts> {
         self.fate(edit).map(|fate| fate.places)
     }
 
     /// Whether an edit changes the placement of the requested resources. If they are not on the requested host, only getting
     /// there counts.
-    fn changes(&mut self, edit: &Edit) -> bool {
+    fn changes(&mut self, edit: &Hypothesis) -> bool {
         let Some(places) = self.places(edit) else { return false };
         match &self.host {
             Some(host) if !is_there(&self.base, host) => is_there(&places, host),
@@ -138,8 +138,8 @@ impl Search<'_> {
     }
 
     /// Whether the edit loses a host, and the only effect is that its clone instances are gone and not replaced.
-    fn goes_on_without(&self, edit: &Edit, places: &PlannedHosts) -> bool {
-        let Edit::Lost { host } = edit else { return false };
+    fn goes_on_without(&self, edit: &Hypothesis, places: &PlannedHosts) -> bool {
+        let Hypothesis::Lost { host } = edit else { return false };
         self.base.iter().all(|(name, before)| {
             let left: Vec<&PlannedHost> = before.iter().filter(|place| place.host != *host).collect();
             (!left.is_empty() || before.is_empty())
@@ -147,7 +147,7 @@ impl Search<'_> {
         })
     }
 
-    fn attempt(&mut self, edit: Edit) -> bool {
+    fn attempt(&mut self, edit: Hypothesis) -> bool {
         let counts = self.changes(&edit);
         if counts && let Some(EditOutcome { places, others }) = self.fate(&edit) {
             let hosts: BTreeSet<&String> = places.values().flatten().map(|place| &place.host).collect();
@@ -156,7 +156,7 @@ impl Search<'_> {
                 outcome: self.outcome(&places).0,
                 // Omit the obvious side effect that a lost host's resources move.
                 side_effects: match edit {
-                    Edit::Lost { .. } => String::new(),
+                    Hypothesis::Lost { .. } => String::new(),
                     _ => self.side_effects(&others),
                 },
                 hosts: hosts.into_iter().cloned().collect(),
@@ -171,7 +171,7 @@ impl Search<'_> {
 
     /// Finds the smallest value at which an edit has an effect, by binary search. Returns `None` if even `greatest` has none. The
     /// effect is assumed to be monotonic in the value. `guess` is the value that the scores predict.
-    fn least(&mut self, edit: &dyn Fn(i64) -> Edit, smallest: i64, greatest: i64, guess: i64) -> Option<i64> {
+    fn least(&mut self, edit: &dyn Fn(i64) -> Hypothesis, smallest: i64, greatest: i64, guess: i64) -> Option<i64> {
         if !self.changes(&edit(greatest)) {
             return None;
         }
@@ -357,7 +357,7 @@ pub(super) fn search(
         if search.found.counterfactuals.is_empty() && !is_there(&search.base, &asked) {
             let mut all = general;
             all.extend(hindrances(cluster, parts, ledger, &asked));
-            all.extend(states.into_iter().filter(|edit| !matches!(edit, Edit::Lost { .. })));
+            all.extend(states.into_iter().filter(|edit| !matches!(edit, Hypothesis::Lost { .. })));
             let top = cluster.rsc(cluster.top_of(parts[0])).id.clone();
             try_together(&mut search, all, &top, &asked);
         }
@@ -373,7 +373,7 @@ fn try_stickiness(search: &mut Search<'_>, cluster: &ClusterView<'_>, parts: &[R
     }
     let primitives: Vec<String> =
         sticking.iter().map(|part| base_name(&cluster.rsc(*part).id).to_owned()).collect();
-    let edit = |less: i64| Edit::StickinessUnder {
+    let edit = |less: i64| Hypothesis::StickinessUnder {
         primitives: primitives.clone(),
         bound: i32::try_from(i64::from(held) - less + 1).unwrap_or(1),
     };
@@ -390,30 +390,30 @@ fn try_stickiness(search: &mut Search<'_>, cluster: &ClusterView<'_>, parts: &[R
 }
 
 /// Finds a minimal combination of edits with which the resource runs on the host.
-fn try_together(search: &mut Search<'_>, mut needed: Vec<Edit>, resource: &str, host: &str) {
-    let prefer = |score: i64| Edit::Prefer {
+fn try_together(search: &mut Search<'_>, mut needed: Vec<Hypothesis>, resource: &str, host: &str) {
+    let prefer = |score: i64| Hypothesis::Prefer {
         resource: resource.to_owned(),
         host: host.to_owned(),
         score: i32::try_from(score).unwrap_or(INFINITY),
     };
     needed.push(prefer(i64::from(INFINITY)));
-    if !search.changes(&Edit::All(needed.clone())) {
+    if !search.changes(&Hypothesis::All(needed.clone())) {
         return;
     }
     let mut at = 0;
     while at < needed.len() && needed.len() > 1 {
         let mut fewer = needed.clone();
         fewer.remove(at);
-        if search.changes(&Edit::All(fewer.clone())) { needed = fewer } else { at += 1 }
+        if search.changes(&Hypothesis::All(fewer.clone())) { needed = fewer } else { at += 1 }
     }
-    if matches!(needed.last(), Some(Edit::Prefer { .. })) {
+    if matches!(needed.last(), Some(Hypothesis::Prefer { .. })) {
         needed.pop();
-        let with = |score: i64| Edit::All(needed.iter().cloned().chain([prefer(score)]).collect());
+        let with = |score: i64| Hypothesis::All(needed.iter().cloned().chain([prefer(score)]).collect());
         if let Some(score) = search.least(&with, 1, i64::from(INFINITY), 1) {
             search.attempt(with(score));
         }
     } else {
-        search.attempt(Edit::All(needed));
+        search.attempt(Hypothesis::All(needed));
     }
 }
 
@@ -440,7 +440,7 @@ fn try_room(search: &mut Search<'_>, cluster: &ClusterView<'_>, parts: &[Resourc
                         node.utilization().get(name).and_then(hafen_scheduler::score::leading_integer)
                     })
                     .unwrap_or(0);
-                let edit = |amount: i64| Edit::Room { host: node.uname.clone(), name: name.clone(), amount };
+                let edit = |amount: i64| Hypothesis::Room { host: node.uname.clone(), name: name.clone(), amount };
                 if let Some(amount) = search.least(&edit, has + 1, has.saturating_add(*need), *need) {
                     search.attempt(edit(amount));
                 }
@@ -466,7 +466,7 @@ fn try_preference(
     let top = cluster.rsc(cluster.top_of(parts[0])).id.clone();
     let there = ledger.score(&known.id, host, Measure::Placement);
     let guess = i64::from(known.placing.assigned_score) - i64::from(there);
-    let edit = |score: i64| Edit::Prefer {
+    let edit = |score: i64| Hypothesis::Prefer {
         resource: top.clone(),
         host: host.to_owned(),
         score: i32::try_from(score).unwrap_or(INFINITY),

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::{Cib, Element, NodeId};
 use hafen_scheduler::Options;
-use hafen_scheduler::bundles::{Replica, replicas};
+use hafen_scheduler::bundles::{BundleReplica, replicas};
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::joined::{DOUBTED, MANAGED, connections};
 
-use crate::explain::Edit;
+use crate::explain::Hypothesis;
 use crate::view::ClusterView;
 
 fn managed_states(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
@@ -35,13 +35,13 @@ pub(crate) fn guests_on(cib: &Cib, host: &str) -> Vec<String> {
 
 /// Returns the ID of a guest node's VM or bundle container.
 fn guest_resource_of(cib: &Cib, name: &str) -> Option<String> {
-    let has_it = |replica: &Replica| replica.inside.as_ref().is_some_and(|inside| inside.node == name);
+    let has_it = |replica: &BundleReplica| replica.inside.as_ref().is_some_and(|inside| inside.node == name);
     let container = || replicas(cib).into_iter().find(has_it).map(|replica| replica.container);
     connections(cib).remove(name).map_or_else(container, |connection| connection.vm)
 }
 
 fn with_role(cib: &mut Cib, resource: &str, value: &'static str) {
-    let edit = Edit::Meta { resources: vec![resource.to_owned()], name: "target-role", value };
+    let edit = Hypothesis::Meta { resources: vec![resource.to_owned()], name: "target-role", value };
     if let Some(changed) = edit.apply(cib) {
         *cib = changed;
     }

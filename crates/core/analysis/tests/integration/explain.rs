@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use hafen_analysis::explain::{Edit, Explanation, RUNS_MAXIMUM, UnknownName, explain};
+use hafen_analysis::explain::{Hypothesis, Explanation, RUNS_MAXIMUM, UnknownName, explain};
 use hafen_cib::Cib;
 
 const NOW: u64 = 1_700_000_000;
@@ -78,14 +78,14 @@ fn a_bound_of_stickiness_is_exact() {
     let cib = cib("stickiness");
     let explanation = explain(&cib, NOW, "vm1", None).expect("an answer");
     let found = explanation.counterfactuals.iter().find_map(|found| match &found.edit {
-        Edit::StickinessUnder { primitives, bound } => Some((primitives.clone(), *bound)),
+        Hypothesis::StickinessUnder { primitives, bound } => Some((primitives.clone(), *bound)),
         _ => None,
     });
     let (primitives, bound) = found.expect("a bound");
     assert_eq!(bound, 50);
     let place = |bound: i32| {
         let changed =
-            Edit::StickinessUnder { primitives: primitives.clone(), bound }.apply(&cib).expect("a CIB");
+            Hypothesis::StickinessUnder { primitives: primitives.clone(), bound }.apply(&cib).expect("a CIB");
         places(&explain(&changed, NOW, "vm1", None).expect("an answer"))
     };
     assert_eq!(place(bound), BTreeSet::from(["host3".to_owned()]), "at 49 it moves");

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 
-use super::roles::Role;
+use super::roles::AccessRole;
 use crate::xml::{Document, Element};
 
 const SWITCHES: [&str; 2] = ["target-role", "stopped-until-boot"];
@@ -33,10 +33,10 @@ fn section<'a>(document: &'a Document, name: &str) -> Option<Element<'a>> {
 
 impl Operator {
     pub(super) fn add(&mut self, role: Element<'_>) {
-        match Role::of(role) {
-            Role::Operator => self.has_all = true,
-            Role::OperatorOf(id) => drop(self.ids.insert(id)),
-            Role::Viewer | Role::Administrator | Role::Custom(_) => {}
+        match AccessRole::of(role) {
+            AccessRole::Operator => self.has_all = true,
+            AccessRole::OperatorOf(id) => drop(self.ids.insert(id)),
+            AccessRole::Viewer | AccessRole::Administrator | AccessRole::Custom(_) => {}
         }
     }
 

@@ -14,12 +14,12 @@ const OPERATOR_OF: &str = "hafen-operator-of-";
 
 /// A role that a user or group can have.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
+pub enum AccessRole {
     /// Reads everything but secrets.
     Viewer,
     /// Also starts, stops, moves and cleans up all resources, uses their consoles, and puts hosts in standby.
     Operator,
-    /// Starts, stops and moves one resource or the resources of a tag, and uses their consoles. Combined with [`Role::Viewer`].
+    /// Starts, stops and moves one resource or the resources of a tag, and uses their consoles. Combined with [`AccessRole::Viewer`].
     OperatorOf(String),
     /// Has full access.
     Administrator,
@@ -27,7 +27,7 @@ pub enum Role {
     Custom(String),
 }
 
-impl fmt::Display for Role {
+impl fmt::Display for AccessRole {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Viewer => formatter.write_str("viewer"),
@@ -39,7 +39,7 @@ impl fmt::Display for Role {
     }
 }
 
-impl Role {
+impl AccessRole {
     /// Returns the role that an `acl_role` defines. The operated object is stored as a reference, so the role follows a rename
     /// and is removed with the object.
     #[must_use]
@@ -129,19 +129,19 @@ fn entries<'a>(cib: &'a Cib, kind: &'static str) -> impl Iterator<Item = Element
 
 /// Returns the roles of each user and group that has any.
 #[must_use]
-pub fn granted(cib: &Cib) -> BTreeMap<Grantee, Vec<Role>> {
+pub fn granted(cib: &Cib) -> BTreeMap<Grantee, Vec<AccessRole>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
     for entry in entries(cib, "acl_target").chain(entries(cib, "acl_group")) {
         let defined = |role: Element<'_>| entries(cib, "acl_role").find(|one| one.id() == role.id());
         for role in entry.children_named("role").filter_map(defined) {
-            all.entry(Grantee::of(entry)).or_default().push(Role::of(role));
+            all.entry(Grantee::of(entry)).or_default().push(AccessRole::of(role));
         }
     }
     all
 }
 
 /// Replaces the roles of a user or group, and deletes predefined roles that are then unused.
-pub fn set(cib: &mut Cib, grantee: &Grantee, roles: &[Role]) {
+pub fn set(cib: &mut Cib, grantee: &Grantee, roles: &[AccessRole]) {
     let old: Vec<_> =
         entries(cib, grantee.kind()).filter(|one| Grantee::of(*one) == *grantee).map(Element::node).collect();
     old.into_iter().for_each(|entry| cib.document_mut().remove(entry));
@@ -152,9 +152,9 @@ pub fn set(cib: &mut Cib, grantee: &Grantee, roles: &[Role]) {
             cib.document_mut().append_new(entry, "role").with("id", &id);
         }
     }
-    let held: Vec<Role> = granted(cib).into_values().flatten().collect();
-    let is_unused = |role: Role| !matches!(role, Role::Custom(_)) && !held.contains(&role);
+    let held: Vec<AccessRole> = granted(cib).into_values().flatten().collect();
+    let is_unused = |role: AccessRole| !matches!(role, AccessRole::Custom(_)) && !held.contains(&role);
     let unused: Vec<_> =
-        entries(cib, "acl_role").filter(|one| is_unused(Role::of(*one))).map(Element::node).collect();
+        entries(cib, "acl_role").filter(|one| is_unused(AccessRole::of(*one))).map(Element::node).collect();
     unused.into_iter().for_each(|role| cib.document_mut().remove(role));
 }

@@ -1,7 +1,7 @@
 //! Applies a patchset, and rolls it back on an error.
 
 use super::path::Path;
-use super::{Change, PatchError, Patchset};
+use super::{PatchChange, PatchError, Patchset};
 use crate::cib::Cib;
 use crate::xml::arena::{Kind, NONE};
 use crate::xml::{Document, Element, NodeId};
@@ -33,7 +33,7 @@ pub(super) fn apply(patchset: &Patchset, cib: &mut Cib) -> Result<(), PatchError
         return Err(PatchError::Base { expected, found });
     }
     if let Some(root) = patchset.changes().find_map(|change| match change {
-        Change::Replace { root } => Some(root),
+        PatchChange::Replace { root } => Some(root),
         _ => None,
     }) {
         return replace(patchset, cib, root);
@@ -94,22 +94,22 @@ impl Work<'_> {
         let mut placements = Vec::new();
         for change in patchset.changes() {
             match change {
-                Change::Delete { path, position } => self.delete(path, position)?,
-                Change::Modify { path, attributes } => {
+                PatchChange::Delete { path, position } => self.delete(path, position)?,
+                PatchChange::Modify { path, attributes } => {
                     let node = self.find(path)?;
                     self.modify(NodeId(node), &attributes);
                 }
-                Change::Create { parent, position, holder } => {
+                PatchChange::Create { parent, position, holder } => {
                     let parent = self.find(parent)?;
                     placements.push(Placement { position, parent, what: Placed::New(holder) });
                 }
-                Change::Move { path, position } => {
+                PatchChange::Move { path, position } => {
                     let node = self.find(path)?;
                     let parent = self.document.node(node).parent;
                     self.not_root(node, path)?;
                     placements.push(Placement { position, parent, what: Placed::Moved(node) });
                 }
-                Change::Replace { .. } => {}
+                PatchChange::Replace { .. } => {}
             }
         }
         placements.sort_by_key(|placement| placement.position);

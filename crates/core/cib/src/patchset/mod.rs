@@ -47,7 +47,7 @@ pub enum PatchError {
 
 /// One change of a patchset.
 #[derive(Debug, Clone)]
-pub enum Change<'a> {
+pub enum PatchChange<'a> {
     /// A new child (an element, or a comment) of the element at `parent`.
     Create {
         /// The parent's path.
@@ -171,7 +171,7 @@ impl Patchset {
     }
 
     /// The changes in their order.
-    pub fn changes(&self) -> impl Iterator<Item = Change<'_>> {
+    pub fn changes(&self) -> impl Iterator<Item = PatchChange<'_>> {
         self.document.root().children_named("change").filter_map(|change| read_change(change).ok())
     }
 
@@ -207,13 +207,13 @@ impl Patchset {
     }
 }
 
-impl<'a> Change<'a> {
+impl<'a> PatchChange<'a> {
     /// Returns the path of the changed node, or of its parent for a creation.
     pub fn path(&self) -> &'a str {
         match self {
-            Change::Create { parent, .. } => parent,
-            Change::Modify { path, .. } | Change::Delete { path, .. } | Change::Move { path, .. } => path,
-            Change::Replace { .. } => "/cib",
+            PatchChange::Create { parent, .. } => parent,
+            PatchChange::Modify { path, .. } | PatchChange::Delete { path, .. } | PatchChange::Move { path, .. } => path,
+            PatchChange::Replace { .. } => "/cib",
         }
     }
 }
@@ -222,7 +222,7 @@ fn malformed<T>(element: Element<'_>, what: &str) -> Result<T, PatchError> {
     Err(PatchError::Malformed { line: element.line(), what: what.to_string() })
 }
 
-fn read_change(change: Element<'_>) -> Result<Change<'_>, PatchError> {
+fn read_change(change: Element<'_>) -> Result<PatchChange<'_>, PatchError> {
     let path = change.attribute("path").unwrap_or("");
     if Path::parse(path).is_none() {
         return malformed(change, &format!("`{path}` is not a path of a patchset"));
@@ -237,12 +237,12 @@ fn read_change(change: Element<'_>) -> Result<Change<'_>, PatchError> {
         None => malformed(change, "expected `position`"),
     };
     match change.attribute("operation") {
-        Some("create") => Ok(Change::Create { parent: path, position: needed(position)?, holder: change }),
-        Some("delete") => Ok(Change::Delete { path, position }),
-        Some("move") => Ok(Change::Move { path, position: needed(position)? }),
-        Some("modify") => Ok(Change::Modify { path, attributes: read_attributes(change)? }),
+        Some("create") => Ok(PatchChange::Create { parent: path, position: needed(position)?, holder: change }),
+        Some("delete") => Ok(PatchChange::Delete { path, position }),
+        Some("move") => Ok(PatchChange::Move { path, position: needed(position)? }),
+        Some("modify") => Ok(PatchChange::Modify { path, attributes: read_attributes(change)? }),
         Some("replace") => match change.child("cib") {
-            Some(root) if path == "/cib" => Ok(Change::Replace { root }),
+            Some(root) if path == "/cib" => Ok(PatchChange::Replace { root }),
             _ => malformed(change, "only `/cib` can be replaced, by a `<cib>`"),
         },
         other => malformed(change, &format!("`{}` is not an operation", other.unwrap_or(""))),

@@ -45,11 +45,11 @@ fn a_patchset_reads_like_pacemakers() {
     let changes: Vec<String> = patchset
         .changes()
         .map(|change| match change {
-            Change::Create { parent, position, .. } => format!("create {parent} {position}"),
-            Change::Modify { path, attributes } => format!("modify {path} {}", attributes.len()),
-            Change::Delete { path, .. } => format!("delete {path}"),
-            Change::Move { path, position } => format!("move {path} {position}"),
-            Change::Replace { .. } => "replace".to_string(),
+            PatchChange::Create { parent, position, .. } => format!("create {parent} {position}"),
+            PatchChange::Modify { path, attributes } => format!("modify {path} {}", attributes.len()),
+            PatchChange::Delete { path, .. } => format!("delete {path}"),
+            PatchChange::Move { path, position } => format!("move {path} {position}"),
+            PatchChange::Replace { .. } => "replace".to_string(),
         })
         .collect();
     assert_eq!(

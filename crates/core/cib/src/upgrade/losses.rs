@@ -8,7 +8,7 @@ use crate::xml::NodeId;
 
 /// A setting that had an effect, and that an upgrade drops.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Loss {
+pub struct DroppedSetting {
     /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
     /// The ID of the element.
@@ -20,7 +20,7 @@ pub struct Loss {
     pub hint: String,
 }
 
-impl fmt::Display for Loss {
+impl fmt::Display for DroppedSetting {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { line, what, why, hint, .. } = self;
         if *line > 0 {
@@ -48,6 +48,6 @@ impl Upgrader<'_> {
     pub(super) fn lose_part(&mut self, node: NodeId, what: String, why: &str, hint: &str) {
         let element = self.element(node);
         let (line, id) = (element.line(), element.id().unwrap_or_default().to_owned());
-        self.losses.push(Loss { line, id, what, why: why.to_owned(), hint: hint.to_owned() });
+        self.losses.push(DroppedSetting { line, id, what, why: why.to_owned(), hint: hint.to_owned() });
     }
 }

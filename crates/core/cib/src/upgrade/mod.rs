@@ -8,7 +8,7 @@ mod losses;
 mod options;
 mod resources;
 
-pub use losses::Loss;
+pub use losses::DroppedSetting;
 pub use options::renamed_property;
 pub(crate) use options::{DROPPED_PROPERTIES, MOVED_PROPERTIES};
 
@@ -64,14 +64,14 @@ pub fn upgrade(cib: &mut Cib) -> bool {
 }
 
 /// Returns the effective settings that an upgrade of this CIB would drop, in source order.
-pub fn losses(cib: &Cib) -> Vec<Loss> {
+pub fn losses(cib: &Cib) -> Vec<DroppedSetting> {
     let mut losses = carry_out(&mut cib.clone()).unwrap_or_default();
     losses.sort_by_key(|loss| loss.line);
     losses
 }
 
 /// Upgrades a CIB and returns the losses, or `None` if it does not declare an older schema.
-fn carry_out(cib: &mut Cib) -> Option<Vec<Loss>> {
+fn carry_out(cib: &mut Cib) -> Option<Vec<DroppedSetting>> {
     let DeclaredSchema::Schema { major, minor } = claim(cib) else { return None };
     if format!("pacemaker-{major}.{minor}") == SCHEMA {
         return None;
@@ -102,7 +102,7 @@ fn carry_out(cib: &mut Cib) -> Option<Vec<Loss>> {
 
 struct Upgrader<'a> {
     cib: &'a mut Cib,
-    losses: Vec<Loss>,
+    losses: Vec<DroppedSetting>,
 }
 
 impl Upgrader<'_> {

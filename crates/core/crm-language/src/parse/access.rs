@@ -5,7 +5,7 @@ use super::{Body, Cursor, Parsed};
 use crate::draft::{Draft, Id};
 use crate::grammar::{RIGHT_TARGETS, RIGHTS};
 use crate::shortcuts;
-use crate::statement::Kind;
+use crate::statement::ReferenceKind;
 
 /// `role ID ...` and `user ID ...`.
 pub(crate) fn rights(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
@@ -15,7 +15,7 @@ pub(crate) fn rights(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
     describe(cursor, &mut draft);
     while let Some(word) = cursor.next() {
         if let Some(role) = word.text.strip_prefix("role:").filter(|_| tag == "acl_user") {
-            cursor.refer(role, Kind::Role, word.span);
+            cursor.refer(role, ReferenceKind::Role, word.span);
             draft.children.push(Draft::new("role_ref", Id::Given(role.to_string()), word.span));
             continue;
         }
@@ -90,7 +90,7 @@ pub(crate) fn target(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
             draft.set("name", name);
             continue;
         }
-        cursor.refer(&role.text, Kind::Role, role.span);
+        cursor.refer(&role.text, ReferenceKind::Role, role.span);
         draft.children.push(Draft::new("role", Id::Given(role.text.clone()), role.span));
     }
     Ok((Some((first.text.clone(), first.span)), draft))

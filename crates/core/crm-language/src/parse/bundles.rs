@@ -5,7 +5,7 @@ use super::resources::describe;
 use super::{Body, Cursor, Parsed};
 use crate::draft::{Draft, Id};
 use crate::grammar::{CONTAINER_ATTRIBUTES, NETWORK_ATTRIBUTES, PORT_ATTRIBUTES, STORAGE_ATTRIBUTES};
-use crate::statement::Kind;
+use crate::statement::ReferenceKind;
 
 const CONTAINERS: [&str; 3] = ["docker", "podman", "rkt"];
 const SECTIONS: &[&str] = &["docker", "podman", "rkt", "network", "storage", "params", "meta", "primitive"];
@@ -35,7 +35,7 @@ pub(crate) fn bundle(cursor: &mut Cursor<'_>) -> Parsed<Body> {
             kind @ ("params" | "meta") => draft.children.push(list(cursor, kind, SECTIONS)?),
             "primitive" => {
                 let (id, span) = cursor.name("id of a primitive")?;
-                cursor.refer(&id, Kind::Resource, span);
+                cursor.refer(&id, ReferenceKind::Resource, span);
                 draft.children.push(Draft::member(&id, span));
             }
             other => {

@@ -5,7 +5,7 @@ use super::sets::{Suffix, sets};
 use super::{Body, Cursor, Parsed, is_id};
 use crate::draft::{Draft, Id};
 use crate::grammar::{ACTIONS, DISCOVERY, KINDS, LOSS_POLICIES, ROLES, in_any_case};
-use crate::statement::Kind;
+use crate::statement::ReferenceKind;
 
 const ROLE: Suffix = Suffix { attribute: "role", allowed: ROLES };
 const ACTION: Suffix = Suffix { attribute: "action", allowed: ACTIONS };
@@ -76,7 +76,7 @@ fn located(cursor: &mut Cursor<'_>, draft: &mut Draft) -> Parsed<()> {
         let message = format!("`{}` is not a resource", word.text);
         return cursor.fail_at(word.span, message, &["RESOURCE", "/PATTERN/", "{ RESOURCE ... }"]);
     }
-    cursor.refer(&word.text, Kind::Resource, word.span);
+    cursor.refer(&word.text, ReferenceKind::Resource, word.span);
     draft.set("rsc", word.text.as_str());
     Ok(())
 }
@@ -226,7 +226,7 @@ pub(crate) fn fencing(cursor: &mut Cursor<'_>) -> Parsed<Body> {
                         &["DEVICE[,DEVICE...]"],
                     );
                 }
-                cursor.refer(device, Kind::Resource, word.span);
+                cursor.refer(device, ReferenceKind::Resource, word.span);
             }
             let count = counts.entry(target.clone()).or_insert(0);
             *count += 1;

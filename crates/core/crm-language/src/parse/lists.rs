@@ -3,7 +3,7 @@
 use super::rules::{rule, score_word};
 use super::{Body, Cursor, Parsed, is_id};
 use crate::draft::{Draft, Id};
-use crate::statement::Kind;
+use crate::statement::ReferenceKind;
 use crate::text::{Span, Token};
 
 /// Returns the element name of the list that a section keyword begins.
@@ -23,7 +23,7 @@ pub(crate) fn list(cursor: &mut Cursor<'_>, section: &str, stop: &[&str]) -> Par
     if let Some(word) = cursor.peek()
         && let Some(id) = cursor.take_pair("$id-ref")
     {
-        cursor.refer(id, Kind::List, word.span);
+        cursor.refer(id, ReferenceKind::List, word.span);
         list.id = Id::None;
         return Ok(list.with("id-ref", id));
     }
@@ -55,7 +55,7 @@ pub(crate) fn pairs(cursor: &mut Cursor<'_>, list: &mut Draft, stop: &[&str]) ->
             Some(pair) => {
                 cursor.at += 1;
                 if let Some((_, id)) = pair.attributes.iter().find(|(name, _)| name == "id-ref") {
-                    cursor.refer(id, Kind::List, word.span);
+                    cursor.refer(id, ReferenceKind::List, word.span);
                 }
                 list.children.push(pair);
             }

@@ -19,7 +19,7 @@ use hafen_cib::Document;
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::draft::Draft;
 use crate::grammar::{self, WORDS};
-use crate::statement::{Kind, Reference, Statement};
+use crate::statement::{ReferenceKind, Reference, Statement};
 use crate::text::{self, Line, Span, TEXT_BYTES_MAXIMUM, Token};
 
 /// Marks a parse failure. Its diagnostic is already recorded.
@@ -217,7 +217,7 @@ impl<'p> Cursor<'p> {
     }
 
     /// Records a reference to an object that must exist.
-    pub(crate) fn refer(&mut self, id: &str, kind: Kind, span: Span) {
+    pub(crate) fn refer(&mut self, id: &str, kind: ReferenceKind, span: Span) {
         self.references.push(Reference { id: id.to_string(), kind, span });
     }
 

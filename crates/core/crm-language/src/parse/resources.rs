@@ -6,7 +6,7 @@ use super::lists::{list, pairs};
 use super::{Body, Cursor, Parsed, is_id};
 use crate::draft::{Draft, Id};
 use crate::grammar::{CLASSES, NODE_TYPES, OPERATION_ATTRIBUTES, ROLES, find, in_any_case};
-use crate::statement::Kind;
+use crate::statement::ReferenceKind;
 
 pub(crate) fn node(cursor: &mut Cursor<'_>) -> Parsed<Body> {
     let mut id = cursor.take_pair("$id").map(str::to_string);
@@ -61,7 +61,7 @@ pub(crate) fn primitive(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
         if tag == "template" {
             return cursor.fail_at(agent.span, "a template cannot be made of a template", &[]);
         }
-        cursor.refer(template, Kind::Template, agent.span);
+        cursor.refer(template, ReferenceKind::Template, agent.span);
         draft.set("template", template);
     } else {
         let parts: Vec<&str> = agent.text.split(':').collect();
@@ -140,7 +140,7 @@ fn operations_head(cursor: &mut Cursor<'_>) -> Parsed<Draft> {
     }
     match cursor.take_pair("$id-ref") {
         Some(id) => {
-            cursor.refer(id, Kind::List, span);
+            cursor.refer(id, ReferenceKind::List, span);
             Ok(set.with("id-ref", id))
         }
         None => cursor.fail("`operations` has a name or refers to one", &["$id=ID", "$id-ref=ID"]),
@@ -213,7 +213,7 @@ pub(crate) fn parent(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
         if !listed.insert(&word.text) {
             return cursor.fail_at(word.span, format!("`{}` is listed twice", member.0), &[]);
         }
-        cursor.refer(&member.0, Kind::Resource, member.1);
+        cursor.refer(&member.0, ReferenceKind::Resource, member.1);
         members.push(Draft::member(&member.0, member.1));
     }
     if members.is_empty() {
@@ -243,7 +243,7 @@ pub(crate) fn monitor(cursor: &mut Cursor<'_>) -> Parsed<Body> {
     if let Some(role) = role.filter(|_| known.is_none()) {
         return cursor.fail_at(word.span, format!("`{role}` is not a role"), ROLES);
     }
-    cursor.refer(id, Kind::Resource, word.span);
+    cursor.refer(id, ReferenceKind::Resource, word.span);
     let times = cursor.need("an interval")?;
     let (interval, timeout) = times
         .text

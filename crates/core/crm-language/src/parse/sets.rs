@@ -3,7 +3,7 @@
 use super::{Cursor, Parsed};
 use crate::draft::{Draft, Id};
 use crate::grammar::in_any_case;
-use crate::statement::Kind;
+use crate::statement::ReferenceKind;
 use crate::text::Span;
 
 /// The suffixes allowed after a member's colon, and the set attribute that stores them.
@@ -184,7 +184,7 @@ impl SetParser {
         if !super::is_id(id) {
             return cursor.fail_at(span, format!("`{id}` is not a name of a resource"), &["RESOURCE"]);
         }
-        cursor.refer(id, Kind::Resource, span);
+        cursor.refer(id, ReferenceKind::Resource, span);
         let attribute = self.suffix.attribute;
         let of_run = self.sets.get(self.run.start..).unwrap_or(&[]);
         if of_run.last().is_none_or(|set| set.get(attribute) != suffix) {

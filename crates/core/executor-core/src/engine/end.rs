@@ -6,8 +6,8 @@ use hafen_operation_name::OperationName;
 use crate::{AgentClass, OcfExitCode, OpStatus};
 
 use super::{Engine, Now, Output, Queued};
-use crate::state::{AnyResult, Record};
-use crate::wire::{AgentResult, End, Event, FenceAgentResult, FenceOperation, Operation};
+use crate::state::{AnyResult, JournalRecord};
+use crate::wire::{AgentResult, End, ExecutorEvent, FenceAgentResult, FenceOperation, Operation};
 
 impl Engine {
     pub(super) fn ended(&mut self, now: Now, number: u64, end: End) {
@@ -22,7 +22,7 @@ impl Engine {
             resource.running = None;
         }
         if run.dropped {
-            return self.record(Record::Ended { run: number });
+            return self.record(JournalRecord::Ended { run: number });
         }
         if operation.interval_ms == 0 {
             let (operation, end) =
@@ -30,7 +30,7 @@ impl Engine {
                     (Some(first), _) if end.finds_nothing() => first,
                     (None, Some(second)) => {
                         self.repeated_probes.insert(run.call_id, (operation, end));
-                        self.record(Record::Ended { run: number });
+                        self.record(JournalRecord::Ended { run: number });
                         return self.run_next(now, run.call_id, second);
                     }
                     _ => (operation, end),
@@ -67,7 +67,7 @@ impl Engine {
     fn run_next(&mut self, now: Now, call_id: u64, operation: Operation) {
         let queued = Queued { call_id, not_before_ms: now.monotonic_ms, accepted_ms: now.monotonic_ms };
         self.resources.entry(operation.resource.clone()).or_default().queue.push_front(queued);
-        self.record(Record::Accepted { call_id, operation });
+        self.record(JournalRecord::Accepted { call_id, operation });
     }
 
     fn recurring_ended(
@@ -91,7 +91,7 @@ impl Engine {
             let seconds = now.wall_seconds;
             self.finish_operation(Some(run), call_id, operation, end, (queue_time_ms, seconds));
         } else {
-            self.record(Record::Ended { run });
+            self.record(JournalRecord::Ended { run });
         }
     }
 
@@ -109,8 +109,8 @@ impl Engine {
         let (queue_time_ms, last_rc_change_seconds) = times;
         let result = AgentResult { sequence, call_id, operation, end, last_rc_change_seconds, queue_time_ms };
         let result = Box::new(result);
-        self.record(Record::Result { run, result: result.clone() });
-        self.send(Output::Send(Event::Result(result)));
+        self.record(JournalRecord::Result { run, result: result.clone() });
+        self.send(Output::Send(ExecutorEvent::Result(result)));
     }
 
     pub(super) fn finish_fencing(
@@ -121,8 +121,8 @@ impl Engine {
         end: End,
     ) {
         let result = Box::new(FenceAgentResult { sequence: self.take_sequence(), operation, end });
-        self.record(Record::FenceResult { run, call_id, result: result.clone() });
-        self.send(Output::Send(Event::FenceResult(result)));
+        self.record(JournalRecord::FenceResult { run, call_id, result: result.clone() });
+        self.send(Output::Send(ExecutorEvent::FenceResult(result)));
     }
 
     fn take_sequence(&mut self) -> u64 {
@@ -133,10 +133,10 @@ impl Engine {
 }
 
 impl AnyResult {
-    pub(super) fn to_event(&self) -> Event {
+    pub(super) fn to_event(&self) -> ExecutorEvent {
         match self {
-            Self::Operation(result) => Event::Result(result.clone()),
-            Self::Fence(result) => Event::FenceResult(result.clone()),
+            Self::Operation(result) => ExecutorEvent::Result(result.clone()),
+            Self::Fence(result) => ExecutorEvent::FenceResult(result.clone()),
         }
     }
 }

@@ -2,7 +2,7 @@
 //! numbers. A daemon that connects learns from it which operations the executor has already accepted.
 
 use super::{Engine, Output, SNAPSHOT_PART_LENGTH};
-use crate::wire::{Event, KnownOperation};
+use crate::wire::{ExecutorEvent, KnownOperation};
 
 impl Engine {
     pub(super) fn send_snapshot(&mut self) {
@@ -10,10 +10,10 @@ impl Engine {
         let mut parts = operations.chunks(SNAPSHOT_PART_LENGTH).peekable();
         let mut events = Vec::new();
         while let Some(part) = parts.next() {
-            events.push(Event::Snapshot { operations: part.to_vec(), last: parts.peek().is_none() });
+            events.push(ExecutorEvent::Snapshot { operations: part.to_vec(), last: parts.peek().is_none() });
         }
         if events.is_empty() {
-            events.push(Event::Snapshot { operations: Vec::new(), last: true });
+            events.push(ExecutorEvent::Snapshot { operations: Vec::new(), last: true });
         }
         self.outputs.extend(events.into_iter().map(Output::Send));
     }

@@ -32,11 +32,11 @@ fn end(rc: u8) -> End {
 /// An engine whose journal is a list of records.
 struct Bench {
     engine: Engine,
-    journal: Vec<Record>,
+    journal: Vec<JournalRecord>,
     disk_is_full: bool,
     /// Runs in progress: number and description.
     runs: Vec<(u64, String)>,
-    events: Vec<Event>,
+    events: Vec<ExecutorEvent>,
     ended: bool,
 }
 
@@ -85,7 +85,7 @@ impl Bench {
     fn started(&mut self, now: Now, run: u64, call_id: u64, what: String) {
         let agent = AgentRun { call_id, pid: 1000 + run as u32, start_time_ticks: run };
         let AgentRun { pid, start_time_ticks, .. } = agent;
-        self.journal.push(Record::Started { run, call_id, pid, start_time_ticks });
+        self.journal.push(JournalRecord::Started { run, call_id, pid, start_time_ticks });
         self.runs.push((run, what));
         self.engine.handle(now, Input::Started(run, agent));
     }
@@ -108,7 +108,7 @@ impl Bench {
     }
 
     fn execute(&mut self, now_ms: u64, operation: Operation) {
-        self.handle(at(now_ms), Input::Request(Request::Execute(operation)));
+        self.handle(at(now_ms), Input::Request(ExecutorRequest::Execute(operation)));
     }
 
     /// Ends the run with this description.
@@ -126,11 +126,11 @@ impl Bench {
     /// The results since the last call: resource, task, return code.
     fn results(&mut self) -> Vec<String> {
         let reported = std::mem::take(&mut self.events).into_iter().filter_map(|event| match event {
-            Event::Result(result) => {
+            ExecutorEvent::Result(result) => {
                 let Operation { resource, task, .. } = &result.operation;
                 Some(format!("{resource} {task} {}", result.end.rc.0))
             }
-            Event::FenceResult(result) => Some(format!("fence {} {}", result.operation.id, result.end.rc.0)),
+            ExecutorEvent::FenceResult(result) => Some(format!("fence {} {}", result.operation.id, result.end.rc.0)),
             _ => None,
         });
         reported.collect()
@@ -167,8 +167,8 @@ fn no_more_agents_run_than_allowed_but_fencing_always() {
         timeout_ms: 1000,
         delay_ms: 50,
     };
-    bench.handle(at(10), Input::Request(Request::Fence(fence.clone())));
-    bench.handle(at(11), Input::Request(Request::Fence(fence)));
+    bench.handle(at(10), Input::Request(ExecutorRequest::Fence(fence.clone())));
+    bench.handle(at(11), Input::Request(ExecutorRequest::Fence(fence)));
     assert_eq!(bench.runs.len(), RUNS_LIMIT, "the delay counts");
     assert_eq!(bench.engine.poll_timeout(), Some(60));
     bench.handle(at(60), Input::Timeout);
@@ -203,14 +203,14 @@ fn a_cancelled_monitor_is_not_reported() {
     bench.execute(0, operation("a", "monitor", 1000, ""));
     let key = OperationKey { resource: "a".to_owned(), task: "monitor".into(), interval_ms: 1000 };
     let OperationKey { resource, task, interval_ms } = key.clone();
-    let cancel = Request::CancelRecurring { resource, task, interval_ms };
+    let cancel = ExecutorRequest::CancelRecurring { resource, task, interval_ms };
     bench.handle(at(1), Input::Request(cancel.clone()));
     bench.handle(at(1), Input::Request(cancel));
     let reported: Vec<bool> = bench
         .events
         .iter()
         .filter_map(|event| match event {
-            Event::Cancelled { key: other, found } if *other == key => Some(*found),
+            ExecutorEvent::Cancelled { key: other, found } if *other == key => Some(*found),
             _ => None,
         })
         .collect();
@@ -261,15 +261,15 @@ fn results_are_repeated_until_they_are_acknowledged() {
         bench.end(1, &format!("{resource} start"), end(0));
     }
     bench.results();
-    bench.handle(at(2), Input::Request(Request::Acknowledge { sequence: 1 }));
-    bench.handle(at(2), Input::Request(Request::Acknowledge { sequence: 99 }));
+    bench.handle(at(2), Input::Request(ExecutorRequest::Acknowledge { sequence: 1 }));
+    bench.handle(at(2), Input::Request(ExecutorRequest::Acknowledge { sequence: 99 }));
     bench.handle(at(3), Input::Connected);
     assert_eq!(bench.results(), ["b start 0"]);
-    bench.handle(at(4), Input::Request(Request::Acknowledge { sequence: 2 }));
+    bench.handle(at(4), Input::Request(ExecutorRequest::Acknowledge { sequence: 2 }));
     bench.handle(at(5), Input::Connected);
     assert_eq!(bench.results(), [""; 0]);
-    bench.handle(at(6), Input::Request(Request::List));
-    let Some(Event::Snapshot { operations, last: true }) = bench.events.pop() else { panic!("no snapshot") };
+    bench.handle(at(6), Input::Request(ExecutorRequest::List));
+    let Some(ExecutorEvent::Snapshot { operations, last: true }) = bench.events.pop() else { panic!("no snapshot") };
     assert_eq!(operations.len(), 2, "the history stays");
 }
 
@@ -322,9 +322,9 @@ fn what_is_forgotten_is_gone_and_its_monitors_end() {
     bench.execute(1, operation("a", "monitor", 1000, ""));
     bench.end(2, "a monitor", end(7));
     let only = Some(("start".into(), 0));
-    bench.handle(at(3), Input::Request(Request::ForgetResource { resource: "a".to_owned(), only }));
+    bench.handle(at(3), Input::Request(ExecutorRequest::ForgetResource { resource: "a".to_owned(), only }));
     assert_eq!(bench.engine.state().history.len(), 1);
-    bench.handle(at(4), Input::Request(Request::ForgetResource { resource: "a".to_owned(), only: None }));
+    bench.handle(at(4), Input::Request(ExecutorRequest::ForgetResource { resource: "a".to_owned(), only: None }));
     let state = bench.engine.state();
     assert!(state.history.is_empty() && state.operations.is_empty() && state.unacknowledged.is_empty());
     assert_eq!(bench.engine.poll_timeout(), None);
@@ -353,9 +353,9 @@ fn shutting_down_awaits_what_is_under_way_and_keeps_monitors_for_the_next() {
     bench.execute(0, operation("a", "monitor", 1000, ""));
     bench.execute(0, operation("b", "start", 0, ""));
     bench.end(1, "a monitor", end(0));
-    bench.handle(at(2), Input::Request(Request::Shutdown));
+    bench.handle(at(2), Input::Request(ExecutorRequest::Shutdown));
     bench.execute(3, operation("c", "start", 0, ""));
-    assert!(matches!(bench.events.last(), Some(Event::Refused { .. })));
+    assert!(matches!(bench.events.last(), Some(ExecutorEvent::Refused { .. })));
     assert!(!bench.ended);
     bench.end(4, "b start", end(0));
     assert!(bench.ended);
@@ -369,7 +369,7 @@ fn waiting_operations_and_results_have_a_limit() {
     for _ in 0..QUEUED_OPERATIONS_LIMIT + 2 {
         bench.execute(0, operation("a", "start", 0, ""));
     }
-    let refused = bench.events.iter().filter(|event| matches!(event, Event::Refused { .. })).count();
+    let refused = bench.events.iter().filter(|event| matches!(event, ExecutorEvent::Refused { .. })).count();
     assert_eq!(refused, 1, "one runs, the limit waits");
 }
 
@@ -379,12 +379,12 @@ fn where_starts_are_refused_for_good_a_start_fails_and_everything_else_goes_on()
     let refusal = |lasting| Some(StartRefusal { reason: "no watchdog".to_owned(), lasting });
     bench.handle(at(0), Input::StartsRefused(refusal(false)));
     bench.execute(0, operation("a", "start", 0, "1"));
-    let refused = |event: &Event| matches!(event, Event::Refused { reason, .. } if reason == "no watchdog");
+    let refused = |event: &ExecutorEvent| matches!(event, ExecutorEvent::Refused { reason, .. } if reason == "no watchdog");
     assert!(bench.events.iter().any(refused), "for a moment: {:?}", bench.events);
     bench.events.clear();
     bench.handle(at(1), Input::StartsRefused(refusal(true)));
     bench.execute(1, operation("a", "start", 0, "1"));
-    let [Event::Result(result)] = &bench.events[..] else { panic!("{:?}", bench.events) };
+    let [ExecutorEvent::Result(result)] = &bench.events[..] else { panic!("{:?}", bench.events) };
     assert_eq!((result.end.rc, result.end.op_status), (OcfExitCode::ERROR, OpStatus::ErrorHard));
     assert_eq!(result.end.exit_reason.as_deref(), Some("no watchdog"));
     bench.execute(2, operation("a", "stop", 0, "2"));
@@ -459,7 +459,7 @@ fn a_probe_also_asks_the_agent_that_started_the_resource() {
         bench.events.clear();
         bench.execute(2, by_new("monitor", "2"));
         answers.iter().for_each(|rc| bench.end(3, "a monitor", end(*rc)));
-        assert!(matches!(&bench.events[..], [Event::Result(one)] if one.end.rc.0 == result), "{answers:?}");
+        assert!(matches!(&bench.events[..], [ExecutorEvent::Result(one)] if one.end.rc.0 == result), "{answers:?}");
         bench.execute(4, by_new("stop", "3"));
         let stops: Vec<bool> =
             bench.engine.state().operations.values().map(|stop| stop.agent == new).collect();

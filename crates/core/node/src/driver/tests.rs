@@ -101,7 +101,7 @@ fn a_failover_goes_step_by_step() {
     let commands = drain(&mut driver);
     assert!(matches!(commands.as_slice(), [Command::Fence { target: HostId(2), .. }]), "{commands:?}");
     assert!(!driver.is_finished());
-    assert_eq!(driver.completed(&key(1, 0), Outcome::Done), CompletionMatch::AsPlanned);
+    assert_eq!(driver.completed(&key(1, 0), ActionOutcome::Done), CompletionMatch::AsPlanned);
     let commands = drain(&mut driver);
     let [Command::Execute(start)] = commands.as_slice() else { panic!("{commands:?}") };
     assert_eq!((start.host, start.task.as_str()), (HostId(3), "start"));
@@ -198,7 +198,7 @@ fn an_answer_that_does_not_come_is_a_failure() {
     assert_eq!(driver.aborted(), Some("no answer about a_start_0 on host1"));
     assert!(!driver.is_finished(), "the fencing is still in flight");
     assert_eq!(driver.operation_ended(&key(1, 0), 0, 0), CompletionMatch::Unknown);
-    driver.completed(&key(2, 0), Outcome::Done);
+    driver.completed(&key(2, 0), ActionOutcome::Done);
     assert!(driver.is_finished());
 }
 
@@ -332,7 +332,7 @@ fn the_controllers_own_actions_become_orders() {
     assert!(matches!(&commands[2], Command::ClearFailcount { host: HostId(2), .. }));
     assert!(matches!(&commands[3], Command::Shutdown { host: HostId(2), .. }));
     for command in &commands {
-        assert_eq!(driver.completed(command.transition_key(), Outcome::Done), CompletionMatch::AsPlanned);
+        assert_eq!(driver.completed(command.transition_key(), ActionOutcome::Done), CompletionMatch::AsPlanned);
     }
     assert!(driver.is_finished());
 }

@@ -7,7 +7,7 @@ use hafen_protocol::{HostId, Now, handover};
 use hafen_scheduler::{Action, ActionKind};
 use hafen_operation_name::OperationName;
 
-use super::{Driver, Outcome, ActionState, command, limits};
+use super::{Driver, ActionOutcome, ActionState, command, limits};
 
 /// An unfinished action and what it waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl Driver {
         });
         for (key, what) in lost.collect::<Vec<_>>() {
             self.abort(&what);
-            self.completed(&key, Outcome::Failed(what));
+            self.completed(&key, ActionOutcome::Failed(what));
         }
     }
 

@@ -43,7 +43,7 @@ fn result(order: &Execute, rc: i32, op_status: i32, ended_s: u64) -> OperationRe
 }
 
 /// Records an order and then its result.
-fn run(status: &mut HostStatus, order: &Execute, rc: i32, op_status: i32, ended_s: u64) -> Consequence {
+fn run(status: &mut HostStatus, order: &Execute, rc: i32, op_status: i32, ended_s: u64) -> HistoryEffect {
     record_pending(status, order);
     assert_eq!(status.resources["vm"].pending.len(), 1);
     record_result(status, &result(order, rc, op_status, ended_s), "host1", true)
@@ -103,7 +103,7 @@ fn a_life_without_failures() {
     let mut status = status;
     assert_eq!(
         run(&mut status, &order("stop", 0, 4, 0), 0, 0, 120),
-        Consequence { changed: true, ..Consequence::default() }
+        HistoryEffect { changed: true, ..HistoryEffect::default() }
     );
     assert_eq!(ids(&status), ["vm_last_0"], "the monitor's record ends with the resource");
     assert!(!is_active(&status.resources["vm"]));
@@ -126,7 +126,7 @@ fn a_failed_monitor_is_counted_once_and_keeps_the_last_success() {
     assert_eq!(status.attributes["fail-count-vm#monitor_10000"], "1");
     assert_eq!(status.attributes["last-failure-vm#monitor_10000"], "200");
     let again = record_result(&mut status, &result(&monitor, 7, 0, 210), "host1", true);
-    assert_eq!(again, Consequence::default());
+    assert_eq!(again, HistoryEffect::default());
     assert_eq!(status.attributes["fail-count-vm#monitor_10000"], "1");
     // The resource recovers by itself, and fails again.
     assert!(record_result(&mut status, &result(&monitor, 0, 0, 220), "host1", true).changed);
@@ -174,7 +174,7 @@ fn a_failed_stop_ends_what_watched_the_resource() {
 fn what_a_probe_finds_is_on_record_and_not_counted() {
     let mut status = HostStatus::default();
     let found = run(&mut status, &order("monitor", 0, 1, 7), 0, 0, 100);
-    assert_eq!(found, Consequence { changed: true, failed: true, counted: None });
+    assert_eq!(found, HistoryEffect { changed: true, failed: true, counted: None });
     assert_eq!(ids(&status), ["vm_last_0", "vm_last_failure_0"]);
     let history = &status.resources["vm"];
     assert!(is_active(history) && last_failure(history).is_some() && reported_failure(history).is_none());
@@ -211,14 +211,14 @@ fn results_that_nobody_waits_for_change_nothing() {
     let mut status = running();
     let before = status.clone();
     let stray = result(&order("stop", 0, 99, 0), 0, 0, 500);
-    assert_eq!(record_result(&mut status, &stray, "host1", true), Consequence::default());
+    assert_eq!(record_result(&mut status, &stray, "host1", true), HistoryEffect::default());
     let old_monitor = result(&order("monitor", 10_000, 98, 0), 7, 0, 500);
-    assert_eq!(record_result(&mut status, &old_monitor, "host1", true), Consequence::default());
+    assert_eq!(record_result(&mut status, &old_monitor, "host1", true), HistoryEffect::default());
     assert_eq!(status, before);
     run(&mut status, &order("stop", 0, 4, 0), 0, 0, 120);
     let stopped = status.clone();
     let late = result(&order("monitor", 10_000, 3, 0), 0, 0, 119);
-    assert_eq!(record_result(&mut status, &late, "host1", true), Consequence::default());
+    assert_eq!(record_result(&mut status, &late, "host1", true), HistoryEffect::default());
     assert_eq!(status, stopped, "a late monitor does not revive a stopped resource");
 }
 

@@ -5,7 +5,7 @@
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{
-    OperationKind, Claim, Claims, LostSites, Operation, Permit, Role, Rule, Site, SiteState as Trust,
+    OperationKind, Claim, Claims, LostSites, LedgerOperation, Permit, Role, Rule, Holder, SiteState as Trust,
 };
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
@@ -178,7 +178,7 @@ impl Replica {
         }
     }
 
-    fn sites<'a>(&'a self, order: &Execute, no_claims: &'a Claims) -> Vec<Site<'a, HostId>> {
+    fn sites<'a>(&'a self, order: &Execute, no_claims: &'a Claims) -> Vec<Holder<'a, HostId>> {
         let properties = self.properties();
         let subject = self.subject(&order.resource, order);
         let Subject { is_probed, is_in_bundle, .. } = subject;
@@ -186,7 +186,7 @@ impl Replica {
             let is_assumed_off = *record.state() == HostState::Unseen && !properties.startup_fencing;
             // Without fencing, plans do not wait for the probes of a host whose daemon is away.
             let is_awaited = *record.state() == HostState::Member || properties.fencing_enabled;
-            Site {
+            Holder {
                 id,
                 claims: &record.status.claims,
                 state: if is_assumed_off { Trust::Off } else { record.trust() },
@@ -222,7 +222,7 @@ impl Replica {
         name: &str,
         Subject { resource, is_probed, is_in_bundle, order }: Subject<'_>,
         no_claims: &'a Claims,
-    ) -> Option<Site<'a, HostId>> {
+    ) -> Option<Holder<'a, HostId>> {
         let (claims, is_connected) = match self.remote_state(name) {
             RemoteState::Empty(..) => return None,
             RemoteState::Connected(_, _, remote) => (&remote.status.claims, true),
@@ -243,7 +243,7 @@ impl Replica {
             true => is_probed,
             false => vm.is_some() || Waiver::of(order) != Some(Waiver::BeforeConnection),
         };
-        let site = Site {
+        let site = Holder {
             id: HostId::of_remote(name),
             claims,
             state: Trust::Known,

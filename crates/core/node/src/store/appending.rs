@@ -1,11 +1,11 @@
 //! Appends records to the current log, in batches that share a sync.
 
 use super::format::{Chain, Record, SyncMark, encode_record};
-use super::{LOG_BYTES_MAXIMUM, LOG_RECORDS_MAXIMUM, EffectUpdate, Store, StoredState, Ticket, log_name};
+use super::{LOG_BYTES_MAXIMUM, LOG_RECORDS_MAXIMUM, EffectUpdate, Store, StoredState, WritePosition, log_name};
 use crate::api::StorageEffect;
 
 impl Store {
-    pub(super) fn append<S: StoredState>(&mut self, record: &Record, state: &S) -> Ticket {
+    pub(super) fn append<S: StoredState>(&mut self, record: &Record, state: &S) -> WritePosition {
         let ticket = self.next_ticket();
         if self.is_failed() {
             return ticket;

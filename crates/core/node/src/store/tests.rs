@@ -41,10 +41,10 @@ struct Host {
     store: Store,
     /// The written and recovered states, oldest first, each with its ticket and promised term. The first must never be lost, and
     /// a recovery may return any of the others.
-    given: Vec<(Ticket, Lines, u64)>,
+    given: Vec<(WritePosition, Lines, u64)>,
     /// The states that a killed daemon wrote and the next one did not find. Their files were removed, but reappear if the power
     /// fails before the directory is synced.
-    removed: Vec<(Ticket, Lines, u64)>,
+    removed: Vec<(WritePosition, Lines, u64)>,
     now: Now,
     counter: u64,
 }
@@ -146,7 +146,7 @@ impl Host {
         self.store = store;
         self.removed.extend(self.given.drain(found + 1..));
         for (ticket, _, _) in &mut self.given {
-            *ticket = Ticket::default();
+            *ticket = WritePosition::default();
         }
         self.given.push((self.store.last_ticket(), recovered.state, recovered.promised_term));
     }

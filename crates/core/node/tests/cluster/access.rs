@@ -3,7 +3,7 @@
 use hafen_api::{AttributeMode, Edit, Reply, Request};
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
-use hafen_cib::acl::roles::{self, Grantee, Role};
+use hafen_cib::acl::roles::{self, Grantee, AccessRole};
 use hafen_node::api::Input;
 use hafen_protocol::HostId;
 
@@ -199,10 +199,10 @@ fn with_ready_roles() -> World {
     let more = r#"<primitive id="vm2" class="ocf" provider="test" type="vm"/><primitive id="pdu" class="stonith" type="null"/></resources>"#;
     let mut cib = Cib::parse(&GUARDED.replace("</resources>", more)).unwrap();
     for (name, granted) in [
-        ("v", vec![Role::Viewer]),
-        ("1", vec![Role::Viewer, Role::OperatorOf("vm1".into())]),
-        ("o", vec![Role::Operator]),
-        ("a", vec![Role::Administrator]),
+        ("v", vec![AccessRole::Viewer]),
+        ("1", vec![AccessRole::Viewer, AccessRole::OperatorOf("vm1".into())]),
+        ("o", vec![AccessRole::Operator]),
+        ("a", vec![AccessRole::Administrator]),
     ] {
         roles::set(&mut cib, &Grantee { is_group: false, name: name.into() }, &granted);
     }

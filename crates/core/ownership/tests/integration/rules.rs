@@ -1,13 +1,13 @@
 //! Each exemption and each kind of evidence, by example.
 
 use hafen_ownership::{
-    OperationKind, Admitted, Claim, Claims, Evidence, LostSites, Operation, Role, Rule, Site, SiteState, admit,
+    OperationKind, Admitted, Claim, Claims, Evidence, LostSites, LedgerOperation, Role, Rule, Holder, SiteState, admit,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Op(&'static str, OperationKind);
 
-impl Operation for Op {
+impl LedgerOperation for Op {
     fn resource(&self) -> &str {
         self.0
     }
@@ -32,7 +32,7 @@ fn after(evidence: &[Evidence]) -> Claims {
 
 /// Whether the ledger admits `op` on site 0, given one other site.
 fn passes(op: Op, rule: &Rule, claims: &Claims, state: SiteState, is_probed: bool) -> bool {
-    admit(op, 0, rule, [Site { id: 1, claims, state, is_probed }]).is_ok()
+    admit(op, 0, rule, [Holder { id: 1, claims, state, is_probed }]).is_ok()
 }
 
 #[test]

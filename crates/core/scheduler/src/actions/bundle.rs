@@ -1,6 +1,6 @@
 //! The pseudo-actions of a bundle, the ordering of its parts between them, and its probes.
 
-use crate::model::{Cluster, NodeIndex, Replica, ResourceId, Task};
+use crate::model::{Cluster, NodeIndex, ReplicaResources, ResourceId, Task};
 use crate::order::End;
 use crate::order::relation::{
     AFTER_CONTAINER_START, FIRST_IMPLIES_THEN_GRAPHED, IF_ON_SAME_NODE, INTERNAL, ORDERED,
@@ -51,7 +51,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn order_replica(&mut self, bundle: ResourceId, replica: &Replica) {
+    fn order_replica(&mut self, bundle: ResourceId, replica: &ReplicaResources) {
         let container = replica.container;
         self.create_primitive_orders(container);
         let needs = UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED;
@@ -75,7 +75,7 @@ impl Cluster<'_> {
     pub(super) fn probe_bundle(&mut self, bundle: ResourceId, node: NodeIndex, probing: &Probing) {
         let alone_on_host = !self.rsc(bundle).unique;
         for at in 0..self.rsc(bundle).replicas.len() {
-            let Replica { container, ip, connection, inside, node: own, .. } = self.rsc(bundle).replicas[at];
+            let ReplicaResources { container, ip, connection, inside, node: own, .. } = self.rsc(bundle).replicas[at];
             for part in ip.into_iter().chain(inside.filter(|_| own == Some(node))) {
                 self.probe_primitive(part, node, probing);
             }

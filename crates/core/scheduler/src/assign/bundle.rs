@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::ledger::Cause;
-use crate::model::{Cluster, Discovery, NodeIndex, Replica, ResourceId, Role, Variant, Weight};
+use crate::model::{Cluster, Discovery, NodeIndex, ReplicaResources, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
 /// Score of a bundled instance for its own container's node, until the assignment binds it to that node.
@@ -65,7 +65,7 @@ impl Cluster<'_> {
         known.assigning = false;
     }
 
-    fn assign_replica(&mut self, replica: &Replica, depth: usize) {
+    fn assign_replica(&mut self, replica: &ReplicaResources, depth: usize) {
         if let Some(ip) = replica.ip {
             self.assign(ip, None, true, depth + 1);
         }

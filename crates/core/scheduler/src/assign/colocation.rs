@@ -1,6 +1,6 @@
 //! Applies colocations: how an assigned primary changes the scores of its dependents.
 
-use crate::ledger::{Cause, Change};
+use crate::ledger::{Cause, ScoreChange};
 use crate::model::{Cluster, Colocation, NodeFacts, NodeIndex, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
@@ -116,7 +116,7 @@ impl<'a> Cluster<'a> {
         if sum != 0
             && let Some((node, _)) = self.location(dependent)
         {
-            self.change_promotion(dependent, node, Change::Add(sum), Cause::Colocation(at));
+            self.change_promotion(dependent, node, ScoreChange::Add(sum), Cause::Colocation(at));
         }
         sum
     }
@@ -243,7 +243,7 @@ impl<'a> Cluster<'a> {
         } else {
             colocation.score
         };
-        self.change_promotion(dependent, here, Change::Add(amount), Cause::Colocation(at));
+        self.change_promotion(dependent, here, ScoreChange::Add(amount), Cause::Colocation(at));
         amount
     }
 
@@ -365,7 +365,7 @@ impl<'a> Cluster<'a> {
             None if score >= INFINITY => -INFINITY,
             None => return 0,
         };
-        self.change_promotion(dependent, here, Change::Add(amount), Cause::Colocation(at));
+        self.change_promotion(dependent, here, ScoreChange::Add(amount), Cause::Colocation(at));
         amount
     }
 }

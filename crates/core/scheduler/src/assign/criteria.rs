@@ -1,6 +1,6 @@
 //! The initial scores of resources, from location constraints, stickiness, node health and failures.
 
-use crate::ledger::{Cause, Change};
+use crate::ledger::{Cause, ScoreChange};
 use crate::model::{Cluster, Discovery, Location, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::score::{self, INFINITY};
 
@@ -40,7 +40,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn add_score(&mut self, resource: ResourceId, node: NodeIndex, amount: i32, cause: Cause) {
         let weight = &mut self.resources[resource.0 as usize].placing.0.allowed[node.at()];
         weight.present = true;
-        self.assignment.0.journal.write(&mut weight.score, Some(resource), node, Change::Add(amount), cause);
+        self.assignment.0.journal.write(&mut weight.score, Some(resource), node, ScoreChange::Add(amount), cause);
     }
 
     /// Sets a resource's score on a node, if the node is in its score table.
@@ -51,7 +51,7 @@ impl<'a> Cluster<'a> {
                 &mut weight.score,
                 Some(resource),
                 node,
-                Change::Set(value),
+                ScoreChange::Set(value),
                 cause,
             );
         }

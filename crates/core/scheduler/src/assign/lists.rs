@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 pub(super) use crate::input::colocations::Side;
-use crate::model::{Cluster, Colocation, Replica, ResourceId, Variant};
+use crate::model::{Cluster, Colocation, ReplicaResources, ResourceId, Variant};
 use crate::score::INFINITY;
 
 impl<'a> Cluster<'a> {
@@ -21,7 +21,7 @@ impl<'a> Cluster<'a> {
         }
         for resource in self.resource_ids() {
             self.add_container_colocations(resource);
-            for Replica { container, ip, .. } in self.rsc(resource).replicas.clone() {
+            for ReplicaResources { container, ip, .. } in self.rsc(resource).replicas.clone() {
                 if let Some(ip) = ip {
                     self.add_internal_colocation("#ip-with-container", ip, container, INFINITY, true);
                 }

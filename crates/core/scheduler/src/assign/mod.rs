@@ -14,9 +14,9 @@ mod tickets;
 mod utilization;
 mod preferences;
 
-use crate::ledger::{Cause, Change, Journal};
+use crate::ledger::{Cause, ScoreChange, Journal};
 use crate::model::{
-    Amounts, Assignment, Cluster, Facts, NodeIndex, Placement, Placing, ResourceId, Role, Usage, Variant,
+    Amounts, Assignment, Cluster, ResourceFacts, NodeIndex, Placement, Placing, ResourceId, Role, Usage, Variant,
     Weight,
 };
 use crate::run::Options;
@@ -64,7 +64,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the initial assignment state and scores of a new resource.
-    pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &Facts<'a>) -> PhaseOutput<Placing> {
+    pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &ResourceFacts<'a>) -> PhaseOutput<Placing> {
         let mut allowed = vec![Weight::default(); self.nodes.len()];
         let symmetric = self.properties.symmetric;
         // The connection to a guest node is allowed wherever its VM or container is.
@@ -72,7 +72,7 @@ impl<'a> Cluster<'a> {
             for ((weight, node), at) in allowed.iter_mut().zip(&self.nodes).zip(0..) {
                 weight.present = !(node.latent || node.bundled && symmetric);
                 if weight.present && node.score != 0 {
-                    let (journal, change) = (&mut self.assignment.0.journal, Change::Add(node.score));
+                    let (journal, change) = (&mut self.assignment.0.journal, ScoreChange::Add(node.score));
                     journal.write(&mut weight.score, Some(handle), NodeIndex(at), change, Cause::NodeScore);
                 }
             }

@@ -1,6 +1,6 @@
 //! Merges the location preferences of a resource into the scores of the resources that it is colocated with.
 
-use crate::ledger::{Cause, Change};
+use crate::ledger::{Cause, ScoreChange};
 use crate::model::{Cluster, Node, NodeIndex, ResourceId, Variant, Weight};
 use crate::score::{self, INFINITY};
 
@@ -176,7 +176,7 @@ impl<'a> Cluster<'a> {
                     &mut weight.score,
                     merge_options.owner,
                     node,
-                    Change::Set(1),
+                    ScoreChange::Set(1),
                     Cause::PreferencesCapped,
                 );
             }
@@ -220,7 +220,7 @@ impl<'a> Cluster<'a> {
                     continue;
                 }
             }
-            let change = Change::Add(change);
+            let change = ScoreChange::Add(change);
             self.assignment.0.journal.write(&mut weight.score, merge_options.owner, NodeIndex(at), change, cause);
         }
     }

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use crate::input::status::base_name;
-use crate::ledger::{Cause, Change};
+use crate::ledger::{Cause, ScoreChange};
 use crate::model::{Cluster, NoQuorumPolicy, NodeIndex, ResourceId, Role, Variant};
 use crate::score::{self, INFINITY};
 use crate::score_rows::ScoreRow;
@@ -90,7 +90,7 @@ impl<'a> Cluster<'a> {
         &mut self,
         resource: ResourceId,
         node: NodeIndex,
-        change: Change,
+        change: ScoreChange,
         cause: Cause,
     ) {
         let priority = &mut self.resources[resource.0 as usize].placing.0.promotion_priority;
@@ -140,10 +140,10 @@ impl<'a> Cluster<'a> {
             Role::Started | Role::Unknown => {
                 // An instance without a promotion score can be promoted only through a location constraint.
                 let value = self.promotion_score(instance, node).unwrap_or(-1);
-                self.change_promotion(instance, node, Change::Set(value), Cause::PromotionScore);
+                self.change_promotion(instance, node, ScoreChange::Set(value), Cause::PromotionScore);
             }
             Role::Unpromoted | Role::Stopped => {
-                self.change_promotion(instance, node, Change::Set(-INFINITY), Cause::Stopped);
+                self.change_promotion(instance, node, ScoreChange::Set(-INFINITY), Cause::Stopped);
             }
             Role::Promoted => {}
         }
@@ -166,7 +166,7 @@ impl<'a> Cluster<'a> {
             }
             let amount = location.nodes.iter().find(|(other, _)| *other == node).map(|(_, amount)| *amount);
             if let Some(amount) = amount {
-                self.change_promotion(instance, node, Change::Add(amount), Cause::Location(at));
+                self.change_promotion(instance, node, ScoreChange::Add(amount), Cause::Location(at));
             }
         }
     }

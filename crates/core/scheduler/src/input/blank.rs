@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use hafen_cib::xml::Element;
 
 use super::nvpairs::Values;
-use crate::model::{Facts, Recovery, Requires, Role, Variant};
+use crate::model::{ResourceFacts, Recovery, Requires, Role, Variant};
 use crate::score;
 
 /// Returns a stopped, managed resource with default settings.
-pub(crate) fn blank(id: String, element: Element<'_>, variant: Variant) -> Facts<'_> {
-    Facts {
+pub(crate) fn blank(id: String, element: Element<'_>, variant: Variant) -> ResourceFacts<'_> {
+    ResourceFacts {
         history_id: id.clone(),
         id,
         variant,

@@ -8,7 +8,7 @@ use hafen_cib::xml::Element;
 use super::blank::blank;
 use super::nvpairs::Values;
 use super::remote::{implied, implied_connection};
-use crate::model::{CloneOptions, Cluster, Facts, Operation, Replica, ResourceId, Role, Variant};
+use crate::model::{CloneOptions, Cluster, ResourceFacts, ConfiguredOperation, ReplicaResources, ResourceId, Role, Variant};
 use crate::score::{self, INFINITY};
 pub(crate) use parameters::Layout;
 pub use parameters::{REMOTE_DAEMON, REMOTE_KEY};
@@ -111,8 +111,8 @@ impl<'a> Cluster<'a> {
         inside: Option<ResourceId>,
     ) {
         let agent = layout.container.name();
-        let watched = |mut resource: Facts<'a>| {
-            resource.ops.push(Operation::implied("monitor", 60_000, None));
+        let watched = |mut resource: ResourceFacts<'a>| {
+            resource.ops.push(ConfiguredOperation::implied("monitor", 60_000, None));
             resource
         };
         let address = layout.address(number);
@@ -147,10 +147,10 @@ impl<'a> Cluster<'a> {
             self.close_remote_nodes(connection);
             connection
         });
-        self.rsc_mut(bundle).replicas.push(Replica { container, ip, connection, inside, node, address });
+        self.rsc_mut(bundle).replicas.push(ReplicaResources { container, ip, connection, inside, node, address });
     }
 
-    fn add_part(&mut self, bundle: ResourceId, number: u32, mut part: Facts<'a>) -> ResourceId {
+    fn add_part(&mut self, bundle: ResourceId, number: u32, mut part: ResourceFacts<'a>) -> ResourceId {
         part.bundle = Some(bundle);
         part.instance = Some(number);
         self.add_meta(&mut part);
@@ -172,7 +172,7 @@ impl<'a> Cluster<'a> {
         self.rsc(self.rsc(bundle).replicas.first()?.inside?).parent
     }
 
-    pub(crate) fn replica_of(&self, part: ResourceId) -> Option<&Replica> {
+    pub(crate) fn replica_of(&self, part: ResourceId) -> Option<&ReplicaResources> {
         self.rsc(self.bundle_of(part)?).replicas.get(self.rsc(part).instance? as usize)
     }
 

@@ -7,7 +7,7 @@ use super::record::{Record, rc, status};
 use super::status::base_name;
 use crate::actions::operation_key;
 use crate::ledger::Cause;
-use crate::model::{Cluster, NodeFacts, NodeIndex, Operation, ResourceId, Variant};
+use crate::model::{Cluster, NodeFacts, NodeIndex, ConfiguredOperation, ResourceId, Variant};
 use crate::order::relation::FIRST_IMPLIES_THEN;
 use crate::score;
 
@@ -151,7 +151,7 @@ impl<'a> Cluster<'a> {
     /// Whether the node's history has a failure of an operation with `on-fail=block`.
     fn is_blocked_by_failure(&self, resource: ResourceId, node: NodeIndex) -> bool {
         let name = base_name(&self.rsc(resource).id);
-        let blocking: Vec<&Operation<'a>> =
+        let blocking: Vec<&ConfiguredOperation<'a>> =
             self.rsc(resource).ops.iter().filter(|op| op.attribute("on-fail") == Some("block")).collect();
         if blocking.is_empty() {
             return false;

@@ -2,13 +2,13 @@
 
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
-use crate::model::{Cluster, Facts, Recovery, Requires, Variant};
+use crate::model::{Cluster, ResourceFacts, Recovery, Requires, Variant};
 use crate::score;
 
 impl<'a> Cluster<'a> {
     /// Fills in the meta attributes. In order of precedence: the resource's own, its template's, its parent's, and
     /// `rsc_defaults`.
-    pub(super) fn add_meta(&mut self, resource: &mut Facts<'a>) {
+    pub(super) fn add_meta(&mut self, resource: &mut ResourceFacts<'a>) {
         let mut meta = std::mem::take(&mut resource.meta);
         let provider = resource.provider.clone().unwrap_or_default();
         let input = RuleInput {
@@ -66,7 +66,7 @@ impl<'a> Cluster<'a> {
         resource.meta = meta;
     }
 
-    fn decode_meta(&self, resource: &mut Facts<'a>, meta: &Values) {
+    fn decode_meta(&self, resource: &mut ResourceFacts<'a>, meta: &Values) {
         let text = |name: &str| meta.get(name).map(String::as_str);
         let number = |name: &str| text(name).and_then(score::parse);
         let flag = |name: &str| text(name).and_then(hafen_cib::values::parse_boolean);

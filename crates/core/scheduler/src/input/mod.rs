@@ -32,7 +32,7 @@ use crate::actions::{self, Catalogue};
 use crate::assign;
 use crate::build::FlagChanges;
 use crate::date::Seconds;
-use crate::model::{Cluster, Facts, Input, NodeFacts, NodeIndex, Requires, ResourceId};
+use crate::model::{Cluster, ResourceFacts, Input, NodeFacts, NodeIndex, Requires, ResourceId};
 use crate::order::Relations;
 use crate::run::Options;
 use left_alone::RemoteHistory;
@@ -61,7 +61,7 @@ impl<'a> Cluster<'a> {
         self.nodes.iter_mut().map(|node| &mut node.facts.0)
     }
 
-    fn rsc_mut(&mut self, resource: ResourceId) -> &mut Facts<'a> {
+    fn rsc_mut(&mut self, resource: ResourceId) -> &mut ResourceFacts<'a> {
         &mut self.resources[resource.0 as usize].facts.0
     }
 }

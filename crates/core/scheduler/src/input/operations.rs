@@ -6,13 +6,13 @@ use hafen_cib::xml::Element;
 use super::history::OnFail;
 use super::nvpairs::{self, Values};
 use super::rules::{NextChange, RuleInput};
-use crate::model::{Cluster, Operation, ResourceId};
+use crate::model::{Cluster, ConfiguredOperation, ResourceId};
 use crate::score;
 
-impl<'a> Operation<'a> {
+impl<'a> ConfiguredOperation<'a> {
     /// An operation of an implied resource.
-    pub(super) fn implied(name: &str, interval_ms: u64, timeout: Option<&str>) -> Operation<'a> {
-        Operation {
+    pub(super) fn implied(name: &str, interval_ms: u64, timeout: Option<&str>) -> ConfiguredOperation<'a> {
+        ConfiguredOperation {
             element: None,
             implied_timeout: timeout.map(str::to_owned),
             name: name.to_owned(),
@@ -35,7 +35,7 @@ impl<'a> Cluster<'a> {
         resource: ResourceId,
         task: &str,
         interval_ms: u64,
-    ) -> Option<&Operation<'a>> {
+    ) -> Option<&ConfiguredOperation<'a>> {
         let (task, alternative) = match task {
             "migrate_to" | "migrate_from" => (task, "migrate"),
             "reload-agent" => (task, "reload"),
@@ -54,7 +54,7 @@ impl<'a> Cluster<'a> {
         resource: ResourceId,
         task: &str,
         interval_ms: u64,
-    ) -> Option<&Operation<'a>> {
+    ) -> Option<&ConfiguredOperation<'a>> {
         self.configured_operation(resource, task, interval_ms).or_else(|| {
             let ops = &self.rsc(resource).ops;
             ops.iter().find(|op| op.name == task && op.interval_ms == interval_ms)

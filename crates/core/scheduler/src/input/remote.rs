@@ -12,7 +12,7 @@ use super::status::records;
 use crate::bundles::is_node_of;
 use crate::joined::{DOUBTED, MANAGED};
 use crate::model::{
-    Cluster, Facts, NodeFacts, NodeIndex, Operation, Remote, ResourceId, Role, Task, Variant,
+    Cluster, ResourceFacts, NodeFacts, NodeIndex, ConfiguredOperation, Remote, ResourceId, Role, Task, Variant,
 };
 use crate::score;
 
@@ -31,7 +31,7 @@ pub(super) fn implied<'a>(
     element: Element<'a>,
     (provider, type_): (&str, &str),
     parameters: Values,
-) -> Facts<'a> {
+) -> ResourceFacts<'a> {
     let mut resource = blank(id, element, Variant::Primitive);
     resource.class = "ocf".to_owned();
     resource.provider = Some(provider.to_owned());
@@ -46,10 +46,10 @@ pub(super) fn implied_connection<'a>(
     element: Element<'a>,
     container: &str,
     parameters: Values,
-) -> Facts<'a> {
+) -> ResourceFacts<'a> {
     let mut connection = implied(name, element, ("pacemaker", "remote"), parameters);
     connection.meta.insert("container".into(), container.to_owned());
-    connection.ops.push(Operation::implied("monitor", 30_000, Some("30s")));
+    connection.ops.push(ConfiguredOperation::implied("monitor", 30_000, Some("30s")));
     connection
 }
 
@@ -155,7 +155,7 @@ impl<'a> Cluster<'a> {
                 connection.meta.remove("is-managed");
             }
             let timeout = known.meta.get("remote-connect-timeout").map_or("60s", String::as_str);
-            connection.ops.push(Operation::implied("start", 0, Some(timeout)));
+            connection.ops.push(ConfiguredOperation::implied("start", 0, Some(timeout)));
             connection.guest_of = Some(known.id.clone());
             self.add_meta(&mut connection);
             let connection = self.add_resource(connection);

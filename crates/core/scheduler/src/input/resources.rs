@@ -9,7 +9,7 @@ use super::blank::blank;
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
 use crate::actions;
-use crate::model::{CloneOptions, Cluster, Facts, Operation, Resource, ResourceId, Role, Variant};
+use crate::model::{CloneOptions, Cluster, ResourceFacts, ConfiguredOperation, Resource, ResourceId, Role, Variant};
 use crate::score;
 
 /// Limit of instances per clone. Further ones are not created.
@@ -135,7 +135,7 @@ impl<'a> Cluster<'a> {
         Some(handle)
     }
 
-    pub(crate) fn add_resource(&mut self, resource: Facts<'a>) -> ResourceId {
+    pub(crate) fn add_resource(&mut self, resource: ResourceFacts<'a>) -> ResourceId {
         let handle = ResourceId(u32::try_from(self.resources.len()).unwrap_or(u32::MAX));
         self.input.0.by_id.insert(resource.id.clone(), handle);
         let placing = self.first_placing(handle, &resource);
@@ -272,7 +272,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    fn add_operations(&mut self, resource: &mut Facts<'a>) {
+    fn add_operations(&mut self, resource: &mut ResourceFacts<'a>) {
         // A template's operation is inherited unless the resource has one with the same name and role.
         let mut seen: BTreeSet<(String, Role)> = BTreeSet::new();
         let own = resource.element.child("operations");
@@ -292,7 +292,7 @@ impl<'a> Cluster<'a> {
                 } else if seen.contains(&key) {
                     continue;
                 }
-                resource.ops.push(Operation {
+                resource.ops.push(ConfiguredOperation {
                     element: Some(element),
                     implied_timeout: None,
                     name: name.to_owned(),
@@ -316,7 +316,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn add_utilization(&mut self, resource: &mut Facts<'a>) {
+    fn add_utilization(&mut self, resource: &mut ResourceFacts<'a>) {
         let mut amounts = Values::new();
         let input = RuleInput { now: self.now, ..RuleInput::default() };
         nvpairs::unpack(

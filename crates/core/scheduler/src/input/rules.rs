@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::xml::Element;
 
-use crate::date::{self, Fields, Seconds, Span};
+use crate::date::{self, Fields, Seconds, CalendarSpan};
 use crate::score;
 
 /// Limit of nesting. Deeper rules never match.
@@ -268,7 +268,7 @@ pub(crate) fn date_range(condition: Element<'_>, now: Seconds) -> Option<(Option
     Some((start, Some(duration(length).after(from + offset) - offset)))
 }
 
-fn duration(element: Element<'_>) -> Span {
+fn duration(element: Element<'_>) -> CalendarSpan {
     let read = |name: &str| {
         element
             .attribute(name)
@@ -276,7 +276,7 @@ fn duration(element: Element<'_>) -> Span {
             .unwrap_or(0)
             .clamp(-1_000_000_000, 1_000_000_000)
     };
-    Span {
+    CalendarSpan {
         years: read("years").clamp(-9999, 9999),
         months: read("months").clamp(-99_999, 99_999),
         seconds: read("weeks") * 604_800

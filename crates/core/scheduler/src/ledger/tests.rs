@@ -74,16 +74,16 @@ fn entries_name_their_cause() {
     let cib = Cib::parse(CIB).expect("a CIB");
     let report = crate::run::report(&cib, 1_700_000_000, Options { explain: true, ..Options::default() });
     let ledger = report.plan.ledger;
-    let of = |resource, node| -> Vec<(String, Change, Reason)> {
+    let of = |resource, node| -> Vec<(String, ScoreChange, ScoreReason)> {
         ledger
             .of(resource, node, Measure::Placement)
             .map(|entry| (entry.source.clone(), entry.change, entry.reason.clone()))
             .collect()
     };
-    let preference = Reason::DependentPreference { of: "vm".to_owned() };
-    assert_eq!(of("disk", "b"), [("vm-disk".to_owned(), Change::Add(30), preference)]);
-    let with_disk = Reason::ColocatedWith { primary: "disk".to_owned() };
-    assert_eq!(of("vm", "a"), [("vm-disk".to_owned(), Change::Add(-1_000_000), with_disk)]);
+    let preference = ScoreReason::DependentPreference { of: "vm".to_owned() };
+    assert_eq!(of("disk", "b"), [("vm-disk".to_owned(), ScoreChange::Add(30), preference)]);
+    let with_disk = ScoreReason::ColocatedWith { primary: "disk".to_owned() };
+    assert_eq!(of("vm", "a"), [("vm-disk".to_owned(), ScoreChange::Add(-1_000_000), with_disk)]);
     assert_eq!(ledger.score("vm", "b", Measure::Placement), 30);
     assert_eq!(ledger.decision("vm").and_then(|decision| decision.node.as_deref()), Some("b"));
     let silent = crate::run::report(&cib, 1_700_000_000, Options::default());

@@ -9,20 +9,20 @@ use super::{ActionId, Amounts, NodeIndex, ResourceId, Role};
 use crate::input::nvpairs::Values;
 use crate::{actions, assign, input};
 
-/// A primitive, group, clone or bundle, or a part of one. Dereferences to its [`Facts`].
+/// A primitive, group, clone or bundle, or a part of one. Dereferences to its [`ResourceFacts`].
 #[derive(Clone, Debug)]
 pub struct Resource<'a> {
-    pub(crate) facts: input::PhaseOutput<Facts<'a>>,
+    pub(crate) facts: input::PhaseOutput<ResourceFacts<'a>>,
     pub placing: assign::PhaseOutput<Placing>,
     pub actions: actions::PhaseOutput<Vec<ActionId>>,
     pub(crate) reload: actions::PhaseOutput<bool>,
 }
 
 impl<'a> Deref for Resource<'a> {
-    type Target = Facts<'a>;
+    type Target = ResourceFacts<'a>;
 
     #[inline]
-    fn deref(&self) -> &Facts<'a> {
+    fn deref(&self) -> &ResourceFacts<'a> {
         &self.facts
     }
 }
@@ -78,7 +78,7 @@ pub enum Variant {
 
 /// One container of a bundle, with its related resources.
 #[derive(Clone, Debug)]
-pub struct Replica {
+pub struct ReplicaResources {
     pub container: ResourceId,
     pub ip: Option<ResourceId>,
     /// The connection to the node inside.
@@ -89,7 +89,7 @@ pub struct Replica {
     pub address: Option<String>,
 }
 
-impl Replica {
+impl ReplicaResources {
     /// Its parts, in the order in which they are listed.
     pub fn parts(&self) -> impl Iterator<Item = ResourceId> + use<> {
         [self.ip, self.inside, Some(self.container), self.connection].into_iter().flatten()
@@ -137,7 +137,7 @@ pub(crate) enum Requires {
 /// A resource's configuration and state.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a resource's state")]
-pub struct Facts<'a> {
+pub struct ResourceFacts<'a> {
     pub id: String,
     /// The name that history uses, without an instance number where instances are interchangeable.
     pub history_id: String,
@@ -148,7 +148,7 @@ pub struct Facts<'a> {
     pub parent: Option<ResourceId>,
     /// The bundle that has it among its children.
     pub bundle: Option<ResourceId>,
-    pub replicas: Vec<Replica>,
+    pub replicas: Vec<ReplicaResources>,
     /// The parameters of an implied primitive, which has no XML of its own. `element` is then the element that implies it.
     pub(crate) implied: Option<Values>,
     /// For a connection resource, its remote or guest node.
@@ -167,7 +167,7 @@ pub struct Facts<'a> {
     pub clone: Option<CloneOptions>,
     /// The number of an instance.
     pub instance: Option<u32>,
-    pub ops: Vec<Operation<'a>>,
+    pub ops: Vec<ConfiguredOperation<'a>>,
     pub unique: bool,
     pub(crate) notify: bool,
     pub managed: bool,
@@ -211,7 +211,7 @@ pub struct Facts<'a> {
     pub(crate) lock_time: i64,
 }
 
-impl Facts<'_> {
+impl ResourceFacts<'_> {
     /// Whether its agent is `ocf:pacemaker:remote`.
     #[must_use]
     pub fn is_connection(&self) -> bool {
@@ -221,7 +221,7 @@ impl Facts<'_> {
 
 /// A configured operation of a resource.
 #[derive(Clone, Debug)]
-pub struct Operation<'a> {
+pub struct ConfiguredOperation<'a> {
     /// `None` for an operation of an implied resource.
     pub(crate) element: Option<Element<'a>>,
     pub(crate) implied_timeout: Option<String>,

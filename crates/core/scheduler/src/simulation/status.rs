@@ -62,7 +62,7 @@ struct Host {
 }
 
 /// The CIB whose status is written, with an index.
-pub struct Status<'a> {
+pub struct StatusWriter<'a> {
     cib: &'a mut Cib,
     /// By name.
     hosts: BTreeMap<String, Host>,
@@ -73,11 +73,11 @@ pub struct Status<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownHost(pub String);
 
-impl<'a> Status<'a> {
+impl<'a> StatusWriter<'a> {
     /// `now` is the simulated time, in seconds since 1970.
     #[must_use]
-    pub fn new(cib: &'a mut Cib, now: u64) -> Status<'a> {
-        Status { cib, hosts: BTreeMap::new(), now }
+    pub fn new(cib: &'a mut Cib, now: u64) -> StatusWriter<'a> {
+        StatusWriter { cib, hosts: BTreeMap::new(), now }
     }
 
     pub fn cib(&mut self) -> &mut Cib {

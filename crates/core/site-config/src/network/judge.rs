@@ -3,22 +3,22 @@
 use std::net::IpAddr;
 
 use super::Change;
-use crate::facts::{Link, Manager};
+use crate::facts::{InterfaceState, NetworkService};
 use crate::finding::listed;
 use crate::plan::needs_package;
-use crate::{Findings, Interface, Kind, Work};
+use crate::{SiteFindings, Interface, InterfaceKind, Work};
 
 const IPV6_MTU_MINIMUM: u32 = 1280;
 
 impl Change<'_> {
-    pub(super) fn judge(&self, work: &Work, findings: &mut Findings) {
+    pub(super) fn judge(&self, work: &Work, findings: &mut SiteFindings) {
         let Self { site, facts, wanted, .. } = *self;
         let host = &facts.host;
-        let is_card = |link: &Link| !["bond", "vlan", "bridge"].contains(&link.kind.as_str());
+        let is_card = |link: &InterfaceState| !["bond", "vlan", "bridge"].contains(&link.kind.as_str());
         for (name, one) in wanted {
             let line = site.line_of(host, name, "ports");
             match (&one.kind, facts.links.get(name)) {
-                (Kind::Card, None) => {
+                (InterfaceKind::Card, None) => {
                     let cards = listed(
                         facts
                             .links
@@ -35,7 +35,7 @@ impl Change<'_> {
                         "Correct the name. It can differ by host: ports = { host1 = [...], default = [...] }",
                     );
                 }
-                (Kind::Card, Some(link)) if !is_card(link) => {
+                (InterfaceKind::Card, Some(link)) if !is_card(link) => {
                     findings.error(
                         line,
                         host,
@@ -43,26 +43,26 @@ impl Change<'_> {
                         format!("Give it a section [{}.{name}]", link.kind),
                     );
                 }
-                (Kind::Card, _) => {}
+                (InterfaceKind::Card, _) => {}
                 (kind, Some(link)) if is_card(link) => findings.error(
                     line,
                     host,
                     format!("{name} is a card, not a {}", kind.word()),
                     "Choose another name",
                 ),
-                (Kind::Bond(_), _) if one.below.len() < 2 => findings.warning(
+                (InterfaceKind::Bond(_), _) if one.below.len() < 2 => findings.warning(
                     line,
                     host,
                     format!("{name} has one port, so it survives no failure"),
                     "Add a second card",
                 ),
-                (Kind::Bridge { stp: true }, _) => findings.warning(
+                (InterfaceKind::Bridge { stp: true }, _) => findings.warning(
                     line,
                     host,
                     format!("with STP, {name} forwards only 30 s after a VM has arrived"),
                     "Remove 'stp', unless the bridge is part of a loop",
                 ),
-                (Kind::Bridge { .. }, _) if one.below.len() > 1 => findings.warning(
+                (InterfaceKind::Bridge { .. }, _) if one.below.len() > 1 => findings.warning(
                     line,
                     host,
                     format!("{name} makes a loop if its ports lead to the same switches"),
@@ -81,11 +81,11 @@ impl Change<'_> {
                 );
             }
             let package = match one.kind {
-                Kind::Bond(_) => "ifenslave",
-                Kind::Bridge { .. } => "bridge-utils",
+                InterfaceKind::Bond(_) => "ifenslave",
+                InterfaceKind::Bridge { .. } => "bridge-utils",
                 _ => continue,
             };
-            if facts.manager == Manager::Ifupdown && !work.steps.is_empty() {
+            if facts.manager == NetworkService::Ifupdown && !work.steps.is_empty() {
                 needs_package(facts, package, line, findings);
             }
         }
@@ -97,7 +97,7 @@ impl Change<'_> {
         self.addresses(findings);
     }
 
-    fn keeps_the_cluster(&self, work: &Work, findings: &mut Findings) {
+    fn keeps_the_cluster(&self, work: &Work, findings: &mut SiteFindings) {
         let (facts, after) = (self.facts, &self.new.interfaces);
         for address in &facts.cluster {
             let Some(name) = facts.link_with(*address).filter(|name| work.restarts.contains(name)) else {
@@ -146,7 +146,7 @@ impl Change<'_> {
     }
 
     /// Reports addresses and gateways that collide with others, including those that the site file does not name.
-    fn addresses(&self, findings: &mut Findings) {
+    fn addresses(&self, findings: &mut SiteFindings) {
         let Self { site, facts, wanted, .. } = *self;
         let (host, all) = (&facts.host, &self.new.interfaces);
         let gateways = all

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use super::NamedSection;
 use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
 use crate::table::{Lines, Section, unknown_name_hint, is_word};
-use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
+use crate::{Cidr, SiteFindings, Interface, Interfaces, InterfaceKind, Site};
 
 const COMMON: [&str; 8] =
     ["address", "gateway", "mtu", "migration", "hosts", "ifupdown", "network", "netdev"];
@@ -18,7 +18,7 @@ pub(super) fn read(
     lines: &Lines,
     sections: &[NamedSection<'_>],
     numbers: &BTreeMap<String, u64>,
-    findings: &mut Findings,
+    findings: &mut SiteFindings,
 ) {
     let names: Vec<&str> = numbers.keys().map(String::as_str).collect();
     for (host, number) in numbers {
@@ -76,7 +76,7 @@ pub(super) fn read(
         site.hosts.iter().flat_map(|(host, all)| all.iter().map(move |(name, one)| (host, name, one)))
     {
         // A bridge without ports is private to its host, and VMs need the same gateway on each.
-        let is_private = matches!(one.kind, Kind::Bridge { .. }) && one.below.is_empty();
+        let is_private = matches!(one.kind, InterfaceKind::Bridge { .. }) && one.below.is_empty();
         for address in one.addresses.iter().map(|cidr| cidr.address).filter(|_| !is_private) {
             if let Some((other, its)) = owners.insert(address, (host, name)).filter(|_| !findings.is_full()) {
                 let fix = "Give each host its own number in [hosts], and use it as in \"10.0.0.{n}/24\"";
@@ -110,11 +110,11 @@ fn interface(section: &mut Section<'_>, named: &NamedSection<'_>, number: u64) -
             if bond_mode(&mode).is_none() {
                 section.wrong("mode", format!("a bond has no mode '{mode}'"), unknown_name_hint(&mode, &BOND_MODES));
             }
-            one.kind = Kind::Bond(bond_mode(&mode).unwrap_or_default().to_owned());
+            one.kind = InterfaceKind::Bond(bond_mode(&mode).unwrap_or_default().to_owned());
             &["ports", "mode"]
         }
         "bridge" => {
-            one.kind = Kind::Bridge { stp: section.flag("stp") };
+            one.kind = InterfaceKind::Bridge { stp: section.flag("stp") };
             &["ports", "stp"]
         }
         "vlan" => {
@@ -221,10 +221,10 @@ fn vlan(section: &mut Section<'_>, name: &str, one: &mut Interface) {
             "Remove these, or choose a name without a dot",
         );
     }
-    (one.kind, one.below) = (Kind::Vlan(id.unwrap_or(0) as u16), on.into_iter().collect());
+    (one.kind, one.below) = (InterfaceKind::Vlan(id.unwrap_or(0) as u16), on.into_iter().collect());
 }
 
-fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
+fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut SiteFindings) {
     let all = &site.hosts[host];
     let (order, mut masters) = (BTreeSet::from_iter(bottom_up(all)), BTreeMap::new());
     for (name, one) in all {
@@ -248,7 +248,7 @@ fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
                 "Stack them like this: cards, bond, VLAN, bridge",
             );
         }
-        if matches!(one.kind, Kind::Bond(_))
+        if matches!(one.kind, InterfaceKind::Bond(_))
             && given[name].below.is_empty()
             && site.lines.contains_key(&format!("bond.{name}.ports"))
         {
@@ -270,7 +270,7 @@ fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
                 );
             }
             match (&one.kind, &all[port].kind) {
-                (_, Kind::Card) | (Kind::Bridge { .. }, Kind::Bond(_) | Kind::Vlan(_)) => {}
+                (_, InterfaceKind::Card) | (InterfaceKind::Bridge { .. }, InterfaceKind::Bond(_) | InterfaceKind::Vlan(_)) => {}
                 (_, kind) => wrong(
                     "ports",
                     format!("the {} {port} cannot be a port of {name}", kind.word()),

@@ -7,7 +7,7 @@ use super::network::numbered;
 use super::storage::path;
 use crate::drbd::{FIRST_VOLUME_MINOR, Mirror};
 use crate::table::{Section, is_word};
-use crate::{Findings, ServedLun, Site};
+use crate::{SiteFindings, ServedLun, Site};
 
 /// The keys of a mirror.
 pub(super) const KEYS: [&str; 2] = ["replication", "sync_rate"];
@@ -111,7 +111,7 @@ pub(super) fn served(
 }
 
 /// Validates the site's own SAN as a whole, and gives its target a default name if it has none.
-pub(super) fn complete(site: &mut Site, findings: &mut Findings) {
+pub(super) fn complete(site: &mut Site, findings: &mut SiteFindings) {
     let line = site.line("hosts", "", "");
     if ![0, 2].contains(&site.san_hosts.len()) {
         findings.error(

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::{NamedSection, replication};
 use crate::table::{Lines, Section, unknown_name_hint, is_word};
-use crate::{Findings, Iscsi, Lun, Pool, PoolKind, Site};
+use crate::{SiteFindings, Iscsi, Lun, Pool, PoolKind, Site};
 
 /// The options of a `device` section of multipath.conf, except for `no_path_retry`, which Hafen sets.
 const DEVICE_OPTIONS: [&str; 21] = [
@@ -42,7 +42,7 @@ pub(super) fn read(
     lines: &Lines,
     sections: &[NamedSection<'_>],
     numbers: &BTreeMap<String, u64>,
-    findings: &mut Findings,
+    findings: &mut SiteFindings,
 ) {
     // The order matters: each kind may refer to those before it.
     for kind in ["iscsi", "lun", "multipath", "pool"] {

@@ -7,8 +7,8 @@ mod replication;
 mod storage;
 
 use hafen_cib::Cib;
-use hafen_site_config::facts::{Link, Manager, PACKAGES, UNITS};
-use hafen_site_config::{Facts, Kind, Plan, Site, WorkStep, Work, ifupdown, networkd};
+use hafen_site_config::facts::{InterfaceState, NetworkService, PACKAGES, UNITS};
+use hafen_site_config::{SiteFacts, InterfaceKind, Plan, Site, WorkStep, Work, ifupdown, networkd};
 
 const HOSTS: &str = "[hosts]\nhost1 = 11\nhost2 = 12\n";
 
@@ -26,25 +26,25 @@ fn site(sections: &str) -> Site {
 }
 
 /// Simulates a boot: gives a host the interfaces that its files configure.
-fn boot(facts: &mut Facts) {
-    let card = |number| (format!("eth{number}"), Link { mtu: 1500, has_carrier: true, ..Link::default() });
+fn boot(facts: &mut SiteFacts) {
+    let card = |number| (format!("eth{number}"), InterfaceState { mtu: 1500, has_carrier: true, ..InterfaceState::default() });
     facts.links = (0..4).map(card).collect();
-    let found = if facts.manager == Manager::Networkd {
+    let found = if facts.manager == NetworkService::Networkd {
         networkd::read(facts, &facts.files)
     } else {
         ifupdown::read(&facts.files)
     };
     for (name, one) in &found.interfaces {
         let (kind, setting) = match &one.kind {
-            Kind::Card => ("", String::new()),
-            Kind::Bond(mode) => ("bond", mode.clone()),
-            Kind::Vlan(id) => ("vlan", id.to_string()),
-            Kind::Bridge { stp } => ("bridge", if *stp { "stp" } else { "" }.to_owned()),
+            InterfaceKind::Card => ("", String::new()),
+            InterfaceKind::Bond(mode) => ("bond", mode.clone()),
+            InterfaceKind::Vlan(id) => ("vlan", id.to_string()),
+            InterfaceKind::Bridge { stp } => ("bridge", if *stp { "stp" } else { "" }.to_owned()),
         };
         let is_master = |upper: &hafen_site_config::Interface| {
-            !matches!(upper.kind, Kind::Vlan(_)) && upper.below.contains(name)
+            !matches!(upper.kind, InterfaceKind::Vlan(_)) && upper.below.contains(name)
         };
-        let link = Link {
+        let link = InterfaceState {
             kind: kind.to_owned(),
             setting,
             is_up: true,
@@ -56,17 +56,17 @@ fn boot(facts: &mut Facts) {
             addresses: one.addresses.iter().copied().collect(),
             gateways: one.gateways.clone(),
             is_blind: found.blind.contains(name),
-            ..Link::default()
+            ..InterfaceState::default()
         };
         facts.links.insert(name.clone(), link);
     }
 }
 
 /// Two hosts with these files, in which NUMBER stands for 11 and 12.
-fn hosts(manager: Manager, files: &[(&str, &str)]) -> Vec<Facts> {
+fn hosts(manager: NetworkService, files: &[(&str, &str)]) -> Vec<SiteFacts> {
     let host = |number: u8| {
         let units = || UNITS.iter().take(5).map(|unit| (*unit).to_owned()).collect();
-        let mut facts = Facts {
+        let mut facts = SiteFacts {
             host: format!("host{number}"),
             cluster: vec![[10, 0, 0, 10 + number].into()],
             manager,
@@ -78,7 +78,7 @@ fn hosts(manager: Manager, files: &[(&str, &str)]) -> Vec<Facts> {
             packages: PACKAGES.iter().map(|(name, _)| (*name).to_owned()).collect(),
             enabled: units(),
             active: units(),
-            ..Facts::default()
+            ..SiteFacts::default()
         };
         boot(&mut facts);
         facts
@@ -87,12 +87,12 @@ fn hosts(manager: Manager, files: &[(&str, &str)]) -> Vec<Facts> {
 }
 
 /// Returns hosts with the network configuration of Debian's installer.
-fn plain_hosts() -> Vec<Facts> {
+fn plain_hosts() -> Vec<SiteFacts> {
     let text = "source /etc/network/interfaces.d/*\nauto lo\niface lo inet loopback\nallow-hotplug eth0\niface eth0 inet static\n\taddress 10.0.0.NUMBER/24\n";
-    hosts(Manager::Ifupdown, &[(ifupdown::MAIN, text)])
+    hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, text)])
 }
 
-fn plan(site: &Site, hosts: &[Facts]) -> Plan {
+fn plan(site: &Site, hosts: &[SiteFacts]) -> Plan {
     hafen_site_config::plan(site, hosts, &cib(), &[])
 }
 
@@ -100,7 +100,7 @@ fn warnings(plan: &Plan) -> String {
     plan.findings.0.iter().filter(|one| !one.is_error).map(ToString::to_string).collect()
 }
 
-fn write(facts: &mut Facts, steps: &[WorkStep]) {
+fn write(facts: &mut SiteFacts, steps: &[WorkStep]) {
     for step in steps {
         if let WorkStep::File(file) = step {
             facts.files.remove(&file.path);
@@ -111,7 +111,7 @@ fn write(facts: &mut Facts, steps: &[WorkStep]) {
 
 /// Writes the files of a plan, and boots the hosts.
 #[track_caller]
-fn apply(plan: &Plan, hosts: &mut [Facts]) {
+fn apply(plan: &Plan, hosts: &mut [SiteFacts]) {
     assert!(!plan.findings.has_errors(), "{}", plan.findings);
     for facts in hosts {
         let works: Vec<&Work> =

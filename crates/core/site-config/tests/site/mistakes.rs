@@ -104,7 +104,7 @@ fn what_the_hosts_cannot_do_is_refused() {
     let routed = "[card.eth0]\naddress = \"10.0.0.{n}/24\"\ngateway = \"10.0.0.1\"\n[card.eth2]\naddress = \"10.0.0.{n-10}/24\"\ngateway = \"10.0.0.9\"";
     has(plan(&site(routed), &hosts).findings, "line 8, host1: 10.0.0.1 is the address of the gateway");
     has(plan(&site(routed), &hosts).findings, "line 9, host1, host2: eth0 has a default gateway already");
-    hosts[0].manager = Manager::Other;
+    hosts[0].manager = NetworkService::Other;
     has(plan(&site("[bridge.br0]"), &hosts).findings, "line 4, host1: neither ifupdown nor");
 }
 

@@ -45,9 +45,9 @@ iface br0 inet6 auto
     privext 0
 ";
 
-fn networkd_hosts() -> Vec<Facts> {
+fn networkd_hosts() -> Vec<SiteFacts> {
     hosts(
-        Manager::Networkd,
+        NetworkService::Networkd,
         &[(
             "/etc/systemd/network/lan.network",
             "[Match]\nName=eth0\n\n[Network]\nAddress=10.0.0.NUMBER/24\n",
@@ -104,7 +104,7 @@ fn only_what_changes_is_restarted() {
 
 #[test]
 fn an_installation_by_hand_is_taken_over_as_it_is() {
-    let mut hosts = hosts(Manager::Ifupdown, &[(ifupdown::MAIN, BY_HAND)]);
+    let mut hosts = hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, BY_HAND)]);
     let text = describe(&hosts, &cib()).text;
     has(&text, "ports = [\"eth0\", \"eth1\"]\nmode = \"802.3ad\"\nifupdown = \"bond-lacp-rate 1\"");
     has(&text, "address = [\"10.0.0.{n}/24\", \"10.0.0.{n+100}/24\"]");
@@ -140,7 +140,7 @@ fn an_installation_by_hand_is_taken_over_as_it_is() {
 fn a_hosting_providers_routes_are_taken_over() {
     let text = "auto eth0 eth1\niface eth0 inet static\n address 10.0.0.NUMBER/32\n gateway 10.1.1.1\n pointopoint 10.1.1.1\n\
         iface eth1 inet static\n address 10.2.0.NUMBER/24\n gateway 10.2.0.1\n metric 200\n";
-    let hosts = hosts(Manager::Ifupdown, &[(ifupdown::MAIN, text)]);
+    let hosts = hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, text)]);
     assert_eq!(plan(&Site::read(describe(&hosts, &cib()).text.as_bytes()).expect("read"), &hosts).works, []);
     let bare = plan(&site("[card.eth1]\nifupdown = \"up echo {n} ${n}\""), &hosts);
     has(
@@ -178,10 +178,10 @@ fn a_bond_that_would_fail_later_is_found_now() {
     let site = site(
         "[bond.bond0]\nports = \"eth0 eth1\"\n[bridge.br0]\nports = \"bond0\"\naddress = \"10.0.0.{n}/24\"",
     );
-    let lazy = hosts(Manager::Ifupdown, &[(ifupdown::MAIN, text)]);
+    let lazy = hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, text)]);
     has(check(&site, &lazy, &cib()), "host2, host1: bond0 does not come up at boot");
     assert_eq!(plan(&site, &lazy).works[0].2.restarts, [""; 0], "nothing is interrupted for that");
-    let mut blind = hosts(Manager::Ifupdown, &[(ifupdown::MAIN, &text.replace(" bond-miimon 100\n", ""))]);
+    let mut blind = hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, &text.replace(" bond-miimon 100\n", ""))]);
     has(check(&site, &blind, &cib()), "bond0 does not notice a pulled cable");
     apply(&plan(&site, &blind), &mut blind);
     assert_eq!(check(&site, &blind, &cib()).0, []);
@@ -212,14 +212,14 @@ fn links_of_the_cluster_that_one_failure_would_take_are_found() {
     hosts[1].cluster.push([10, 0, 40, 112].into());
     hosts[1].joined_links.push(("br0".into(), "storage".into()));
     let messages: Vec<String> =
-        check(&site, &hosts, &cib()).0.iter().map(hafen_site_config::Finding::text).collect();
+        check(&site, &hosts, &cib()).0.iter().map(hafen_site_config::SiteFinding::text).collect();
     assert_eq!(messages[0], "host1: the cluster's links on br0 and dmz both use eth0, eth1");
     has(&messages[1], "host2: the cluster's links on br0 and storage are on one switch");
 }
 
 /// Applies a site, and returns the concatenated files of host1. Asserts that a second plan is empty.
 #[track_caller]
-fn written(sections: &str, mut hosts: Vec<Facts>) -> String {
+fn written(sections: &str, mut hosts: Vec<SiteFacts>) -> String {
     let site = site(sections);
     apply(&plan(&site, &hosts), &mut hosts);
     assert_eq!(plan(&site, &hosts).works, []);

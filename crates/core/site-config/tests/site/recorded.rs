@@ -1,15 +1,15 @@
 //! Tests with output recorded from Debian 12's tools, on the hosts of the scenarios `site-storage` and `site-network`.
 
-use hafen_site_config::facts::{Manager, links, node};
-use hafen_site_config::{Facts, Site};
+use hafen_site_config::facts::{NetworkService, links, node};
+use hafen_site_config::{SiteFacts, Site};
 
 use crate::{hosts, plan};
 
 /// Both hosts with their bonds, VLAN and bridges, while the cable of eth0 was out. ifupdown manages host1, and systemd-networkd host2.
-fn bonded() -> [Facts; 2] {
+fn bonded() -> [SiteFacts; 2] {
     let host = |at: usize, manager, [files, addresses, routes]: [&str; 3]| {
         let files = files.split("==> ").filter_map(|part| part.split_once('\n'));
-        Facts {
+        SiteFacts {
             files: files.map(|(path, text)| (path.to_owned(), text.to_owned())).collect(),
             links: links(addresses, &[routes.to_owned(), String::new()]),
             level: 0,
@@ -19,7 +19,7 @@ fn bonded() -> [Facts; 2] {
     [
         host(
             0,
-            Manager::Ifupdown,
+            NetworkService::Ifupdown,
             [
                 include_str!("recorded/host1-files"),
                 include_str!("recorded/host1-address.json"),
@@ -28,7 +28,7 @@ fn bonded() -> [Facts; 2] {
         ),
         host(
             1,
-            Manager::Networkd,
+            NetworkService::Networkd,
             [
                 include_str!("recorded/host2-files"),
                 include_str!("recorded/host2-address.json"),

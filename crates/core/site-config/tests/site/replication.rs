@@ -3,7 +3,7 @@
 use hafen_analysis::preview;
 use hafen_scheduler::simulation::carried_out;
 use hafen_scheduler::resource_statuses;
-use hafen_site_config::drbd::{self, Replica};
+use hafen_site_config::drbd::{self, DrbdState};
 use hafen_site_config::facts::{Content, Disk};
 use hafen_site_config::{Stage, pools, san, troubles};
 
@@ -26,7 +26,7 @@ fn read(text: &str) -> Result<Site, String> {
     Site::read(text.as_bytes()).map_err(|findings| findings.to_string())
 }
 
-fn with_disks(content: &Content) -> Vec<Facts> {
+fn with_disks(content: &Content) -> Vec<SiteFacts> {
     let mut hosts = plain_hosts();
     for (facts, path) in hosts.iter_mut().zip(["/dev/sdb", "/dev/sdc"]) {
         facts.backing.insert(path.into(), Disk { content: Some(content.clone()), ..Disk::default() });
@@ -67,7 +67,7 @@ fn the_first_sync_begins_only_where_neither_copy_has_ever_had_data() {
             let (disk, connection, peer_disk) = ("Inconsistent".into(), connection.into(), peer_disk.into());
             facts
                 .replicas
-                .insert("vms".into(), Replica { is_new, disk, connection, peer_disk, ..Replica::default() });
+                .insert("vms".into(), DrbdState { is_new, disk, connection, peer_disk, ..DrbdState::default() });
         }
         steps(&plan(&site, &hosts), Stage::Sync)
     };
@@ -94,7 +94,7 @@ fn a_new_copy_does_not_overwrite_an_incomplete_one_that_has_held_data() {
             ("Inconsistent".into(), "Connected".into(), "Inconsistent".into());
         facts
             .replicas
-            .insert("vms".into(), Replica { is_new, disk, connection, peer_disk, ..Replica::default() });
+            .insert("vms".into(), DrbdState { is_new, disk, connection, peer_disk, ..DrbdState::default() });
     }
     let plan = plan(&site, &hosts);
     assert!(plan.findings.has_errors());
@@ -259,7 +259,7 @@ fn the_state_of_a_copy_is_reported_with_its_fix() {
     let site = read(SAN).expect("sound");
     let mut facts = plain_hosts().remove(1);
     facts.replicas = drbd::replicas(include_str!("sync-target.txt"));
-    let mut messages = |change: fn(&mut Replica)| {
+    let mut messages = |change: fn(&mut DrbdState)| {
         facts.replicas.values_mut().for_each(change);
         troubles(&site, &facts).into_iter().map(|(what, fix)| format!("{what}: {fix}")).collect::<String>()
     };
@@ -285,7 +285,7 @@ fn a_vm_migrates_away_from_a_failed_disk_and_never_to_one() {
     ] {
         for (is_source, disk, peer_disk) in [(true, source, target), (false, target, source)] {
             let (connection, disk, peer_disk) = (connection.into(), disk.into(), peer_disk.into());
-            let replica = Replica { connection, disk, peer_disk, ..Replica::default() };
+            let replica = DrbdState { connection, disk, peer_disk, ..DrbdState::default() };
             assert_eq!(replica.allows_migration(is_source), is_allowed, "{is_source} {replica:?}");
         }
     }
@@ -354,7 +354,7 @@ fn lvm_is_kept_off_the_disks_of_vms() {
 
 #[test]
 fn only_a_new_lun_gets_a_drbd_secret_and_keeps_it() {
-    let applied = |hosts: &mut Vec<Facts>, secret: Option<&str>| {
+    let applied = |hosts: &mut Vec<SiteFacts>, secret: Option<&str>| {
         let mut site = read(SAN).expect("sound");
         site.new_drbd_secret = secret.map(str::to_owned);
         apply(&plan(&site, hosts), hosts);

@@ -26,7 +26,7 @@ fn portals() -> [Portal; 2] {
 }
 
 /// Hosts that reach the SAN. Only the first has the password.
-fn new_hosts() -> Vec<Facts> {
+fn new_hosts() -> Vec<SiteFacts> {
     let mut hosts = plain_hosts();
     hosts[0].passwords.insert("/etc/hafen/chap".into(), "the secret".into());
     for facts in &mut hosts {
@@ -37,7 +37,7 @@ fn new_hosts() -> Vec<Facts> {
     hosts
 }
 
-fn logged_in(content: &Content) -> Vec<Facts> {
+fn logged_in(content: &Content) -> Vec<SiteFacts> {
     let mut hosts = new_hosts();
     for facts in &mut hosts {
         facts.passwords.insert("/etc/hafen/chap".into(), "the secret".into());
@@ -76,7 +76,7 @@ fn hosts_log_in_and_the_password_is_never_shown() {
 
 #[test]
 fn what_is_wrong_with_a_san_is_named() {
-    let wrong = |change: fn(&mut Vec<Facts>), expected: &str| {
+    let wrong = |change: fn(&mut Vec<SiteFacts>), expected: &str| {
         let mut hosts = logged_in(&Content::Empty);
         change(&mut hosts);
         has(plan(&site(SAN), &hosts).findings, expected);
@@ -108,7 +108,7 @@ fn what_is_wrong_with_a_san_is_named() {
 fn a_lun_is_overwritten_only_by_its_name() {
     let mut hosts = logged_in(&Content::Other("data (ext4)".into()));
     has(plan(&site(SAN), &hosts).findings, "line 16, host1, host2: the LUN vms holds data (ext4)");
-    let erasing = |hosts: &[Facts]| hafen_site_config::plan(&site(SAN), hosts, &cib(), &["vms".to_owned()]);
+    let erasing = |hosts: &[SiteFacts]| hafen_site_config::plan(&site(SAN), hosts, &cib(), &["vms".to_owned()]);
     assert!(!erasing(&hosts).findings.has_errors());
     assert_eq!(commands(&erasing(&hosts).groups[0].work.steps)[0], "wipefs --all /dev/mapper/vms");
     hosts[1].disks.values_mut().for_each(|disk| disk.is_open = true);

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::Message;
+use crate::AlertMessage;
 
 /// Line length before a soft line break. One more encoded byte and the break still fit into 76 characters.
 const LINE_CHARS: usize = 72;
@@ -10,7 +10,7 @@ const LINE_CHARS: usize = 72;
 const WORD_CHARS: usize = 40;
 
 /// Returns the email, with `\n` as the line ending.
-pub(super) fn compose(message: &Message, from: &str, to: &[String]) -> String {
+pub(super) fn compose(message: &AlertMessage, from: &str, to: &[String]) -> String {
     let time = i64::try_from(message.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let domain = from.split_once('@').map_or("localhost", |(_, domain)| domain);
     let headers = [
@@ -79,7 +79,7 @@ mod tests {
         assert_eq!(header("ü\r\nBcc: x"), "=?UTF-8?Q?=C3=BC=0D=0ABcc=3A=20x?=");
         assert_eq!(quoted_printable("a=ü \nb"), "a=3D=C3=BC\nb\n");
         let mail =
-            compose(&Message::test(&"港".repeat(99), "host1", 0, "t"), "a@example.org", &["root".into()]);
+            compose(&AlertMessage::test(&"港".repeat(99), "host1", 0, "t"), "a@example.org", &["root".into()]);
         assert!(mail.is_ascii() && mail.lines().all(|line| line.len() <= 76), "{mail}");
         assert!(mail.contains("\nDate: Thu, 01 Jan 1970 00:00:00 +0000\n"), "{mail}");
     }

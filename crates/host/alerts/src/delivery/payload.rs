@@ -3,21 +3,21 @@
 use hafen_operations::alert_targets::Webhook;
 use serde_json::{Value, json};
 
-use crate::{Message, Severity};
+use crate::{AlertMessage, AlertSeverity};
 
 /// Discord refuses longer messages.
 const DISCORD_CHARS_MAXIMUM: usize = 2000;
 
 /// Returns the message with an extra field `text`. `&`, `<` and `>` are escaped in it, because Slack and Mattermost treat them as
 /// markup.
-pub(super) fn plain(message: &Message) -> Value {
+pub(super) fn plain(message: &AlertMessage) -> Value {
     let mut value = json!(message);
     let text = format!("{}\n\n{}", message.subject, message.body);
     value["text"] = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").into();
     value
 }
 
-pub(super) fn for_webhook(hook: &Webhook, message: &Message) -> Value {
+pub(super) fn for_webhook(hook: &Webhook, message: &AlertMessage) -> Value {
     let url = hook.url.to_ascii_lowercase();
     let (address, query) = url.split_once('?').unwrap_or((&url, ""));
     let (authority, path) =
@@ -34,7 +34,7 @@ pub(super) fn for_webhook(hook: &Webhook, message: &Message) -> Value {
             format!("{}\n\n{}", message.subject, message.body).chars().take(DISCORD_CHARS_MAXIMUM).collect();
         value = json!({ "content": content, "allowed_mentions": { "parse": [] } });
     } else if has_token && path.rsplit('/').next() == Some("message") {
-        let priority = if message.severity == Severity::Critical { 8 } else { 4 };
+        let priority = if message.severity == AlertSeverity::Critical { 8 } else { 4 };
         value = json!({ "title": message.subject, "message": message.body, "priority": priority });
     } else if is_in(&["logic.azure.com", "api.powerplatform.com", "webhook.office.com"]) {
         // A TextRun is not parsed as Markdown. The usual fields stay, for workflows other than Teams.
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     fn sent_to(url: &str) -> Value {
-        let message = Message { body: "é".repeat(3000), ..Message::test("site", "host1", 0, "chat") };
+        let message = AlertMessage { body: "é".repeat(3000), ..AlertMessage::test("site", "host1", 0, "chat") };
         for_webhook(&Webhook { url: url.to_owned(), headers: Vec::new(), ca_file: None }, &message)
     }
 

@@ -7,7 +7,7 @@ use hafen_system::network::InterfaceAddress;
 use super::super::*;
 
 /// Facts of one of three hosts with two links.
-pub(super) fn facts(name: &str, id: u8) -> Facts {
+pub(super) fn facts(name: &str, id: u8) -> HostFacts {
     let address = |link: u8| InterfaceAddress {
         interface: format!("eth{link}"),
         address: [10, 0, link, id].into(),
@@ -19,7 +19,7 @@ pub(super) fn facts(name: &str, id: u8) -> Facts {
     let links = (1..=3)
         .filter(|to| *to != id)
         .flat_map(|to| (0..2).map(move |link| LinkState { link, to: to.into(), connected: true }));
-    Facts {
+    HostFacts {
         name: name.to_owned(),
         version: "1.0".to_owned(),
         addresses: vec![address(0), address(1)],
@@ -32,7 +32,7 @@ pub(super) fn facts(name: &str, id: u8) -> Facts {
             links: links.collect(),
             ..CheckFacts::default()
         },
-        ..Facts::default()
+        ..HostFacts::default()
     }
 }
 

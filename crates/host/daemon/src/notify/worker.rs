@@ -5,10 +5,10 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use hafen_alerts::{Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, deliver};
+use hafen_alerts::{Input, LEDGER_ATTRIBUTE, AlertMessage, Notifier, Output, Saved, LedgerScope, deliver};
 use hafen_api::{AttributeMode, Event, EventKind, Request};
 use hafen_client::Client;
-use hafen_operations::alert_targets::{ConfiguredTarget, Target, Transport};
+use hafen_operations::alert_targets::{ConfiguredTarget, Target, AlertTransport};
 use hafen_operations::{Cluster, ClusterSnapshot};
 use hafen_peer_service::alerts::deliver_from;
 use hafen_sys::Fsync;
@@ -51,8 +51,8 @@ pub(super) fn start(config: &DaemonConfig) -> io::Result<(SyncSender<Item>, Rece
 
 /// Asks other hosts, one after the other, to retry a delivery that failed here. A command is not retried elsewhere, because it
 /// may have done part of its work.
-fn through_others(socket: &Path, target: &Target, message: &Message) -> Option<()> {
-    if matches!(target.transport, Transport::Command(_)) {
+fn through_others(socket: &Path, target: &Target, message: &AlertMessage) -> Option<()> {
+    if matches!(target.transport, AlertTransport::Command(_)) {
         return None;
     }
     let (host, status) =
@@ -144,7 +144,7 @@ impl Worker {
         None
     }
 
-    fn begin(&self, scope: Scope, name: &str, message: Message) -> Result<(), String> {
+    fn begin(&self, scope: LedgerScope, name: &str, message: AlertMessage) -> Result<(), String> {
         let found = self.targets.iter().find(|target| target.name == name).ok_or("the target was removed")?;
         let (target, items, socket) = (found.target.clone()?, self.items.clone(), self.socket.clone());
         let started = thread::Builder::new().name("alert".to_owned()).spawn(move || {

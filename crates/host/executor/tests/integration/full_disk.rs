@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::common::{Daemon, Host, short};
-use hafen_executor::wire::Request;
+use hafen_executor::wire::ExecutorRequest;
 use hafen_sys::{Namespaces, spawn_in_new};
 
 /// Runs the test again in its own mount namespace, because it mounts. Returns whether this is that inner run.
@@ -29,7 +29,7 @@ fn inside(test: &str) -> bool {
 async fn long_start(daemon: &mut Daemon, number: u32) -> String {
     let mut operation = daemon.operation(&format!("vm{number}"), "start", 0);
     operation.parameters.insert("blob".to_owned(), "x".repeat(20_000));
-    daemon.send(Request::Execute(operation)).await;
+    daemon.send(ExecutorRequest::Execute(operation)).await;
     let result = daemon.result().await;
     daemon.acknowledge(result.sequence).await;
     let reason = result.end.exit_reason.clone().unwrap_or_default();
@@ -63,7 +63,7 @@ fn a_full_disk_refuses_starts_only_and_is_overcome() {
         assert_eq!(host.count(&format!("{refused} start")), 0, "what is refused does not begin");
         let mut stop = daemon.operation("vm0", "stop", 0);
         stop.parameters.insert("blob".to_owned(), "x".repeat(40_000));
-        daemon.send(Request::Execute(stop)).await;
+        daemon.send(ExecutorRequest::Execute(stop)).await;
         assert_eq!(short(&daemon.result().await), "vm0 stop 0 0");
         daemon.execute("vm1", "monitor", 20).await;
         assert_eq!(short(&daemon.result().await), "vm1 monitor 0 0");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::common::{HANGS_VARIABLE, Host, TIMEOUT};
 use hafen_executor::client::connect;
-use hafen_executor::wire::Request;
+use hafen_executor::wire::ExecutorRequest;
 
 /// Environment variable with the socket that the daemon's process connects to.
 const SOCKET_VARIABLE: &str = "HAFEN_TEST_DAEMON_OF";
@@ -25,7 +25,7 @@ async fn daemon_process() {
         }
     };
     let report =
-        Request::Report { allow_watchdog: false, watchdog_timeout_ms: Some(0), watchdog_limit_ms: None };
+        ExecutorRequest::Report { allow_watchdog: false, watchdog_timeout_ms: Some(0), watchdog_limit_ms: None };
     for _ in 0..30 {
         sender.send(&report).await.expect("the executor listens");
         if std::env::var_os(LIVES_VARIABLE).is_none() {

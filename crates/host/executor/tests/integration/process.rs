@@ -6,7 +6,7 @@ use std::io::Write;
 
 use crate::common::{Host, short, until};
 use hafen_executor::client::ClientError;
-use hafen_executor::wire::{Event, FenceOperation, KnownOperation, PROTOCOL_VERSION, Request};
+use hafen_executor::wire::{ExecutorEvent, FenceOperation, KnownOperation, PROTOCOL_VERSION, ExecutorRequest};
 use hafen_sys::{Signal, process_status};
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ async fn a_resource_lives_and_its_results_carry_what_the_status_needs() {
     host.behaviour("start", "sleep 0.05; echo told; echo 'ocf-exit-reason:odd' >&2");
     let mut operation = daemon.operation("vm1", "start", 0);
     operation.transition_key = "3:1:0:uuid".to_owned();
-    daemon.send(Request::Execute(operation.clone())).await;
+    daemon.send(ExecutorRequest::Execute(operation.clone())).await;
     let result = daemon.result().await;
     assert_eq!(short(&result), "vm1 start 0 0");
     assert_eq!((&result.operation, result.call_id), (&operation, 1));
@@ -62,8 +62,8 @@ async fn a_daemon_that_comes_back_gets_what_it_missed() {
         reported.push(short(&result));
         daemon.acknowledge(result.sequence).await;
     }
-    daemon.send(Request::List).await;
-    let Event::Snapshot { operations, last: true } = daemon.event().await else { panic!("no snapshot") };
+    daemon.send(ExecutorRequest::List).await;
+    let ExecutorEvent::Snapshot { operations, last: true } = daemon.event().await else { panic!("no snapshot") };
     let recurs = |known: &KnownOperation| {
         matches!(known,
         KnownOperation::Recurring { operation, .. } | KnownOperation::Running { operation, .. } if operation.resource == "vm1")
@@ -193,8 +193,8 @@ async fn a_torn_or_broken_journal_stops_nobody() {
         assert_eq!(daemon.result().await, result, "what stands before the damage counts");
         daemon.acknowledge(result.sequence).await;
         until(|| host.count("vm1 monitor begin") > monitors, "the monitor").await;
-        daemon.send(Request::ForgetResource { resource: "vm1".to_owned(), only: None }).await;
-        while !matches!(daemon.event().await, Event::Cancelled { .. }) {}
+        daemon.send(ExecutorRequest::ForgetResource { resource: "vm1".to_owned(), only: None }).await;
+        while !matches!(daemon.event().await, ExecutorEvent::Cancelled { .. }) {}
         host.kill();
     }
     std::fs::write(&journal, [0xff; 4096]).expect("written");
@@ -224,18 +224,18 @@ async fn fencing_goes_through_the_agent_and_survives_a_daemon() {
         timeout_ms: 60_000,
         delay_ms: 0,
     };
-    daemon.send(Request::Fence(operation.clone())).await;
-    let Event::FenceResult(first) = daemon.event().await else { panic!("no result") };
+    daemon.send(ExecutorRequest::Fence(operation.clone())).await;
+    let ExecutorEvent::FenceResult(first) = daemon.event().await else { panic!("no result") };
     assert_eq!(first.end.stdout, "nodename=host2\nport=host2\nip=10.0.0.9\naction=off\n");
     assert!(first.end.is_ok());
     std::fs::write(host.path().join("broken"), "").expect("written");
     operation.id = "fencing-2".to_owned();
-    daemon.send(Request::Fence(operation)).await;
+    daemon.send(ExecutorRequest::Fence(operation)).await;
     drop(daemon);
     let mut daemon = host.connect().await;
     let mut reported = Vec::new();
     while reported.len() < 2 {
-        if let Event::FenceResult(result) = daemon.event().await {
+        if let ExecutorEvent::FenceResult(result) = daemon.event().await {
             reported.push((result.operation.id.clone(), result.end.rc.0, result.end.exit_reason.clone()));
         }
     }
@@ -249,7 +249,7 @@ async fn incompatible_clients_and_second_executors_are_refused() {
     host.start();
     let mut daemon = host.connect().await;
     let socket = host.path().join("socket");
-    let send_hello = |request: Request| {
+    let send_hello = |request: ExecutorRequest| {
         let socket = socket.clone();
         async move {
             use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -259,11 +259,11 @@ async fn incompatible_clients_and_second_executors_are_refused() {
             stream.write_all(&text).await.expect("written");
             let mut answer = vec![0; stream.read_u32().await.expect("an answer") as usize];
             stream.read_exact(&mut answer).await.expect("an answer");
-            serde_json::from_slice::<Event>(&answer).expect("an event")
+            serde_json::from_slice::<ExecutorEvent>(&answer).expect("an event")
         }
     };
-    for request in [Request::Hello { protocol: PROTOCOL_VERSION + 1 }, Request::List] {
-        assert!(matches!(send_hello(request).await, Event::Rejected { .. }));
+    for request in [ExecutorRequest::Hello { protocol: PROTOCOL_VERSION + 1 }, ExecutorRequest::List] {
+        assert!(matches!(send_hello(request).await, ExecutorEvent::Rejected { .. }));
     }
     let first = host.executor.take();
     host.start();
@@ -273,8 +273,8 @@ async fn incompatible_clients_and_second_executors_are_refused() {
     daemon.execute("vm1", "start", 0).await;
     assert_eq!(short(&daemon.result().await), "vm1 start 0 0", "none of this disturbed the daemon");
     let agent = "ocf:test:absent".parse().expect("a name");
-    daemon.send(Request::Metadata { request_id: 7, agent }).await;
-    let Event::Metadata { request_id: 7, outcome: Err(reason) } = daemon.event().await else {
+    daemon.send(ExecutorRequest::Metadata { request_id: 7, agent }).await;
+    let ExecutorEvent::Metadata { request_id: 7, outcome: Err(reason) } = daemon.event().await else {
         panic!("no answer")
     };
     assert!(reason.contains("is not installed"), "{reason}");
@@ -301,8 +301,8 @@ async fn on_sigterm_it_awaits_its_agents_and_reaps_orphans() {
     loop {
         daemon.execute("vm2", "monitor", 0).await;
         match daemon.event().await {
-            Event::Refused { reason, .. } => break assert!(reason.contains("about to end"), "{reason}"),
-            other => assert!(matches!(other, Event::Result(_)), "{other:?}"),
+            ExecutorEvent::Refused { reason, .. } => break assert!(reason.contains("about to end"), "{reason}"),
+            other => assert!(matches!(other, ExecutorEvent::Result(_)), "{other:?}"),
         }
     }
     std::fs::write(host.path().join("go"), "").expect("written");

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::common::{Host, TIMEOUT};
 use hafen_agent_runner::OpStatus;
 use hafen_executor::client::connect;
-use hafen_executor::wire::{Event, Request};
+use hafen_executor::wire::{ExecutorEvent, ExecutorRequest};
 use hafen_sys::Signal;
 
 /// Behaviour of the fake watchdog.
@@ -94,8 +94,8 @@ impl Switch {
     }
 }
 
-fn report(allow_watchdog: bool, timeout_ms: Option<u64>) -> Request {
-    Request::Report { allow_watchdog, watchdog_timeout_ms: timeout_ms, watchdog_limit_ms: None }
+fn report(allow_watchdog: bool, timeout_ms: Option<u64>) -> ExecutorRequest {
+    ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms: timeout_ms, watchdog_limit_ms: None }
 }
 
 #[tokio::test]
@@ -181,20 +181,20 @@ async fn one_that_resets_too_late_is_fed_and_nothing_starts_until_the_others_wai
     let switch = Switch::listen(&host, Habits { timeout_ms: Some(30_000), ..Habits::default() });
     host.start();
     let mut daemon = host.connect().await;
-    let report = |limit_ms| Request::Report {
+    let report = |limit_ms| ExecutorRequest::Report {
         allow_watchdog: true,
         watchdog_timeout_ms: Some(5_000),
         watchdog_limit_ms: Some(limit_ms),
     };
     daemon.send(report(9_000)).await;
-    let Event::Starts { refused: Some(reason) } = daemon.event().await else { panic!("nothing is refused") };
+    let ExecutorEvent::Starts { refused: Some(reason) } = daemon.event().await else { panic!("nothing is refused") };
     assert!(reason.contains("only 30 s"), "{reason}");
     daemon.execute("r", "start", 0).await;
     assert_eq!(daemon.result().await.end.exit_reason, Some(reason));
     switch.until("feed", 1).await;
     daemon.send(report(39_000)).await;
     loop {
-        if let Event::Starts { refused } = daemon.event().await {
+        if let ExecutorEvent::Starts { refused } = daemon.event().await {
             assert_eq!(refused, None);
             break;
         }

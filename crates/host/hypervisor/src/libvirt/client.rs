@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hafen_sys::Deadline;
 
-use super::identity::{Identity, Uuid};
+use super::identity::{DomainIdentity, Uuid};
 use super::wire::{Arguments, CallError, Reply, Wire};
 
 pub const SOCKET: &str = "/run/libvirt/libvirt-sock";
@@ -152,7 +152,7 @@ impl Client {
         self
     }
 
-    pub fn find(&mut self, identity: &Identity) -> Result<Option<Domain>, CallError> {
+    pub fn find(&mut self, identity: &DomainIdentity) -> Result<Option<Domain>, CallError> {
         let by_uuid = identity.uuid.map(|uuid| (LOOKUP_BY_UUID, Arguments::default().raw(&uuid.0)));
         let by_name = (LOOKUP_BY_NAME, Arguments::default().text(&identity.name));
         for (procedure, arguments) in by_uuid.into_iter().chain([by_name]) {

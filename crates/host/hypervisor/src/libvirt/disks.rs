@@ -11,7 +11,7 @@ use hafen_cib::Document;
 use hafen_vm_definition::{BASELINE_NAMESPACE, Disk, UpdatedDefinition, VmDefinition as Definition, Hardware, ChangeScope};
 
 use super::client::{Client, Domain, XML_LIVE, XML_SECURE};
-use super::identity::{Identity, STATE_DIR};
+use super::identity::{DomainIdentity, STATE_DIR};
 use super::qemu::{self, STATUS_DIR};
 use crate::files::real;
 use crate::overlays;
@@ -26,25 +26,25 @@ pub type FileVersion = (u64, i64, i64);
 
 /// Returns the resources that run here as QEMU domains, each with the version of its status file.
 pub fn versions() -> impl Iterator<Item = (String, FileVersion)> {
-    Identity::all_noted().filter_map(|(resource, identity)| {
+    DomainIdentity::all_noted().filter_map(|(resource, identity)| {
         let file = Path::new(STATUS_DIR).join(format!("{}.xml", identity.name)).metadata().ok()?;
         Some((resource, (file.ino(), file.mtime(), file.mtime_nsec())))
     })
 }
 
-pub fn recorded_domain(identity: &Identity) -> Option<Definition> {
+pub fn recorded_domain(identity: &DomainIdentity) -> Option<Definition> {
     Definition::of_running(&qemu::recorded_xml(identity)?).ok()
 }
 
 /// Returns the hardware of a resource's domain, or `None` if its disks match its baseline.
 pub fn unrecorded(resource: &str) -> Option<Hardware> {
-    recorded_domain(&Identity::noted(resource)?)
+    recorded_domain(&DomainIdentity::noted(resource)?)
         .filter(|running| running.has_unrecorded_disks() != Some(false))?
         .hardware()
         .ok()
 }
 
-pub fn has_block_job(identity: &Identity) -> bool {
+pub fn has_block_job(identity: &DomainIdentity) -> bool {
     recorded_domain(identity).is_some_and(|running| !running.running_jobs().is_empty())
 }
 
@@ -82,7 +82,7 @@ pub struct OwnedFiles {
 }
 
 impl OwnedFiles {
-    pub fn of(identity: &Identity) -> Option<Self> {
+    pub fn of(identity: &DomainIdentity) -> Option<Self> {
         Self::from_xml(&qemu::recorded_xml(identity)?)
     }
 

@@ -7,9 +7,9 @@ use hafen_sys::{Deadline, ProcessIdentity};
 use hafen_vm_config::{DomainId, PauseReason};
 
 use super::client::Client;
-use super::identity::{Identity, Uuid};
+use super::identity::{DomainIdentity, Uuid};
 use super::state::{MigrationMark, DomainState};
-use super::{Driver, qemu};
+use super::{LibvirtDriver, qemu};
 
 pub fn domain_id(name: String, uuid: Option<Uuid>) -> DomainId {
     DomainId { name, uuid: uuid.map(|uuid| format!("{:032x}", u128::from_be_bytes(uuid.0))) }
@@ -17,7 +17,7 @@ pub fn domain_id(name: String, uuid: Option<Uuid>) -> DomainId {
 
 /// Returns the domain that was last seen running as this resource.
 pub fn noted(resource: &str) -> Option<DomainId> {
-    Identity::noted(resource).map(|identity| domain_id(identity.name, identity.uuid))
+    DomainIdentity::noted(resource).map(|identity| domain_id(identity.name, identity.uuid))
 }
 
 /// Returns the QEMU domains that have a process.
@@ -41,8 +41,8 @@ pub fn pause_of(name: &str) -> Option<PauseReason> {
 
 /// Whether a QEMU domain runs, and whether it is migrating.
 pub fn inspect(name: &str, deadline: Deadline) -> Result<(bool, bool), String> {
-    let identity = Identity { name: name.to_owned(), uuid: None };
-    let mut client = Client::open(Driver::Qemu.uri(), deadline)?;
+    let identity = DomainIdentity { name: name.to_owned(), uuid: None };
+    let mut client = Client::open(LibvirtDriver::Qemu.uri(), deadline)?;
     let domain = client.find(&identity)?.ok_or("libvirtd does not know the domain")?;
     let is_running = client.state(&domain)?.map(DomainState::of) == Some(DomainState::Running);
     Ok((is_running, qemu::is_migrating(&identity)))
@@ -50,11 +50,11 @@ pub fn inspect(name: &str, deadline: Deadline) -> Result<(bool, bool), String> {
 
 /// Pauses a domain, and marks it as foreign so that later probes do not report it as running.
 pub fn pause(resource: &str, name: &str, is_xen: bool, deadline: Deadline) -> Result<(), String> {
-    let driver = if is_xen { Driver::Xen } else { Driver::Qemu };
+    let driver = if is_xen { LibvirtDriver::Xen } else { LibvirtDriver::Qemu };
     let mut client = Client::open(driver.uri(), deadline)?;
-    let identity = Identity { name: name.to_owned(), uuid: None };
+    let identity = DomainIdentity { name: name.to_owned(), uuid: None };
     let domain = client.find(&identity)?.ok_or("libvirtd does not know the domain")?;
-    Identity::forget(resource);
+    DomainIdentity::forget(resource);
     let marked = client.set_metadata(&domain, Some(MigrationMark::FOREIGN_XML));
     client.suspend(&domain)?;
     marked.map_err(|error| format!("it is paused, but could not be marked: {error}"))

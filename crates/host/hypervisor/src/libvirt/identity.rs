@@ -27,7 +27,7 @@ impl Uuid {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct DomainIdentity {
     pub name: String,
     pub uuid: Option<Uuid>,
 }
@@ -36,7 +36,7 @@ fn note_path(resource: &str) -> PathBuf {
     Path::new(STATE_DIR).join(format!("{}.json", resource.replace('/', "_")))
 }
 
-impl Identity {
+impl DomainIdentity {
     pub fn of(domain: Element<'_>) -> Result<Self, String> {
         if domain.name() != "domain" {
             return Err(format!("it holds <{}>, not <domain>", domain.name()));
@@ -90,7 +90,7 @@ impl Identity {
 /// A domain's XML file.
 #[derive(Debug)]
 pub struct Definition {
-    pub identity: Identity,
+    pub identity: DomainIdentity,
     pub xml: String,
 }
 
@@ -113,7 +113,7 @@ impl Definition {
     }
 
     pub fn parse(bytes: Vec<u8>) -> Result<Self, Box<dyn std::error::Error>> {
-        let identity = Identity::of(Document::parse_bytes(&bytes)?.root())?;
+        let identity = DomainIdentity::of(Document::parse_bytes(&bytes)?.root())?;
         let text = String::from_utf8(bytes)?;
         // Strip the XML declaration: it may name the file's original encoding.
         let text = text.trim_start_matches('\u{feff}').trim_start();

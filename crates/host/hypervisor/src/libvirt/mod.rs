@@ -21,13 +21,13 @@ pub const QEMU_URI: &str = "qemu:///system";
 const VIRSH_TIMEOUT: Duration = Duration::from_secs(100);
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Driver {
+pub enum LibvirtDriver {
     #[default]
     Qemu,
     Xen,
 }
 
-impl Driver {
+impl LibvirtDriver {
     pub fn uri(self) -> &'static str {
         match self {
             Self::Qemu => QEMU_URI,
@@ -38,7 +38,7 @@ impl Driver {
 
 /// Runs virsh. Meant for infrequent queries.
 pub fn virsh(words: &[&str]) -> Result<String, String> {
-    let driver = if is_no_xen_host() { Driver::Qemu } else { Driver::Xen };
+    let driver = if is_no_xen_host() { LibvirtDriver::Qemu } else { LibvirtDriver::Xen };
     program::run(
         Command::new("virsh").env("LC_ALL", "C").args(["-q", "-c", driver.uri()]).args(words),
         Deadline::after(VIRSH_TIMEOUT),

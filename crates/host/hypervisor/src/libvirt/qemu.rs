@@ -9,7 +9,7 @@ use hafen_cib::Document;
 use hafen_sys::{Deadline, PidFd, Signal};
 
 use super::client::NAMESPACE;
-use super::identity::{Identity, Uuid};
+use super::identity::{DomainIdentity, Uuid};
 use super::state::{MigrationMark, DomainState};
 use crate::qmp::Qmp;
 
@@ -32,12 +32,12 @@ impl Status {
         Document::parse_bytes(&fs::read(path).ok()?).ok().map(Self)
     }
 
-    fn of(identity: &Identity) -> Option<Self> {
+    fn of(identity: &DomainIdentity) -> Option<Self> {
         Self::read(&Path::new(STATUS_DIR).join(format!("{}.xml", identity.name)))
     }
 
     fn uuid(&self) -> Option<Uuid> {
-        Identity::of(self.0.root().child("domain")?).ok()?.uuid
+        DomainIdentity::of(self.0.root().child("domain")?).ok()?.uuid
     }
 
     fn mark(&self) -> Option<MigrationMark> {
@@ -47,7 +47,7 @@ impl Status {
 }
 
 /// Returns a running domain's XML from libvirtd's status file.
-pub(crate) fn recorded_xml(identity: &Identity) -> Option<String> {
+pub(crate) fn recorded_xml(identity: &DomainIdentity) -> Option<String> {
     Some(Status::of(identity)?.0.root().child("domain")?.to_xml())
 }
 
@@ -97,7 +97,7 @@ pub fn active() -> io::Result<Vec<(String, Uuid, u32)>> {
 }
 
 /// Whether libvirtd is migrating the domain to or from this host.
-pub fn is_migrating(identity: &Identity) -> bool {
+pub fn is_migrating(identity: &DomainIdentity) -> bool {
     Status::of(identity).is_some_and(|status| {
         let job = status.0.root().child("job").and_then(|job| job.attribute("async"));
         job.is_some_and(|job| job.starts_with("migration"))
@@ -105,7 +105,7 @@ pub fn is_migrating(identity: &Identity) -> bool {
 }
 
 /// Returns the processes with the domain's UUID. The name is not enough, because users can run VMs of their own.
-pub fn processes(identity: &Identity) -> io::Result<Vec<PidFd>> {
+pub fn processes(identity: &DomainIdentity) -> io::Result<Vec<PidFd>> {
     let uuids = [identity.uuid, Status::of(identity).and_then(|status| status.uuid())];
     let is_it = |pid: &u32| uuid_of(*pid).is_some_and(|uuid| uuids.contains(&Some(uuid)));
     let mut found = Vec::new();
@@ -119,7 +119,7 @@ pub fn processes(identity: &Identity) -> io::Result<Vec<PidFd>> {
 }
 
 /// Returns the resident memory of the domain's process without huge pages, or 0 if it is unknown.
-pub fn resident_bytes(identity: &Identity) -> u64 {
+pub fn resident_bytes(identity: &DomainIdentity) -> u64 {
     let read = || {
         let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
         let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
@@ -131,7 +131,7 @@ pub fn resident_bytes(identity: &Identity) -> u64 {
 
 /// Returns the state and mark from libvirtd's status file. The state is off without a process, and running for a process without
 /// a status file.
-pub fn probe(identity: &Identity) -> io::Result<(DomainState, Option<MigrationMark>)> {
+pub fn probe(identity: &DomainIdentity) -> io::Result<(DomainState, Option<MigrationMark>)> {
     if processes(identity)?.is_empty() {
         return Ok((DomainState::Off, None));
     }
@@ -141,7 +141,7 @@ pub fn probe(identity: &Identity) -> io::Result<(DomainState, Option<MigrationMa
 
 /// Presses the power button, and returns whether the guest has shut down. Returns `None` if QEMU's monitor cannot be reached: it
 /// answers only while libvirtd is dead.
-pub fn press_button(identity: &Identity, deadline: Deadline) -> Option<bool> {
+pub fn press_button(identity: &DomainIdentity, deadline: Deadline) -> Option<bool> {
     let status = Status::of(identity)?;
     let socket = status.0.root().child("monitor")?.attribute("path")?;
     let mut monitor = Qmp::connect(Path::new(socket), deadline).ok()?;
@@ -165,12 +165,12 @@ pub fn end(processes: &[PidFd], deadline: Deadline) -> io::Result<()> {
 }
 
 /// Sends SIGKILL to the domain's processes, after which they run no more instructions. Returns whether all got it.
-pub fn kill(identity: &Identity) -> bool {
+pub fn kill(identity: &DomainIdentity) -> bool {
     processes(identity).is_ok_and(|all| all.iter().all(|process| process.signal(Signal::KILL).is_ok()))
 }
 
 /// Returns the major version of the QEMU process that runs a domain. After an upgrade it is older than the installed one.
-pub fn major_version(identity: &Identity, deadline: Deadline) -> Option<u32> {
+pub fn major_version(identity: &DomainIdentity, deadline: Deadline) -> Option<u32> {
     let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
     let text = crate::program::run(
         std::process::Command::new(format!("/proc/{pid}/exe")).arg("--version"),
@@ -212,17 +212,17 @@ pub fn has_migration() -> bool {
     })
 }
 
-fn log_file(identity: &Identity) -> PathBuf {
+fn log_file(identity: &DomainIdentity) -> PathBuf {
     Path::new(LOG_DIR).join(format!("{}.log", identity.name))
 }
 
-pub fn log_length(identity: &Identity) -> u64 {
+pub fn log_length(identity: &DomainIdentity) -> u64 {
     log_file(identity).metadata().map_or(0, |file| file.len())
 }
 
 /// Reads the end of a domain's log, but nothing before `offset`. An offset beyond the end means that the log was rotated, and is
 /// ignored.
-fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
+fn log_end(identity: &DomainIdentity, offset: u64) -> io::Result<String> {
     let mut file = File::open(log_file(identity))?;
     let length = file.metadata()?.len();
     let offset = if offset > length { 0 } else { offset };
@@ -234,7 +234,7 @@ fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
 
 /// Returns QEMU's error for a failed start. `offset` is the length of the log before that start. libvirt often reports only that
 /// the monitor has closed, because virtlogd writes the reason a moment later.
-pub fn start_error(identity: &Identity, offset: u64, deadline: Deadline) -> Option<String> {
+pub fn start_error(identity: &DomainIdentity, offset: u64, deadline: Deadline) -> Option<String> {
     deadline.at_most(LOG_WAIT).poll(|| first_error(&log_end(identity, offset).ok()?))
 }
 
@@ -247,7 +247,7 @@ fn first_error(log: &str) -> Option<String> {
 
 /// Whether the log shows that the domain's last run ended by a migration. A domain that is gone may also have kept running here
 /// and crashed.
-pub fn has_migrated(identity: &Identity) -> bool {
+pub fn has_migrated(identity: &DomainIdentity) -> bool {
     log_end(identity, 0).is_ok_and(|end| ends_with_migration(&end))
 }
 

@@ -4,16 +4,16 @@ use std::io;
 
 use hafen_sys::Deadline;
 
-use super::identity::Identity;
+use super::identity::DomainIdentity;
 use super::state::DomainState;
 use crate::xen::xl::{Domain, Xl};
 
-fn find(identity: &Identity, deadline: Deadline) -> io::Result<Option<Domain>> {
+fn find(identity: &DomainIdentity, deadline: Deadline) -> io::Result<Option<Domain>> {
     let guests = Xl { deadline }.guests().map_err(io::Error::other)?;
     Ok(guests.into_iter().find(|domain| domain.name == identity.name))
 }
 
-pub fn probe(identity: &Identity, deadline: Deadline) -> io::Result<DomainState> {
+pub fn probe(identity: &DomainIdentity, deadline: Deadline) -> io::Result<DomainState> {
     Ok(match find(identity, deadline)? {
         None => DomainState::Off,
         Some(domain) if domain.is_paused() => DomainState::Paused,
@@ -22,12 +22,12 @@ pub fn probe(identity: &Identity, deadline: Deadline) -> io::Result<DomainState>
 }
 
 /// Asks the guest to shut down, and returns whether it has. Returns `None` if the domain cannot be found.
-pub fn press_button(identity: &Identity, deadline: Deadline) -> Option<bool> {
+pub fn press_button(identity: &DomainIdentity, deadline: Deadline) -> Option<bool> {
     let domain = find(identity, deadline).ok()??;
     Some(Xl { deadline }.run("shutdown", &["--wait", "-F", &domain.id.to_string()]).is_ok())
 }
 
-pub fn destroy(identity: &Identity, deadline: Deadline) -> io::Result<()> {
+pub fn destroy(identity: &DomainIdentity, deadline: Deadline) -> io::Result<()> {
     let Some(domain) = find(identity, deadline)? else { return Ok(()) };
     let destroyed = Xl { deadline }.on(&domain, "destroy", &[]).map_err(io::Error::other);
     match find(identity, deadline)? {

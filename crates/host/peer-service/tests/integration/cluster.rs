@@ -9,7 +9,7 @@ use hafen_peer::pki::{self, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess};
 use hafen_system::corosync_conf::CorosyncConf;
-use hafen_system::{HostError, Kind, disk};
+use hafen_system::{HostError, FailureClass, disk};
 
 use crate::stage::{CONF, TIMEOUT, Stage, address, ask, conf, joiner, welcomed};
 
@@ -39,7 +39,7 @@ fn a_change_that_one_host_misses_does_not_happen() {
     let before = stage.confs();
     stage.close(3);
     let error = change::change(stage.host(1), &nobody(), token_ms).unwrap_err();
-    assert_eq!(error.kind(), Kind::Unreachable);
+    assert_eq!(error.kind(), FailureClass::Unreachable);
     assert!(error.to_string().contains("hafen remove host3"), "{error}");
     assert_eq!(stage.confs(), before);
     change::change(stage.host(1), &["host3".to_owned()].into(), token_ms).unwrap();
@@ -94,7 +94,7 @@ fn configurations_edited_by_hand_are_named_and_never_overwritten() {
     let stage = Stage::new(2);
     stage.write(2, CONF, &format!("{}# mine\n", conf(2)));
     let error = change::change(stage.host(1), &nobody(), token_ms).unwrap_err();
-    assert_eq!(error.kind(), Kind::Conflict, "{error}");
+    assert_eq!(error.kind(), FailureClass::Conflict, "{error}");
     assert!(stage.text(2, CONF).unwrap().contains("# mine"));
     stage.write(1, CONF, "totem {\n version 2\n}\n");
     let error = change::change(stage.host(1), &nobody(), token_ms).unwrap_err().to_string();

@@ -12,8 +12,8 @@ use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_membership::renewal;
 use hafen_peer::Handler;
 use hafen_peer::request::vm::{Leases, LibvirtFacts, LibvirtOptions, VmFacts};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
-use hafen_system::Kind;
+use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal};
+use hafen_system::FailureClass;
 
 const CONF: &str = "/etc/libvirt/libvirtd.conf";
 const USERS: &str = "# mine\nlisten_tls = 0\nkeepalive_count = 4\n";
@@ -158,8 +158,8 @@ impl Handler for EarlierRelease {
     }
 
     fn peer(&self, _: u32, _: PeerRequest) -> PeerReply {
-        PeerReply::Refused(Refusal {
-            kind: Kind::State,
+        PeerReply::Refused(PeerRefusal {
+            kind: FailureClass::State,
             code: None,
             what: "the request is not understood".into(),
             hint: String::new(),

@@ -7,9 +7,9 @@ use hafen_api::{HostReport, StatusReport};
 use hafen_membership::offer::{self, Outdated, Sender};
 use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::{renewal, synced_files};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal};
 use hafen_peer::{Handler, NonMemberStatus};
-use hafen_peer_service::Service;
+use hafen_peer_service::PeerHandler;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::disk;
 
@@ -26,7 +26,7 @@ fn install(stage: &Stage, host: u32, version: u64, ids: &[u32]) {
     let digest = disk::sha256_hex(file.to_string().as_bytes());
     synced_files::agree_here(stage.host(host), &[(CONF.to_owned(), digest)].into()).unwrap();
     // Records the hosts, as a commit does.
-    Service::of(stage.host(host).clone());
+    PeerHandler::of(stage.host(host).clone());
 }
 
 /// Starts a host that has never known other hosts than these.
@@ -180,7 +180,7 @@ impl Handler for RefusesAll {
 
     fn peer(&self, from: u32, _: PeerRequest) -> PeerReply {
         let what = format!("host {from} is not in this cluster's nodelist, as its hosts agreed");
-        PeerReply::Refused(Refusal { kind: hafen_system::Kind::State, code: None, what, hint: String::new() })
+        PeerReply::Refused(PeerRefusal { kind: hafen_system::FailureClass::State, code: None, what, hint: String::new() })
     }
 
     fn join(&self, _: JoinRequest) -> JoinReply {

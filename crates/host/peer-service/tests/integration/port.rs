@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_peer::pki::{self, Authority, HostKey};
-use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Refusal};
+use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, PeerRefusal};
 use hafen_peer::token::Token;
-use hafen_peer::{Connecting, Credentials, Handler, PeerClient, PeerPort, StreamConnector};
-use hafen_system::{Kind, disk};
+use hafen_peer::{PeerAddress, Credentials, Handler, PeerClient, PeerPort, StreamConnector};
+use hafen_system::{FailureClass, disk};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -40,8 +40,8 @@ impl Handler for Echoing {
     }
 
     fn join(&self, _request: JoinRequest) -> JoinReply {
-        JoinReply::Refused(Refusal {
-            kind: Kind::Input,
+        JoinReply::Refused(PeerRefusal {
+            kind: FailureClass::Input,
             code: None,
             what: "heard".into(),
             hint: String::new(),
@@ -77,8 +77,8 @@ impl Stage {
         host_files(&self.folder.path().join(id.to_string()), &self.authority, id)
     }
 
-    fn to(&self, id: u32) -> Connecting {
-        Connecting { id, name: format!("host{id}"), address: self.address }
+    fn to(&self, id: u32) -> PeerAddress {
+        PeerAddress { id, name: format!("host{id}"), address: self.address }
     }
 }
 

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 use hafen_membership::renewal::renew;
 use hafen_membership::{change, files, init, join};
 use hafen_peer::pki::{self, Authority, HostKey};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, Refusal, RenewalStep};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal, RenewalStep};
 use hafen_peer::{Credentials, Handler, PeerAccess, PeerClient};
-use hafen_peer_service::Service;
-use hafen_system::{HostError, Kind, disk};
+use hafen_peer_service::PeerHandler;
+use hafen_system::{HostError, FailureClass, disk};
 
 use crate::stage;
 use crate::stage::{TIMEOUT, Stage, address, ask, conf, joiner, welcomed};
@@ -133,7 +133,7 @@ fn killed_anywhere_the_hosts_know_each_other_and_the_next_run_completes_it() {
 }
 
 /// A host at which the first step of a renewal arrives only after the next run has asked for its state.
-struct Late(Service, Mutex<(bool, Option<PeerRequest>)>);
+struct Late(PeerHandler, Mutex<(bool, Option<PeerRequest>)>);
 
 impl Handler for Late {
     fn is_member(&self, id: u32) -> bool {
@@ -164,7 +164,7 @@ impl Handler for Late {
 fn a_late_request_of_an_interrupted_run_does_not_block_the_next() {
     let mut stage = Stage::new(2);
     stage.close(2);
-    stage.open_with(2, Arc::new(Late(Service::of(stage.host(2).clone()), Mutex::default())));
+    stage.open_with(2, Arc::new(Late(PeerHandler::of(stage.host(2).clone()), Mutex::default())));
     renew(stage.host(1), &nobody()).unwrap_err();
     assert!(renew(stage.host(1), &nobody()).unwrap().was_interrupted);
     assert!(know_each_other(&stage, &[1, 2]));
@@ -186,7 +186,7 @@ fn a_host_that_is_off_comes_back_with_a_token() {
     let mut stage = Stage::new(3);
     stage.close(3);
     let error = renew(stage.host(1), &nobody()).unwrap_err();
-    assert_eq!(error.kind(), Kind::Unreachable);
+    assert_eq!(error.kind(), FailureClass::Unreachable);
     for part in ["host3", "Nothing was changed", "hafen remove host3", "--without host3"] {
         assert!(error.to_string().contains(part), "{part} is not in: {error}");
     }
@@ -229,7 +229,7 @@ fn nobody_joins_while_a_renewal_is_under_way() {
 }
 
 /// A host of the previous release. It does not support renewal, and reports its Corosync version only in its facts.
-struct Before(Service);
+struct Before(PeerHandler);
 
 impl Handler for Before {
     fn is_member(&self, id: u32) -> bool {
@@ -238,8 +238,8 @@ impl Handler for Before {
 
     fn peer(&self, from: u32, request: PeerRequest) -> PeerReply {
         match request {
-            PeerRequest::Renewal | PeerRequest::Renew { .. } => PeerReply::Refused(Refusal {
-                kind: Kind::State,
+            PeerRequest::Renewal | PeerRequest::Renew { .. } => PeerReply::Refused(PeerRefusal {
+                kind: FailureClass::State,
                 code: None,
                 what: "the request is not understood (unknown variant `renewal`)".to_owned(),
                 hint: "Use the same version of hafen on all hosts".to_owned(),
@@ -262,7 +262,7 @@ impl Handler for Before {
 fn hosts_of_the_release_before_are_named_and_work_with_this_one() {
     let mut stage = Stage::new(3);
     stage.close(2);
-    let handler = Arc::new(Before(Service::of(stage.host(2).clone())));
+    let handler = Arc::new(Before(PeerHandler::of(stage.host(2).clone())));
     stage.open_with(2, handler);
     let error = renew(stage.host(1), &nobody()).unwrap_err().to_string();
     assert!(

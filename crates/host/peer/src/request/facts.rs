@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// Facts of one host. New fields must have defaults, so that different releases can exchange them.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Facts {
+pub struct HostFacts {
     pub name: String,
     /// Version of Hafen.
     pub version: String,

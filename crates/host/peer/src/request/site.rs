@@ -1,6 +1,6 @@
 //! The requests and replies about networks and storage.
 
-use hafen_site_config::{Facts, Secrets, Stage};
+use hafen_site_config::{SiteFacts, Secrets, Stage};
 use serde::{Deserialize, Serialize};
 
 /// A request between hosts about networks or storage.
@@ -48,10 +48,10 @@ impl std::fmt::Debug for WorkRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SitePeerReply {
-    /// Reply to `Facts`.
-    Facts(Box<Facts>),
+    /// Reply to `SiteFacts`.
+    Facts(Box<SiteFacts>),
     /// Reply to `Progress` and `Resume`.
-    Progress(Phase),
+    Progress(NetworkChangePhase),
     /// Reply to all other requests.
     Done,
 }
@@ -59,7 +59,7 @@ pub enum SitePeerReply {
 /// The phase of the last network change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Phase {
+pub enum NetworkChangePhase {
     /// The host is leaving the cluster. Its network is untouched.
     Leaving,
     /// The new network is being configured and tested.

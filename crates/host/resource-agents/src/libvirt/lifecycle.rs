@@ -8,9 +8,9 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_hypervisor::libvirt::client::{Client, Domain};
-use hafen_hypervisor::libvirt::identity::{Definition, Identity};
+use hafen_hypervisor::libvirt::identity::{Definition, DomainIdentity};
 use hafen_hypervisor::libvirt::state::{Presence, DomainState};
-use hafen_hypervisor::libvirt::{Driver, disks, qemu, xen};
+use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu, xen};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_sys::Deadline;
 
@@ -136,8 +136,8 @@ fn shut_down(vm: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadline)
             continue;
         }
         let is_down = match vm.parameters.driver {
-            Driver::Qemu => qemu::press_button(&vm.identity, round),
-            Driver::Xen => xen::press_button(&vm.identity, round),
+            LibvirtDriver::Qemu => qemu::press_button(&vm.identity, round),
+            LibvirtDriver::Xen => xen::press_button(&vm.identity, round),
         };
         match is_down {
             Some(true) => return true,
@@ -172,7 +172,7 @@ pub(super) fn monitor(vm: &VmContext, is_probe: bool) -> Result<OcfCode, AgentEr
     let mut status =
         vm.probe().map_err(|error| if vm.is_noted { degraded(error.reason) } else { error })?;
     let is_in_doubt = status.state == DomainState::Off || status.libvirt.is_err();
-    if is_in_doubt && vm.is_noted && vm.parameters.driver == Driver::Xen && is_rebooting(vm) {
+    if is_in_doubt && vm.is_noted && vm.parameters.driver == LibvirtDriver::Xen && is_rebooting(vm) {
         return Ok(OcfCode::Success);
     }
     let presence = status.presence();
@@ -186,7 +186,7 @@ pub(super) fn monitor(vm: &VmContext, is_probe: bool) -> Result<OcfCode, AgentEr
     }
     match (presence, status.state) {
         (Presence::Absent | Presence::Incoming, _) => {
-            Identity::forget(&vm.parameters.resource);
+            DomainIdentity::forget(&vm.parameters.resource);
             return Ok(OcfCode::NotRunning);
         }
         (Presence::Arrived, _) => {

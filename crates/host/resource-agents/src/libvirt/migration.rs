@@ -13,7 +13,7 @@ use hafen_hypervisor::libvirt::client::{self, Client, Domain, Route, XML_LIVE};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
 use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
 use hafen_hypervisor::libvirt::wire::CallError;
-use hafen_hypervisor::libvirt::{Driver, qemu};
+use hafen_hypervisor::libvirt::{LibvirtDriver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{VmCopyState, RecoveryStep};
 use hafen_system::Paths;
@@ -51,7 +51,7 @@ fn route(parameters: &Parameters, target: &str, address: &str, network: Option<I
         None => format!("{target}{suffix}"),
     });
     let network = network.map(|address| in_uri(address.to_string()));
-    let scheme = if parameters.driver == Driver::Qemu { "qemu" } else { "xen" };
+    let scheme = if parameters.driver == LibvirtDriver::Qemu { "qemu" } else { "xen" };
     let uri = match parameters.migrates_by_ssh {
         // Use the host name, to match known_hosts.
         true => format!("{scheme}+ssh://{}/system?no_tty=1", dedicated.as_deref().unwrap_or(target)),
@@ -59,7 +59,7 @@ fn route(parameters: &Parameters, target: &str, address: &str, network: Option<I
     };
     // The memory goes through the encrypted connection between the daemons, unless QEMU can encrypt it itself.
     let mut route = Route { uri, flags: client::MIGRATE_TUNNELLED, ..Route::default() };
-    if parameters.driver == Driver::Xen {
+    if parameters.driver == LibvirtDriver::Xen {
         return route;
     }
     if !parameters.migrates_by_ssh {
@@ -93,7 +93,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     if running.as_ref().is_some_and(|running| running.needs.contains(&Requirement::HostCpu)) {
         cluster::refuse_lesser_cpu(target)?;
     }
-    if parameters.driver == Driver::Qemu && cluster::is_draining() {
+    if parameters.driver == LibvirtDriver::Qemu && cluster::is_draining() {
         cancel_hindrances(vm, client, domain, running.as_ref().map_or(&[], |running| &running.disks))?;
     }
     if client.until(vm.soon()).job(domain)?.is_some() {
@@ -101,7 +101,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     }
     route.streams = streams(vm).filter(|_| route.flags & client::MIGRATE_TLS != 0);
     client.until(vm.soon()).set_metadata(domain, Some(&MigrationMark::xml(is_suspended)))?;
-    if parameters.migration_downtime_ms > 0 && parameters.driver == Driver::Qemu {
+    if parameters.migration_downtime_ms > 0 && parameters.driver == LibvirtDriver::Qemu {
         client.set_downtime(domain, parameters.migration_downtime_ms)?;
     }
     if transfer::run(vm, domain, route)? == TransferEnd::SourceKilled {
@@ -210,7 +210,7 @@ pub(super) fn step(vm: &VmContext, step: RecoveryStep) -> Result<VmCopyState, Ag
     let mut status = end_job(vm)?;
     match (status.presence(), step) {
         (Presence::Absent, _)
-            if vm.parameters.driver == Driver::Qemu && qemu::has_migrated(&vm.identity) =>
+            if vm.parameters.driver == LibvirtDriver::Qemu && qemu::has_migrated(&vm.identity) =>
         {
             Ok(VmCopyState::Left)
         }
@@ -254,7 +254,7 @@ mod tests {
 
     #[test]
     fn the_memory_is_encrypted_on_every_route() {
-        for driver in [Driver::Qemu, Driver::Xen] {
+        for driver in [LibvirtDriver::Qemu, LibvirtDriver::Xen] {
             for migrates_by_ssh in [false, true] {
                 let route = route(
                     &Parameters { driver, migrates_by_ssh, ..Parameters::default() },

@@ -16,7 +16,7 @@ use hafen_hypervisor::libvirt::identity::Definition;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::handover::RecoveryStep;
 
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 use vm::VmContext;
 use parameters::Parameters;
 
@@ -35,7 +35,7 @@ pub(crate) fn main(action: &str) -> i32 {
 fn act(action: &str) -> Result<i32, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
     let (parameters, verdict) = Parameters::from_variables(variable);
-    let mut vm = VmContext::new(parameters, Operation::from_variables(variable));
+    let mut vm = VmContext::new(parameters, OperationMeta::from_variables(variable));
     // A start takes the domain from the definition that it starts.
     if !matches!(action, "start" | "reload-agent" | "validate-all")
         && let Err(error) = vm.identify()

@@ -7,8 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use hafen_hypervisor::identify;
-use hafen_hypervisor::libvirt::identity::{Definition, Identity, STATE_DIR, Uuid};
-use hafen_hypervisor::libvirt::{Driver, qemu};
+use hafen_hypervisor::libvirt::identity::{Definition, DomainIdentity, STATE_DIR, Uuid};
+use hafen_hypervisor::libvirt::{LibvirtDriver, qemu};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::xen::xl::Xl;
 use hafen_sys::Deadline;
@@ -16,34 +16,34 @@ use hafen_sys::Deadline;
 use super::parameters::Parameters;
 
 /// Returns the resource's domain. If it cannot be identified, the error names the candidates.
-pub(super) fn find(parameters: &Parameters, deadline: Deadline) -> Result<Identity, AgentError> {
+pub(super) fn find(parameters: &Parameters, deadline: Deadline) -> Result<DomainIdentity, AgentError> {
     if let Ok(definition) = Definition::read(&parameters.config) {
         return Ok(cache(parameters, definition.identity));
     }
     let stem = parameters.config.file_stem().map(|stem| stem.to_string_lossy().into_owned());
     let name = parameters.name.clone().or(stem).unwrap_or_else(|| parameters.resource.clone());
-    let guess = Identity { name, uuid: None };
+    let guess = DomainIdentity { name, uuid: None };
     // The parameter `name` identifies the domain. With neither a name nor a valid path, nothing was ever started.
     if parameters.name.is_some() || parameters.config.as_os_str().is_empty() {
         return Ok(guess);
     }
     let mut names = match parameters.driver {
-        Driver::Qemu => {
+        LibvirtDriver::Qemu => {
             qemu::process_names().map_err(|error| AgentError::generic(format!("/proc: {error}")))?
         }
-        Driver::Xen => Xl { deadline }.guests()?.into_iter().map(|domain| domain.name).collect(),
+        LibvirtDriver::Xen => Xl { deadline }.guests()?.into_iter().map(|domain| domain.name).collect(),
     };
     if names.is_empty() {
         return Ok(guess);
     }
     if let Some(domain) = identify::one_elsewhere(&parameters.resource, &parameters.config, deadline) {
         let uuid = domain.uuid.as_deref().and_then(Uuid::parse);
-        return Ok(cache(parameters, Identity { name: domain.name, uuid }));
+        return Ok(cache(parameters, DomainIdentity { name: domain.name, uuid }));
     }
     if let Some(identity) = cached(parameters) {
         return Ok(identity);
     }
-    let of_others = Identity::noted_names();
+    let of_others = DomainIdentity::noted_names();
     names.retain(|name| !of_others.contains(name));
     if names.is_empty() || names.contains(&guess.name) {
         return Ok(guess);
@@ -66,13 +66,13 @@ fn write(path: &Path, bytes: &[u8]) {
 }
 
 /// Returns the domain that the file defined when it was last read, here or on another host.
-fn cached(parameters: &Parameters) -> Option<Identity> {
-    let (file, identity): (PathBuf, Identity) =
+fn cached(parameters: &Parameters) -> Option<DomainIdentity> {
+    let (file, identity): (PathBuf, DomainIdentity) =
         serde_json::from_slice(&fs::read(path(parameters, "defined")).ok()?).ok()?;
     (file == parameters.config).then_some(identity)
 }
 
-fn cache(parameters: &Parameters, identity: Identity) -> Identity {
+fn cache(parameters: &Parameters, identity: DomainIdentity) -> DomainIdentity {
     if cached(parameters).as_ref() != Some(&identity)
         && let Ok(bytes) = serde_json::to_vec(&(&parameters.config, &identity))
     {

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use hafen_hypervisor::libvirt::{Driver, QEMU_URI};
+use hafen_hypervisor::libvirt::{LibvirtDriver, QEMU_URI};
 use hafen_hypervisor::outcome::{AgentError, configured};
 
 use crate::PARAMETER;
-use crate::description::{Agent, Description, parameter};
+use crate::description::{Agent, ParameterMetadata, parameter};
 use crate::values::{parse_boolean, parse_number, parse_time};
 
-const DESCRIPTIONS: [Description; 12] = [
+const DESCRIPTIONS: [ParameterMetadata; 12] = [
     parameter!(
         "config",
         "string",
@@ -140,7 +140,7 @@ pub(crate) struct Parameters {
     pub(super) resource: String,
     pub(super) config: PathBuf,
     pub(super) name: Option<String>,
-    pub(super) driver: Driver,
+    pub(super) driver: LibvirtDriver,
     pub(super) force_stop: bool,
     pub(super) shutdown_timeout: Option<Duration>,
     pub(super) migrates_by_ssh: bool,
@@ -161,7 +161,7 @@ impl Parameters {
         let mut read =
             Self { resource: variable("OCF_RESOURCE_INSTANCE").unwrap_or_default(), ..Self::default() };
         let mut verdict = Ok(());
-        for Description { name, .. } in DESCRIPTIONS {
+        for ParameterMetadata { name, .. } in DESCRIPTIONS {
             let value = variable(&format!("{PARAMETER}{name}")).unwrap_or_default();
             if !value.trim().is_empty() {
                 verdict = verdict.and(read.set(name, value.trim()));
@@ -181,9 +181,9 @@ impl Parameters {
             ("config", _) => return wrong("the absolute path of a domain's XML file"),
             ("name", _) if value.contains(['/', '\n']) => return wrong("a name without a slash"),
             ("name", _) => self.name = Some(value.to_owned()),
-            ("uri", QEMU_URI | "qemu+unix:///system") => self.driver = Driver::Qemu,
+            ("uri", QEMU_URI | "qemu+unix:///system") => self.driver = LibvirtDriver::Qemu,
             ("uri", "xen:///system" | "xen+unix:///system" | "xen:///" | "xen://") => {
-                self.driver = Driver::Xen
+                self.driver = LibvirtDriver::Xen
             }
             ("uri", _) => return wrong("qemu:///system or xen:///system"),
             ("force_stop", _) => self.force_stop = parse_boolean(name, value)?,

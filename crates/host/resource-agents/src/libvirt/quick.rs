@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use hafen_hypervisor::libvirt::Driver;
+use hafen_hypervisor::libvirt::LibvirtDriver;
 use hafen_hypervisor::libvirt::client::Client;
-use hafen_hypervisor::libvirt::identity::Identity;
+use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::DomainState;
 use hafen_sys::Deadline;
 
@@ -17,7 +17,7 @@ use crate::PARAMETER;
 /// Timeout of the fast path. After it, the full agent runs.
 const LIMIT: Duration = Duration::from_millis(500);
 
-static CONNECTION: Mutex<Option<(Driver, Client)>> = Mutex::new(None);
+static CONNECTION: Mutex<Option<(LibvirtDriver, Client)>> = Mutex::new(None);
 
 /// Returns a check that is true only if the monitor of `ocf:hafen:AGENT` would succeed. Only `libvirt` without monitor scripts
 /// has one.
@@ -38,8 +38,8 @@ pub fn quick_check(
         .then_some(move || state(&resource, parameters.driver) == Some(DomainState::Running))
 }
 
-fn state(resource: &str, driver: Driver) -> Option<DomainState> {
-    let (identity, deadline) = (Identity::noted(resource)?, Deadline::after(LIMIT));
+fn state(resource: &str, driver: LibvirtDriver) -> Option<DomainState> {
+    let (identity, deadline) = (DomainIdentity::noted(resource)?, Deadline::after(LIMIT));
     let mut kept = CONNECTION.lock().ok()?;
     let mut client = match kept.take() {
         Some((opened, client)) if opened == driver => client,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hafen_hypervisor::libvirt::client::{self, Client, Domain, Job, Route};
 use hafen_hypervisor::libvirt::wire::CallError;
-use hafen_hypervisor::libvirt::{Driver, qemu};
+use hafen_hypervisor::libvirt::{LibvirtDriver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 
 use super::vm::VmContext;
@@ -84,7 +84,7 @@ pub(super) enum TransferEnd {
 
 /// Migrates on one connection, and watches the progress on another.
 pub(super) fn run(vm: &VmContext, domain: &Domain, route: Route) -> Result<TransferEnd, AgentError> {
-    let is_xen = vm.parameters.driver == Driver::Xen;
+    let is_xen = vm.parameters.driver == LibvirtDriver::Xen;
     let deadline = if is_xen { vm.deadline.at_most(XEN_LIMIT) } else { vm.deadline };
     let ((done, result), mut sender, sent) = (mpsc::channel(), vm.connect(vm.soon())?, domain.clone());
     // A log can end with an earlier migration if this run's start was not written to it.

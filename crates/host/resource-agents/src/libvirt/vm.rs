@@ -8,16 +8,16 @@ use std::time::Duration;
 use hafen_cib::Document;
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
-use hafen_hypervisor::libvirt::identity::Identity;
+use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
 use hafen_hypervisor::libvirt::wire::CallError;
-use hafen_hypervisor::libvirt::{Driver, qemu, xen};
+use hafen_hypervisor::libvirt::{LibvirtDriver, qemu, xen};
 use hafen_hypervisor::outcome::AgentError;
 use hafen_sys::Deadline;
 
 use super::parameters::Parameters;
 use super::{daemon, naming};
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 
 /// Timeout after which libvirtd counts as hung. A third of the operation's timeout applies if that is less.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
@@ -49,19 +49,19 @@ impl VmStatus {
 /// The context of one operation on a VM.
 pub(super) struct VmContext {
     pub(super) parameters: Parameters,
-    pub(super) operation: Operation,
+    pub(super) operation: OperationMeta,
     pub(super) deadline: Deadline,
-    pub(super) identity: Identity,
+    pub(super) identity: DomainIdentity,
     /// Whether the agent has seen the VM running on this host, and not stopped since.
     pub(super) is_noted: bool,
 }
 
 impl VmContext {
-    pub(super) fn new(parameters: Parameters, operation: Operation) -> Self {
+    pub(super) fn new(parameters: Parameters, operation: OperationMeta) -> Self {
         let deadline = Deadline::after(operation.own_limit());
-        let noted = Identity::noted(&parameters.resource);
+        let noted = DomainIdentity::noted(&parameters.resource);
         let is_noted = noted.is_some();
-        let identity = noted.unwrap_or_else(|| Identity { name: parameters.resource.clone(), uuid: None });
+        let identity = noted.unwrap_or_else(|| DomainIdentity { name: parameters.resource.clone(), uuid: None });
         Self { parameters, operation, deadline, identity, is_noted }
     }
 
@@ -79,7 +79,7 @@ impl VmContext {
     }
 
     pub(super) fn note(&self, domain: &Domain) {
-        Identity { name: domain.name.clone(), uuid: Some(domain.uuid) }.note(&self.parameters.resource);
+        DomainIdentity { name: domain.name.clone(), uuid: Some(domain.uuid) }.note(&self.parameters.resource);
     }
 
     /// Returns the deadline for a libvirt call that begins now.
@@ -131,8 +131,8 @@ impl VmContext {
 
     fn look_directly(&self, why: String) -> Result<VmStatus, AgentError> {
         let seen = match self.parameters.driver {
-            Driver::Qemu => qemu::probe(&self.identity),
-            Driver::Xen => xen::probe(&self.identity, self.soon()).map(|state| (state, None)),
+            LibvirtDriver::Qemu => qemu::probe(&self.identity),
+            LibvirtDriver::Xen => xen::probe(&self.identity, self.soon()).map(|state| (state, None)),
         };
         let (state, mark) =
             seen.map_err(|error| AgentError::generic(format!("the VM's state is unknown: {why}; {error}")))?;
@@ -151,19 +151,19 @@ impl VmContext {
             status.domain().is_ok_and(|(client, domain)| client.until(half).destroy(domain).is_ok())
         };
         match self.parameters.driver {
-            Driver::Qemu => {
+            LibvirtDriver::Qemu => {
                 // Find the processes first: one that hangs while it exits does not show its UUID.
                 let processes = qemu::processes(&self.identity).map_err(failed)?;
                 by_libvirt();
                 files.into_iter().for_each(OwnedFiles::restore);
                 qemu::end(&processes, self.deadline).map_err(failed)?;
             }
-            Driver::Xen => {
+            LibvirtDriver::Xen => {
                 by_libvirt();
                 xen::destroy(&self.identity, self.deadline).map_err(failed)?;
             }
         }
-        Identity::forget(&self.parameters.resource);
+        DomainIdentity::forget(&self.parameters.resource);
         Ok(())
     }
 }

@@ -19,7 +19,7 @@ use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_sys::Deadline;
 
 use crate::PARAMETER;
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 use icmp::RetryLimits;
 use parameters::Parameters;
 
@@ -46,7 +46,7 @@ pub(crate) fn main(action: &str) -> i32 {
         _ => {}
     }
     let variable = |name: &str| std::env::var(name).ok();
-    let operation = Operation::from_variables(variable);
+    let operation = OperationMeta::from_variables(variable);
     let parameters = match (Parameters::from_variables(variable), action) {
         (Err(error), "stop" | "monitor" | "status") => of_what_may_run(action).ok_or(error),
         (parameters, _) => parameters,
@@ -69,7 +69,7 @@ fn of_what_may_run(action: &str) -> Option<Parameters> {
     (action == "stop" || !parameters.state.exists()).then_some(parameters)
 }
 
-fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+fn act(action: &str, parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     match action {
         "start" => start(parameters, operation, deadline),
@@ -81,7 +81,7 @@ fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<O
     }
 }
 
-fn start(parameters: &Parameters, operation: &Operation, deadline: Deadline) -> Result<OcfCode, AgentError> {
+fn start(parameters: &Parameters, operation: &OperationMeta, deadline: Deadline) -> Result<OcfCode, AgentError> {
     let state = &parameters.state;
     let written = match state.parent() {
         Some(folder) => fs::create_dir_all(folder).and_then(|()| fs::write(state, "started\n")),
@@ -111,7 +111,7 @@ fn stop(parameters: &Parameters, deadline: Deadline) -> Result<OcfCode, AgentErr
 }
 
 /// Pings, and sets the attribute.
-fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) -> Result<OcfCode, AgentError> {
+fn update(parameters: &Parameters, operation: &OperationMeta, deadline: Deadline) -> Result<OcfCode, AgentError> {
     let limits = RetryLimits {
         attempts: parameters.attempts,
         timeout: parameters.timeout,

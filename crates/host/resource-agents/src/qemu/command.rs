@@ -11,7 +11,7 @@ use super::parameters::Parameters;
 
 /// The way in which a VM comes to run on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Arrival {
+pub enum StartMode {
     Boot,
     /// QEMU waits for a live migration, and keeps the VM paused until it is resumed explicitly.
     Migration,
@@ -54,7 +54,7 @@ pub fn arguments(
     instance: &Instance,
     parameters: &Parameters,
     accel: &str,
-    arrival: Arrival,
+    arrival: StartMode,
 ) -> Vec<OsString> {
     let mut arguments = Vec::new();
     let name = value(&parameters.name);
@@ -104,7 +104,7 @@ pub fn arguments(
         push(&mut arguments, &["-device", "qemu-xhci", "-device", "usb-tablet"]);
     }
     arguments.extend(parameters.extra.iter().map(OsString::from));
-    if arrival == Arrival::Migration {
+    if arrival == StartMode::Migration {
         push(&mut arguments, &["-incoming", "defer", "-S"]);
     }
     arguments
@@ -114,7 +114,7 @@ pub fn arguments(
 mod tests {
     use super::*;
 
-    fn command_line(pairs: &[(&str, &str)], arrival: Arrival) -> String {
+    fn command_line(pairs: &[(&str, &str)], arrival: StartMode) -> String {
         let variable = |name: &str| {
             let found = pairs.iter().find(|(key, _)| name.strip_prefix("OCF_RESKEY_") == Some(key));
             found.map(|(_, value)| (*value).to_owned())
@@ -127,27 +127,27 @@ mod tests {
 
     #[test]
     fn a_comma_in_a_path_stays_in_the_path() {
-        let line = command_line(&[("name", "vm1"), ("disk", "/a,b/d.raw")], Arrival::Boot);
+        let line = command_line(&[("name", "vm1"), ("disk", "/a,b/d.raw")], StartMode::Boot);
         assert!(line.contains("file=/a,,b/d.raw,format=raw"), "{line}");
         assert!(line.contains("file.locking=on"), "{line}");
     }
 
     #[test]
     fn only_what_arrives_by_migration_waits() {
-        let boot = command_line(&[("name", "vm1")], Arrival::Boot);
-        let migration = command_line(&[("name", "vm1")], Arrival::Migration);
+        let boot = command_line(&[("name", "vm1")], StartMode::Boot);
+        let migration = command_line(&[("name", "vm1")], StartMode::Migration);
         assert_eq!(migration, format!("{boot} -incoming defer -S"));
     }
 
     #[test]
     fn the_end_of_the_path_decides_where_the_serial_port_goes() {
-        let line = command_line(&[("name", "vm1"), ("serial", "/x/vm1.log")], Arrival::Boot);
+        let line = command_line(&[("name", "vm1"), ("serial", "/x/vm1.log")], StartMode::Boot);
         let socket = "path=/run/hafen/qemu/vm1/serial.sock,server=on,wait=off";
         assert!(
             line.contains(&format!("socket,id=serial0,{socket},logfile=/x/vm1.log,logappend=on")),
             "{line}"
         );
-        let line = command_line(&[("name", "vm1"), ("serial", "/x/vm1.sock")], Arrival::Boot);
+        let line = command_line(&[("name", "vm1"), ("serial", "/x/vm1.sock")], StartMode::Boot);
         assert!(line.contains("socket,id=serial0,path=/x/vm1.sock"), "{line}");
     }
 }

@@ -12,7 +12,7 @@ use hafen_hypervisor::qemu::instance::{Instance, StateFile};
 use hafen_sys::{Announcement, CommandHooks};
 use serde::{Deserialize, Serialize};
 
-use super::command::{self, Arrival};
+use super::command::{self, StartMode};
 use super::parameters::Parameters;
 
 /// The search path for the QEMU executable.
@@ -29,7 +29,7 @@ pub(super) struct Launch {
 
 impl Launch {
     /// Starts QEMU in a session of its own, so that it outlives the caller.
-    pub(super) fn start(&self, instance: &Instance, arrival: Arrival) -> Result<Child, AgentError> {
+    pub(super) fn start(&self, instance: &Instance, arrival: StartMode) -> Result<Child, AgentError> {
         instance.write_note(StateFile::Launch, self)?;
         let parameters = &self.parameters;
         let make = |name: &str| {

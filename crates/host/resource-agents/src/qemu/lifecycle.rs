@@ -12,11 +12,11 @@ use hafen_vm_config::PauseReason;
 use hafen_vm_definition::{Disk, DiskLog};
 use serde_json::Value;
 
-use super::command::Arrival;
+use super::command::StartMode;
 use super::launch::Launch;
 use super::migration::{self, MigrationOutcome};
 use super::parameters::Parameters;
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 use crate::{accel, cluster, image_locks, shared_disks};
 
 /// Upper bound of a monitor's default timeout for QEMU.
@@ -68,7 +68,7 @@ fn unreachable(process: ProcessIdentity, error: &QmpError) -> AgentError {
 }
 
 /// Reports whether the VM runs here.
-pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+pub(crate) fn monitor(parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let limit = parameters.qmp_timeout.unwrap_or_else(|| operation.two_thirds().min(QMP_LIMIT));
     let deadline = Deadline::after(limit.max(Duration::from_millis(100)));
     let instance = parameters.instance();
@@ -142,7 +142,7 @@ fn settle_sent_away(
 }
 
 /// Starts the VM unless it is running, and returns when QEMU runs it.
-pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+pub(crate) fn start(parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     parameters.check_files()?;
     let deadline = Deadline::after(operation.own_limit());
     let instance = parameters.instance();
@@ -169,7 +169,7 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
     let accel = accel::choose(parameters)?;
     let launch = Launch { parameters: parameters.clone(), accel };
     image_locks::when_unlocked(operation, deadline, || {
-        await_running(&instance, launch.start(&instance, Arrival::Boot)?, deadline)
+        await_running(&instance, launch.start(&instance, StartMode::Boot)?, deadline)
     })?;
     Ok(OcfCode::Success)
 }
@@ -236,7 +236,7 @@ fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> R
 }
 
 /// Stops the VM: first with the power button, then by force.
-pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+pub(crate) fn stop(parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let instance = parameters.instance();
     let _lock = instance.lock(deadline)?;

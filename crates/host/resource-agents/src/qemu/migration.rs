@@ -23,7 +23,7 @@ use super::launch::Launch;
 use super::lifecycle::{VmState, vm_state};
 use super::parameters::Parameters;
 use crate::json_lines;
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 
 /// Timeout of a request to the receiver.
 const RECEIVER_LIMIT: Duration = Duration::from_secs(15);
@@ -97,7 +97,7 @@ fn new_token() -> String {
 }
 
 /// Migrates the VM to another host, and returns when it runs there.
-pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+pub(crate) fn migrate_to(parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let Some(target) = &operation.migrate_target else {
         return Err(AgentError::new(OcfCode::Arguments, "no node to migrate to was named"));
@@ -328,7 +328,7 @@ fn ask(receiver: &Path, request: &ReceiverRequest, deadline: Deadline) -> io::Re
 }
 
 /// Confirms on the target that the VM has arrived and runs.
-pub(crate) fn migrate_from(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+pub(crate) fn migrate_from(parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let instance = parameters.instance();
     let source = operation.migrate_source.as_deref().unwrap_or("another node");

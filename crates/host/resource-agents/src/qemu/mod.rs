@@ -11,7 +11,7 @@ pub mod receiver;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::qemu::instance::StateFile;
 
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 use crate::values::parse_time;
 use crate::{PARAMETER, consoles};
 use launch::Launch;
@@ -31,7 +31,7 @@ pub(crate) fn main(action: &str) -> i32 {
         _ => {}
     }
     let variable = |name: &str| std::env::var(name).ok();
-    let operation = Operation::from_variables(variable);
+    let operation = OperationMeta::from_variables(variable);
     let outcome = match (Parameters::from_variables(variable), action) {
         (Err(_), "stop" | "monitor" | "status") => of_what_may_run(action, &operation),
         (parameters, _) => parameters.and_then(|parameters| act(action, &parameters, &operation)),
@@ -44,7 +44,7 @@ pub(crate) fn main(action: &str) -> i32 {
 
 /// Runs a stop or monitor despite invalid parameters. It uses only those that identify the VM, and valid timeouts. A stop that
 /// failed for an invalid parameter would get one host after the other fenced.
-fn of_what_may_run(action: &str, operation: &Operation) -> Result<OcfCode, AgentError> {
+fn of_what_may_run(action: &str, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let is_needed = |name: &str, value: &str| match name {
         "name" | "state_dir" | "migrate_dir" => true,
         "shutdown_timeout" | "qmp_timeout" => parse_time(name, value).is_ok(),
@@ -62,7 +62,7 @@ fn of_what_may_run(action: &str, operation: &Operation) -> Result<OcfCode, Agent
     }
 }
 
-fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+fn act(action: &str, parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     let code = work(action, parameters, operation)?;
     if let ("start" | "migrate_from" | "stop", Ok(resource)) =
         (action, std::env::var("OCF_RESOURCE_INSTANCE"))
@@ -78,7 +78,7 @@ fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<O
     Ok(code)
 }
 
-fn work(action: &str, parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
+fn work(action: &str, parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
     match action {
         "start" => lifecycle::start(parameters, operation),
         "stop" => lifecycle::stop(parameters, operation),

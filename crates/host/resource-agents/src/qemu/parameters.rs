@@ -8,7 +8,7 @@ use hafen_hypervisor::qemu::STATE_DIR;
 use hafen_hypervisor::qemu::instance::Instance;
 use serde::{Deserialize, Serialize};
 
-use crate::description::{Description, parameter};
+use crate::description::{ParameterMetadata, parameter};
 use crate::values::{parse_boolean, parse_number, parse_time};
 
 /// The environment variable that overrides the state folder, also for the receiver.
@@ -17,7 +17,7 @@ pub const STATE_DIR_VARIABLE: &str = "HAFEN_QEMU_STATE_DIR";
 const STATE_DIR_BYTES_LIMIT: usize = 107 - "/control.sock".len();
 
 /// All parameters, in the order of the metadata.
-pub const DESCRIPTIONS: [Description; 22] = [
+pub const DESCRIPTIONS: [ParameterMetadata; 22] = [
     parameter!(
         "name",
         "string",

@@ -23,7 +23,7 @@ use hafen_sys::Deadline;
 use rustix::fs::FlockOperation;
 use serde_json::{Value, json};
 
-use super::command::Arrival;
+use super::command::StartMode;
 use super::launch::Launch;
 use super::lifecycle::{VmState, vm_state};
 use super::migration::{ReceiverReply, ReceiverRequest};
@@ -198,7 +198,7 @@ impl Receiver {
             }
         }
         instance.write_note(StateFile::Arrival, &Arriving { token: token.into(), fate: ArrivalState::Waiting })?;
-        let mut child = launch.start(instance, Arrival::Migration)?;
+        let mut child = launch.start(instance, StartMode::Migration)?;
         // QEMU outlives this thread, and possibly this process. Reap it if it exits first.
         thread::spawn(move || child.wait());
         let waiting = self.await_waiting(instance, token, deadline);

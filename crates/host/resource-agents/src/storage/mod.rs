@@ -22,8 +22,8 @@ use hafen_sys::{CommandHooks, Deadline, PidFd, Signal};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{Paths, surroundings};
 
-use crate::description::{Agent, Description, parameter};
-use crate::operation::Operation;
+use crate::description::{Agent, ParameterMetadata, parameter};
+use crate::operation::OperationMeta;
 
 const LOCKSPACES: &str = "/sys/kernel/dlm";
 /// The file that selects OCFS2's cluster stack.
@@ -39,7 +39,7 @@ const ACTIONS: &[(&str, u32, Option<u32>)] = &[
 ];
 
 pub(crate) fn metadata(name: &str) -> String {
-    let (short, long, unique, parameters): (_, _, _, &[Description]) = match name {
+    let (short, long, unique, parameters): (_, _, _, &[ParameterMetadata]) = match name {
         "dlm" => (
             "The kernel's distributed lock manager",
             "Runs dlm_controld, which gets its proof of fencing from Hafen. Clone it with interleave=true, and give its monitor on-fail=fence.",
@@ -124,7 +124,7 @@ pub(crate) fn main(name: &str, action: &str) -> i32 {
 
 fn act(name: &str, action: &str) -> Result<OcfCode, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
-    let tools = Tools(Deadline::after(Operation::from_variables(variable).own_limit()));
+    let tools = Tools(Deadline::after(OperationMeta::from_variables(variable).own_limit()));
     let state = |runs: bool| Ok(if runs { OcfCode::Success } else { OcfCode::NotRunning });
     match (name, action) {
         ("dlm", "monitor") if process("dlm_controld").is_none() && !lockspaces().is_empty() => {

@@ -11,14 +11,14 @@ use hafen_storage::drbd::pool::Pool;
 use hafen_storage::volumes::is_name;
 use hafen_system::{Host, HostError, Paths};
 
-use crate::description::{Description, parameter};
+use crate::description::{ParameterMetadata, parameter};
 
 /// The name under which DRBD calls its handlers.
 pub(crate) const HANDLER: &str = "drbd-handler";
 /// DRBD's exit status of `fence-peer` for "the peer is outdated".
 const PEER_OUTDATED: i32 = 4;
 
-pub(super) const PARAMETERS: &[Description] = &[
+pub(super) const PARAMETERS: &[ParameterMetadata] = &[
     parameter!("pool", "string", None, true, "Name of the pool", "Its volumes appear in /dev/hafen/POOL."),
     parameter!(
         "volume_group",

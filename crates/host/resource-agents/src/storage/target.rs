@@ -15,13 +15,13 @@ use hafen_site_config::Portal;
 use hafen_system::disk::sha256_hex;
 
 use super::Tools;
-use crate::description::{Description, parameter};
+use crate::description::{ParameterMetadata, parameter};
 
 const ROOT: &str = "/sys/kernel/config/target";
 
-pub(super) const IQN: Description =
+pub(super) const IQN: ParameterMetadata =
     parameter!("iqn", "string", None, true, "Name of the target", "Such as iqn.2026-01.org.example:san.");
-pub(super) const PARAMETERS: &[Description] = &[
+pub(super) const PARAMETERS: &[ParameterMetadata] = &[
     IQN,
     parameter!(
         "portals",

@@ -15,7 +15,7 @@ use super::vm::{VmContext, pause};
 use super::parameters::Parameters;
 use super::transfer::Transfer;
 use super::{sessions, sizing};
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 use crate::{cluster, monitor_scripts, shared_disks};
 
 /// Interval at which the shutdown request is repeated, since a guest that is still booting misses it.
@@ -95,7 +95,7 @@ fn create(vm: &VmContext<'_>, config: &Config) -> Result<(), AgentError> {
     }
 }
 
-pub(super) fn stop(vm: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
+pub(super) fn stop(vm: &VmContext<'_>, operation: &OperationMeta) -> Result<(), AgentError> {
     let left = vm.xl.deadline.left();
     let wanted = operation.shutdown_wait(vm.parameters.shutdown_timeout.unwrap_or(operation.two_thirds()));
     let shutdown_deadline = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));

@@ -2,9 +2,9 @@
 
 use hafen_protocol::handover::RecoveryStep;
 
-use crate::description::{Agent, Description, parameter};
+use crate::description::{Agent, ParameterMetadata, parameter};
 
-const PARAMETERS: [Description; 10] = [
+const PARAMETERS: [ParameterMetadata; 10] = [
     parameter!(
         "xmfile",
         "string",

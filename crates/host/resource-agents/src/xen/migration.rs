@@ -25,7 +25,7 @@ use super::vm::VmContext;
 use super::transfer::Transfer;
 use super::{sessions, sizing, target};
 use crate::cluster;
-use crate::operation::Operation;
+use crate::operation::OperationMeta;
 
 pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and cannot live-migrate PV guests. \
     'op migrate_to on-fail=restart' allows stop and start instead. Or make the guest PVH or HVM";
@@ -33,7 +33,7 @@ pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and can
 /// A local receiver that makes a migration fail: it sends xl's banner, reads the first MiB of the stream, and disconnects.
 const FAILING_RECEIVER: &str = "xl migrate-receive </dev/null 2>/dev/null; exec head -c 1048576 >/dev/null";
 
-pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &Operation) -> Result<(), AgentError> {
+pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &OperationMeta) -> Result<(), AgentError> {
     let node = operation
         .migrate_target
         .as_deref()

@@ -20,7 +20,7 @@ use hafen_hypervisor::xen::xl::Xl;
 use hafen_protocol::handover::RecoveryStep;
 use hafen_sys::Deadline;
 
-use crate::operation::{Operation, stored_definition};
+use crate::operation::{OperationMeta, stored_definition};
 use vm::VmContext;
 use parameters::Parameters;
 
@@ -38,7 +38,7 @@ pub(crate) fn main(action: &str) -> i32 {
 
 fn act(action: &str) -> Result<i32, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
-    let operation = Operation::from_variables(variable);
+    let operation = OperationMeta::from_variables(variable);
     let xl = Xl { deadline: Deadline::after(operation.own_limit()) };
     // Only actions that begin something refuse invalid parameters. A stop that did would get the host fenced.
     let (parameters, validity) = Parameters::from_variables(variable);

@@ -15,7 +15,7 @@ use hafen_system::{Host, HostError, Paths, disk, services};
 use serde::{Deserialize, Serialize};
 
 use super::{POLL_INTERVAL, awaited, order, outdated, peer, run, split_mark, state, states};
-use crate::volumes::{Lock, POOLS_DIR, extend, is_name, lvm, zero};
+use crate::volumes::{LockMode, POOLS_DIR, extend, is_name, lvm, zero};
 
 /// Contains a file for each volume in a live migration, with this host's role: `source` or `target`.
 const SHARED_DIR: &str = "/run/hafen/shared";
@@ -197,13 +197,13 @@ impl Volume {
     }
 
     /// Promotes this host: to the only primary, or with a shared lock to one of two, for a migration.
-    pub fn activate(&self, lock: Lock) -> Result<(), HostError> {
+    pub fn activate(&self, lock: LockMode) -> Result<(), HostError> {
         let (host, name) = (this_host()?, self.resource());
         let peer = peer(&host, &name)?;
         let now = awaited(&name, |one| one.is_split || one.has_data())?;
         let refuse = |(what, fix): (String, String)| Err(HostError::state(what, fix));
         let is_source = now.role == "Primary" && !is_target(&name);
-        let is_usable = if lock == Lock::Shared {
+        let is_usable = if lock == LockMode::Shared {
             now.allows_migration(is_source)
         } else {
             now.role == "Primary" || now.has_data() && !now.is_split
@@ -217,7 +217,7 @@ impl Volume {
                 "See `hafen status`".to_owned(),
             )));
         }
-        if lock == Lock::Shared {
+        if lock == LockMode::Shared {
             disk::write_whole(&shared_mark(&name), if is_source { b"source" } else { b"target" }, 0o600)?;
             run(&["net-options", "--allow-two-primaries=yes", &name])?;
         } else if now.peer_role == "Primary" {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{CorosyncConf, Transport};
+use super::{CorosyncConf, TotemTransport};
 
 /// A problem in corosync.conf.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
+pub struct ConfFinding {
     /// Whether Corosync cannot work with it. Otherwise it is a warning.
     pub is_error: bool,
     /// The problem and its location, as a sentence.
@@ -16,14 +16,14 @@ pub struct Finding {
     pub hint: String,
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for ConfFinding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}. {}", self.what, self.hint)
     }
 }
 
 /// Returns all errors and warnings for a configuration.
-pub fn check(conf: &CorosyncConf) -> Vec<Finding> {
+pub fn check(conf: &CorosyncConf) -> Vec<ConfFinding> {
     let mut found = Findings(Vec::new());
     check_totem(conf, &mut found);
     check_nodes(conf, &mut found);
@@ -31,15 +31,15 @@ pub fn check(conf: &CorosyncConf) -> Vec<Finding> {
     found.0
 }
 
-struct Findings(Vec<Finding>);
+struct Findings(Vec<ConfFinding>);
 
 impl Findings {
     fn error(&mut self, what: impl Into<String>, hint: impl Into<String>) {
-        self.0.push(Finding { is_error: true, what: what.into(), hint: hint.into() });
+        self.0.push(ConfFinding { is_error: true, what: what.into(), hint: hint.into() });
     }
 
     fn warning(&mut self, what: impl Into<String>, hint: impl Into<String>) {
-        self.0.push(Finding { is_error: false, what: what.into(), hint: hint.into() });
+        self.0.push(ConfFinding { is_error: false, what: what.into(), hint: hint.into() });
     }
 }
 
@@ -52,7 +52,7 @@ fn check_totem(conf: &CorosyncConf, found: &mut Findings) {
         }
     }
     let knet = match conf.transport() {
-        Ok(transport) => transport == Transport::Knet,
+        Ok(transport) => transport == TotemTransport::Knet,
         Err(word) => {
             return found.error(format!("the transport '{word}' is none"), "Use knet, udp or udpu");
         }

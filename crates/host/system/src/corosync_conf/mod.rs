@@ -4,9 +4,9 @@ mod check;
 mod parse;
 mod views;
 
-pub use check::{Finding, check};
+pub use check::{ConfFinding, check};
 pub use views::LINKS_MAXIMUM;
-pub use views::{NodeEntry, Transport};
+pub use views::{NodeEntry, TotemTransport};
 
 /// An entry of a section.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use super::{CorosyncConf, Item, Section};
 
 /// Corosync's `totem.transport`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Transport {
+pub enum TotemTransport {
     /// Up to eight links, encrypted and authenticated.
     Knet,
     /// Multicast on one link, unencrypted.
@@ -45,11 +45,11 @@ pub const LINKS_MAXIMUM: u8 = 8;
 
 impl CorosyncConf {
     /// Returns the transport. The error holds the value if it is unknown.
-    pub fn transport(&self) -> Result<Transport, String> {
+    pub fn transport(&self) -> Result<TotemTransport, String> {
         match self.value("totem", "transport") {
-            None | Some("knet") => Ok(Transport::Knet),
-            Some("udp") => Ok(Transport::Udp),
-            Some("udpu") => Ok(Transport::Udpu),
+            None | Some("knet") => Ok(TotemTransport::Knet),
+            Some("udp") => Ok(TotemTransport::Udp),
+            Some("udpu") => Ok(TotemTransport::Udpu),
             Some(other) => Err(other.to_owned()),
         }
     }

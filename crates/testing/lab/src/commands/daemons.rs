@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use hafen_client::{Client, SOCKET_VARIABLE};
-use hafen_commands::arguments::Connection;
+use hafen_commands::arguments::ConnectionOptions;
 use hafen_commands::exit::WrongInput;
 use hafen_commands::target::Daemons;
 
@@ -56,7 +56,7 @@ pub fn named_lab_sockets() -> Vec<PathBuf> {
 }
 
 /// Runs one of Pacemaker's tools in place of this process, against the host of `--host` or else the first that replies.
-pub fn run_applet(connection: &Connection, call: &[OsString]) -> anyhow::Result<ExitCode> {
+pub fn run_applet(connection: &ConnectionOptions, call: &[OsString]) -> anyhow::Result<ExitCode> {
     let lab = Lab::open(&Layout::chosen(connection.lab.as_deref()))?;
     let host = match &connection.host {
         Some(host) => host.clone(),

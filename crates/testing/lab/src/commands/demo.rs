@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use hafen_api::Event;
-use hafen_commands::arguments::Connection;
+use hafen_commands::arguments::ConnectionOptions;
 use hafen_commands::target;
 use hafen_operations::Cluster;
 use tokio::signal::unix::{SignalKind, signal};
@@ -41,7 +41,7 @@ Ctrl-C ends the lab and removes everything of it.
 ";
 
 /// Runs `hafen demo`, which needs no source checkout.
-pub(super) fn standalone(mut demo: LabDemo, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn standalone(mut demo: LabDemo, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let has_guest = demo.options.guest.is_some() || std::env::var_os(lab::GUEST_VARIABLE).is_some();
     let builds_guest = demo.vms > 0 && !has_guest;
     requirements::check(demo.vms > 0, builds_guest)?;

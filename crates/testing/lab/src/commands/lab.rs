@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use hafen_commands::arguments::Connection;
+use hafen_commands::arguments::ConnectionOptions;
 use hafen_commands::hand_over::FENCE_AGENT;
 use hafen_commands::{exit, logging};
 
@@ -30,7 +30,7 @@ const APPLETS: [&str; 8] = [
     "meatclient",
 ];
 
-pub(super) fn run(command: LabCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: LabCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let layout = Layout::chosen(connection.lab.as_deref());
     match command {
         LabCommand::Up(options) => up(&layout, &options)?,
@@ -144,7 +144,7 @@ pub(super) fn exec(layout: &Layout, host: &str, words: &[std::ffi::OsString]) ->
     Ok(exit::status(status.code().unwrap_or(1)))
 }
 
-fn init(layout: &Layout, connection: &Connection) -> anyhow::Result<()> {
+fn init(layout: &Layout, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let name = connection.host.clone().unwrap_or_default();
     let spec = LabSpec::load(layout)?;
     crate::init::prepare(layout, &spec, &name)?;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use hafen_commands::arguments::Connection;
+use hafen_commands::arguments::ConnectionOptions;
 
 use super::arguments::{NetCommand, NetShape, NetUp};
 use super::{demo, lab};
@@ -12,7 +12,7 @@ use crate::net::{PortStatus, ShapeChange};
 use crate::scenario::Scenario;
 use crate::{Lab, LabSpec, Layout, NetSpec};
 
-pub(super) fn run(command: NetCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: NetCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let layout = Layout::chosen_net(connection.lab.as_deref());
     match command {
         NetCommand::Up(options) => up(&layout, &options)?,

@@ -3,8 +3,8 @@
 use hafen_dispatch::{LinkEvent, Session};
 use hafen_executor_core::AgentClass;
 use hafen_executor_core::engine::{Input, Now, Output};
-use hafen_executor_core::state::{Record, AgentRun};
-use hafen_executor_core::wire::{Event, Request};
+use hafen_executor_core::state::{JournalRecord, AgentRun};
+use hafen_executor_core::wire::{ExecutorEvent, ExecutorRequest};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
 use super::{ScheduledEvent, World};
@@ -34,15 +34,15 @@ impl World {
         daemon.session = Some((self.agenda_counter, Session::new(self.agenda_counter, recovered)));
         self.note(Some(id), "connects to its executor");
         self.executor_takes(id, Input::Connected);
-        self.executor_takes(id, Input::Request(Request::List));
+        self.executor_takes(id, Input::Request(ExecutorRequest::List));
     }
 
     /// Handles a request from the connected daemon.
-    pub(super) fn executor_asked(&mut self, id: HostId, request: Request) {
+    pub(super) fn executor_asked(&mut self, id: HostId, request: ExecutorRequest) {
         let now_ms = self.now_of(id).monotonic_ms;
         let Some(host) = self.hosts.get_mut(&id) else { return };
         match request {
-            Request::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms } => {
+            ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms } => {
                 host.executor.feeding.reported(
                     allow_watchdog,
                     watchdog_timeout_ms,
@@ -52,10 +52,10 @@ impl World {
                 self.tend_watchdog(id);
                 self.executor_runs(id);
             }
-            Request::Metadata { request_id, agent } => {
+            ExecutorRequest::Metadata { request_id, agent } => {
                 let is_device = agent.class == AgentClass::Stonith;
                 let outcome = is_device.then(|| device::METADATA.to_owned()).ok_or_else(String::new);
-                self.send_to_daemon(id, Event::Metadata { request_id, outcome });
+                self.send_to_daemon(id, ExecutorEvent::Metadata { request_id, outcome });
             }
             request => self.executor_takes(id, Input::Request(request)),
         }
@@ -95,7 +95,7 @@ impl World {
                 Output::RecordAcceptance(call_id, _) => {
                     host.executor.engine.handle(now, Input::Recorded(call_id, Ok(())))
                 }
-                Output::Record(Record::Result { result, .. }) => {
+                Output::Record(JournalRecord::Result { result, .. }) => {
                     hafen_dispatch::to_result(&result).inspect(|result| self.resulted(id, result));
                 }
                 Output::Record(_) | Output::Exit => {}
@@ -119,7 +119,7 @@ impl World {
         }
     }
 
-    fn send_to_daemon(&mut self, id: HostId, event: Event) {
+    fn send_to_daemon(&mut self, id: HostId, event: ExecutorEvent) {
         let session = self.hosts.get_mut(&id).and_then(|host| host.daemon.as_mut()?.session.as_mut());
         if let Some(event) = session.and_then(|(_, session)| session.read(event)) {
             self.link_reports(id, event);

@@ -8,11 +8,11 @@ use hafen_system::corosync_conf::NodeEntry;
 use super::super::secret;
 use super::super::vm::change;
 use super::{check_host, parameters};
-use crate::arguments::{Connection, FenceAdd};
+use crate::arguments::{ConnectionOptions, FenceAdd};
 use crate::exit::WrongInput;
 use crate::target;
 
-pub(super) fn run(options: &FenceAdd, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn run(options: &FenceAdd, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let parameters = secret::completed(&options.parameters, &options.from_file)?;
     let mut client = target::connect(connection)?;
     let status = client.status()?;

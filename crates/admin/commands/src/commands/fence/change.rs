@@ -9,7 +9,7 @@ use hafen_cib::{Cib, Patchset};
 use super::super::secret;
 use super::super::vm::change as make;
 use super::parameters;
-use crate::arguments::{Connection, FenceChange};
+use crate::arguments::{ConnectionOptions, FenceChange};
 use crate::exit::WrongInput;
 use crate::target;
 
@@ -24,7 +24,7 @@ fn device<'a>(cib: &'a Cib, id: &str) -> anyhow::Result<FencingDevice<'a>> {
     Err(WrongInput(format!("there is no fence device '{id}': {there}")).into())
 }
 
-pub(super) fn change(options: &FenceChange, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn change(options: &FenceChange, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let given = secret::completed(&options.parameters, &options.from_file)?;
     let mut changes: BTreeMap<&str, Option<&str>> = BTreeMap::new();
     for pair in &given {
@@ -91,7 +91,7 @@ fn changed(before: &Cib, id: &str, changes: &BTreeMap<&str, Option<&str>>) -> an
     Ok(after)
 }
 
-pub(super) fn remove(id: &str, force: bool, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn remove(id: &str, force: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     let cib = Cib::parse(&client.cib(false)?)?;
     let edits = removal(&cib, id, force)?;

@@ -10,7 +10,7 @@ use hafen_operations::DrillResult;
 
 use super::super::text::{confirm_to, span, wrapped};
 use super::{FENCING_TIMEOUT, cluster_of, check_host, connect_for_fencing, tell_end};
-use crate::arguments::{Connection, HostConfirmation};
+use crate::arguments::{ConnectionOptions, HostConfirmation};
 use crate::commands::table::Column::Left;
 
 pub(super) fn run(
@@ -18,7 +18,7 @@ pub(super) fn run(
     real: bool,
     json: bool,
     confirmation: &HostConfirmation,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<ExitCode> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;

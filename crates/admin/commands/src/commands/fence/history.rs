@@ -6,7 +6,7 @@ use hafen_api::{FenceOutcome, FenceRecord, ProofLevel};
 use jiff::Timestamp;
 
 use super::super::text::{span, wrapped};
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::target;
 
 /// Target width of a line. A long text may exceed it.
@@ -18,7 +18,7 @@ pub(super) fn run(
     target: Option<String>,
     verbose: bool,
     json: bool,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     let records = client.fence_history(target.as_deref())?;

@@ -9,7 +9,7 @@ use hafen_api::ConsoleKind;
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 
 use super::{configuration, known};
-use crate::arguments::Connection;
+use crate::arguments::ConnectionOptions;
 use crate::exit::{WrongInput, error_text};
 use crate::target;
 
@@ -17,7 +17,7 @@ use crate::target;
 const ESCAPE: u8 = 0x1d;
 
 /// Connects to a VM's console on the host where the VM runs.
-fn open(vm: &str, kind: ConsoleKind, connection: &Connection) -> anyhow::Result<UnixStream> {
+fn open(vm: &str, kind: ConsoleKind, connection: &ConnectionOptions) -> anyhow::Result<UnixStream> {
     let mut client = target::connect(connection)?;
     known(&configuration(&mut client)?, vm)?;
     let report = client.status()?.resources.into_iter().find(|one| one.id == vm);
@@ -40,7 +40,7 @@ fn copy(mut from: impl Read, mut to: impl Write, end: Option<u8>) -> bool {
     false
 }
 
-pub(super) fn serial(vm: &str, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn serial(vm: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let console = open(vm, ConsoleKind::Serial, connection)?;
     let typing = console.try_clone()?;
     eprintln!("Connected to {vm}. Leave with Ctrl-]");
@@ -61,7 +61,7 @@ pub(super) fn serial(vm: &str, connection: &Connection) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn screen(vm: &str, port: u16, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn screen(vm: &str, port: u16, connection: &ConnectionOptions) -> anyhow::Result<()> {
     open(vm, ConsoleKind::Screen, connection)?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     let listener = listener.map_err(|error| WrongInput(format!("cannot listen on port {port}: {error}")))?;

@@ -11,7 +11,7 @@ use hafen_terminal::guard::{self, ask_yes_no, at_terminal};
 use hafen_vm_definition::{VmDefinition, Hypervisor, DefinitionSpec, Sizes};
 
 use super::cluster_of;
-use crate::arguments::{Connection, NewDisks, PreviewOptions, VmCreate};
+use crate::arguments::{ConnectionOptions, NewDisks, PreviewOptions, VmCreate};
 use crate::commands::alarm::utc;
 use crate::commands::editing::{self, confirm_or_decline, guard_settings};
 use crate::commands::text::difference;
@@ -49,7 +49,7 @@ pub(super) fn change(
     vm: &str,
     verb: &str,
     how: &PreviewOptions,
-    connection: &Connection,
+    connection: &ConnectionOptions,
     prepare: impl FnOnce(&mut Cluster) -> Result<PreparedChange, Failure>,
 ) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm {verb} {vm}"))?;
@@ -57,7 +57,7 @@ pub(super) fn change(
     carry_out(&mut cluster, change, how)
 }
 
-pub(super) fn resolve(vm: &str, keep: &str, how: &PreviewOptions, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn resolve(vm: &str, keep: &str, how: &PreviewOptions, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let keep = if Path::new(keep).exists() { absolute(keep)? } else { keep.to_owned() };
     let mut cluster = cluster_of(vm, connection, &format!("vm resolve {vm}"))?;
     let change = cluster.prepare_resolve(vm, &keep, how.restrict)?;
@@ -116,7 +116,7 @@ fn spec(options: &VmCreate) -> anyhow::Result<VmSpec> {
     })
 }
 
-pub(super) fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn create(options: &VmCreate, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let (spec, name) = (spec(options)?, options.name.as_str());
     spec.check()?;
     if spec.is_plain() && options.how.dry_run {
@@ -147,7 +147,7 @@ pub(super) fn clone(
     name: &str,
     disks: &NewDisks,
     how: &PreviewOptions,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
     let storage = storage(disks)?;
     change(vm, "clone", how, connection, |cluster| cluster.prepare_clone(vm, name, &storage, how.restrict))
@@ -162,7 +162,7 @@ fn read(file: &str) -> anyhow::Result<VmDefinition> {
 }
 
 /// Imports the VMs that `words` names, by domain name or file. Imports all if `words` is empty.
-pub(super) fn import(words: &[String], how: &PreviewOptions, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn import(words: &[String], how: &PreviewOptions, connection: &ConnectionOptions) -> anyhow::Result<()> {
     // A disk or folder here may have the VM's name, so a bare name never counts as a file.
     let is_file = |word: &str| {
         word == "-"
@@ -186,7 +186,7 @@ pub(super) fn import(words: &[String], how: &PreviewOptions, connection: &Connec
     carry_out(&mut cluster, change, how)
 }
 
-pub(super) fn show(vm: &str, history: bool, connection: &Connection) -> anyhow::Result<()> {
+pub(super) fn show(vm: &str, history: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, "vm show")?;
     if !history {
         out!("{}", cluster.definition(vm)?.text);
@@ -220,7 +220,7 @@ pub(super) fn edit(
     vm: &str,
     file: Option<&str>,
     how: &PreviewOptions,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
     let old = cluster_of(vm, connection, "vm edit")?.definition(vm)?;
     let apply = |new: VmDefinition| {
@@ -254,7 +254,7 @@ pub(super) fn delete(
     with_disks: Option<bool>,
     yes: bool,
     dry_run: bool,
-    connection: &Connection,
+    connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm delete {vm}"))?;
     let files = if with_disks == Some(false) { Vec::new() } else { cluster.deletable_files(vm)? };

@@ -12,7 +12,7 @@ use hafen_scheduler::FenceAction;
 
 use super::fencing_report::{is_of_stop, words_of};
 use crate::api::Output;
-use crate::driver::Outcome;
+use crate::driver::ActionOutcome;
 use crate::events;
 use crate::fence_devices::{self, FencingChoice, DeviceCheck, FencingInputs};
 use crate::node::Node;
@@ -315,13 +315,13 @@ impl Node {
         self.fencer.fencing_delivered(start.target);
         // A release without the ledger would record the fencing, and all members must reach the same state.
         if self.is_overtaken(&start) && self.all_have_ledger() {
-            self.release_after_fencing(&start, &Outcome::Done);
+            self.release_after_fencing(&start, &ActionOutcome::Done);
             return;
         }
         if self.replica.fencings.values().any(|under_way| under_way.target == start.target) {
             if let Some(key) = &start.transition_key {
                 let text = format!("{} is being fenced already", start.target_uname);
-                self.planner.step_ended(key, Outcome::Failed(text));
+                self.planner.step_ended(key, ActionOutcome::Failed(text));
             }
             return;
         }
@@ -402,9 +402,9 @@ impl Node {
             self.now.monotonic_ms,
         );
         let outcome = match &result.outcome {
-            Ok(_) if down.is_some() || start.action == "on" => Outcome::Done,
-            Ok(_) => Outcome::Failed(format!("{target} is not proven off")),
-            Err(error) => Outcome::Failed(error.clone()),
+            Ok(_) if down.is_some() || start.action == "on" => ActionOutcome::Done,
+            Ok(_) => ActionOutcome::Failed(format!("{target} is not proven off")),
+            Err(error) => ActionOutcome::Failed(error.clone()),
         };
         let as_planned = self.release_after_fencing(&start, &outcome);
         self.requests.unsettled(position);
@@ -437,7 +437,7 @@ impl Node {
 
     /// Completes the plan's actions for a fencing that has ended. After a success, the starts that waited for it may begin at the
     /// next `step_driver`. Returns whether an action of a plan ended as planned.
-    pub(crate) fn release_after_fencing(&mut self, start: &FenceStart, outcome: &Outcome) -> bool {
+    pub(crate) fn release_after_fencing(&mut self, start: &FenceStart, outcome: &ActionOutcome) -> bool {
         let joined = self.fencer.take_joined(start.target);
         let keys = start.transition_key.iter().chain(&joined);
         let planned: Vec<bool> = keys.map(|key| self.planner.step_ended(key, outcome.clone())).collect();

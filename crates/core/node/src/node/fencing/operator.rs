@@ -9,7 +9,7 @@ use hafen_protocol::message::{FenceResult, FenceStart, OperatorRequest};
 use hafen_protocol::{HostId, Incarnation, MemberId, Transmission};
 
 use crate::api::Output;
-use crate::driver::Outcome;
+use crate::driver::ActionOutcome;
 use crate::events;
 use crate::node::Node;
 use crate::node::clients::requests::ClusterRequest;
@@ -103,7 +103,7 @@ impl Node {
             return false;
         }
         for start in self.replica.change(in_order).end_fencings_of(host) {
-            self.release_after_fencing(&start, &Outcome::Done);
+            self.release_after_fencing(&start, &ActionOutcome::Done);
         }
         let event = events::confirmed_as_off(&name, origin);
         let text = event.text.clone();

@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_ownership::{OperationKind, Admitted, Claim, Obstacle, Operation, Rule};
+use hafen_ownership::{OperationKind, Admitted, Claim, Obstacle, LedgerOperation, Rule};
 use hafen_protocol::handover::RecoveryStep;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};

@@ -10,7 +10,7 @@ use hafen_protocol::message::{FenceStart, Message, PROTOCOL_VERSION, PROTOCOL_VE
 use hafen_protocol::{HostId, MemberId, Transmission, View};
 
 use crate::api::Output;
-use crate::driver::Outcome;
+use crate::driver::ActionOutcome;
 use crate::events::{self, Loss};
 use crate::membership::{Membership, Phase};
 use crate::node::Node;
@@ -193,7 +193,7 @@ impl Node {
         }
         for start in lost {
             let text = format!("the outcome of fencing {} is unknown", start.target_uname);
-            self.release_after_fencing(&start, &Outcome::Failed(text));
+            self.release_after_fencing(&start, &ActionOutcome::Failed(text));
         }
     }
 

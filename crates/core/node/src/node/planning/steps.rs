@@ -11,7 +11,7 @@ use hafen_protocol::message::Message;
 use hafen_scheduler::{Action, ActionKind, FenceAction};
 use hafen_operation_name::OperationName;
 
-use crate::driver::{Command, Driver, Outcome};
+use crate::driver::{Command, Driver, ActionOutcome};
 use crate::node::Node;
 use crate::replica::{HostState, RemoteState};
 use crate::{events, history};
@@ -94,7 +94,7 @@ impl Node {
     fn fire(&mut self, driver: &mut Driver, command: Command) -> bool {
         if self.is_left_alone(&command) {
             // Do not cancel or erase anything on a host that cannot answer. The next plan tries again.
-            driver.completed(command.transition_key(), Outcome::Done);
+            driver.completed(command.transition_key(), ActionOutcome::Done);
             return true;
         }
         if let Command::Fence { target, action, transition_key, .. } = &command
@@ -103,12 +103,12 @@ impl Node {
         {
             // Another host's record still refers to this host, such as one half of a migration. Nothing runs there, and another
             // fencing would only disturb its next boot.
-            driver.completed(transition_key, Outcome::Done);
+            driver.completed(transition_key, ActionOutcome::Done);
             return true;
         }
         if let Some(text) = self.forbidden_without_quorum(&command) {
             if let Command::Execute(order) = &command {
-                driver.completed(&order.transition_key, Outcome::Failed(text));
+                driver.completed(&order.transition_key, ActionOutcome::Failed(text));
             }
             return true;
         }
@@ -121,7 +121,7 @@ impl Node {
                 if order.task == OperationName::MigrateTo && self.drain_left_ms(order.host) == Some(0) =>
             {
                 driver
-                    .completed(&order.transition_key, Outcome::Failed("drain-timeout has passed".to_owned()));
+                    .completed(&order.transition_key, ActionOutcome::Failed("drain-timeout has passed".to_owned()));
                 true
             }
             Command::Execute(mut order) => {
@@ -137,7 +137,7 @@ impl Node {
                     }
                     Ok(()) => self.multicast(&Message::Execute(order)),
                     Err(why) => {
-                        driver.completed(&order.transition_key, Outcome::Failed(why));
+                        driver.completed(&order.transition_key, ActionOutcome::Failed(why));
                         // The plan takes the connection for started. Erase its history, or the next plan would do the same.
                         let host = order.host;
                         order.remote_node.is_none_or(|resource| {
@@ -177,8 +177,8 @@ impl Node {
             }
             Command::Shutdown { host, transition_key } => {
                 let (is_sent, outcome) = match self.cannot_leave(host) {
-                    Some(text) => (true, Outcome::Failed(text)),
-                    None => (self.multicast(&Message::Shutdown { host }), Outcome::Done),
+                    Some(text) => (true, ActionOutcome::Failed(text)),
+                    None => (self.multicast(&Message::Shutdown { host }), ActionOutcome::Done),
                 };
                 driver.completed(&transition_key, outcome);
                 is_sent

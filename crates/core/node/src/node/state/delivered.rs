@@ -14,7 +14,7 @@ use hafen_operation_name::OperationName;
 use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};
 use crate::claims;
-use crate::driver::{CompletionMatch, Outcome};
+use crate::driver::{CompletionMatch, ActionOutcome};
 use crate::events::{self, Loss};
 use crate::history;
 use crate::node::Node;
@@ -334,7 +334,7 @@ impl Node {
         }
         match transition_key {
             Some(key) => {
-                self.planner.step_ended(key, Outcome::Done);
+                self.planner.step_ended(key, ActionOutcome::Done);
             }
             None => self.request_replan(
                 position,
@@ -377,7 +377,7 @@ impl Node {
         self.copies_delivered(in_order, host, &changed);
         match transition_key {
             Some(key) => {
-                self.planner.step_ended(key, Outcome::Done);
+                self.planner.step_ended(key, ActionOutcome::Done);
             }
             None if changed.is_empty() => {}
             None => {

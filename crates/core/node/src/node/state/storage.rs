@@ -10,13 +10,13 @@ use hafen_protocol::{HostId, Now};
 
 use crate::api::{Output, StorageError};
 use crate::replica::Replica;
-use crate::store::{ChangeRecord, Store, Ticket};
+use crate::store::{ChangeRecord, Store, WritePosition};
 
 /// The disk's progress within one view.
 #[derive(Debug, Default)]
 struct Progress {
     /// Writes in progress: the store's ticket, and the position that it covers.
-    waiting: VecDeque<(Ticket, u64)>,
+    waiting: VecDeque<(WritePosition, u64)>,
     /// The position up to which everything is on this disk.
     durable: u64,
     /// The position that was announced to the others.

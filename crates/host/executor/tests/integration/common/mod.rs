@@ -8,9 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use hafen_agent_runner::{AgentPaths, Agents};
-use hafen_executor::client::{ClientError, EventReceiver, RequestSender, Welcome, connect};
+use hafen_executor::client::{ClientError, EventReceiver, RequestSender, ExecutorWelcome, connect};
 use hafen_executor::watchdog::WatchdogConfig;
-use hafen_executor::wire::{AgentResult, Event, Operation, Request};
+use hafen_executor::wire::{AgentResult, ExecutorEvent, Operation, ExecutorRequest};
 use hafen_executor::{ExecutorConfig, run};
 use hafen_sys::{ProcessIdentity, Signal};
 use tempfile::TempDir;
@@ -204,12 +204,12 @@ pub(crate) async fn until(mut holds: impl FnMut() -> bool, what: &str) {
 pub(crate) struct Daemon {
     sender: RequestSender,
     receiver: EventReceiver,
-    pub(crate) welcome: Welcome,
+    pub(crate) welcome: ExecutorWelcome,
     folder: PathBuf,
 }
 
 impl Daemon {
-    pub(crate) async fn send(&mut self, request: Request) {
+    pub(crate) async fn send(&mut self, request: ExecutorRequest) {
         self.sender.send(&request).await.expect("the executor takes requests");
     }
 
@@ -231,10 +231,10 @@ impl Daemon {
 
     pub(crate) async fn execute(&mut self, resource: &str, task: &str, interval_ms: u64) {
         let operation = self.operation(resource, task, interval_ms);
-        self.send(Request::Execute(operation)).await;
+        self.send(ExecutorRequest::Execute(operation)).await;
     }
 
-    pub(crate) async fn event(&mut self) -> Event {
+    pub(crate) async fn event(&mut self) -> ExecutorEvent {
         let event = tokio::time::timeout(TIMEOUT, self.receiver.receive()).await;
         event.expect("an event comes").expect("the connection holds")
     }
@@ -253,14 +253,14 @@ impl Daemon {
     /// Returns the next result without acknowledging it, and discards other events.
     pub(crate) async fn result(&mut self) -> AgentResult {
         loop {
-            if let Event::Result(result) = self.event().await {
+            if let ExecutorEvent::Result(result) = self.event().await {
                 return *result;
             }
         }
     }
 
     pub(crate) async fn acknowledge(&mut self, sequence: u64) {
-        self.send(Request::Acknowledge { sequence }).await;
+        self.send(ExecutorRequest::Acknowledge { sequence }).await;
     }
 }
 

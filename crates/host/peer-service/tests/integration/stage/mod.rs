@@ -16,7 +16,7 @@ use hafen_peer::pki::{self, Authority, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, Welcome};
 use hafen_peer::token::Token;
 use hafen_peer::{Handler, PeerAccess, PeerClient, PeerPort};
-use hafen_peer_service::Service;
+use hafen_peer_service::PeerHandler;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::network::InterfaceAddress;
 use hafen_system::services::Services;
@@ -140,7 +140,7 @@ impl Stage {
     }
 
     pub fn open(&mut self, id: u32) {
-        let handler = Arc::new(Service::of(self.host(id).clone()));
+        let handler = Arc::new(PeerHandler::of(self.host(id).clone()));
         self.open_with(id, handler);
     }
 

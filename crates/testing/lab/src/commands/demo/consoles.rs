@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hafen_commands::target;
 use hafen_system::disk;
-use hafen_web_console::{PORT, Server, Settings};
+use hafen_web_console::{PORT, Server, ConsoleSettings};
 
 use crate::commands::daemons::LabDaemons;
 use crate::{Lab, Layout};
@@ -33,7 +33,7 @@ pub(super) fn serve(layout: &Layout) -> anyhow::Result<String> {
         all.iter().map(|(host, address)| (host.clone(), format!("http://{address}/"))).collect();
     let mut first = None;
     for (host, address) in all {
-        let server = Server::bind(Settings {
+        let server = Server::bind(ConsoleSettings {
             connect: target::connector(
                 Arc::new(LabDaemons { layout: layout.clone(), host: Some(host.clone()) }),
                 host,
