@@ -50,7 +50,7 @@ test('log in, and skip to the content', async () => {
   await keyboard.type('demo');
   await keyboard.press('Tab');
   await keyboard.type(`${password}\n`);
-  await heading(page, 'All 3 machines run');
+  await heading(page, 'All 3 VMs run');
   await use(page.getByRole('link', { name: 'To the content' }));
   assert.ok(await hasFocus(page.getByRole('main')));
 });
@@ -83,7 +83,7 @@ test('stop a machine by Ctrl K, and start it by its menu', async () => {
   await keyboard.press('Shift+F10');
   await use(page.getByRole('menuitem', { name: 'Start', exact: true }), 'ArrowDown');
   await use(button(/^Apply/));
-  await heading(page, 'All 3 machines run');
+  await heading(page, 'All 3 VMs run');
 });
 
 test('a menu gives the focus back, and its letters work', async () => {
@@ -179,7 +179,7 @@ test('say that a lost host is off, and log out', async () => {
   assert.ok(await button(`${host} is off`).isEnabled(), 'Enter in the field does not confirm');
   await use(button(`${host} is off`));
   await use(page.getByRole('link', { name: 'To the board' }));
-  await heading(page, 'All 3 machines run');
+  await heading(page, 'All 3 VMs run');
   await use(button('log out'));
   await button('Log in').waitFor();
   assert.deepEqual(faults, []);

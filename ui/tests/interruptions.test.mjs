@@ -6,7 +6,7 @@ import { arrives, enter, faults, hafen, heading, hostOf, logIn, middle, open, ro
 
 const page = await open();
 await logIn(page);
-await heading(page, 'All 3 machines run');
+await heading(page, 'All 3 VMs run');
 const to = (await hostOf(page, 'vm1')) === 'host3' ? 'host2' : 'host3';
 const target = page.locator(`.host[data-host=${to}]`);
 const onHost1 = (script) => hafen('lab', 'exec', 'host1', '--', 'sh', '-c', script);

@@ -35,7 +35,7 @@ async function visit(path, text) {
 state('login', () => visit('/', 'You speak to'));
 state('board', async () => {
   await enter(page);
-  await heading(page, 'All 3 machines run');
+  await heading(page, 'All 3 VMs run');
 });
 state('menu', () => row(page, 'vm1').click({ button: 'right' }));
 state('palette', async () => {

@@ -23,7 +23,7 @@ test('a wrong password is refused, and nothing tells what was wrong', async () =
 
 test('a machine is dragged to another host, and runs on', async () => {
   await page.getByRole('link', { name: 'Board', exact: true }).click();
-  await page.getByRole('heading', { name: 'All 3 machines run' }).waitFor();
+  await page.getByRole('heading', { name: 'All 3 VMs run' }).waitFor();
   await isUsable(page);
   const from = await hostOf('vm1').getAttribute('data-host');
   const to = from === 'host3' ? 'host1' : 'host3';

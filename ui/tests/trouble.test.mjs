@@ -79,7 +79,7 @@ test('a lost host is seen at once, and what it ran starts elsewhere', async () =
   hafen('lab', 'cut', lost);
   await page.locator(`.host[data-host=${lost}].lost`).waitFor();
   await page.locator(`.host:not(.lost) .vm:not(.coming)[data-name=${name}]`).waitFor();
-  await page.getByRole('heading', { name: 'All 3 machines run' }).waitFor();
+  await page.getByRole('heading', { name: 'All 3 VMs run' }).waitFor();
   await page.getByText(`${lost} was fenced at`).waitFor();
   await page.goto(`${url}/tasks/fence/${lost}`);
   await page.getByRole('heading', { name: `Is ${lost} off?` }).waitFor();

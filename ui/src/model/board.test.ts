@@ -121,19 +121,19 @@ test('a preview is out of date after a move, but not after new load figures', ()
 
 test('the headline counts machines that are stopped on purpose', () => {
   const old = machine([], { condition: 'idle' });
-  expect(headline(view({ old }))).toBe('All machines are stopped');
+  expect(headline(view({ old }))).toBe('All VMs are stopped');
   const two = view({ old, wiki: machine(['host1']) });
-  two.about.headline = 'The machine runs';
-  two.about.partial_headline = '1 machine runs';
-  expect(headline(two)).toBe('1 machine runs, 1 is stopped');
+  two.about.headline = 'The VM runs';
+  two.about.partial_headline = '1 VM runs';
+  expect(headline(two)).toBe('1 VM runs, 1 is stopped');
 });
 
 test('the headline does not count a resource as down that may still run on a lost host', () => {
   const one = view({});
   const wrong = { kind: 'primitive', condition: 'wrong', agent: '', depth: 0, place: 0 } as const;
-  one.about.headline = 'The machine runs';
+  one.about.headline = 'The VM runs';
   one.resources = { ip: { ...wrong, state: 'Started', hosts: ['host2'] } };
-  expect(headline(one)).toBe('The machine runs');
+  expect(headline(one)).toBe('The VM runs');
   one.resources.web = { ...wrong, state: 'Stopped', hosts: [] };
-  expect(headline(one)).toBe('The machine runs; 1 other resource is down');
+  expect(headline(one)).toBe('The VM runs; 1 other resource is down');
 });

@@ -139,7 +139,7 @@ export function headline(view: View): string {
       kind === 'primitive' && condition === 'wrong' && !hosts.some((one) => lost.has(one)),
   ).length;
   const others = down && about.quorate ? `; ${down} other ${down === 1 ? 'resource is' : 'resources are'} down` : '';
-  if (!about.headline) return (stopped ? 'All machines are stopped' : 'There are no virtual machines yet') + others;
+  if (!about.headline) return (stopped ? 'All VMs are stopped' : 'There are no virtual machines yet') + others;
   if (!stopped || !about.quorate) return about.headline + others;
   return `${about.partial_headline ?? about.headline}, ${stopped} ${stopped === 1 ? 'is' : 'are'} stopped${others}`;
 }

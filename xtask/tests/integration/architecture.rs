@@ -95,7 +95,10 @@ fn crates_use_only_the_layers_that_theirs_may() {
         for dependency in used.filter(|name| name.starts_with("hafen-")) {
             let is_exception = own == "host" && CLIENT_LIBRARIES.contains(&dependency.as_str())
                 || member == PROGRAMS && dependency == "hafen-lab";
-            assert!(allowed.contains(&layer(dependency)) || is_exception, "{member} must not use {dependency}");
+            assert!(
+                allowed.contains(&layer(dependency)) || is_exception,
+                "{member} must not use {dependency}"
+            );
         }
     }
 }
@@ -172,7 +175,9 @@ fn lack(names: &[&str], words: &[&str], why: &str) {
     let (known, sources) = (folders(), sources());
     let mut meant = Vec::new();
     for name in names {
-        let (name, module) = name.split_once('/').map_or((*name, String::new()), |(name, module)| (name, format!("{module}/")));
+        let (name, module) = name
+            .split_once('/')
+            .map_or((*name, String::new()), |(name, module)| (name, format!("{module}/")));
         let folder = format!("{}/src/{module}", known[name].0);
         let before = meant.len();
         meant.extend(sources.iter().filter(|(path, _)| path.starts_with(&folder)));
@@ -201,7 +206,15 @@ fn front_ends_change_a_cluster_by_operations_only() {
     let words: Vec<&str> =
         requests.iter().map(String::as_str).chain(["client.change(", "client().change("]).collect();
     lack(
-        &["hafen-pacemaker-tools", "hafen-cli", "hafen-commands", "hafen-terminal", "hafen-web-console", "hafen-tui", "hafen-validation"],
+        &[
+            "hafen-pacemaker-tools",
+            "hafen-cli",
+            "hafen-commands",
+            "hafen-terminal",
+            "hafen-web-console",
+            "hafen-tui",
+            "hafen-validation",
+        ],
         &words,
         "this belongs into hafen-operations",
     );
@@ -217,7 +230,13 @@ fn the_crm_shell_changes_nothing_by_command_lines_of_tools() {
 
 #[test]
 fn processes_of_a_host_have_one_way_to_log() {
-    let processes =
-        ["hafen-agent-runner", "hafen-alerts", "hafen-bus", "hafen-web-console", "hafen-daemon", "hafen-executor"];
+    let processes = [
+        "hafen-agent-runner",
+        "hafen-alerts",
+        "hafen-bus",
+        "hafen-web-console",
+        "hafen-daemon",
+        "hafen-executor",
+    ];
     lack(&processes, &["println!("], "say it with tracing: the journal then knows how urgent it is");
 }

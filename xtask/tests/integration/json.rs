@@ -13,7 +13,9 @@ fn fields(path: &Path) -> Vec<String> {
 
 /// Converts the name of a variant to its serialized form.
 fn kebab_case(name: &str) -> String {
-    let words = name.chars().flat_map(|letter| letter.is_ascii_uppercase().then_some('-').into_iter().chain([letter]));
+    let words = name
+        .chars()
+        .flat_map(|letter| letter.is_ascii_uppercase().then_some('-').into_iter().chain([letter]));
     words.skip(1).collect::<String>().to_ascii_lowercase()
 }
 

@@ -12,7 +12,7 @@ use hafen_commands::{exit, logging};
 use hafen_peer::pki;
 use hafen_system::Paths;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
-use hafen_web_console::{Connect, PORT, Server, ConsoleSettings};
+use hafen_web_console::{Connect, ConsoleSettings, PORT, Server};
 
 pub(super) fn run(options: ConsoleOptions, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     if options.check_password {

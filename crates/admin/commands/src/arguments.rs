@@ -24,7 +24,7 @@ pub(crate) use configuration::{AssumeYes, ConfigCommand, NodeCommand};
 pub use console::ConsoleOptions;
 pub(crate) use safety::{
     AlarmArguments, AlarmCommand, BudgetArguments, CheckArguments, ExplainArguments, FenceAdd, FenceChange,
-    FenceCommand, QuorumArguments, QuorumCommand, HostConfirmation,
+    FenceCommand, HostConfirmation, QuorumArguments, QuorumCommand,
 };
 pub(crate) use setup::{
     FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, SwitchOverCommand, TuneArguments,
@@ -320,7 +320,10 @@ pub(crate) enum Command {
         folder: PathBuf,
     },
     /// Run one of the agents that are part of hafen
-    #[command(hide = true, after_help = "Examples:\n  hafen ocf qemu meta-data\n  hafen ocf fence_hafen_lab metadata")]
+    #[command(
+        hide = true,
+        after_help = "Examples:\n  hafen ocf qemu meta-data\n  hafen ocf fence_hafen_lab metadata"
+    )]
     Ocf {
         /// Name of the agent
         name: String,

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_api::ErrorCode;
 use hafen_client::ClientError;
 use hafen_operations::Failure;
-use hafen_system::{HostError, FailureClass};
+use hafen_system::{FailureClass, HostError};
 
 use crate::hand_over::NotInstalled;
 

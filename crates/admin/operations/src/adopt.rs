@@ -13,7 +13,7 @@ use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_vm_config::{Adoption, virtual_machine};
 
-use crate::{Cluster, Failure, CleanupScope, Switch};
+use crate::{CleanupScope, Cluster, Failure, Switch};
 
 /// How long the cluster may take to settle after a step.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);

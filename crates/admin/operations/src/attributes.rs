@@ -229,7 +229,10 @@ impl Cluster {
         let cib = self.cib(false)?;
         // A bundle's node is not in the `nodes` section. Its id is its name.
         if scope == Scope::Transient && node(&cib, host).is_none() && primitive_on(&cib, host).is_some() {
-            return Ok(AttributeOwner { scope, host: Some(Host { name: host.to_owned(), id: host.to_owned() }) });
+            return Ok(AttributeOwner {
+                scope,
+                host: Some(Host { name: host.to_owned(), id: host.to_owned() }),
+            });
         }
         AttributeOwner::find(&cib, scope, host)
     }
@@ -247,7 +250,12 @@ impl Cluster {
                 self.ask_about(|cib| holder.put(cib, PairIds::default(), name, value))?;
             }
             let host = Some(host.name.as_str());
-            return self.set_transient(&TransientChange { host, name, value: Some(value), ..TransientChange::default() });
+            return self.set_transient(&TransientChange {
+                host,
+                name,
+                value: Some(value),
+                ..TransientChange::default()
+            });
         }
         self.change(|cib| {
             only(name, &holder.named(cib, name, ids))?;
@@ -367,7 +375,9 @@ mod tests {
         let cib = source();
         let found = AttributeOwner::find(&cib, Scope::Host, "host1").expect("it is there").attributes(&cib);
         assert_eq!((found[0].id.as_str(), found[0].set.as_str()), ("nodes-1-rack", "nodes-1"));
-        assert!(AttributeOwner::find(&cib, Scope::Cluster, "host1").expect("one").attributes(&cib).is_empty());
+        assert!(
+            AttributeOwner::find(&cib, Scope::Cluster, "host1").expect("one").attributes(&cib).is_empty()
+        );
         assert!(matches!(AttributeOwner::find(&cib, Scope::Host, "host9"), Err(Failure::NoSuchHost(_))));
     }
 }

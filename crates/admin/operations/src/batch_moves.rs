@@ -3,7 +3,7 @@
 use hafen_analysis::explain::turned_away;
 
 use crate::cluster::now;
-use crate::{Cluster, Failure, Move, ResourceLookup, MoveOptions};
+use crate::{Cluster, Failure, Move, MoveOptions, ResourceLookup};
 
 /// The result of moving several resources to one host together.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -116,7 +116,10 @@ mod tests {
         let alone = cluster.destinations("vm3").expect("there");
         assert!(alone[1].obstacles.is_empty(), "alone it fits: {alone:?}");
         let found = cluster.destinations_together(&all()).expect("there");
-        assert_eq!(found[0], BatchMovePreview { host: "host1".into(), here: all(), ..BatchMovePreview::default() });
+        assert_eq!(
+            found[0],
+            BatchMovePreview { host: "host1".into(), here: all(), ..BatchMovePreview::default() }
+        );
         assert_eq!(found[1].fit.len(), 2, "{found:?}");
         let why = |name: &str| {
             let found = found[1].stay.iter().find(|(stays, _)| stays == name);

@@ -103,7 +103,9 @@ pub fn shortening(part: &RecoveryStep) -> Hint {
         RecoveryStepKind::FencingDelay => {
             format!("{} may be shorter, where it still exceeds the device's time.", part.setting)
         }
-        RecoveryStepKind::Fencing if part.seen => "a faster device, or a shorter power cycle, would help.".to_owned(),
+        RecoveryStepKind::Fencing if part.seen => {
+            "a faster device, or a shorter power cycle, would help.".to_owned()
+        }
         RecoveryStepKind::Fencing => {
             let drill = Fix::RealDrill { host: "HOST".to_owned() };
             return Hint::new(
@@ -119,7 +121,7 @@ pub fn shortening(part: &RecoveryStep) -> Hint {
 
 #[cfg(test)]
 mod tests {
-    use hafen_analysis::budget::{RecoveryPath, Recovery};
+    use hafen_analysis::budget::{Recovery, RecoveryPath};
 
     use super::*;
 

@@ -13,9 +13,9 @@ use hafen_vm_config::{free_id, virtual_machines};
 use hafen_vm_definition::VmDefinition;
 
 use crate::cluster::now;
-use crate::vms::{Hosts, fill_host};
 use crate::hypervisor::{HypervisorFacts, HypervisorRequest, Session};
-use crate::{Cluster, Failure, TemporaryConstraint, MoveOptions, reconfigured};
+use crate::vms::{Hosts, fill_host};
+use crate::{Cluster, Failure, MoveOptions, TemporaryConstraint, reconfigured};
 
 /// Limit of shortfalls that get advice, since each takes several plans.
 const ADVISED_MAXIMUM: usize = 8;
@@ -176,7 +176,8 @@ impl Cluster {
 
     /// Carries out one move from `balance` and waits for it. Leaves no constraint.
     pub fn shift(&mut self, ProposedMove { resource, to, .. }: &ProposedMove) -> Result<(), Failure> {
-        let options = MoveOptions { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..MoveOptions::default() };
+        let options =
+            MoveOptions { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..MoveOptions::default() };
         let Some(moving) = self.move_to(resource, to, &options)?.moving() else { return Ok(()) };
         let passing = TemporaryConstraint::new(moving, &self.cib(false)?);
         let status = self.quiet(&format!("{resource} to reach {to}"), MOVE_SECONDS)?;

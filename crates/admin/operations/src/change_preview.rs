@@ -13,7 +13,7 @@ use crate::cluster::now;
 use crate::history::state_before;
 use crate::hosts::ends_of;
 use crate::restart::expiring::{PLANS_MAXIMUM, preview_with, without};
-use crate::{Cluster, Failure, CleanupScope, TemporaryConstraint, Proposal, merged};
+use crate::{CleanupScope, Cluster, Failure, Proposal, TemporaryConstraint, merged};
 
 /// The preview of several changes.
 #[derive(Debug, Clone, Default)]
@@ -233,9 +233,15 @@ impl Cluster {
         }
         let halts: Vec<_> = passing.iter().filter_map(|(_, aim)| aim.halt().cloned()).collect();
         let preview = preview_with(&before, &after, &halts, now());
-        let passing =
-            TemporaryConstraint::all(&after, passing).map_err(|(place, failure)| ProposalError::Proposal(place, failure))?;
-        Ok(ChangePreview { before, after, preview, passing, is_unchecked: matches!(others, ConcurrentChanges::Unknown) })
+        let passing = TemporaryConstraint::all(&after, passing)
+            .map_err(|(place, failure)| ProposalError::Proposal(place, failure))?;
+        Ok(ChangePreview {
+            before,
+            after,
+            preview,
+            passing,
+            is_unchecked: matches!(others, ConcurrentChanges::Unknown),
+        })
     }
 
     /// Applies previewed proposals: first the configuration change as a whole, then the other requests to the cluster.
@@ -264,9 +270,9 @@ impl Cluster {
     /// Carries out the part of a proposal that is not a configuration change.
     fn beside(&mut self, proposal: &Proposal, before: &Cib) -> Result<(), Failure> {
         match proposal {
-            Proposal::CleanUp { resource, host } => {
-                self.forget(Some(resource), &CleanupScope { host: host.clone(), ..CleanupScope::default() }).map(drop)
-            }
+            Proposal::CleanUp { resource, host } => self
+                .forget(Some(resource), &CleanupScope { host: host.clone(), ..CleanupScope::default() })
+                .map(drop),
             // Also end the modes that were set only until the host's next start.
             Proposal::Online { host } => {
                 ends_of(before, host).into_iter().try_for_each(|end| self.set_host_mode(&[host], end))
@@ -300,7 +306,11 @@ fn touched_by_others(records: &[ChangeRecord], present: &Cib, since: &str, own: 
         }
         after = before;
     }
-    if after.version().to_string() == since { ConcurrentChanges::Touched(found) } else { ConcurrentChanges::Unknown }
+    if after.version().to_string() == since {
+        ConcurrentChanges::Touched(found)
+    } else {
+        ConcurrentChanges::Unknown
+    }
 }
 
 /// Formats an object for the user: in the crm language, or as `name=value`.
@@ -352,7 +362,8 @@ mod tests {
         let all = [Proposal::Move { resource: vm1(), host: "host2".into(), until: None }, standby("host1")];
         let change_preview = cluster.preview_changes(&all, None, &[]).expect("both can be made");
         assert_eq!(change_preview.passing.len(), 1, "the move leaves nothing behind");
-        let consequences: Vec<String> = change_preview.preview.consequences.iter().map(ToString::to_string).collect();
+        let consequences: Vec<String> =
+            change_preview.preview.consequences.iter().map(ToString::to_string).collect();
         assert!(consequences.iter().any(|one| one.contains("host2")), "{consequences:?}");
         assert_eq!(
             cluster.cib(false).expect("a draft").version().to_string(),
@@ -383,7 +394,8 @@ mod tests {
     #[test]
     fn the_one_that_cannot_be_made_is_named() {
         let stop = |resource: &str| Proposal::Stop { resource: resource.to_owned() };
-        let refused = cluster().preview_changes(&[stop("vm1"), stop("vm9")], None, &[]).expect_err("vm9 is unknown");
+        let refused =
+            cluster().preview_changes(&[stop("vm1"), stop("vm9")], None, &[]).expect_err("vm9 is unknown");
         assert!(matches!(refused, ProposalError::Proposal(1, Failure::NoSuchResource(_))), "{refused:?}");
         let unknown = [Proposal::Remove { id: "nothing".into() }];
         let refused = cluster().preview_changes(&unknown, None, &[]).expect_err("there is none");
@@ -427,7 +439,8 @@ mod tests {
         let mut cluster = Cluster::of_draft(Cib::parse(&failed).expect("a CIB"));
         let clean_up = [Proposal::CleanUp { resource: "vm1".into(), host: None }];
         let change_preview = cluster.preview_changes(&clean_up, None, &[]).expect("it can be made");
-        let consequences: Vec<String> = change_preview.preview.consequences.iter().map(ToString::to_string).collect();
+        let consequences: Vec<String> =
+            change_preview.preview.consequences.iter().map(ToString::to_string).collect();
         assert_eq!(consequences, ["Start vm1 on host1"]);
     }
 }

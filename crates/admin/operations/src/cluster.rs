@@ -11,10 +11,10 @@ use hafen_cib::{Cib, Patchset, acl};
 use hafen_client::{Client, ClientError};
 
 use crate::capacity::admit;
-use crate::consent::{Consent, AlwaysConsent, fencings_after_maintenance, reconfigured};
+use crate::consent::{AlwaysConsent, Consent, fencings_after_maintenance, reconfigured};
 use crate::rights::refuse_beyond_role;
 use crate::validity::{count, fault, stays_valid};
-use crate::{Failure, ResourceLookup, ChangeError};
+use crate::{ChangeError, Failure, ResourceLookup};
 
 /// Limit of attempts when concurrent changes keep coming first.
 const ATTEMPTS: u32 = 100;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
 use hafen_cib::merge::merge;
-use hafen_scheduler::simulation::carried_out;
 use hafen_scheduler::resource_statuses;
+use hafen_scheduler::simulation::carried_out;
 
 use crate::history::state_before;
 use crate::restart::expiring::PLANS_MAXIMUM;

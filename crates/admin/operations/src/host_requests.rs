@@ -31,9 +31,11 @@ pub enum HostRequest {
     /// The output of the last such apply: `Option<PrintedOutput>`.
     SiteProgress,
     /// The preview of a fix: [`PrintedOutput`].
-    #[serde(rename = "MendPlan")] PlanFix(HostFix),
+    #[serde(rename = "MendPlan")]
+    PlanFix(HostFix),
     /// Carry a fix out: [`PrintedOutput`].
-    #[serde(rename = "Mend")] ApplyFix(HostFix),
+    #[serde(rename = "Mend")]
+    ApplyFix(HostFix),
 }
 
 /// A fix that changes the hosts and not only the configuration.

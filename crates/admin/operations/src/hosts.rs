@@ -111,7 +111,11 @@ impl Cluster {
 
     fn end_transient(&mut self, host: &str, name: &str) -> Result<(), Failure> {
         if self.client().is_some() {
-            return self.set_transient(&TransientChange { host: Some(host), name, ..TransientChange::default() });
+            return self.set_transient(&TransientChange {
+                host: Some(host),
+                name,
+                ..TransientChange::default()
+            });
         }
         self.change(|cib| {
             let pairs: Vec<_> = transient(cib, host, name).map(Element::node).collect();
@@ -199,7 +203,12 @@ impl Cluster {
         // Notify our own daemon last, since it may exit as soon as it has the attribute.
         present.sort_by_key(|host| host.name == status.host);
         for host in present {
-            self.set_transient(&TransientChange { host: Some(&host.name), name, value, ..TransientChange::default() })?;
+            self.set_transient(&TransientChange {
+                host: Some(&host.name),
+                name,
+                value,
+                ..TransientChange::default()
+            })?;
         }
         Ok(absent.into_iter().map(|host| host.name).collect())
     }

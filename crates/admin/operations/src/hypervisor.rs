@@ -13,7 +13,7 @@ use std::time::Duration;
 use hafen_api::ConsoleKind;
 use hafen_client::Client;
 use hafen_vm_config::WatchedVm;
-use hafen_vm_definition::{VmDefinition, Hypervisor, IdentitySeed, Requirement};
+use hafen_vm_definition::{Hypervisor, IdentitySeed, Requirement, VmDefinition};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -8,67 +8,68 @@
 mod adopt;
 pub mod alert_targets;
 mod attributes;
+mod batch_moves;
 mod budgets;
 mod capacity;
+mod change_preview;
 mod cluster;
 mod commit;
 mod condition;
 mod consent;
-mod change_preview;
 mod failure;
 mod failures;
 mod fencing;
-mod vms;
 mod harmful_changes;
 mod history;
+mod host_requests;
 mod hosts;
 pub mod hypervisor;
-mod host_requests;
+mod move_preview;
 mod moves;
-mod temporary_constraints;
-mod snapshot;
 mod pitfalls;
 mod pools;
 mod power_cut;
 mod problems;
 mod proposals;
-mod move_preview;
 mod released_texts;
 mod resource;
 mod restart;
 mod rewriting;
 mod rights;
+mod snapshot;
 mod switches;
-mod batch_moves;
+mod temporary_constraints;
 mod users;
 mod validity;
 mod values;
+mod vms;
 
 pub use adopt::adoption;
 pub use attributes::{Attribute, AttributeOwner, Host, Scope};
+pub use batch_moves::BatchMovePreview;
 pub use budgets::shortening;
 pub use capacity::CapacityReport;
+pub use change_preview::{
+    AppliedProposals, ChangePreview, ConflictingObject, ProposalError, StayingResource,
+};
 pub use cluster::{Cluster, read_plain, read_text, read_within, valid_cib};
 pub use commit::merged;
 pub use condition::Condition;
-pub use consent::{Consent, Danger, AlwaysConsent, danger, fencings_after_maintenance, named_parts, reconfigured};
-pub use change_preview::{AppliedProposals, ChangePreview, ConflictingObject, ProposalError, StayingResource};
-pub use failure::{Failure, ChangeError};
+pub use consent::{
+    AlwaysConsent, Consent, Danger, danger, fencings_after_maintenance, named_parts, reconfigured,
+};
+pub use failure::{ChangeError, Failure};
 pub use failures::{CleanupScope, forgotten};
 pub use fencing::{DrillResult, Fence};
-pub use vms::{
-    DiskSpec, GUESTS_BUSY, Import, VmSpec, OLD_STORAGE, PreparedChange, Resize, Storage, VM_TROUBLES, VmKind,
-    is_unfit,
-};
 pub use harmful_changes::HarmfulChange;
 pub use history::{ChangedObject, PastChange};
-pub use hosts::{HostMode, POWER_OFF, TransientChange, known as known_host};
 pub use host_requests::{
-    DetectionTimes, HostRequest, HostFix, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SiteRequest, SitePlan,
+    DetectionTimes, HostFix, HostRequest, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SitePlan,
+    SiteRequest,
 };
+pub use hosts::{HostMode, POWER_OFF, TransientChange, known as known_host};
+pub use move_preview::{MoveEffects, MoveMethod, MovePreview, StrandedResources};
 pub use moves::{Move, MoveOptions, clear_moves};
-pub use temporary_constraints::TemporaryConstraint;
-pub use snapshot::{ClusterSnapshot, condition_of_host, is_fence_device, host_state_label};
 pub use pitfalls::{HOST_DANGERS, dangers_of, pitfalls};
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
@@ -76,13 +77,19 @@ pub use problems::{
     OfferedAction, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, names, problems,
 };
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};
-pub use move_preview::{MoveEffects, MovePreview, StrandedResources, MoveMethod};
 pub use resource::ResourceLookup;
-pub use restart::{RestartObserver, RestartErrorCause, Restart, RollbackOutcome, RestartProgress, StopSetting, RestartError};
+pub use restart::{
+    Restart, RestartError, RestartErrorCause, RestartObserver, RestartProgress, RollbackOutcome, StopSetting,
+};
 pub use rewriting::hiding;
 pub use rights::{administers, refuse_beyond_role};
-pub use switches::{UnaffectedMember, Switch, switch};
-pub use batch_moves::BatchMovePreview;
+pub use snapshot::{ClusterSnapshot, condition_of_host, host_state_label, is_fence_device};
+pub use switches::{Switch, UnaffectedMember, switch};
+pub use temporary_constraints::TemporaryConstraint;
 pub use users::{Accounts, HostAccounts, grant, without_role};
 pub use validity::{conforms, would_start_twice};
 pub use values::{ChangedValue, RedirectedTarget, ResourceValue, ValueChange, ValueKind, resource_element};
+pub use vms::{
+    DiskSpec, GUESTS_BUSY, Import, OLD_STORAGE, PreparedChange, Resize, Storage, VM_TROUBLES, VmKind, VmSpec,
+    is_unfit,
+};

@@ -3,11 +3,11 @@
 //! The check needs one plan (0.1 s for 32 hosts with 1,000 VMs). The effects of one move need several (0.6 s).
 
 use hafen_analysis::explain::{Destination, Explanation, destinations, turned_away};
-use hafen_analysis::{ForecastOutcome, Preview, MoveOutcome, forecast, preview, settle};
+use hafen_analysis::{ForecastOutcome, MoveOutcome, Preview, forecast, preview, settle};
 use hafen_cib::Cib;
 
 use crate::cluster::now;
-use crate::{Cluster, Failure, Move, ResourceLookup, MoveOptions, clear_moves, hosts, named_parts};
+use crate::{Cluster, Failure, Move, MoveOptions, ResourceLookup, clear_moves, hosts, named_parts};
 
 /// The preview of moving a resource to a host.
 #[derive(Debug, Clone, PartialEq)]
@@ -198,7 +198,9 @@ mod tests {
     fn a_move_preview_has_its_effects() {
         let mut cluster = cluster();
         assert_eq!(cluster.preview_move("vm1", "host1").expect("there"), MovePreview::Here);
-        let Ok(MovePreview::Yes(outcome)) = cluster.preview_move("vm1", "host2") else { panic!("it can go there") };
+        let Ok(MovePreview::Yes(outcome)) = cluster.preview_move("vm1", "host2") else {
+            panic!("it can go there")
+        };
         assert!(outcome.way == MoveMethod::Live && outcome.leaves.is_empty(), "{outcome:?}");
         assert_eq!(outcome.preview.consequences.len(), 1);
         let Ok(MovePreview::No(why)) = cluster.preview_move("vm1", "host3") else { panic!("it has no room") };

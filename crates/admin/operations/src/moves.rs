@@ -215,7 +215,12 @@ pub fn clear_moves(cib: &mut Cib, resource: &str, host: Option<&str>, over_at: O
 
 impl Cluster {
     /// Plans a move to a host, without applying it.
-    pub fn planned_move(&mut self, resource: &str, host: &str, options: &MoveOptions) -> Result<Move, Failure> {
+    pub fn planned_move(
+        &mut self,
+        resource: &str,
+        host: &str,
+        options: &MoveOptions,
+    ) -> Result<Move, Failure> {
         let (cib, named) = self.named(resource)?;
         named.resource()?;
         hosts::known(&cib, host)?;
@@ -223,7 +228,12 @@ impl Cluster {
     }
 
     /// Plans a ban from `host`, or by default from the resource's current host, without applying it.
-    pub fn planned_ban(&mut self, resource: &str, host: Option<&str>, options: &MoveOptions) -> Result<Move, Failure> {
+    pub fn planned_ban(
+        &mut self,
+        resource: &str,
+        host: Option<&str>,
+        options: &MoveOptions,
+    ) -> Result<Move, Failure> {
         let (cib, named) = self.named(resource)?;
         named.resource()?;
         host.map_or(Ok(()), |host| hosts::known(&cib, host))?;
@@ -247,7 +257,12 @@ impl Cluster {
     }
 
     /// Bans a resource from `host`, or by default from its current host.
-    pub fn ban(&mut self, resource: &str, host: Option<&str>, options: &MoveOptions) -> Result<Move, Failure> {
+    pub fn ban(
+        &mut self,
+        resource: &str,
+        host: Option<&str>,
+        options: &MoveOptions,
+    ) -> Result<Move, Failure> {
         let planned = self.planned_ban(resource, host, options)?;
         self.make_move(&planned)?;
         Ok(planned)

@@ -12,7 +12,7 @@ use hafen_scheduler::Leftover;
 use serde::Serialize;
 
 use crate::restart::expiring::Halt;
-use crate::{Condition, ClusterSnapshot};
+use crate::{ClusterSnapshot, Condition};
 
 pub use failures::failure_words;
 pub use hosts::{fencing_details, fencing_words};
@@ -29,7 +29,8 @@ pub enum Urgency {
     /// Something stays down, and the cluster does nothing more about it.
     Stuck,
     /// The cluster is recovering by itself.
-    #[serde(rename = "mending")] Recovering,
+    #[serde(rename = "mending")]
+    Recovering,
     /// Nothing is down, but the next failure may cause an outage.
     Risk,
     /// A remnant of a past event.

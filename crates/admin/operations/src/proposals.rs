@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::now;
 use crate::hosts::ends_of;
 use crate::temporary_constraints::Goal;
-use crate::{Cluster, Failure, CleanupScope, HostMode, Switch, MoveOptions, rewriting};
+use crate::{CleanupScope, Cluster, Failure, HostMode, MoveOptions, Switch, rewriting};
 
 /// Limit of proposals that are applied together.
 pub const PROPOSALS_MAXIMUM: usize = 200;
@@ -201,7 +201,9 @@ impl Proposal {
                 let moving = draft.move_to(resource, host, &options)?.moving();
                 return Ok(moving.filter(|_| is_passing).map(Goal::Arrival));
             }
-            Self::Ban { resource, host } => draft.ban(resource, Some(host), &MoveOptions::default()).map(drop),
+            Self::Ban { resource, host } => {
+                draft.ban(resource, Some(host), &MoveOptions::default()).map(drop)
+            }
             Self::Maintain { resource } => draft.switch(&[resource], Switch::Maintain).map(drop),
             Self::EndMaintenance { resource } => draft.switch(&[resource], Switch::EndMaintenance).map(drop),
             Self::Configure { text, replaces } => draft.change(|cib| rewriting::replace(cib, replaces, text)),
@@ -213,9 +215,9 @@ impl Proposal {
             }
             Self::Manage { resource } => draft.switch(&[resource], Switch::Manage).map(drop),
             Self::Unmanage { resource } => draft.switch(&[resource], Switch::Unmanage).map(drop),
-            Self::CleanUp { resource, host } => {
-                draft.forget(Some(resource), &CleanupScope { host: host.clone(), ..CleanupScope::default() }).map(drop)
-            }
+            Self::CleanUp { resource, host } => draft
+                .forget(Some(resource), &CleanupScope { host: host.clone(), ..CleanupScope::default() })
+                .map(drop),
             Self::Online { host } => {
                 let ends = ends_of(&draft.cib(true)?, host);
                 ends.into_iter().try_for_each(|end| draft.set_host_mode(&[host], end))

@@ -11,7 +11,9 @@ pub(crate) mod expiring;
 
 use hafen_scheduler::ResourceStatus;
 
-pub use attended::{RestartObserver, RestartErrorCause, Restart, RollbackOutcome, RestartProgress, StopSetting, RestartError};
+pub use attended::{
+    Restart, RestartError, RestartErrorCause, RestartObserver, RestartProgress, RollbackOutcome, StopSetting,
+};
 
 use crate::{Failure, ResourceLookup};
 

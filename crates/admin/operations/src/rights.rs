@@ -5,7 +5,7 @@ use hafen_cib::acl::roles::{self, AccessRole};
 use hafen_cib::acl::{self, User};
 use hafen_client::ClientError;
 
-use crate::{Consent, ChangePreview, Failure};
+use crate::{ChangePreview, Consent, Failure};
 
 /// Refuses a change that the user's predefined roles do not permit, so that no preview or confirmation comes before the daemon's
 /// refusal. A custom role may hide the ACLs from its user, so then only the daemon can decide.
@@ -82,7 +82,10 @@ mod tests {
 
     #[test]
     fn a_refusal_names_the_object_and_no_path() {
-        assert_eq!(change_preview("primitive a Dummy meta target-role=Stopped").denied_to(&user("ops")), None);
+        assert_eq!(
+            change_preview("primitive a Dummy meta target-role=Stopped").denied_to(&user("ops")),
+            None
+        );
         for (change, words) in [
             ("primitive b Dummy meta target-role=Stopped", "ops may not change b."),
             ("primitive c Dummy", "ops may not create c."),

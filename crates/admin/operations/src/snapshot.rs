@@ -176,29 +176,29 @@ impl ClusterSnapshot {
         match self.machines() {
             (0, _) => None,
             _ if !self.sees_all() => {
-                Some(format!("{} cannot tell how the machines on other hosts are", self.status.host))
+                Some(format!("{} cannot tell how the VMs on other hosts are", self.status.host))
             }
             (_, 0) if unknown == 1 => Some("The state of 1 VM is unknown until it is probed".to_owned()),
             (_, 0) if unknown > 1 => {
                 Some(format!("The state of {unknown} VMs is unknown until they are probed"))
             }
-            (1, 1) if unfenced == 1 => Some(format!("{only} machine is on a lost host, and may still run")),
+            (1, 1) if unfenced == 1 => Some(format!("{only} VM is on a lost host, and may still run")),
             (all, affected) if unfenced > 0 => {
                 let verb = |count| if count == 1 { "is" } else { "are" };
                 let down = Some(affected.saturating_sub(unfenced)).filter(|down| *down > 0);
                 let down = down.map(|down| format!("; {down} {} down", verb(down))).unwrap_or_default();
                 Some(format!(
-                    "{unfenced} of {all} machines {} on a lost host, and may still run{down}",
+                    "{unfenced} of {all} VMs {} on a lost host, and may still run{down}",
                     verb(unfenced)
                 ))
             }
             (_, 0) if paused == 1 => Some("1 VM is paused".to_owned()),
             (_, 0) if paused > 1 => Some(format!("{paused} VMs are paused")),
-            (1, 0) => Some(format!("{only} machine runs")),
-            (1, 1) => Some(format!("{only} machine is down")),
-            (all, 0) => Some(format!("{every}{all} machines run")),
-            (all, 1) => Some(format!("1 of {all} machines is down")),
-            (all, down) => Some(format!("{down} of {all} machines are down")),
+            (1, 0) => Some(format!("{only} VM runs")),
+            (1, 1) => Some(format!("{only} VM is down")),
+            (all, 0) => Some(format!("{every}{all} VMs run")),
+            (all, 1) => Some(format!("1 of {all} VMs is down")),
+            (all, down) => Some(format!("{down} of {all} VMs are down")),
         }
     }
 

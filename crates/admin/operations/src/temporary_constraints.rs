@@ -1,12 +1,12 @@
 //! Temporary constraints of one-time moves and restarts. They are removed when the resource has arrived or stopped.
 
 use hafen_analysis::leaves;
-use hafen_analysis::{MoveRequest, MoveOutcome, settle};
+use hafen_analysis::{MoveOutcome, MoveRequest, settle};
 use hafen_cib::Cib;
 
 use crate::cluster::now;
-use crate::moves::remove;
 use crate::move_preview::reasons;
+use crate::moves::remove;
 use crate::restart::expiring::Halt;
 use crate::{Cluster, Failure};
 

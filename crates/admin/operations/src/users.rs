@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
-use hafen_cib::acl::roles::{self, Grantee, AccessRole};
+use hafen_cib::acl::roles::{self, AccessRole, Grantee};
 
 use crate::{Cluster, Failure, HostRequest};
 
@@ -39,8 +39,9 @@ pub fn without_role<'a>(cib: &Cib, hosts: &'a HostAccounts) -> BTreeSet<&'a str>
 /// replaced, and custom roles stay.
 pub fn grant(cib: &mut Cib, grantee: &Grantee, wanted: &[AccessRole]) {
     let is_scoped = wanted.iter().any(|role| matches!(role, AccessRole::OperatorOf(_)));
-    let stays =
-        |role: &AccessRole| matches!(role, AccessRole::Custom(_)) || is_scoped && matches!(role, AccessRole::OperatorOf(_));
+    let stays = |role: &AccessRole| {
+        matches!(role, AccessRole::Custom(_)) || is_scoped && matches!(role, AccessRole::OperatorOf(_))
+    };
     let kept = roles::granted(cib).remove(grantee).into_iter().flatten().filter(stays);
     // An operator of single VMs also becomes a viewer: a preview needs the whole configuration.
     let all: BTreeSet<AccessRole> =

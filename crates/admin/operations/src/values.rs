@@ -157,7 +157,12 @@ impl<'a> ResourceValue<'a> {
         if found.len() > 1 { found } else { Vec::new() }
     }
 
-    pub(crate) fn set(&self, named: &ResourceLookup, cib: &mut Cib, value: &str) -> Result<ValueChange, Failure> {
+    pub(crate) fn set(
+        &self,
+        named: &ResourceLookup,
+        cib: &mut Cib,
+        value: &str,
+    ) -> Result<ValueChange, Failure> {
         let (mut change, mut owners) = self.owners(named, cib)?;
         if self.with_colocated && self.of == ValueKind::Meta {
             let owner = owners.pop().unwrap_or_default();

@@ -5,6 +5,7 @@ mod change;
 mod create;
 mod delete;
 mod follow;
+mod host_fit;
 mod hosts;
 mod import;
 mod plain;
@@ -12,22 +13,21 @@ mod recheck;
 mod resource;
 mod sizes;
 mod storage;
-mod host_fit;
 
 use hafen_analysis::{Preview, preview};
 use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_fix::{Fix, Objection};
-use hafen_vm_config::{VmAgent, PlainVmDefinition, virtual_machine, virtual_machines};
+use hafen_vm_config::{PlainVmDefinition, VmAgent, virtual_machine, virtual_machines};
 use hafen_vm_definition::VmDefinition;
 
 use crate::cluster::now;
-use crate::hypervisor::{NewFile, HypervisorRequest};
-use crate::{Cluster, ChangePreview, Failure, merged, reconfigured};
+use crate::hypervisor::{HypervisorRequest, NewFile};
+use crate::{ChangePreview, Cluster, Failure, merged, reconfigured};
 
 pub use change::{GUESTS_BUSY, Resize};
-pub use create::{DiskSpec, VmSpec, Storage, VmKind};
+pub use create::{DiskSpec, Storage, VmKind, VmSpec};
 pub(crate) use hosts::Hosts;
 pub use import::Import;
 pub use recheck::VM_TROUBLES;
@@ -170,8 +170,9 @@ impl Cluster {
                 (Waiting::new(format!("{home} to write {}", file.path)), file.path.clone());
             change.hosts.ask(&home, &HypervisorRequest::Make(file)).map(|()| made.push(path))
         });
-        let kept = making
-            .and_then(|()| if made.is_empty() { Ok(()) } else { change.hosts.ask(&home, &HypervisorRequest::Keep) });
+        let kept = making.and_then(|()| {
+            if made.is_empty() { Ok(()) } else { change.hosts.ask(&home, &HypervisorRequest::Keep) }
+        });
         match kept.and_then(|()| self.commit_guests(&change)) {
             Ok(()) => {}
             // The commit may have taken effect, and then the VM needs its disks.

@@ -31,8 +31,12 @@ pub struct GuardSettings {
 }
 
 /// The guard's current settings for all tools in this process.
-static SETTINGS: Mutex<GuardSettings> =
-    Mutex::new(GuardSettings { yes: false, is_forced: false, warns_without_terminal: false, named: Vec::new() });
+static SETTINGS: Mutex<GuardSettings> = Mutex::new(GuardSettings {
+    yes: false,
+    is_forced: false,
+    warns_without_terminal: false,
+    named: Vec::new(),
+});
 
 /// Installs settings for this process until the returned value is dropped.
 #[must_use]
@@ -46,7 +50,12 @@ pub fn install_settings(guard_settings: GuardSettings) -> SettingsScope {
 pub fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_forced: bool) -> SettingsScope {
     let guard_settings = present();
     let named = resources.into_iter().map(str::to_owned).collect();
-    install_settings(GuardSettings { yes: guard_settings.yes || is_forced, is_forced: guard_settings.is_forced || is_forced, named, ..guard_settings })
+    install_settings(GuardSettings {
+        yes: guard_settings.yes || is_forced,
+        is_forced: guard_settings.is_forced || is_forced,
+        named,
+        ..guard_settings
+    })
 }
 
 /// Returns the user who runs this process, with the current group memberships.

@@ -9,11 +9,13 @@ use hafen_analysis::preview;
 use hafen_api::{FailedOperation, FailuresOf};
 use hafen_cib::Cib;
 use hafen_client::Client;
-use hafen_operations::{Cluster, Failure, CleanupScope, ResourceLookup, ClusterSnapshot, MoveOptions, failure_words, forgotten};
+use hafen_operations::{
+    CleanupScope, Cluster, ClusterSnapshot, Failure, MoveOptions, ResourceLookup, failure_words, forgotten,
+};
 use hafen_tui::{Events, Feed};
 
 use super::guard;
-use super::guard::{TerminalConsent, GuardSettings};
+use super::guard::{GuardSettings, TerminalConsent};
 
 pub use hafen_tui::ViewSettings;
 

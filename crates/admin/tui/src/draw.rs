@@ -9,10 +9,10 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Modifier, Style};
 
-use crate::theme;
 use crate::rows::RowText;
 use crate::screen::{Mode, Pane, Screen};
 use crate::text;
+use crate::theme;
 
 /// Minimum size of a usable terminal.
 const COLUMNS_MINIMUM: u16 = 36;

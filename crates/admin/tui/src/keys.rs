@@ -1,11 +1,11 @@
 //! Handles key presses.
 
 use hafen_api::NodeState;
-use hafen_operations::{OfferedAction, Condition};
+use hafen_operations::{Condition, OfferedAction};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
 use crate::rows::{self, Row};
-use crate::screen::{ScreenRequest, Mode, Pane, Screen};
+use crate::screen::{Mode, Pane, Screen, ScreenRequest};
 
 /// Limit of a filter's length, in characters.
 const FILTER_MAXIMUM: usize = 64;
@@ -235,7 +235,13 @@ impl Screen {
         }
     }
 
-    fn hosts_key(&mut self, code: KeyCode, resource: String, hosts: Vec<String>, at: usize) -> Option<ScreenRequest> {
+    fn hosts_key(
+        &mut self,
+        code: KeyCode,
+        resource: String,
+        hosts: Vec<String>,
+        at: usize,
+    ) -> Option<ScreenRequest> {
         if let Some(stride) = stride(code, self.page.get()) {
             let at = gone(at, stride, hosts.len());
             self.mode = Mode::Hosts { resource, hosts, at };
@@ -257,7 +263,12 @@ impl Screen {
         }
     }
 
-    fn confirm_key(&mut self, code: KeyCode, act: OfferedAction, lines: Vec<String>) -> Option<ScreenRequest> {
+    fn confirm_key(
+        &mut self,
+        code: KeyCode,
+        act: OfferedAction,
+        lines: Vec<String>,
+    ) -> Option<ScreenRequest> {
         if let Some(stride) = stride(code, self.page.get()) {
             self.top.set(self.top.get().saturating_add_signed(stride));
             self.mode = Mode::Confirm { act, lines };

@@ -7,14 +7,14 @@ mod draw;
 mod entries;
 mod feed;
 mod keys;
-mod theme;
 mod rows;
 #[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 mod run;
 mod screen;
 mod text;
+mod theme;
 
 pub use draw::draw;
 pub use feed::{Events, Feed};
 pub use run::run;
-pub use screen::{ScreenReply, ScreenRequest, Screen, ViewSettings};
+pub use screen::{Screen, ScreenReply, ScreenRequest, ViewSettings};

@@ -1,7 +1,7 @@
 //! Flattens the resource tree into rows. A row's text is formatted only when it is drawn.
 
 use hafen_api::ResourceState;
-use hafen_operations::{Condition, ClusterSnapshot, condition_of_host, failure_words, host_state_label};
+use hafen_operations::{ClusterSnapshot, Condition, condition_of_host, failure_words, host_state_label};
 use hafen_scheduler::ResourceStatus;
 
 use crate::screen::ViewSettings;
@@ -140,7 +140,14 @@ fn matching(snapshot: &ClusterSnapshot, view: &ViewSettings) -> Vec<bool> {
 }
 
 impl Rows {
-    fn tree(&mut self, snapshot: &ClusterSnapshot, view: &ViewSettings, matches: &[bool], at: usize, depth: usize) {
+    fn tree(
+        &mut self,
+        snapshot: &ClusterSnapshot,
+        view: &ViewSettings,
+        matches: &[bool],
+        at: usize,
+        depth: usize,
+    ) {
         let Some((resource, look)) = snapshot.resource(at) else { return };
         if !matches.get(at).copied().unwrap_or(false) {
             return;
@@ -193,8 +200,9 @@ impl Rows {
         }
         let all = nowhere.len();
         let shown_all = view.with_idle || !view.filter.is_empty();
-        nowhere
-            .retain(|&at| shown_all || snapshot.resource(at).is_some_and(|(_, look)| look != Condition::Idle));
+        nowhere.retain(|&at| {
+            shown_all || snapshot.resource(at).is_some_and(|(_, look)| look != Condition::Idle)
+        });
         self.hidden = all - nowhere.len();
         nowhere.retain(|&at| is_in(at));
         if !nowhere.is_empty() {

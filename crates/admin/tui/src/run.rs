@@ -8,12 +8,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::Event;
-use hafen_operations::{OfferedAction, ClusterSnapshot};
+use hafen_operations::{ClusterSnapshot, OfferedAction};
 use ratatui::crossterm::event::{self, Event as Input};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::feed::{Events, Feed};
-use crate::screen::{ScreenReply, ScreenRequest, Screen};
+use crate::screen::{Screen, ScreenReply, ScreenRequest};
 use crate::{ViewSettings, draw};
 
 /// Time to wait for a key before checking for messages.
@@ -205,7 +205,12 @@ impl Poller {
     }
 
     /// Handles requests until the next snapshot is due.
-    fn rest(&mut self, orders: &Receiver<PollCommand>, not_before: Instant, latest: Instant) -> Result<(), ()> {
+    fn rest(
+        &mut self,
+        orders: &Receiver<PollCommand>,
+        not_before: Instant,
+        latest: Instant,
+    ) -> Result<(), ()> {
         let mut due = latest;
         loop {
             let left = due.max(not_before).saturating_duration_since(Instant::now());

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_api::Event;
-use hafen_operations::{OfferedAction, Condition, ClusterSnapshot, Problem, problems};
+use hafen_operations::{ClusterSnapshot, Condition, OfferedAction, Problem, problems};
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 

@@ -60,7 +60,8 @@ impl Installed {
     /// run.
     pub fn ask(&self, agent: &str) {
         let mut known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
-        let asked = known.requests.values().filter(|request| matches!(request, MetadataRequest::Pending)).count();
+        let asked =
+            known.requests.values().filter(|request| matches!(request, MetadataRequest::Pending)).count();
         if known.requests.contains_key(agent) || asked >= ASKED_AT_ONCE_MAXIMUM {
             return;
         }
@@ -70,7 +71,9 @@ impl Installed {
         let (shared, agent) = (Arc::clone(&self.0), agent.to_owned());
         std::thread::spawn(move || {
             let metadata = block_on(Agents::default().describe(&name)).ok().and_then(Result::ok);
-            shared.learn(|known| _ = known.requests.insert(agent, MetadataRequest::Known(metadata.map(Arc::new))));
+            shared.learn(|known| {
+                _ = known.requests.insert(agent, MetadataRequest::Known(metadata.map(Arc::new)))
+            });
         });
     }
 }

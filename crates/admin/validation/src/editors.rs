@@ -30,7 +30,8 @@ pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
             asked.map_err(|_| format!("{agent} cannot be asked now"))?.map_err(|error| error.to_string())?
         }
     };
-    let text = if agent.class == AgentClass::Stonith { fence_metadata::rewrite_like_fencer(&text) } else { text };
+    let text =
+        if agent.class == AgentClass::Stonith { fence_metadata::rewrite_like_fencer(&text) } else { text };
     AgentMetadata::parse(&text).map_err(|error| format!("the metadata of {agent} cannot be read: {error}"))
 }
 
@@ -41,12 +42,11 @@ pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
         (Findings::with_force_hint(before, after, "apply it despite this error"), wrong_values(before));
     let wrong = wrong_values(after).into_iter().filter(|value| !known.contains(value));
     let known = of_devices(before);
-    let warnings = found
-        .warnings
-        .into_iter()
-        .chain(of_devices(after).into_iter().filter(|text| !known.contains(text)));
+    let warnings =
+        found.warnings.into_iter().chain(of_devices(after).into_iter().filter(|text| !known.contains(text)));
     // Harm to VMs is an error here. The crm shell only warns of it, since scripts may rely on that.
-    let errors: Vec<String> = wrong.chain(found.schema_violations).chain(found.errors).chain(harm(before, after)).collect();
+    let errors: Vec<String> =
+        wrong.chain(found.schema_violations).chain(found.errors).chain(harm(before, after)).collect();
     let warnings: BTreeSet<String> =
         warnings.filter(|text| errors.iter().all(|error| !text.starts_with(error.as_str()))).collect();
     (errors, warnings.into_iter().collect())

@@ -2,8 +2,8 @@
 
 mod agents;
 mod constraints;
-pub(crate) mod vms;
 pub(crate) mod values;
+pub(crate) mod vms;
 
 use std::collections::BTreeSet;
 
@@ -41,10 +41,17 @@ impl Findings {
         let mut new = checks::check_writing(after);
         new.retain(|finding| !known.contains(&text(finding)));
         found.warnings.extend(new.iter().map(text));
-        let pairs = new.iter().filter_map(|finding| after.document().by_id(&finding.id)).filter(|element| element.name() == "nvpair");
+        let pairs = new
+            .iter()
+            .filter_map(|finding| after.document().by_id(&finding.id))
+            .filter(|element| element.name() == "nvpair");
         found.meta_attributes(before, after, pairs.filter_map(|pair| pair.attribute("name")).collect());
         found.misspelt_operations(before, after);
-        let unreadable = |cib: &Cib| Self { errors: values::errors(cib), warnings: values::warnings(cib), ..Self::default() };
+        let unreadable = |cib: &Cib| Self {
+            errors: values::errors(cib),
+            warnings: values::warnings(cib),
+            ..Self::default()
+        };
         found.extend_with_new(unreadable(after), &unreadable(before));
         found.warnings.extend(constraints::warnings(before, after));
         found.warnings.extend(vms::harm(before, after));
@@ -73,7 +80,9 @@ impl Findings {
 
     /// Adds the findings that are not in `known`.
     fn extend_with_new(&mut self, found: Self, known: &Self) {
-        self.schema_violations.extend(found.schema_violations.into_iter().filter(|line| !known.schema_violations.contains(line)));
+        self.schema_violations.extend(
+            found.schema_violations.into_iter().filter(|line| !known.schema_violations.contains(line)),
+        );
         self.errors.extend(found.errors.into_iter().filter(|line| !known.errors.contains(line)));
         self.warnings.extend(found.warnings.into_iter().filter(|line| !known.warnings.contains(line)));
     }
@@ -114,9 +123,8 @@ impl Findings {
             if let Some(near) =
                 hafen_crm_language::nearest(name, OPERATION_OPTIONS.iter().map(|option| option.name))
             {
-                self.warnings.push(format!(
-                    "{id}: `{name}` goes to the agent as a parameter: did you mean `{near}`?"
-                ));
+                self.warnings
+                    .push(format!("{id}: `{name}` goes to the agent as a parameter: did you mean `{near}`?"));
             }
         }
     }

@@ -78,6 +78,9 @@ pub fn check_document(document: Document) -> VerifyReport {
     }
     report.invalid = !report.conforms || !report.complaints.is_empty();
     report.found = checks::check(&cib).iter().map(|finding| finding.to_string()).collect();
-    report.found.extend(Findings { errors: values::errors(&cib), warnings: values::warnings(&cib), ..Findings::default() }.lines());
+    report.found.extend(
+        Findings { errors: values::errors(&cib), warnings: values::warnings(&cib), ..Findings::default() }
+            .lines(),
+    );
     report
 }

@@ -11,7 +11,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::guard::{AuthReply, Handover, AuthRequest, Verdict};
+use crate::guard::{AuthReply, AuthRequest, Handover, Verdict};
 use crate::locked;
 
 /// Limit of concurrent password checks.

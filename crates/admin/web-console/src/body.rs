@@ -58,5 +58,6 @@ pub(crate) async fn read_to_the_end(request: Request, next: Next) -> Response {
         return next.run(request).await;
     }
     let deadline = Box::pin(tokio::time::sleep(TIMEOUT));
-    next.run(request.map(|body| Body::from_stream(DrainedBody(Some(body.into_data_stream()), deadline)))).await
+    next.run(request.map(|body| Body::from_stream(DrainedBody(Some(body.into_data_stream()), deadline))))
+        .await
 }

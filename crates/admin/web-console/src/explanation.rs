@@ -1,7 +1,7 @@
 //! Explains a resource's placement for the UI: the score on each host, and the conditions that would change the result, with
 //! proposals to meet them.
 
-use hafen_analysis::explain::{Counterfactual, Hypothesis, PrimitiveExplanation, HostScore, explain};
+use hafen_analysis::explain::{Counterfactual, HostScore, Hypothesis, PrimitiveExplanation, explain};
 use hafen_cib::Cib;
 use hafen_operations::{Cluster, Failure, Proposal};
 use hafen_scheduler::{ScoreChange, score};

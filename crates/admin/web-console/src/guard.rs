@@ -16,7 +16,7 @@ use hafen_system::accounts;
 use serde::{Deserialize, Serialize};
 
 use crate::logins::Logins;
-use crate::{ConsoleError, PORT, ConsoleSettings, locked};
+use crate::{ConsoleError, ConsoleSettings, PORT, locked};
 
 /// The group whose members may log in.
 pub(crate) const GROUP: &str = accounts::GROUP;
@@ -102,7 +102,11 @@ impl Handover {
 
 /// Starts the server, unprivileged if there is an account for that, and serves its requests until it exits. `arguments` make this
 /// program run as the server, and `check` as the helper that checks one password.
-pub fn guard(settings: &ConsoleSettings, arguments: &[&str], check: &[&str]) -> Result<ExitStatus, ConsoleError> {
+pub fn guard(
+    settings: &ConsoleSettings,
+    arguments: &[&str],
+    check: &[&str],
+) -> Result<ExitStatus, ConsoleError> {
     if !has_administrator() {
         tracing::warn!("nobody is in the group {GROUP}: `usermod -aG {GROUP} NAME` lets somebody log in");
         let closed = Handover::of(settings, false)?;

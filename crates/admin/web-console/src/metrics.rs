@@ -13,7 +13,7 @@ use hafen_api::{NodeState, ResourceState, StatusReport};
 use tokio::sync::Mutex;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::server::Console;
 
 /// Timeout for the daemon. It is short, because Prometheus scrapes again soon.

@@ -52,7 +52,8 @@ impl Console {
 
     /// Sleeps, then removes the constraints that are done. Returns whether any are left.
     fn look_after_moves(&self) -> bool {
-        let is_urgent = self.moves().all().values().any(|(.., own)| own.iter().any(TemporaryConstraint::is_restart));
+        let is_urgent =
+            self.moves().all().values().any(|(.., own)| own.iter().any(TemporaryConstraint::is_restart));
         std::thread::sleep(if is_urgent { RESTART_LOOK_INTERVAL } else { LOOK_INTERVAL });
         let users: Vec<User> = self.moves().all().values().map(|(user, ..)| user.clone()).collect();
         for user in users {

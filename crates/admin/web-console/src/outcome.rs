@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use hafen_analysis::ConsequenceKind;
-use hafen_analysis::{Consequence, Blocker, UnplacedResource};
+use hafen_analysis::{Blocker, Consequence, UnplacedResource};
 use hafen_cib::old_names;
 use hafen_cib::views::ResourceKind;
 use hafen_operations::{ChangePreview, Proposal};
@@ -101,7 +101,9 @@ impl Outcome {
         }));
         lines.extend(preview.gaps.iter().map(|gap| reason_line(Kind::Unprotected, "", gap.to_string())));
         lines.extend(preview.warnings.iter().map(|warning| reason_line(Kind::Warning, "", warning.clone())));
-        lines.extend(change_preview.caveats(proposals).into_iter().map(|text| reason_line(Kind::Warning, "", text)));
+        lines.extend(
+            change_preview.caveats(proposals).into_iter().map(|text| reason_line(Kind::Warning, "", text)),
+        );
         if preview.is_last_host {
             let text = "no host is left that may run resources".to_owned();
             lines.push(reason_line(Kind::Unprotected, "", text));
@@ -126,7 +128,8 @@ impl Outcome {
         let stopped = preview.consequences.iter().filter(counts).count();
         let seen = fingerprint(&(&lines, &errors));
         let version = change_preview.before.version().to_string();
-        let changes = proposals.iter().map(|one| ChangeDescription { words: one.words(), command: one.command() });
+        let changes =
+            proposals.iter().map(|one| ChangeDescription { words: one.words(), command: one.command() });
         Self {
             changes: changes.collect(),
             lines,
@@ -261,7 +264,8 @@ mod tests {
         };
         let reasons = vec![hindrance("host1", "the host is in standby"), hindrance("host2", "too small")];
         let idle = vec![UnplacedResource { resource: "vm1".into(), from: vec!["host1".into()], reasons }];
-        let stop = Consequence { to: None, ..consequence(ConsequenceKind::Resource(Verb::Stop), "vm1", true) };
+        let stop =
+            Consequence { to: None, ..consequence(ConsequenceKind::Resource(Verb::Stop), "vm1", true) };
         let preview = Preview { consequences: vec![stop], idle, ..Preview::default() };
         let outcome = Outcome::of(&ChangePreview { preview, ..ChangePreview::default() }, &[]);
         let texts: Vec<_> = outcome.lines.iter().map(|line| (line.kind, line.reason.as_deref())).collect();

@@ -23,11 +23,11 @@ use tokio_rustls::TlsAcceptor;
 use tower_http::compression::CompressionLayer;
 
 use crate::access::{User, same_origin};
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::attempts::Attempts;
+use crate::authenticator::Authenticator;
 use crate::body::read_to_the_end;
 use crate::connections::accept;
-use crate::authenticator::Authenticator;
 use crate::guard::Handover;
 use crate::jobs::Jobs;
 use crate::live::Live;
@@ -81,7 +81,11 @@ pub(crate) struct Console {
 }
 
 impl Console {
-    fn new(settings: ConsoleSettings, authenticator: Authenticator, fingerprint: Option<String>) -> Arc<Self> {
+    fn new(
+        settings: ConsoleSettings,
+        authenticator: Authenticator,
+        fingerprint: Option<String>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             live: Live::new(Arc::clone(&settings.connect)),
             connect: settings.connect,
@@ -196,7 +200,11 @@ impl Console {
         act: impl FnOnce(&Self) -> Result<T, ApiError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let busy = || {
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Busy, "The console is busy: try again")
+            ApiError::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                RefusalCode::Busy,
+                "The console is busy: try again",
+            )
         };
         let place = async {
             let share = self.work_shares.of_user(&user.name).acquire_owned().await.ok()?;
@@ -269,7 +277,12 @@ impl Server {
             let tls = certificate.map(|(certificate, key)| acceptor(certificate, key)).transpose()?;
             let (acceptor, fingerprint) = tls.unzip();
             let (listener, address) = listen(handover.listen).await?;
-            Ok::<_, ConsoleError>((listener, acceptor, Console::new(settings, authenticator, fingerprint), address))
+            Ok::<_, ConsoleError>((
+                listener,
+                acceptor,
+                Console::new(settings, authenticator, fingerprint),
+                address,
+            ))
         })?;
         Ok(Self { runtime, listener, acceptor, console, address })
     }

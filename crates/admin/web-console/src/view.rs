@@ -7,7 +7,9 @@ use hafen_analysis::{ForecastOutcome, forecast};
 use hafen_api::{Advice, Event, FenceOutcome, NodeState};
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_operations::{OfferedAction, Condition, ClusterSnapshot, Problem, Proposal, Urgency, condition_of_host, problems};
+use hafen_operations::{
+    ClusterSnapshot, Condition, OfferedAction, Problem, Proposal, Urgency, condition_of_host, problems,
+};
 use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::virtual_machines;
 use serde::Serialize;
@@ -267,7 +269,12 @@ fn needed<T: std::str::FromStr>(cib: &Cib, resource: &str, names: &[&str]) -> Op
     needs.into_iter().find(|(name, _)| names.contains(name))?.1.parse().ok()
 }
 
-fn resource(snapshot: &ClusterSnapshot, place: usize, found: &ResourceStatus, condition: State) -> ResourceView {
+fn resource(
+    snapshot: &ClusterSnapshot,
+    place: usize,
+    found: &ResourceStatus,
+    condition: State,
+) -> ResourceView {
     let above = |one: &&ResourceStatus| one.parent.and_then(|at| snapshot.resources.get(at));
     let depth = std::iter::successors(Some(found), above).count() - 1;
     let kind = match found {
@@ -300,7 +307,9 @@ fn next_hosts(snapshot: &ClusterSnapshot, cib: &Cib) -> BTreeMap<String, String>
     }
     let found = forecast(cib, snapshot.seen_at, &lost).resources.into_iter();
     let starts = found.filter_map(|found| match found.fate {
-        ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => Some((found.resource, host)),
+        ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => {
+            Some((found.resource, host))
+        }
         _ => None,
     });
     starts.collect()
@@ -341,7 +350,9 @@ fn rows(
     // Omit unreachable hosts: the quorum row lists them, and they may be healthy.
     let is_unseen = |one: &Problem| {
         let host = snapshot.status.hosts.iter().find(|host| Some(&host.name) == one.host.as_ref());
-        !snapshot.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == NodeState::Offline)
+        !snapshot.sees_all()
+            && one.kind == "host"
+            && host.is_some_and(|host| host.state == NodeState::Offline)
     };
     let all = problems(snapshot, moment).into_iter().filter(|one| !is_unseen(one));
     let has_meatware =
@@ -413,8 +424,12 @@ fn last_fencing(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> O
 fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
     let (mut proposal, mut acknowledges) = (None, None);
     match found.act {
-        Some(OfferedAction::Move { resource, host }) => proposal = Some(Proposal::Move { resource, host, until: None }),
-        Some(OfferedAction::CleanUp { resource }) => proposal = Some(Proposal::CleanUp { resource, host: None }),
+        Some(OfferedAction::Move { resource, host }) => {
+            proposal = Some(Proposal::Move { resource, host, until: None })
+        }
+        Some(OfferedAction::CleanUp { resource }) => {
+            proposal = Some(Proposal::CleanUp { resource, host: None })
+        }
         Some(OfferedAction::Acknowledge { .. }) => acknowledges = Some("alarms"),
         Some(OfferedAction::ForgetFencings { .. }) => acknowledges = Some("fencings"),
         None if ["move", "restart"].contains(&found.kind) => {

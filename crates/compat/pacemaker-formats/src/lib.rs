@@ -15,7 +15,7 @@ mod xml;
 pub use graph::graph_xml;
 pub use leftovers::leftovers_section;
 pub use scores::score_text;
-pub use status::{AgentCall, ResourceQuery, MonitorView, Sections, QueryOutput};
+pub use status::{AgentCall, MonitorView, QueryOutput, ResourceQuery, Sections};
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use hafen_scheduler::cluster::{ResourceChange, Cluster, NodeChange, Role};
+use hafen_scheduler::cluster::{Cluster, NodeChange, ResourceChange, Role};
 
 use crate::Format;
 use crate::xml::XmlWriter;

@@ -9,7 +9,7 @@ use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure, TransientChange};
 use regex_lite::Regex;
 
-use super::options::{ParsedArgs, Operand, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
 const SPEC: CommandSpec = CommandSpec {

@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Document, FEATURE_SET, SCHEMA, Version};
 use hafen_operations::{conforms, would_start_twice};
 use hafen_terminal::guard;
 
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 pub(super) use operations::as_pacemaker_applies;

@@ -4,11 +4,11 @@ use std::process::ExitCode;
 
 use hafen_cib::PairIds;
 use hafen_cib::xml::escaped_value;
-use hafen_operations::{Attribute, Failure, AttributeOwner, Scope};
+use hafen_operations::{Attribute, AttributeOwner, Failure, Scope};
 use regex_lite::Regex;
 
 use super::option_lists::{CLUSTER_LIST, list};
-use super::options::{ParsedArgs, Operand, OptionSpec, SCORE, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, SCORE, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 use super::{attrd_updater, crm_node};
@@ -197,7 +197,11 @@ pub(super) fn perform_and_print(wanted: &AttributeSelector<'_>, action: Attribut
 }
 
 /// Shows, sets or deletes attributes.
-pub(super) fn perform(wanted: &AttributeSelector<'_>, action: AttributeAction<'_>, source: &mut Source) -> Result<Printed, Failed> {
+pub(super) fn perform(
+    wanted: &AttributeSelector<'_>,
+    action: AttributeAction<'_>,
+    source: &mut Source,
+) -> Result<Printed, Failed> {
     let holder = holder(wanted, source)?;
     match action {
         AttributeAction::Show => query(wanted, &holder, source),
@@ -238,7 +242,11 @@ fn holder(wanted: &AttributeSelector<'_>, source: &mut Source) -> Result<Attribu
 
 /// Returns the matching attributes. Transient ones come from the daemon, as last set, if there is one. All others come from the
 /// CIB.
-fn found(wanted: &AttributeSelector<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
+fn found(
+    wanted: &AttributeSelector<'_>,
+    holder: &AttributeOwner,
+    source: &mut Source,
+) -> Result<Vec<Attribute>, Failed> {
     let mut found = match (wanted.scope, &holder.host, source.daemon()) {
         (Scope::Transient, Some(host), Some(client)) => {
             let reports = attrd_updater::values(client, wanted.name)?;
@@ -257,12 +265,19 @@ fn set_in_passing(name: String, value: String) -> Attribute {
 }
 
 /// Returns the matching attributes, for another tool.
-pub(super) fn attributes(wanted: &AttributeSelector<'_>, source: &mut Source) -> Result<Vec<Attribute>, Failed> {
+pub(super) fn attributes(
+    wanted: &AttributeSelector<'_>,
+    source: &mut Source,
+) -> Result<Vec<Attribute>, Failed> {
     let holder = holder(wanted, source)?;
     found(wanted, &holder, source)
 }
 
-fn query(wanted: &AttributeSelector<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
+fn query(
+    wanted: &AttributeSelector<'_>,
+    holder: &AttributeOwner,
+    source: &mut Source,
+) -> Result<Printed, Failed> {
     let mut found = found(wanted, holder, source)?;
     if let (true, Some(name), Some(value)) = (found.is_empty(), wanted.name, wanted.default) {
         found.push(set_in_passing(name.to_owned(), value.to_owned()));
@@ -328,7 +343,12 @@ fn failed(holder: &AttributeOwner, failure: Failure) -> Failed {
     }
 }
 
-fn update(wanted: &AttributeSelector<'_>, value: &str, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
+fn update(
+    wanted: &AttributeSelector<'_>,
+    value: &str,
+    holder: &AttributeOwner,
+    source: &mut Source,
+) -> Result<Printed, Failed> {
     for name in names(wanted, holder, source, "update")? {
         match source.cluster(SPEC.name).set_attribute(holder, wanted.ids, &name, value) {
             Ok(()) => {}
@@ -356,7 +376,11 @@ fn update(wanted: &AttributeSelector<'_>, value: &str, holder: &AttributeOwner, 
     Ok(Printed::default())
 }
 
-fn delete(wanted: &AttributeSelector<'_>, holder: &AttributeOwner, source: &mut Source) -> Result<Printed, Failed> {
+fn delete(
+    wanted: &AttributeSelector<'_>,
+    holder: &AttributeOwner,
+    source: &mut Source,
+) -> Result<Printed, Failed> {
     let mut printed = Printed::default();
     let scope = wanted.scope.section();
     let what = if holder.host.is_some() { "attribute" } else { "option" };

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_cib::{Cib, Document, NodeId, PatchError, Patchset, Version};
 
 use super::cibadmin::{as_pacemaker_applies, elements};
-use super::options::{ParsedArgs, CommandSpec, flag, valued};
+use super::options::{CommandSpec, ParsedArgs, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
 const SPEC: CommandSpec = CommandSpec {

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use hafen_cib::xml::escaped_value;
 
-use super::options::{ParsedArgs, CommandSpec, flag};
+use super::options::{CommandSpec, ParsedArgs, flag};
 use super::output::{self, Failed, Printed};
 use codes::{Code, EXIT_CODES, LEGACY_CODES, RETURN_CODES, SYSTEM_ERRORS};
 

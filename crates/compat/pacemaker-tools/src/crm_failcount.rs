@@ -8,7 +8,7 @@ use hafen_operations::Scope;
 use regex_lite::Regex;
 
 use super::crm_attribute::{self, AttributeSelector};
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 
@@ -96,7 +96,12 @@ pub(super) fn count(
     let rest = if operation.is_some() { "" } else { "#.+_[0-9]+" };
     let pattern = Regex::new(&format!("^{name}{rest}$"));
     let pattern = pattern.map_err(|error| Failed::new(CrmExit::Software, error.to_string()))?;
-    let wanted = AttributeSelector { host, name: None, pattern: Some(pattern), ..AttributeSelector::new(Scope::Transient, "") };
+    let wanted = AttributeSelector {
+        host,
+        name: None,
+        pattern: Some(pattern),
+        ..AttributeSelector::new(Scope::Transient, "")
+    };
     let found = crm_attribute::attributes(&wanted, source).map_err(Failed::of_crm_attribute)?;
     let counts = found.iter().filter_map(|count| Score::parse(&count.value));
     Ok(counts.fold(Score::new(0), |sum, count| sum + count))

@@ -17,7 +17,7 @@ use hafen_terminal::screen;
 use hafen_tui::ViewSettings;
 
 use super::crm_node::own_host;
-use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, OUTPUT_AS, OUTPUT_TO, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{self, SelectedCib, Source};
 use super::stonith_admin::history;

@@ -9,7 +9,7 @@ use hafen_operations::Cluster;
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
 
-use super::options::{ParsedArgs, Operand, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
 const SPEC: CommandSpec = CommandSpec {

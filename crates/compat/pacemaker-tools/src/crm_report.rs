@@ -12,7 +12,7 @@ use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use regex_lite::Regex;
 
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use collect::{File, Span};
 use mask::Masks;

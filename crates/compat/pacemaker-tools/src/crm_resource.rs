@@ -19,7 +19,7 @@ use hafen_scheduler::{Options, resource_statuses_with};
 use hafen_terminal::guard;
 
 use super::option_lists;
-use super::options::{ParsedArgs, OUTPUT_AS, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, OUTPUT_AS, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 use agent_calls::{Call, Task};

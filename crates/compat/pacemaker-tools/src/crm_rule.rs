@@ -7,7 +7,7 @@ use hafen_cib::{Cib, Document, Element};
 use hafen_scheduler::date;
 use hafen_scheduler::rule_date::{DatePosition, date_position};
 
-use super::options::{ParsedArgs, CommandSpec, flag, valued};
+use super::options::{CommandSpec, ParsedArgs, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 

@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode};
 use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_cib::{Cib, Document, Element, FEATURE_SET, Patchset, SCHEMA};
 
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, valued};
 use super::output::{self, CibError, CrmExit, Failed, Printed};
 use super::source::{self, Source};
 use super::{cibadmin, crm_diff};

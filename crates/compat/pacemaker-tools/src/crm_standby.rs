@@ -6,7 +6,7 @@ use hafen_cib::PairIds;
 use hafen_operations::Scope;
 
 use super::crm_attribute::{self, AttributeAction, AttributeSelector};
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 
@@ -64,9 +64,10 @@ fn act(given: &ParsedArgs) -> Result<Printed, Failed> {
         (Some('D'), Some(scope)) => perform(&wanted(scope), AttributeAction::Delete),
         (_, Some(scope)) => perform(&wanted(scope), AttributeAction::Show),
         (_, None) => match perform(&wanted(Scope::Host), AttributeAction::Show) {
-            Err(failed) if crm_attribute::is_unset(&failed) => {
-                perform(&AttributeSelector { default: Some("off"), ..wanted(Scope::Transient) }, AttributeAction::Show)
-            }
+            Err(failed) if crm_attribute::is_unset(&failed) => perform(
+                &AttributeSelector { default: Some("off"), ..wanted(Scope::Transient) },
+                AttributeAction::Show,
+            ),
             outcome => outcome,
         },
     }

@@ -8,7 +8,7 @@ use hafen_cib::xml::escaped_value;
 use hafen_cib::xml::{Element, NodeId};
 use hafen_scheduler::hash_order;
 
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::Source;
 

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_cib::Document;
 use hafen_validation::verify::{Complaint, check_document};
 
-use super::options::{ParsedArgs, OUTPUT_AS, CommandSpec, flag, valued};
+use super::options::{CommandSpec, OUTPUT_AS, ParsedArgs, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{Source, not_opened};
 

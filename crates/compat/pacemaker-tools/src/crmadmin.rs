@@ -9,17 +9,12 @@ use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, Element};
 use hafen_client::Client;
 
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, valued};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 use super::source::{self, Source};
 
 const OPTIONS: &[OptionSpec] = &[
-    valued(
-        'S',
-        "status",
-        "NODE",
-        "The state of that host's controller: S_IDLE when nothing is left to do",
-    ),
+    valued('S', "status", "NODE", "The state of that host's controller: S_IDLE when nothing is left to do"),
     flag('P', "pacemakerd", "Whether the cluster's daemon runs on this host"),
     flag('D', "dc_lookup", "The host that coordinates"),
     OptionSpec {

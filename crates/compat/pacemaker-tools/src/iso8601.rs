@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 
 use hafen_cib::xml::escaped_value;
-use hafen_scheduler::date::{self, Fields, Seconds, CalendarSpan};
+use hafen_scheduler::date::{self, CalendarSpan, Fields, Seconds};
 
-use super::options::{ParsedArgs, CommandSpec, flag, valued};
+use super::options::{CommandSpec, ParsedArgs, flag, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
 const SPEC: CommandSpec = CommandSpec {

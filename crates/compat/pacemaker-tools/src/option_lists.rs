@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use hafen_cib::catalogue::{CLUSTER, Daemon, OptionMetadata, FENCING, PRIMITIVE};
+use hafen_cib::catalogue::{CLUSTER, Daemon, FENCING, OptionMetadata, PRIMITIVE};
 use hafen_cib::xml::escaped_value;
 
 use super::output::{CrmExit, Printed, VERSION};

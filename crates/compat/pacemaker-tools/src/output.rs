@@ -13,7 +13,7 @@ use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, report_waits};
 use hafen_operations::{Failure, read_plain};
 
-use super::options::{ParsedArgs, OUTPUT_AS, OUTPUT_TO, CommandSpec};
+use super::options::{CommandSpec, OUTPUT_AS, OUTPUT_TO, ParsedArgs};
 
 /// File name that means standard input.
 pub(super) const STANDARD_INPUT: &str = "-";

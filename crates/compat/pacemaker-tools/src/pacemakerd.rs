@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use hafen_operations::Cluster;
 
-use super::options::{ParsedArgs, Operand, OptionSpec, CommandSpec, flag, old};
+use super::options::{CommandSpec, Operand, OptionSpec, ParsedArgs, flag, old};
 use super::output::{self, CrmExit, Failed, Printed, VERSION};
 
 const OPTIONS: &[OptionSpec] = &[

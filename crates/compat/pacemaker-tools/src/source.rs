@@ -12,7 +12,7 @@ use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
 use hafen_client::{Client, ClientError};
-use hafen_operations::{Cluster, Failure, ChangeError, read_text, valid_cib};
+use hafen_operations::{ChangeError, Cluster, Failure, read_text, valid_cib};
 use hafen_scheduler::Options;
 use hafen_terminal::guard;
 

@@ -14,7 +14,7 @@ use hafen_operations::{Cluster, Failure, Fence};
 use hafen_terminal::guard;
 use hafen_validation::fence_metadata;
 
-use super::options::{ParsedArgs, OUTPUT_AS, Operand, OptionSpec, CommandSpec, TOLERANCE, flag, old, valued};
+use super::options::{CommandSpec, OUTPUT_AS, Operand, OptionSpec, ParsedArgs, TOLERANCE, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};
 
 const OPTIONS: &[OptionSpec] = &[

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 
 use hafen_cib::{Cib, Element};
 use hafen_client::Client;
-use hafen_membership::pending::{SetupCommand, Pending, put_store_aside};
+use hafen_membership::pending::{Pending, SetupCommand, put_store_aside};
 use hafen_membership::state::interrupted;
 use hafen_membership::switch_over_state::{
     SAVED_CIB, TIMEOUT, UNFINISHED, in_maintenance, is_unfinished, must_have_begun, parse, saved_cib,
@@ -24,7 +24,7 @@ use hafen_membership::{Membership, init, join, leave, start};
 use hafen_peer::pki::{Authority, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
 use hafen_peer::token::{LIFETIME_SECONDS_DEFAULT, Token};
-use hafen_peer::{PeerAddress, Credentials, PeerClient};
+use hafen_peer::{Credentials, PeerAddress, PeerClient};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::network::resolve;
 use hafen_system::services::Service;

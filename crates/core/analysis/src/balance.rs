@@ -86,7 +86,12 @@ fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, ProposedMove)> {
             found.push((
                 -gain,
                 may,
-                ProposedMove { resource: known.id.clone(), from: from.host.clone(), to: to.host.clone(), reason },
+                ProposedMove {
+                    resource: known.id.clone(),
+                    from: from.host.clone(),
+                    to: to.host.clone(),
+                    reason,
+                },
             ));
         }
     }

@@ -181,7 +181,12 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
 
 /// Returns the time that the connection's monitor needs to detect an unresponsive node. For a guest node, also returns the time
 /// to stop its VM or container.
-fn unanswered(cib: &Cib, now: u64, name: &str, gaps: &mut Vec<String>) -> Option<(Vec<RecoveryStep>, Option<RecoveryStep>)> {
+fn unanswered(
+    cib: &Cib,
+    now: u64,
+    name: &str,
+    gaps: &mut Vec<String>,
+) -> Option<(Vec<RecoveryStep>, Option<RecoveryStep>)> {
     let mut cluster = ClusterView::unpack(cib, i64::try_from(now).ok()?, Options::default());
     let node = cluster.node_by_name(name)?;
     let connection = cluster.node(node).link.connection?;
@@ -388,7 +393,11 @@ fn step(
 }
 
 /// Returns the longest chain of steps that ends with each start or promotion, by action ID.
-fn longest_chains(plan: &Plan, begin: &RecoveryPath, step: impl Fn(&Action) -> Vec<RecoveryStep>) -> BTreeMap<u32, RecoveryPath> {
+fn longest_chains(
+    plan: &Plan,
+    begin: &RecoveryPath,
+    step: impl Fn(&Action) -> Vec<RecoveryStep>,
+) -> BTreeMap<u32, RecoveryPath> {
     let mut chains: BTreeMap<u32, (u64, Option<u32>, Vec<RecoveryStep>)> = BTreeMap::new();
     for action in plan.in_order() {
         let before = action.inputs.iter().filter_map(|input| Some((chains.get(input)?.0, *input))).max();

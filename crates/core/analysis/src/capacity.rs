@@ -187,7 +187,8 @@ impl Capacity {
     }
 
     fn without(&self, lost: &[String]) -> Cib {
-        lost.iter().fold(self.cib.clone(), |cib, host| without_host(&cib, host, LossKind::Fenced).unwrap_or(cib))
+        lost.iter()
+            .fold(self.cib.clone(), |cib, host| without_host(&cib, host, LossKind::Fenced).unwrap_or(cib))
     }
 
     /// Returns the shortfall after losing these hosts, or `None` if everything still fits.

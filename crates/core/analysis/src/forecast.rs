@@ -8,7 +8,7 @@ use hafen_scheduler::cluster::{
 };
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::score::INFINITY;
-use hafen_scheduler::{ScoreChange, Entry, Options, ScoreReason};
+use hafen_scheduler::{Entry, Options, ScoreChange, ScoreReason};
 
 use crate::host_loss::remote::{guests_on, without_offline_remotes};
 use crate::host_loss::{LossKind, without_host};
@@ -322,15 +322,21 @@ fn in_words(entry: &Entry) -> &'static str {
         ScoreReason::ShutdownLock => "it is reserved for the host that was shut down (shutdown-lock)",
         ScoreReason::Capacity => "not enough capacity left",
         ScoreReason::Location => "a location constraint keeps it off",
-        ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } if entry.source == "#group-members" => {
+        ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. }
+            if entry.source == "#group-members" =>
+        {
             "another member of its group cannot run there"
         }
-        ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } => "a colocation constraint keeps it off",
+        ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } => {
+            "a colocation constraint keeps it off"
+        }
         ScoreReason::ExclusiveDiscovery => "resource-discovery restricts it to other hosts",
         ScoreReason::MultiplyActive => "it is active on several hosts",
         ScoreReason::Orphan => "it is no longer configured",
         ScoreReason::Stopped => "it is configured to be stopped",
-        ScoreReason::NodeClosed | ScoreReason::NodeFull | ScoreReason::InstanceLimit => "no further instance may run there",
+        ScoreReason::NodeClosed | ScoreReason::NodeFull | ScoreReason::InstanceLimit => {
+            "no further instance may run there"
+        }
         ScoreReason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one",
         ScoreReason::NodeScore
         | ScoreReason::Stickiness

@@ -12,8 +12,8 @@ mod protection;
 mod settle;
 mod view;
 
-pub use forecast::{ForecastOutcome, Forecast, Blocker, ResourceForecast, forecast};
+pub use forecast::{Blocker, Forecast, ForecastOutcome, ResourceForecast, forecast};
 pub use host_loss::remote::planned_on_return;
-pub use preview::{Consequence, ConsequenceKind, UnplacedResource, Preview, preview};
-pub use protection::{GapSeverity, GUESTS_DIFFER, Gap, SITE_TROUBLES, protection};
-pub use settle::{MoveRequest, MoveOutcome, has_arrived, leaves, settle};
+pub use preview::{Consequence, ConsequenceKind, Preview, UnplacedResource, preview};
+pub use protection::{GUESTS_DIFFER, Gap, GapSeverity, SITE_TROUBLES, protection};
+pub use settle::{MoveOutcome, MoveRequest, has_arrived, leaves, settle};

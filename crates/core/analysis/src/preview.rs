@@ -11,7 +11,7 @@ use hafen_scheduler::cluster::{Role, Variant};
 use hafen_scheduler::corrections;
 use hafen_scheduler::date::Seconds;
 
-use crate::forecast::{ForecastOutcome, Blocker};
+use crate::forecast::{Blocker, ForecastOutcome};
 use crate::protection::{self, Gap};
 use crate::view::ClusterView;
 

@@ -93,7 +93,13 @@ pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
 struct Gaps(Vec<Gap>);
 
 impl Gaps {
-    fn add(&mut self, extent: GapSeverity, about: Vec<String>, what: impl Into<String>, hint: impl Into<Hint>) {
+    fn add(
+        &mut self,
+        extent: GapSeverity,
+        about: Vec<String>,
+        what: impl Into<String>,
+        hint: impl Into<Hint>,
+    ) {
         let Hint { text: fix, remedy } = hint.into();
         self.0.push(Gap { extent, what: what.into(), fix, remedy, about });
     }

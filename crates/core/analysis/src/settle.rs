@@ -83,7 +83,8 @@ pub fn leaves(cib: &Cib, now: u64, moving: &MoveRequest) -> Result<Option<Explan
         return Ok(None);
     }
     let mut why = explain(&free, now, &moving.resource, Some(&moving.host))?;
-    let elsewhere = |part: &crate::explain::PrimitiveExplanation| part.planned_on.as_ref() != Some(&moving.host);
+    let elsewhere =
+        |part: &crate::explain::PrimitiveExplanation| part.planned_on.as_ref() != Some(&moving.host);
     // Omit instances that were never on the target. Keep all for a promotion, where an instance may be demoted without moving.
     if !moving.promoted && why.parts.iter().any(elsewhere) {
         why.parts.retain(|part| elsewhere(part) && part.running_on.contains(&moving.host));

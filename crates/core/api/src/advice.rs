@@ -36,9 +36,7 @@ impl Advice {
     #[must_use]
     pub fn text(&self) -> String {
         match self {
-            Advice::LookAtNetwork => {
-                "This host sees no other host. Check its own network first.".to_owned()
-            }
+            Advice::LookAtNetwork => "This host sees no other host. Check its own network first.".to_owned(),
             Advice::ProceedWithout { host } => format!(
                 "Only if you have seen that {host} has no power, and it stays off: `hafen quorum proceed-without {host}`"
             ),

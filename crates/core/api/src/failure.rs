@@ -45,7 +45,8 @@ pub struct Failure {
     /// The cause, in a sentence.
     pub message: String,
     /// A hint at the next step.
-    #[serde(rename = "mend")] pub hint: String,
+    #[serde(rename = "mend")]
+    pub hint: String,
 }
 
 impl Failure {

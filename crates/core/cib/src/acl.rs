@@ -19,7 +19,7 @@ use crate::Cib;
 use crate::xml::{Document, Element, NodeId};
 use crate::xpath::XPath;
 
-pub use changes::{DEFINITION, AclDenial, allowed};
+pub use changes::{AclDenial, DEFINITION, allowed};
 pub use view::{view, workable_view};
 
 /// The system user that makes a request, with its groups.

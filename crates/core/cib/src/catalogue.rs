@@ -56,7 +56,16 @@ const fn described(
     about: &'static str,
 ) -> OptionMetadata {
     let daemon = Daemon::Schedulerd;
-    OptionMetadata { name, values, default, about, advanced: false, generated: false, deprecated: false, daemon }
+    OptionMetadata {
+        name,
+        values,
+        default,
+        about,
+        advanced: false,
+        generated: false,
+        deprecated: false,
+        daemon,
+    }
 }
 
 impl OptionMetadata {
@@ -291,12 +300,7 @@ pub const CLUSTER: &[OptionMetadata] = &[
 /// The meta attributes of a primitive.
 pub const PRIMITIVE: &[OptionMetadata] = &[
     described("priority", Score, Some("0"), "Which resources run when not all can: those of higher priority"),
-    described(
-        "critical",
-        Boolean,
-        Some("true"),
-        "The default of influence in this resource's colocations",
-    ),
+    described("critical", Boolean, Some("true"), "The default of influence in this resource's colocations"),
     described(
         "target-role",
         Select(&["Stopped", "Started", "Unpromoted", "Promoted"]),
@@ -380,8 +384,7 @@ pub const FENCING: &[OptionMetadata] = &[
         Some("1"),
         "How many actions the device can do at once; -1 for any number",
     ),
-    described("pcmk_reboot_action", String, Some("reboot"), "The agent action to run for reboot")
-        .advanced(),
+    described("pcmk_reboot_action", String, Some("reboot"), "The agent action to run for reboot").advanced(),
     described(
         "pcmk_reboot_timeout",
         Timeout,
@@ -407,7 +410,8 @@ pub const FENCING: &[OptionMetadata] = &[
         "How long list may take, instead of stonith-timeout",
     )
     .advanced(),
-    described("pcmk_list_retries", Integer, Some("2"), "How often list is tried within its timeout").advanced(),
+    described("pcmk_list_retries", Integer, Some("2"), "How often list is tried within its timeout")
+        .advanced(),
     described("pcmk_monitor_action", String, Some("monitor"), "The agent action to run for monitor")
         .advanced(),
     described(
@@ -419,8 +423,7 @@ pub const FENCING: &[OptionMetadata] = &[
     .advanced(),
     described("pcmk_monitor_retries", Integer, Some("2"), "How often monitor is tried within its timeout")
         .advanced(),
-    described("pcmk_status_action", String, Some("status"), "The agent action to run for status")
-        .advanced(),
+    described("pcmk_status_action", String, Some("status"), "The agent action to run for status").advanced(),
     described(
         "pcmk_status_timeout",
         Timeout,

@@ -228,7 +228,8 @@ mod tests {
         let mut theirs = cib(&pair("batch-limit", "3"), &(vm("b", "theirs") + &vm("c", "theirs")));
         let before = theirs.to_xml();
         let conflicts = merge(&base, &ours, &mut theirs).expect_err("they meet");
-        let reported: Vec<String> = conflicts.iter().map(|one| format!("{} {}", one.element, one.id)).collect();
+        let reported: Vec<String> =
+            conflicts.iter().map(|one| format!("{} {}", one.element, one.id)).collect();
         assert_eq!(reported, ["nvpair batch-limit", "primitive a", "primitive b", "primitive c"]);
         assert_eq!(theirs.to_xml(), before);
     }

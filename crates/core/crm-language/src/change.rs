@@ -120,7 +120,12 @@ pub enum GroupPosition<'p> {
 /// # Errors
 ///
 /// An object does not exist or is of the wrong kind, the primitive already has a parent, or `place` names no member.
-pub fn add_to_group(cib: &mut Cib, group: &str, id: &str, place: GroupPosition<'_>) -> Result<(), ChangeError> {
+pub fn add_to_group(
+    cib: &mut Cib,
+    group: &str,
+    id: &str,
+    place: GroupPosition<'_>,
+) -> Result<(), ChangeError> {
     let parent = group_node(cib, group)?;
     let member = object(cib, id)?;
     let node = member.node();

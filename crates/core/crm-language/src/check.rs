@@ -7,7 +7,7 @@ use hafen_cib::Cib;
 use crate::apply::{Nodes, is_old_schema, is_resource, resource, section_of};
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::draft::MEMBER;
-use crate::statement::{ReferenceKind, Reference, Statement};
+use crate::statement::{Reference, ReferenceKind, Statement};
 
 /// Element names by object ID, as they will be after the statements are applied.
 struct ObjectIndex<'k> {

@@ -176,7 +176,9 @@ impl<'c> Graph<'c> {
             }
             for pair in members.windows(2) {
                 match (pair, edge_style) {
-                    ([first, second], EdgeStyle::Colocation) => self.connect(second, first, label, edge_style),
+                    ([first, second], EdgeStyle::Colocation) => {
+                        self.connect(second, first, label, edge_style)
+                    }
                     ([first, second], _) => self.connect(first, second, label, edge_style),
                     _ => {}
                 }

@@ -38,11 +38,11 @@ pub use graph::graph;
 pub use options::to_stored_options;
 pub use parse::parse;
 pub use pasted::plain_text;
-pub use rewrite::{RewriteError, RewriteEffects, rewrite};
+pub use rewrite::{RewriteEffects, RewriteError, rewrite};
 pub use set::{SetError, set};
 pub use show::{
     Changes, Filter, FilterError, Object, changes, difference, is_pattern, matches, objects, show, show_json,
     show_object, show_xml,
 };
-pub use statement::{ReferenceKind, Reference, Statement};
+pub use statement::{Reference, ReferenceKind, Statement};
 pub use text::{Span, TEXT_BYTES_MAXIMUM};

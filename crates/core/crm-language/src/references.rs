@@ -6,7 +6,7 @@ use hafen_cib::{Cib, Element, NodeId};
 
 use crate::apply::{Adopted, Nodes};
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
-use crate::statement::{ReferenceKind, Reference, Statement};
+use crate::statement::{Reference, ReferenceKind, Statement};
 
 /// Elements that an `id-ref` may refer to.
 const LISTS: [&str; 7] = [

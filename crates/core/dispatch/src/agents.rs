@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_cib::metadata::AgentMetadata;
-use hafen_protocol::message::OperationResult;
 use hafen_operation_name::OperationName;
+use hafen_protocol::message::OperationResult;
 
 use hafen_executor_core::wire;
 use hafen_node::Input;
@@ -109,7 +109,11 @@ fn name_of(result: &OperationResult) -> Option<String> {
         && !calls_a_node(order)
         && matches!(
             order.task,
-            OperationName::Start | OperationName::Monitor | OperationName::Promote | OperationName::ReloadAgent | OperationName::MigrateFrom
+            OperationName::Start
+                | OperationName::Monitor
+                | OperationName::Promote
+                | OperationName::ReloadAgent
+                | OperationName::MigrateFrom
         );
     let provider = order.provider.as_deref().filter(|_| counts && order.class == "ocf")?;
     Some(format!("{provider}:{}", order.agent))

@@ -10,7 +10,7 @@ use hafen_node::{Input, Node};
 use hafen_protocol::message::FenceStart;
 
 use crate::fencing::agent::Kind;
-use crate::fencing::drill::{Drills, DeviceAction, failures};
+use crate::fencing::drill::{DeviceAction, Drills, failures};
 use crate::fencing::{Fencing, Next};
 use crate::{Dispatcher, Output};
 

@@ -7,8 +7,8 @@
 
 pub(crate) mod agent;
 mod answer;
-pub(crate) mod drill;
 pub(crate) mod device_check;
+pub(crate) mod drill;
 mod operation;
 #[cfg(test)]
 mod tests;
@@ -342,7 +342,9 @@ impl Fencing {
         let command = device.actions.get("reboot").map_or("reboot", |action| action.name.as_str());
         match Kind::of(device) {
             Kind::FenceAgents => {
-                let has_all = |facts: &AgentFacts| ["off", "on", "reboot"].iter().all(|action_name| facts.has(action_name));
+                let has_all = |facts: &AgentFacts| {
+                    ["off", "on", "reboot"].iter().all(|action_name| facts.has(action_name))
+                };
                 command == "reboot" && facts.is_some_and(has_all)
             }
             // Alone in a level, these devices do the whole reboot in one command.

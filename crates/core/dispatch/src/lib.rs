@@ -142,7 +142,8 @@ impl Dispatcher {
             }
             AcknowledgeResults { through } => {
                 let done: Vec<u64> = self.unacknowledged.extract_if(.., |one| *one <= through).collect();
-                done.into_iter().for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
+                done.into_iter()
+                    .for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
             }
             Fence(start) => self.fence(*start),
             Watchdog { feed, timeout_ms, limit_ms } => self.set_report(feed, timeout_ms, Some(limit_ms)),
@@ -157,7 +158,9 @@ impl Dispatcher {
         match event {
             LinkEvent::Connected { connection, accepted, mut results, abandoned, recovered } => {
                 self.connection = Some(connection);
-                abandoned.into_iter().for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
+                abandoned
+                    .into_iter()
+                    .for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
                 self.unacknowledged = results.iter().map(|result| result.sequence).collect();
                 self.ordered =
                     accepted.iter().map(|order| (order.transition_key.clone(), order.clone())).collect();
@@ -215,7 +218,8 @@ impl Dispatcher {
 
     fn set_report(&mut self, allow_watchdog: bool, timeout_ms: u64, watchdog_limit_ms: Option<u64>) {
         let watchdog_timeout_ms = Some(timeout_ms);
-        self.report = Some(wire::ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms });
+        self.report =
+            Some(wire::ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms });
         self.send_report();
     }
 

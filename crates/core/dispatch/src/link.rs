@@ -66,7 +66,9 @@ impl Session {
 
 fn to_link_event(event: wire::ExecutorEvent) -> Option<LinkEvent> {
     match event {
-        wire::ExecutorEvent::Result(result) => to_result(&result).map(|result| LinkEvent::Ended(Box::new(result))),
+        wire::ExecutorEvent::Result(result) => {
+            to_result(&result).map(|result| LinkEvent::Ended(Box::new(result)))
+        }
         wire::ExecutorEvent::FenceResult(result) => Some(LinkEvent::FenceEnded(result)),
         wire::ExecutorEvent::Metadata { request_id, outcome } => {
             Some(LinkEvent::Described { request_id, metadata: outcome })

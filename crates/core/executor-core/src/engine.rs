@@ -17,9 +17,9 @@ use hafen_operation_name::OperationName;
 
 use crate::{OcfExitCode, OpStatus};
 
-use crate::state::{AnyResult, JournalState, JournalRecord, AgentRun};
+use crate::state::{AgentRun, AnyResult, JournalRecord, JournalState};
 use crate::watchdog::StartRefusal;
-use crate::wire::{End, ExecutorEvent, FenceOperation, Operation, OperationKey, ExecutorRequest};
+use crate::wire::{End, ExecutorEvent, ExecutorRequest, FenceOperation, Operation, OperationKey};
 
 /// Limit of results that the daemon has not acknowledged. At the limit, new operations and fencings are refused.
 pub const UNACKNOWLEDGED_RESULTS_LIMIT: usize = 4096;
@@ -162,7 +162,9 @@ impl Engine {
             let end = End::bare(OcfExitCode::ERROR, OpStatus::Error, Some(reason), now);
             if let Some(operation) = self.state.operations.get(&call_id).cloned() {
                 interrupted.push(operation.key());
-                if operation.interval_ms > 0 || matches!(operation.task, OperationName::Monitor | OperationName::Stop) {
+                if operation.interval_ms > 0
+                    || matches!(operation.task, OperationName::Monitor | OperationName::Stop)
+                {
                     self.record(JournalRecord::Ended { run });
                 } else {
                     let seconds = now.wall_seconds;
@@ -235,13 +237,16 @@ impl Engine {
     }
 
     fn send_unacknowledged(&mut self) {
-        let events: Vec<ExecutorEvent> = self.state.unacknowledged.values().map(AnyResult::to_event).collect();
+        let events: Vec<ExecutorEvent> =
+            self.state.unacknowledged.values().map(AnyResult::to_event).collect();
         self.outputs.extend(events.into_iter().map(Output::Send));
     }
 
     fn request(&mut self, now: Now, request: ExecutorRequest) {
         match request {
-            ExecutorRequest::Hello { .. } | ExecutorRequest::Metadata { .. } | ExecutorRequest::Report { .. } => {}
+            ExecutorRequest::Hello { .. }
+            | ExecutorRequest::Metadata { .. }
+            | ExecutorRequest::Report { .. } => {}
             ExecutorRequest::Execute(operation) => self.accept(now, operation),
             ExecutorRequest::Fence(operation) => self.fence(now, operation),
             ExecutorRequest::CancelRecurring { resource, task, interval_ms } => {
@@ -421,7 +426,11 @@ impl Engine {
     fn cancel_what_is_void(&mut self, operation: &Operation) {
         if !matches!(
             operation.task,
-            OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote | OperationName::MigrateFrom
+            OperationName::Start
+                | OperationName::Stop
+                | OperationName::Promote
+                | OperationName::Demote
+                | OperationName::MigrateFrom
         ) {
             return;
         }

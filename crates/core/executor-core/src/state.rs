@@ -246,7 +246,10 @@ impl JournalState {
             .max_by_key(|result| result.call_id)?;
         let supersedes = |later: &AgentResult| {
             later.call_id > latest.call_id
-                && matches!(later.operation.task, OperationName::Start | OperationName::MigrateFrom | OperationName::Monitor)
+                && matches!(
+                    later.operation.task,
+                    OperationName::Start | OperationName::MigrateFrom | OperationName::Monitor
+                )
                 && (later.operation.agent != latest.operation.agent || later.end.finds_nothing())
         };
         let is_current = latest.operation.agent == *configured || !once.any(supersedes);
@@ -273,7 +276,12 @@ impl JournalState {
         };
         records.extend(self.fencings.iter().map(accepted));
         records.extend(self.runs.iter().map(|(run, AgentRun { call_id, pid, start_time_ticks })| {
-            JournalRecord::Started { run: *run, call_id: *call_id, pid: *pid, start_time_ticks: *start_time_ticks }
+            JournalRecord::Started {
+                run: *run,
+                call_id: *call_id,
+                pid: *pid,
+                start_time_ticks: *start_time_ticks,
+            }
         }));
         let mut results: BTreeMap<u64, &AgentResult> = BTreeMap::new();
         let known = self.history.values().flat_map(|history| history.last.iter().chain(&history.failure));
@@ -282,7 +290,11 @@ impl JournalState {
             match result {
                 AnyResult::Operation(result) => drop(results.insert(*sequence, result)),
                 AnyResult::Fence(result) => {
-                    records.push(JournalRecord::FenceResult { run: None, call_id: 0, result: result.clone() });
+                    records.push(JournalRecord::FenceResult {
+                        run: None,
+                        call_id: 0,
+                        result: result.clone(),
+                    });
                 }
             }
         }
@@ -306,7 +318,12 @@ impl AgentResult {
         let task = &self.operation.task;
         let is_conclusive = matches!(
             task,
-            OperationName::Start | OperationName::Stop | OperationName::MigrateFrom | OperationName::Reload | OperationName::ReloadAgent | OperationName::Monitor
+            OperationName::Start
+                | OperationName::Stop
+                | OperationName::MigrateFrom
+                | OperationName::Reload
+                | OperationName::ReloadAgent
+                | OperationName::Monitor
         );
         is_conclusive && self.end.finds_running()
     }

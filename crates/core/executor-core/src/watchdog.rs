@@ -8,7 +8,7 @@ mod plan;
 
 use serde::{Deserialize, Serialize};
 
-pub use plan::{WatchdogOutcome, WatchdogCommand, WatchdogPlan, StartRefusal};
+pub use plan::{StartRefusal, WatchdogCommand, WatchdogOutcome, WatchdogPlan};
 
 /// The timeout for a watchdog that no host relies on any more and that cannot be stopped. It is long, to leave time for the next
 /// executor to start or for the host to shut down.
@@ -46,7 +46,8 @@ impl WatchdogFeeder {
         left: Option<(TimeoutSpec, bool)>,
         allowed_until_ms: Option<u64>,
     ) -> Self {
-        let plan = left.map_or_else(WatchdogPlan::default, |(spec, idle)| WatchdogPlan::left_running(spec, idle));
+        let plan =
+            left.map_or_else(WatchdogPlan::default, |(spec, idle)| WatchdogPlan::left_running(spec, idle));
         Self { plan, allowed_until_ms, daemon_restart_timeout_ms }
     }
 
@@ -56,7 +57,9 @@ impl WatchdogFeeder {
         match timeout_ms {
             None => {}
             Some(0) => self.plan.want(TimeoutSpec::NONE),
-            Some(timeout_ms) => self.plan.want(TimeoutSpec { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) }),
+            Some(timeout_ms) => {
+                self.plan.want(TimeoutSpec { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) })
+            }
         }
     }
 

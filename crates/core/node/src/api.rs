@@ -9,10 +9,10 @@ use std::sync::Arc;
 use hafen_api::{Event, Reply, Request};
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
+use hafen_operation_name::OperationName;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostUsage, OperationResult};
 use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
-use hafen_operation_name::OperationName;
 
 use crate::fence_devices::DeviceKnowledge;
 use crate::node::Checkpoint;

@@ -3,10 +3,10 @@
 //! This is the only place that turns an exit status into evidence. A result that wrongly counted as "not running" would let a
 //! second copy start, so every status that is not listed here clears nothing.
 
-use hafen_ownership::{Claims, Evidence};
-use hafen_protocol::handover::{VmCopyState, RecoveryStep};
-use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 use hafen_operation_name::OperationName;
+use hafen_ownership::{Claims, Evidence};
+use hafen_protocol::handover::{RecoveryStep, VmCopyState};
+use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 
 use crate::history::{
     RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_CANCELLED, STATUS_DONE,
@@ -25,7 +25,9 @@ fn evidence(task: &OperationName, interval_ms: u64, rc: i32, op_status: i32) -> 
             VmCopyState::Running => Some(Evidence::Present),
             VmCopyState::Held => (!step.is_on_target()).then_some(Evidence::Present),
             // An inspection also reports `Absent` for a copy that is still arriving.
-            VmCopyState::Absent | VmCopyState::Left => (step != RecoveryStep::Inspect).then_some(Evidence::Stopped),
+            VmCopyState::Absent | VmCopyState::Left => {
+                (step != RecoveryStep::Inspect).then_some(Evidence::Stopped)
+            }
         };
     }
     match (task, status) {
@@ -39,7 +41,9 @@ fn evidence(task: &OperationName, interval_ms: u64, rc: i32, op_status: i32) -> 
         // A resource that a recurring monitor finds dead may have left parts behind. A stop follows.
         (OperationName::Monitor, _) if interval_ms > 0 => None,
         (OperationName::Monitor, Some(RC_NOT_RUNNING)) => Some(Evidence::Stopped),
-        (OperationName::Monitor, Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => Some(Evidence::NotInstalled),
+        (OperationName::Monitor, Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => {
+            Some(Evidence::NotInstalled)
+        }
         (OperationName::Monitor, _) if op_status == STATUS_NOT_INSTALLED => Some(Evidence::NotInstalled),
         (OperationName::Monitor, _) => Some(Evidence::Inconclusive),
         _ => None,
@@ -91,7 +95,9 @@ fn replay(claims: &mut Claims, resource: &str, record: &OperationRecord) {
         OperationName::MigrateFrom => Some(Evidence::Present),
         OperationName::Promote => Some(Evidence::Promoted),
         // The history keeps only the last operation, so a failed one stands for the state before it, too.
-        OperationName::Demote if (record.rc, record.op_status) != (0, STATUS_DONE) => Some(Evidence::Promoted),
+        OperationName::Demote if (record.rc, record.op_status) != (0, STATUS_DONE) => {
+            Some(Evidence::Promoted)
+        }
         OperationName::Demote => Some(Evidence::Unpromoted),
         task => evidence(task, record.interval_ms, record.rc, record.op_status),
     };

@@ -16,14 +16,14 @@ mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_operation_name::OperationName;
 
 pub use command::Command;
 pub(crate) use command::{probe_of, probe_order};
 use limits::Load;
-pub use limits::{Loads, EarlierOperations};
+pub use limits::{EarlierOperations, Loads};
 pub use pacing::Pacing;
 pub use waiting::{WaitingAction, WaitingFor};
 

@@ -5,7 +5,7 @@ mod transition;
 
 use hafen_api::{Event, EventKind, EventResult, ProofLevel};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{VmCopyState, RecoveryStep};
+use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult};
 
 pub(crate) use transition::Transition;
@@ -254,7 +254,11 @@ pub(crate) fn execute(order: &Execute, host: &str) -> Event {
 /// An order never reached the executor.
 pub(crate) fn never_began(order: &Execute, host: &str) -> Event {
     let text = format!("{} {} was ordered and never began", order.task, order.resource);
-    of_order(order, host, event(EventKind::Forgotten, text, "the daemon ended before it sent the order to the executor"))
+    of_order(
+        order,
+        host,
+        event(EventKind::Forgotten, text, "the daemon ended before it sent the order to the executor"),
+    )
 }
 
 /// An operation ended.
@@ -367,7 +371,9 @@ pub(crate) fn fencings_forgotten(host: &str, origin: &str) -> Event {
 pub(crate) fn starts(refused: Option<&str>) -> Event {
     match refused {
         Some(reason) => event(EventKind::Starts, "nothing is started on this host", reason),
-        None => event(EventKind::Starts, "resources are started on this host again", "reported by the executor"),
+        None => {
+            event(EventKind::Starts, "resources are started on this host again", "reported by the executor")
+        }
     }
 }
 
@@ -446,7 +452,8 @@ pub(crate) fn confirmed_as_off(host: &str, origin: &str) -> Event {
 
 /// A host was present after an operator confirmed that it is off, so the confirmation does not count.
 pub(crate) fn confirmation_too_old(host: &str, origin: &str) -> Event {
-    let text = format!("{host} has rejoined since it was confirmed to be off, so the confirmation is ignored");
+    let text =
+        format!("{host} has rejoined since it was confirmed to be off, so the confirmation is ignored");
     of_host(host, event(EventKind::Refused, text, format!("confirmed by {origin}")))
 }
 

@@ -84,7 +84,11 @@ pub struct FencingChoice {
 /// # Errors
 ///
 /// No member can fence the target. The message gives the reason for each device.
-pub fn choose(situation: &FencingInputs<'_>, target_uname: &str, action: &str) -> Result<FencingChoice, String> {
+pub fn choose(
+    situation: &FencingInputs<'_>,
+    target_uname: &str,
+    action: &str,
+) -> Result<FencingChoice, String> {
     let action = match situation.cib.property("stonith-action") {
         Some("off") if action == "reboot" => "off",
         _ => action,
@@ -151,7 +155,13 @@ fn nobody(situation: &FencingInputs<'_>, levels: &[Level<'_>], target: &str) -> 
     format!("no device can fence {target}: location constraints keep {ids} off {members}")
 }
 
-fn choice(situation: &FencingInputs<'_>, by: HostId, usable: &[Level<'_>], target: &str, action: &str) -> FencingChoice {
+fn choice(
+    situation: &FencingInputs<'_>,
+    by: HostId,
+    usable: &[Level<'_>],
+    target: &str,
+    action: &str,
+) -> FencingChoice {
     let delays = delay::delays(situation, usable, target, action);
     let mut timeout_ms: u64 = 0;
     let mut levels = Vec::new();

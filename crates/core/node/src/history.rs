@@ -10,9 +10,9 @@ mod remote;
 #[cfg(test)]
 mod tests;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::CopyOnChange;
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ResourceHistory};
-use hafen_operation_name::OperationName;
 
 pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};
@@ -128,7 +128,8 @@ pub fn record_result(
     if order.task == OperationName::Stop {
         forget_watches(history);
     }
-    if order.task == OperationName::Monitor && (result.rc, result.op_status) == (RC_NOT_RUNNING, STATUS_DONE) {
+    if order.task == OperationName::Monitor && (result.rc, result.op_status) == (RC_NOT_RUNNING, STATUS_DONE)
+    {
         take_as_stopped(history, &order.resource);
     }
     if !failed {
@@ -238,7 +239,10 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
             (OperationName::Stop | OperationName::MigrateTo, STATUS_DONE, 0) => false,
             (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
             // A failed start, stop, migration, promote or demote may have left the resource active.
-            (OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote, ..) => true,
+            (
+                OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote,
+                ..,
+            ) => true,
             (OperationName::MigrateTo | OperationName::MigrateFrom, ..) => true,
             _ => active,
         };
@@ -250,7 +254,10 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
 pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
     let has_recovered = |failure: &OperationRecord| {
         history.operations.values().any(|record| {
-            let is_up = matches!(record.task, OperationName::Start | OperationName::Promote | OperationName::MigrateFrom);
+            let is_up = matches!(
+                record.task,
+                OperationName::Start | OperationName::Promote | OperationName::MigrateFrom
+            );
             is_up && (record.rc, record.op_status) == (0, STATUS_DONE) && record.call_id > failure.call_id
         })
     };
@@ -275,7 +282,13 @@ pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
                 STATUS_DONE,
                 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED,
             ) => since.or(Some(record.last_rc_change)),
-            (OperationName::Monitor | OperationName::Promote | OperationName::Demote | OperationName::ReportedFailure, ..) => since,
+            (
+                OperationName::Monitor
+                | OperationName::Promote
+                | OperationName::Demote
+                | OperationName::ReportedFailure,
+                ..,
+            ) => since,
             _ => None,
         };
     }
@@ -341,7 +354,14 @@ fn last_failure_id(resource: &str) -> String {
 
 /// Whether a task is recorded. Notifications, queries of the agent, and tasks that only edit the history are not.
 fn is_recorded(task: &OperationName) -> bool {
-    !matches!(task, OperationName::Notify | OperationName::Cancel | OperationName::Delete | OperationName::MetaData | OperationName::ValidateAll)
+    !matches!(
+        task,
+        OperationName::Notify
+            | OperationName::Cancel
+            | OperationName::Delete
+            | OperationName::MetaData
+            | OperationName::ValidateAll
+    )
 }
 
 fn history_of<'a>(status: &'a mut HostStatus, order: &Execute) -> &'a mut ResourceHistory {
@@ -481,7 +501,8 @@ fn forget_migration(history: &mut ResourceHistory, task: &OperationName) {
 pub fn forget_departure(status: &mut HostStatus, resource: &str, stopped_on: Option<&str>) {
     let Some(history) = status.resources.get(resource) else { return };
     let last = history.operations.get(&format!("{resource}_last_0"));
-    let Some(found) = last.filter(|last| last.task == OperationName::Monitor && last.rc == RC_NOT_RUNNING) else {
+    let Some(found) = last.filter(|last| last.task == OperationName::Monitor && last.rc == RC_NOT_RUNNING)
+    else {
         return;
     };
     let found = found.call_id;

@@ -42,16 +42,16 @@ use std::collections::VecDeque;
 
 use hafen_cib::Cib;
 
-use hafen_protocol::{StateMachine, MemberId, Message, Now, Transmission};
+use hafen_protocol::{MemberId, Message, Now, StateMachine, Transmission};
 
 use self::clients::requests::Requests;
 use self::fencing::fencer::Fencer;
 use self::local::host::Local;
 use self::log::Log;
+use self::membership::down_evidence::DownEvidence;
 use self::membership::group::Group;
 use self::membership::link::Link;
 use self::membership::quorum::Quorum;
-use self::membership::down_evidence::DownEvidence;
 use self::planning::duties::Duties;
 use self::planning::planner::Planner;
 use self::planning::retries::Retries;

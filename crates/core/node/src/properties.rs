@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::ProofLevel;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_scheduler::bundles::{self, ContainerContents, BundleReplica};
+use hafen_scheduler::bundles::{self, BundleReplica, ContainerContents};
 use hafen_scheduler::joined::{self, Connection};
 
 use crate::driver::DriverSettings;

@@ -61,7 +61,8 @@ pub struct SharedState {
     /// Finished fencings, the oldest first.
     pub fence_history: Vec<FenceEntry>,
     /// Whether the cluster's startup wait is over, so that it plans.
-    #[serde(rename = "seasoned")] pub startup_complete: bool,
+    #[serde(rename = "seasoned")]
+    pub startup_complete: bool,
 }
 
 /// The reason why a configuration change was not applied.
@@ -136,7 +137,16 @@ impl Replica {
             in_ring,
         } = self;
         let membership = (configured, hosts, startup_complete, closed, ring, in_ring);
-        (self.digest(), lineage, membership, fencings, fence_history, alarms, possible_doubles, outstanding_results)
+        (
+            self.digest(),
+            lineage,
+            membership,
+            fencings,
+            fence_history,
+            alarms,
+            possible_doubles,
+            outstanding_results,
+        )
     }
 
     /// Creates the state of a starting daemon from its stored configuration. All hosts are unseen.

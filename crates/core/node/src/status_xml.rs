@@ -14,10 +14,10 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::{Cib, Document, NodeId};
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, ResourceHistory};
 use hafen_scheduler::{FAILED_MIGRATION, LEFT_ALONE};
-use hafen_operation_name::OperationName;
 
 pub use self::absences::Absences;
 use self::operation::Operation;
@@ -104,9 +104,10 @@ fn membership_of(host_state: &HostState, fences: bool) -> Option<MembershipAttri
             Some(MembershipAttributes { left_alone: true, ..membership("true", "online", join, "member") })
         }
         HostState::Unclean { .. } => Some(membership("false", "offline", "down", "member")),
-        HostState::Down { .. } => {
-            Some(MembershipAttributes { has_history: false, ..membership("false", "offline", "down", "down") })
-        }
+        HostState::Down { .. } => Some(MembershipAttributes {
+            has_history: false,
+            ..membership("false", "offline", "down", "down")
+        }),
     }
 }
 
@@ -117,7 +118,8 @@ fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
     let mut departed = Departures::new();
     // Skip lost sources. Their records are stale, and the resource may have arrived since.
     let is_here = |host: &&HostSnapshot<'_>| {
-        membership_of(host.host_state, true).is_some_and(|membership| membership.has_history && membership.in_ccm == "true")
+        membership_of(host.host_state, true)
+            .is_some_and(|membership| membership.has_history && membership.in_ccm == "true")
     };
     for host in hosts.iter().filter(is_here) {
         for (resource, history) in &host.status.resources {
@@ -199,7 +201,15 @@ fn write_host(
             && !departed.contains(&(resource.to_owned(), snapshot.uname.to_owned()))
     };
     for (resource, history) in snapshot.status.resources.iter().filter(|(resource, _)| !unknown(resource)) {
-        write_history(document, operation, resources, resource, history, snapshot.uname, membership.left_alone);
+        write_history(
+            document,
+            operation,
+            resources,
+            resource,
+            history,
+            snapshot.uname,
+            membership.left_alone,
+        );
     }
     for (_, order) in snapshot.status.arriving.iter().filter(|(resource, _)| unknown(resource)) {
         write_unknown_arrival(document, operation, resources, &membership, order, snapshot.uname);

@@ -152,9 +152,13 @@ mod tests {
 
     #[test]
     fn a_task_is_read_and_sorted_as_its_name() {
-        let all = || OperationName::KNOWN.iter().cloned().chain(["", "sing", "Start"].map(OperationName::from));
+        let all =
+            || OperationName::KNOWN.iter().cloned().chain(["", "sing", "Start"].map(OperationName::from));
         for task in all() {
-            assert_eq!(OperationName::deserialize(StrDeserializer::<Error>::new(task.as_str())).as_ref(), Ok(&task));
+            assert_eq!(
+                OperationName::deserialize(StrDeserializer::<Error>::new(task.as_str())).as_ref(),
+                Ok(&task)
+            );
             for other in all() {
                 assert_eq!(task.cmp(&other), task.as_str().cmp(other.as_str()));
                 assert_eq!(task == other, task.as_str() == other.as_str());

@@ -6,7 +6,7 @@
 
 use std::ops::Deref;
 
-use crate::{OperationKind, Claim, Claims, LedgerOperation, Role};
+use crate::{Claim, Claims, LedgerOperation, OperationKind, Role};
 
 /// How far a site's claims can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -115,13 +115,17 @@ pub fn admit<'a, T: LedgerOperation, Id: PartialEq + Copy>(
     rule: &Rule,
     sites: impl IntoIterator<Item = Holder<'a, Id>>,
 ) -> Result<Permit<T>, Refusal<T, Id>> {
-    let (Some(act), Some(limit)) = (operation.act().filter(|act| *act != OperationKind::Check), rule.limit) else {
+    let (Some(act), Some(limit)) = (operation.act().filter(|act| *act != OperationKind::Check), rule.limit)
+    else {
         return Ok(Permit(operation));
     };
     let resource = operation.resource();
     let mut obstacles = Vec::new();
     for site in sites.into_iter().filter(|site| site.state != SiteState::Off) {
-        if site.id == at && act == OperationKind::Resume && site.claims.claim(resource, Role::Started) == Claim::Clear {
+        if site.id == at
+            && act == OperationKind::Resume
+            && site.claims.claim(resource, Role::Started) == Claim::Clear
+        {
             // The site has no copy to resume.
             return Ok(Permit(operation));
         }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::admission::{Admitted, Permit};
-use crate::{OperationKind, LedgerOperation};
+use crate::{LedgerOperation, OperationKind};
 
 /// The role that a claim is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +93,9 @@ impl Claims {
     #[must_use]
     pub fn claim(&self, resource: &str, role: Role) -> Claim {
         let raises = |act: OperationKind| match role {
-            Role::Started => matches!(act, OperationKind::Start | OperationKind::Receive | OperationKind::Promote),
+            Role::Started => {
+                matches!(act, OperationKind::Start | OperationKind::Receive | OperationKind::Promote)
+            }
             Role::Promoted => act == OperationKind::Promote,
         };
         if self.acts(resource).any(raises) { Claim::Held } else { self.recorded(resource, role) }

@@ -10,7 +10,7 @@
 mod admission;
 mod claims;
 
-pub use admission::{Admitted, LostSites, Obstacle, Permit, Refusal, Rule, Holder, SiteState, admit};
+pub use admission::{Admitted, Holder, LostSites, Obstacle, Permit, Refusal, Rule, SiteState, admit};
 pub use claims::{Claim, Claims, Evidence, Role};
 
 /// An operation of a resource agent, as far as the ledger needs to know it.

@@ -8,20 +8,20 @@
 
 pub mod frame;
 pub mod handover;
-pub mod state_machine;
 pub mod message;
 pub mod ownership;
 pub mod quorum;
 mod reassembly;
 pub mod remote;
 mod sharing;
+pub mod state_machine;
 pub mod transport;
 pub mod view;
 
-pub use state_machine::{StateMachine, Now};
 pub use message::Message;
 pub use quorum::QuorumJoiner;
 pub use reassembly::REASSEMBLY_BYTES_MAXIMUM;
 pub use sharing::CopyOnChange;
+pub use state_machine::{Now, StateMachine};
 pub use transport::Transport;
 pub use view::{Delivery, HostId, Incarnation, MemberId, RingId, Transmission, View, ViewId};

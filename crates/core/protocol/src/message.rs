@@ -11,8 +11,8 @@ mod load;
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Alarm, Failure, ProofLevel};
-use hafen_ownership::Claims;
 use hafen_operation_name::OperationName;
+use hafen_ownership::Claims;
 use serde::{Deserialize, Serialize};
 
 use crate::handover::BrokenMigration;
@@ -22,7 +22,7 @@ use crate::view::{HostId, Incarnation, MemberId, ViewId};
 
 pub use acknowledgement::Acknowledgement;
 pub use attributes::{AttributeUpdate, Damped, ValueUpdate};
-pub use change::{Change, ForwardedChange, HostChange, Requester, ChangeSpec};
+pub use change::{Change, ChangeSpec, ForwardedChange, HostChange, Requester};
 pub use fencing::{
     FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceReason, FenceResult, FenceStart,
     RING_RETURNS_MS,
@@ -262,7 +262,8 @@ pub struct Hello {
     /// its own state wins the election.
     pub complete: bool,
     /// Whether the member has been in a cluster that finished its startup wait and planned (`Started`).
-    #[serde(rename = "seasoned")] pub startup_complete: bool,
+    #[serde(rename = "seasoned")]
+    pub startup_complete: bool,
     /// The sequence of the last ring with quorum in which the member was synchronised in this run, or 0. Its data about absent
     /// hosts is as recent as that ring.
     pub quorate_ring: u64,

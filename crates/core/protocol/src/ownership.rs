@@ -1,8 +1,8 @@
 //! Maps an order to its effect on the ownership ledger. The ledger checks and records only what is classified here, so every task
 //! that can bring up a copy needs an [`OperationKind`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
-use hafen_ownership::{OperationKind, LedgerOperation};
 use hafen_operation_name::OperationName;
+use hafen_ownership::{LedgerOperation, OperationKind};
 
 use crate::handover::RecoveryStep;
 use crate::message::Execute;
@@ -26,7 +26,9 @@ impl LedgerOperation for Execute {
             (OperationName::MigrateTo, _) => Some(OperationKind::Send),
             (OperationName::MigrateFrom, _) => Some(OperationKind::Receive),
             (_, Some(RecoveryStep::Resume)) => Some(OperationKind::Resume),
-            (OperationName::Stop | OperationName::Demote | OperationName::Monitor, _) | (_, Some(_)) if self.interval_ms == 0 => {
+            (OperationName::Stop | OperationName::Demote | OperationName::Monitor, _) | (_, Some(_))
+                if self.interval_ms == 0 =>
+            {
                 Some(OperationKind::Check)
             }
             _ => None,

@@ -39,12 +39,15 @@ pub fn replicas(cib: &Cib) -> Vec<BundleReplica> {
     let mut replicas = Vec::new();
     for layout in bundles.filter_map(Layout::of).filter(Layout::is_usable) {
         let primitive = layout.element.child("primitive").and_then(|primitive| primitive.id());
-        replicas.extend((0..layout.replicas).map(|number| BundleReplica {
-            bundle: layout.id.to_owned(),
-            container: layout.container_id(number),
-            agent: layout.container.name().to_owned(),
-            address: layout.address(number).map(|address| layout.address_id(&address)),
-            inside: primitive.map(|id| ContainerContents { node: layout.node_name(number), primitive: id.to_owned() }),
+        replicas.extend((0..layout.replicas).map(|number| {
+            BundleReplica {
+                bundle: layout.id.to_owned(),
+                container: layout.container_id(number),
+                agent: layout.container.name().to_owned(),
+                address: layout.address(number).map(|address| layout.address_id(&address)),
+                inside: primitive
+                    .map(|id| ContainerContents { node: layout.node_name(number), primitive: id.to_owned() }),
+            }
         }));
     }
     replicas

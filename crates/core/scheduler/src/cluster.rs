@@ -8,19 +8,21 @@ use hafen_cib::Cib;
 use crate::plan::Plan;
 use crate::run::{Options, decide, unpack};
 
-pub use crate::actions::{Action, DEFAULT_STOP_REASON, Flag, ActionFlags, Reason, Task, hashed_fewer};
+pub use crate::actions::{Action, ActionFlags, DEFAULT_STOP_REASON, Flag, Reason, Task, hashed_fewer};
 pub use crate::input::bundle::container_of;
 pub use crate::input::nvpairs::Values;
 pub use crate::input::record::{Record, active_range, key_of, sorted, sorted_as_listed};
 pub use crate::input::status::base_name;
 pub use crate::model::{
-    ActionId, Cluster, Colocation, NoQuorumPolicy, Node, NodeIndex, ReplicaResources, Resource, ResourceId, Role,
-    Variant,
+    ActionId, Cluster, Colocation, NoQuorumPolicy, Node, NodeIndex, ReplicaResources, Resource, ResourceId,
+    Role, Variant,
 };
-pub use crate::model::{CloneOptions, ResourceFacts, NodeFacts, ConfiguredOperation, Placement, Placing, Weight};
+pub use crate::model::{
+    CloneOptions, ConfiguredOperation, NodeFacts, Placement, Placing, ResourceFacts, Weight,
+};
 pub use crate::names::by_name;
 pub use crate::order::relation;
-pub use crate::transition::{ResourceChange, NodeChange, Verb};
+pub use crate::transition::{NodeChange, ResourceChange, Verb};
 
 /// A run of the scheduler, step by step.
 pub struct SchedulerRun<'a> {

@@ -159,7 +159,10 @@ pub fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
     let mut corrected = Cow::Borrowed(cib);
     let (last_resorts, others): (Vec<_>, Vec<_>) =
         read(cib).into_iter().partition(|one| one.effect == CorrectionEffect::LastResort);
-    for correction in others.iter().filter(|one| !matches!(one.effect, CorrectionEffect::Wait | CorrectionEffect::Uncertain)) {
+    for correction in others
+        .iter()
+        .filter(|one| !matches!(one.effect, CorrectionEffect::Wait | CorrectionEffect::Uncertain))
+    {
         correction.effect.apply(corrected.to_mut(), &correction.resource);
     }
     if !last_resorts.is_empty() {

@@ -29,7 +29,7 @@ mod names;
 pub mod obstacles;
 mod order;
 mod plan;
-pub mod simulation;
+mod resource_statuses;
 mod results;
 mod role;
 pub mod rule_date;
@@ -38,10 +38,10 @@ pub mod score;
 mod score_rows;
 mod second_starts;
 mod sequence;
+pub mod simulation;
 mod standstill;
 mod state;
 mod transition;
-mod resource_statuses;
 
 pub use actions::parameters_digest;
 pub use date::readable;
@@ -52,17 +52,17 @@ pub use input::failed_migrations::FAILED_MIGRATION;
 pub use input::failures::FAILED_AT;
 pub use input::rules::rule_holds_at;
 pub use input::status::PROBED_ABSENT;
-pub use ledger::{ScoreChange, Decision, Entry, Ledger, Measure, ScoreReason};
+pub use ledger::{Decision, Entry, Ledger, Measure, ScoreChange, ScoreReason};
 pub use leftovers::{Leftover, LeftoverKind, leftovers};
 pub use lint::{PlanViolation, lint};
 pub use plan::{
     Action, ActionKind, Attributes, FenceAction, GraphParameters, NodeRef, Plan, ResourceRef, TransitionKey,
     transition_magic,
 };
+pub use resource_statuses::{ResourceStatus, resource_statuses, resource_statuses_with};
 pub use results::{execution_status, exit_status};
 pub use run::{Options, Report, left_alone, report, schedule, unmanaged_on};
 pub use score_rows::ScoreRow;
 pub use second_starts::{SecondStarts, second_starts};
 pub use standstill::no_fence_device;
 pub use transition::Verb;
-pub use resource_statuses::{ResourceStatus, resource_statuses, resource_statuses_with};

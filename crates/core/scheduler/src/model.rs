@@ -25,7 +25,9 @@ use crate::score_rows::ScoreRow;
 use crate::{actions, assign, input};
 pub use node::{Node, NodeFacts};
 pub(crate) use node::{Remote, Usage};
-pub use resource::{CloneOptions, ResourceFacts, ConfiguredOperation, Placing, ReplicaResources, Resource, Variant, Weight};
+pub use resource::{
+    CloneOptions, ConfiguredOperation, Placing, ReplicaResources, Resource, ResourceFacts, Variant, Weight,
+};
 pub(crate) use resource::{Discovery, Recovery, Requires};
 
 /// Index into `Cluster::nodes`.

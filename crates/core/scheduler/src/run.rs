@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
 
-use crate::build::{
-    await_own_probes_alone, break_cycles, prune_unrunnable, migrations_on_cycles,
-};
+use crate::build::{await_own_probes_alone, break_cycles, migrations_on_cycles, prune_unrunnable};
 use crate::date::Seconds;
 pub(crate) use crate::input::unpack;
 use crate::model::{ActionId, Cluster, Task};

@@ -60,7 +60,12 @@ pub enum SimulationEvent<'e> {
 
 /// Simulates a plan in the CIB's status, and passes each event to `on_event`. Returns whether the plan ran to its end or to an
 /// injected failure.
-pub fn play(plan: &Plan, settings: &SimulationSettings<'_>, cib: &mut Cib, on_event: &mut dyn FnMut(SimulationEvent<'_>)) -> bool {
+pub fn play(
+    plan: &Plan,
+    settings: &SimulationSettings<'_>,
+    cib: &mut Cib,
+    on_event: &mut dyn FnMut(SimulationEvent<'_>),
+) -> bool {
     let mut player = Player { settings, status: StatusWriter::new(cib, settings.now), on_event };
     let mut sequence = Sequence::of(plan);
     let mut left = plan.actions.len();
@@ -104,7 +109,9 @@ impl Player<'_> {
     fn act(&mut self, action: &Action) -> bool {
         match &action.kind {
             ActionKind::Resource { .. } => return self.operate(action),
-            ActionKind::Pseudo { .. } | ActionKind::Cluster { .. } => (self.on_event)(SimulationEvent::Step(action)),
+            ActionKind::Pseudo { .. } | ActionKind::Cluster { .. } => {
+                (self.on_event)(SimulationEvent::Step(action))
+            }
             ActionKind::Fence { target, action: how } => {
                 (self.on_event)(SimulationEvent::Step(action));
                 self.fence(target, *how);

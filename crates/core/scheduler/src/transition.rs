@@ -170,7 +170,8 @@ impl Cluster<'_> {
 
     fn collect_same_role(&self, collector: &mut ChangeCollector<'_>, possible: bool) {
         let known = self.rsc(collector.resource);
-        let (current, next, start, stop) = (collector.current, collector.next, collector.start, collector.stop);
+        let (current, next, start, stop) =
+            (collector.current, collector.next, collector.start, collector.stop);
         let there = |task: Task| next.and_then(|next| self.action_on(collector.resource, task, next));
         let arrive = there(Task::MigrateFrom).filter(|arrive| self.act(*arrive).runnable);
         if self.is_required(arrive) {
@@ -195,7 +196,8 @@ impl Cluster<'_> {
 
     fn collect_role_change(&self, collector: &mut ChangeCollector<'_>, possible: bool) {
         let known = self.rsc(collector.resource);
-        let (current, next, start, stop) = (collector.current, collector.next, collector.start, collector.stop);
+        let (current, next, start, stop) =
+            (collector.current, collector.next, collector.start, collector.stop);
         let there = |task: Task| next.and_then(|next| self.action_on(collector.resource, task, next));
         let stopping = known.placing.next_role <= Role::Stopped || start.is_some() && !possible;
         if stop.is_some() && stopping {

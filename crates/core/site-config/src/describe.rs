@@ -5,11 +5,11 @@ use std::net::IpAddr;
 
 use hafen_cib::Cib;
 
-use crate::facts::{Content, SiteFacts, NetworkService};
+use crate::facts::{Content, NetworkService, SiteFacts};
 use crate::finding::listed;
 use crate::interfaces::bottom_up;
 use crate::table::is_word;
-use crate::{Cidr, Interface, Interfaces, InterfaceKind, Secrets, Site, network};
+use crate::{Cidr, Interface, InterfaceKind, Interfaces, Secrets, Site, network};
 
 /// The output of `hafen site init`.
 #[derive(Debug, Clone, Default)]
@@ -137,9 +137,13 @@ fn networks(hosts: &[&SiteFacts], numbers: &[i64]) -> String {
             }
         };
         line("ports", &|_, one| one.ports().next().map(|_| format!("[{}]", listed(one.ports().map(quoted)))));
-        line("mode", &|_, one| if let InterfaceKind::Bond(mode) = &one.kind { Some(quoted(mode)) } else { None });
+        line("mode", &|_, one| {
+            if let InterfaceKind::Bond(mode) = &one.kind { Some(quoted(mode)) } else { None }
+        });
         line("on", &|_, one| values(one.below.iter().filter(|_| kind == "vlan")));
-        line("id", &|_, one| if let InterfaceKind::Vlan(id) = one.kind { Some(id.to_string()) } else { None });
+        line("id", &|_, one| {
+            if let InterfaceKind::Vlan(id) = one.kind { Some(id.to_string()) } else { None }
+        });
         line("stp", &|_, one| (one.kind == InterfaceKind::Bridge { stp: true }).then(|| "true".to_owned()));
         line("address", &|at, one| {
             if has_pattern { by_pattern(at, one) } else { addresses(one, &|cidr| cidr.to_string()) }

@@ -28,7 +28,11 @@ impl SiteFinding {
     pub fn text(&self) -> String {
         let line = self.line.map(|line| format!("line {line}"));
         let location: Vec<String> = line.into_iter().chain(self.hosts.clone()).collect();
-        if location.is_empty() { self.what.clone() } else { format!("{}: {}", location.join(", "), self.what) }
+        if location.is_empty() {
+            self.what.clone()
+        } else {
+            format!("{}: {}", location.join(", "), self.what)
+        }
     }
 }
 
@@ -79,7 +83,8 @@ impl SiteFindings {
 
 impl fmt::Display for SiteFindings {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let errors: Vec<String> = self.0.iter().filter(|one| one.is_error).map(SiteFinding::to_string).collect();
+        let errors: Vec<String> =
+            self.0.iter().filter(|one| one.is_error).map(SiteFinding::to_string).collect();
         formatter.write_str(&errors.join("\n"))
     }
 }

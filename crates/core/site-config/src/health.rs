@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::SiteFacts;
 use crate::finding::listed;
-use crate::{SiteFindings, InterfaceKind, Pool, Site, multipath, plan};
+use crate::{InterfaceKind, Pool, Site, SiteFindings, multipath, plan};
 
 /// The size and free space of a pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

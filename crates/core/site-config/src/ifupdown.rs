@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 
-use crate::facts::{SiteFacts, Files};
+use crate::facts::{Files, SiteFacts};
 use crate::files::fits;
-use crate::interfaces::{NetworkConfig, MIIMON_MS, bond_mode, bottom_up, complete};
-use crate::{FileChange, Interface, Interfaces, InterfaceKind};
+use crate::interfaces::{MIIMON_MS, NetworkConfig, bond_mode, bottom_up, complete};
+use crate::{FileChange, Interface, InterfaceKind, Interfaces};
 
 /// The main file, which includes all others.
 pub const MAIN: &str = "/etc/network/interfaces";
@@ -246,7 +246,9 @@ impl Stanzas {
             {
                 one.below.extend(ports)
             }
-            ("bond-master", [master]) => (self.master, one.kind) = (Some((*master).to_owned()), InterfaceKind::Card),
+            ("bond-master", [master]) => {
+                (self.master, one.kind) = (Some((*master).to_owned()), InterfaceKind::Card)
+            }
             // Old guides repeat the bond's options at its ports.
             _ if self.master.is_some() && key.starts_with("bond-") => {}
             ("bond-mode", [mode]) => one.kind = InterfaceKind::Bond(bond_mode(mode)?.to_owned()),
@@ -312,7 +314,9 @@ fn stanzas(name: &str, one: &Interface, facts: &SiteFacts) -> String {
             let miimon = (!watches).then(|| format!("bond-miimon {MIIMON_MS}"));
             [format!("bond-slaves {below}"), format!("bond-mode {mode}")].into_iter().chain(miimon).collect()
         }
-        InterfaceKind::Bridge { stp: true } => vec![format!("bridge_ports {below}"), "bridge_stp on".to_owned()],
+        InterfaceKind::Bridge { stp: true } => {
+            vec![format!("bridge_ports {below}"), "bridge_stp on".to_owned()]
+        }
         InterfaceKind::Bridge { .. } => vec![
             format!("bridge_ports {below}"),
             "bridge_stp off".to_owned(),
@@ -352,7 +356,9 @@ fn stanzas(name: &str, one: &Interface, facts: &SiteFacts) -> String {
     for line in passed {
         let at = match StanzaPosition::of(line) {
             StanzaPosition::First => 0,
-            StanzaPosition::Inet6 => methods.iter().position(|(method, _)| method.starts_with("inet6")).unwrap_or(0),
+            StanzaPosition::Inet6 => {
+                methods.iter().position(|(method, _)| method.starts_with("inet6")).unwrap_or(0)
+            }
             StanzaPosition::Last => methods.len() - 1,
         };
         methods[at].1.push(line.clone());
@@ -395,7 +401,9 @@ pub(crate) fn changes(facts: &SiteFacts, wanted: &Interfaces, taken: &BTreeSet<S
         let (one, master) =
             (&wanted[*name], wanted.values().find(|upper| upper.ports().any(|port| port == *name)));
         let is_plain = one.kind == InterfaceKind::Card && one.extra.is_empty();
-        !master.is_some_and(|master| is_plain && (one.mtu.is_none() || matches!(master.kind, InterfaceKind::Bond(_))))
+        !master.is_some_and(|master| {
+            is_plain && (one.mtu.is_none() || matches!(master.kind, InterfaceKind::Bond(_)))
+        })
     };
     let body: String = bottom_up(wanted)
         .into_iter()

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::facts::SiteFacts;
 use crate::finding::listed;
 use crate::plan::{Secrets, needs_package, needs_units};
-use crate::{FileChange, SiteFindings, Iscsi, Portal, WorkCommand, Site, WorkStep, Work};
+use crate::{FileChange, Iscsi, Portal, Site, SiteFindings, Work, WorkCommand, WorkStep};
 
 /// Returns a SAN's configured target, or else the targets that the host has discovered or is logged in to at its portals.
 pub(crate) fn targets(san: &Iscsi, facts: &SiteFacts) -> BTreeSet<String> {

@@ -1,7 +1,7 @@
 //! LVM's configuration: its use of lvmlockd, and the devices that it must not scan.
 
 use crate::facts::SiteFacts;
-use crate::{FileChange, SiteFindings, Site, Work, drbd};
+use crate::{FileChange, Site, SiteFindings, Work, drbd};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/lvm/lvm.conf";
@@ -74,8 +74,7 @@ pub(crate) fn work(site: &Site, facts: &SiteFacts, work: &mut Work, findings: &m
         None if facts.level > 0
             && !before.lines().any(|line| line.contains("drbd") && !line.trim_start().starts_with('#')) =>
         {
-            let what =
-                format!("the global_filter in {CONF} may let LVM activate the volume groups of VMs");
+            let what = format!("the global_filter in {CONF} may let LVM activate the volume groups of VMs");
             findings.warning(
                 0,
                 &facts.host,
@@ -85,7 +84,6 @@ pub(crate) fn work(site: &Site, facts: &SiteFacts, work: &mut Work, findings: &m
         }
         None => {}
     }
-    work.reasons
-        .extend((after != locked).then(|| "LVM's filter does not fit the disks of VMs".to_owned()));
+    work.reasons.extend((after != locked).then(|| "LVM's filter does not fit the disks of VMs".to_owned()));
     FileChange::of(&facts.files, CONF, Some(after)).into_iter().for_each(|change| work.write(change));
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::facts::{Disk, SiteFacts};
 use crate::finding::listed;
 use crate::plan::{needs_package, needs_units};
-use crate::{FileChange, SiteFindings, Site, WorkStep, Work, iscsi};
+use crate::{FileChange, Site, SiteFindings, Work, WorkStep, iscsi};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/multipath.conf";

@@ -4,11 +4,12 @@ mod judge;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::facts::{SiteFacts, Files, InterfaceState, NetworkService};
+use crate::facts::{Files, InterfaceState, NetworkService, SiteFacts};
 use crate::finding::listed;
-use crate::interfaces::{NetworkConfig, MTU_DEFAULT, bottom_up};
+use crate::interfaces::{MTU_DEFAULT, NetworkConfig, bottom_up};
 use crate::{
-    FileChange, SiteFindings, Interface, Interfaces, InterfaceKind, Site, WorkStep, ReachabilityCheck, Work, ifupdown, networkd,
+    FileChange, Interface, InterfaceKind, Interfaces, ReachabilityCheck, Site, SiteFindings, Work, WorkStep,
+    ifupdown, networkd,
 };
 
 pub(crate) fn configured(facts: &SiteFacts, files: &Files) -> NetworkConfig {
@@ -25,11 +26,14 @@ pub fn unmet(wanted: &Interfaces, links: &BTreeMap<String, InterfaceState>) -> V
         let Some(link) = links.get(name) else { return Some("is missing".to_owned()) };
         let (setting, what) = match &one.kind {
             InterfaceKind::Bond(mode) => (mode.clone(), format!("is not a bond in the mode {mode}")),
-            InterfaceKind::Vlan(id) => (id.to_string(), format!("is not the VLAN {id} on {}", listed(&one.below))),
+            InterfaceKind::Vlan(id) => {
+                (id.to_string(), format!("is not the VLAN {id} on {}", listed(&one.below)))
+            }
             InterfaceKind::Bridge { stp: true } => ("stp".to_owned(), "is not a bridge with STP".to_owned()),
             _ => (String::new(), "is not a bridge that forwards at once".to_owned()),
         };
-        let is_misplaced = matches!(one.kind, InterfaceKind::Vlan(_)) && link.parent.as_ref() != one.below.first();
+        let is_misplaced =
+            matches!(one.kind, InterfaceKind::Vlan(_)) && link.parent.as_ref() != one.below.first();
         let is_other = one.kind != InterfaceKind::Card
             && (link.kind != one.kind.word() || link.setting != setting || is_misplaced);
         let mut ports =
@@ -265,9 +269,14 @@ impl Change<'_> {
         work.undo.splice(0..0, self.down(&names, &self.new, &self.old));
         work.undo.extend(self.up(&names, &self.old, WorkStep::attempt));
         work.undo.extend(self.await_old_addresses(&names));
-        let gateways = self.wanted.values().flat_map(|one| &one.gateways).copied().map(ReachabilityCheck::Gateway);
-        let portals =
-            self.site.iscsi.values().flat_map(|san| &san.portals).map(|portal| ReachabilityCheck::Portal(portal.0));
+        let gateways =
+            self.wanted.values().flat_map(|one| &one.gateways).copied().map(ReachabilityCheck::Gateway);
+        let portals = self
+            .site
+            .iscsi
+            .values()
+            .flat_map(|san| &san.portals)
+            .map(|portal| ReachabilityCheck::Portal(portal.0));
         (work.reachability_checks, work.restarts) = (gateways.chain(portals).collect(), names);
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::facts::{SiteFacts, Files};
+use crate::facts::{Files, SiteFacts};
 use crate::files::fits;
-use crate::interfaces::{NetworkConfig, MIIMON_MS, bond_mode, complete};
-use crate::{FileChange, Interface, Interfaces, InterfaceKind};
+use crate::interfaces::{MIIMON_MS, NetworkConfig, bond_mode, complete};
+use crate::{FileChange, Interface, InterfaceKind, Interfaces};
 
 /// The folder of systemd-networkd's files.
 pub const FOLDER: &str = "/etc/systemd/network";
@@ -85,7 +85,9 @@ fn device(all: &Sections) -> Option<(String, Interface, bool)> {
                 watches |= value != "0";
                 (value == "0" || key == "MIIMonitorSec" && value == format!("{MIIMON_MS}ms")).then_some(())?;
             }
-            ("Bridge", "STP") => one.kind = InterfaceKind::Bridge { stp: hafen_cib::values::parse_boolean(value)? },
+            ("Bridge", "STP") => {
+                one.kind = InterfaceKind::Bridge { stp: hafen_cib::values::parse_boolean(value)? }
+            }
             ("Bridge", "ForwardDelaySec") if value == "0" => {}
             _ => return None,
         }
@@ -123,7 +125,9 @@ pub fn read(facts: &SiteFacts, files: &Files) -> NetworkConfig {
     let mut found = NetworkConfig::default();
     for (name, one, watches) in ending_in(files, ".netdev").filter_map(|(_, all)| device(&all)) {
         if !found.interfaces.contains_key(&name) {
-            found.blind.extend((matches!(one.kind, InterfaceKind::Bond(_)) && !watches).then(|| name.clone()));
+            found
+                .blind
+                .extend((matches!(one.kind, InterfaceKind::Bond(_)) && !watches).then(|| name.clone()));
             found.interfaces.insert(name, one);
         }
     }

@@ -11,7 +11,7 @@ use hafen_fix::Fix;
 use crate::facts::SiteFacts;
 use crate::finding::listed;
 use crate::pools::{self, NewGroup};
-use crate::{SiteFindings, Site, Stage, WorkStep, Work, iscsi, multipath, network, san};
+use crate::{Site, SiteFindings, Stage, Work, WorkStep, iscsi, multipath, network, san};
 
 /// Passwords by the paths of their files.
 pub type Secrets = BTreeMap<String, String>;
@@ -32,7 +32,12 @@ pub struct Plan {
 }
 
 /// Adds an error if the host lacks a package. Returns whether it is installed.
-pub(crate) fn needs_package(facts: &SiteFacts, package: &str, line: usize, findings: &mut SiteFindings) -> bool {
+pub(crate) fn needs_package(
+    facts: &SiteFacts,
+    package: &str,
+    line: usize,
+    findings: &mut SiteFindings,
+) -> bool {
     let has = facts.packages.contains(package);
     if !has {
         findings.error(

@@ -14,7 +14,7 @@ pub use resources::{add_locks, configure, resource, users};
 use crate::facts::{Content, SiteFacts};
 use crate::finding::listed;
 use crate::plan::needs_package;
-use crate::{SiteFindings, PoolKind, Site, WorkStep, Work, lvm, multipath};
+use crate::{PoolKind, Site, SiteFindings, Work, WorkStep, lvm, multipath};
 
 /// The services that the cluster runs instead of systemd.
 const LOCK_UNITS: [&str; 3] = ["lvmlocks", "lvmlockd", "dlm"];
@@ -193,7 +193,12 @@ pub struct NewGroup {
 
 /// Returns the volume groups and file systems that are missing on the LUNs, as one host sees them. `erase` names the LUNs whose
 /// content may be destroyed.
-pub fn new_groups(site: &Site, facts: &SiteFacts, erase: &[String], findings: &mut SiteFindings) -> Vec<NewGroup> {
+pub fn new_groups(
+    site: &Site,
+    facts: &SiteFacts,
+    erase: &[String],
+    findings: &mut SiteFindings,
+) -> Vec<NewGroup> {
     let mut all = Vec::new();
     for (name, pool) in &site.pools {
         let (Some(lun), group) = (pool.lun(), pool.group().unwrap_or_default()) else { continue };

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::{Document, TableLike};
 
-use crate::table::{Lines, Section, unknown_name_hint, is_word, line_of_key};
-use crate::{SiteFindings, Site};
+use crate::table::{Lines, Section, is_word, line_of_key, unknown_name_hint};
+use crate::{Site, SiteFindings};
 
 const SECTIONS: [&str; 9] = ["hosts", "card", "bond", "vlan", "bridge", "iscsi", "lun", "multipath", "pool"];
 const HOSTS_MAXIMUM: usize = 32;
@@ -82,12 +82,21 @@ pub(crate) fn site(text: String) -> Result<Site, SiteFindings> {
     if findings.has_errors() { Err(findings) } else { Ok(site) }
 }
 
-fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut SiteFindings) -> Vec<NamedSection<'a>> {
+fn sections<'a>(
+    lines: &Lines,
+    root: &'a toml_edit::Table,
+    findings: &mut SiteFindings,
+) -> Vec<NamedSection<'a>> {
     let mut all = Vec::new();
     for (kind, item) in root.iter().filter(|(kind, _)| *kind != "hosts") {
         let line = line_of_key(lines, root, kind);
         if !SECTIONS.contains(&kind) {
-            findings.error(line, "", format!("there is no section '{kind}'"), unknown_name_hint(kind, &SECTIONS));
+            findings.error(
+                line,
+                "",
+                format!("there is no section '{kind}'"),
+                unknown_name_hint(kind, &SECTIONS),
+            );
             continue;
         }
         let named = item.as_table_like().filter(|named| named.iter().all(|(_, one)| one.is_table_like()));
@@ -110,7 +119,12 @@ fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut SiteFi
             let before = all.len();
             all.extend(inner.take(SECTIONS_MAXIMUM + 1));
             if all.len() == before {
-                all.push(NamedSection { kind, name: name.to_owned(), line: line_of_key(lines, named, name), table });
+                all.push(NamedSection {
+                    kind,
+                    name: name.to_owned(),
+                    line: line_of_key(lines, named, name),
+                    table,
+                });
             }
             if all.len() > SECTIONS_MAXIMUM {
                 return all;

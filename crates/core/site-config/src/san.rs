@@ -16,7 +16,7 @@ use hafen_fix::{Fix, Hint};
 use crate::drbd::{self, FencePeerHandler};
 use crate::facts::{Content, SiteFacts};
 use crate::plan::{Secrets, needs_package};
-use crate::{FileChange, SiteFindings, Iscsi, ServedLun, Site, WorkStep, Work, iscsi};
+use crate::{FileChange, Iscsi, ServedLun, Site, SiteFindings, Work, WorkStep, iscsi};
 
 /// The group of the target and its addresses. The ids of all other objects of the SAN begin with `san-`.
 pub const GROUP: &str = "san";
@@ -65,7 +65,8 @@ impl Site {
 /// Returns the DRBD secret of each LUN, by the path of its file. A LUN gets a new secret only if both hosts have replied, and
 /// neither has that LUN yet.
 pub(crate) fn replication_secrets(site: &Site, hosts: &[SiteFacts]) -> Secrets {
-    let servers: Vec<&SiteFacts> = hosts.iter().filter(|facts| site.san_hosts.contains(&facts.host)).collect();
+    let servers: Vec<&SiteFacts> =
+        hosts.iter().filter(|facts| site.san_hosts.contains(&facts.host)).collect();
     let secret = |name: &str| {
         let path = drbd::path(name);
         let files: Vec<&String> = servers.iter().filter_map(|facts| facts.files.get(&path)).collect();
@@ -79,7 +80,12 @@ pub(crate) fn replication_secrets(site: &Site, hosts: &[SiteFacts]) -> Secrets {
 }
 
 /// Plans a SAN host's work in two stages: its DRBD resources, and then their first sync.
-pub(crate) fn work(site: &Site, facts: &SiteFacts, secrets: &Secrets, findings: &mut SiteFindings) -> [Work; 2] {
+pub(crate) fn work(
+    site: &Site,
+    facts: &SiteFacts,
+    secrets: &Secrets,
+    findings: &mut SiteFindings,
+) -> [Work; 2] {
     let (mut work, mut seed, host) = (Work::default(), Work::default(), &facts.host);
     let Some((san_name, san)) = site.own_san() else { return [work, seed] };
     let line = site.line("iscsi", san_name, "");
@@ -154,7 +160,9 @@ pub(crate) fn work(site: &Site, facts: &SiteFacts, secrets: &Secrets, findings: 
             work.write(file);
         }
         match facts.backing.get(disk) {
-            _ if is_own => work.steps.extend(is_changed.then(|| WorkStep::run(format!("drbdadm adjust {name}")))),
+            _ if is_own => {
+                work.steps.extend(is_changed.then(|| WorkStep::run(format!("drbdadm adjust {name}"))))
+            }
             None => findings.error(
                 line,
                 host,

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use hafen_cib::Cib;
 
-use crate::{SiteFindings, Site};
+use crate::{Site, SiteFindings};
 
 /// The cluster property that holds the site file.
 pub const PROPERTY: &str = "site-file";

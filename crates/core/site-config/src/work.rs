@@ -127,7 +127,8 @@ pub struct Work {
     /// The interfaces that go down. If there are any, the host leaves the cluster first.
     pub restarts: Vec<String>,
     /// The endpoints that must stay reachable, in addition to the other hosts.
-    #[serde(rename = "witnesses")] pub reachability_checks: Vec<ReachabilityCheck>,
+    #[serde(rename = "witnesses")]
+    pub reachability_checks: Vec<ReachabilityCheck>,
     /// Whether some steps are known only after other hosts have made progress.
     #[serde(default)]
     pub waits: bool,
@@ -141,7 +142,9 @@ impl Work {
 
     /// Returns the file changes among the steps.
     pub fn files(&self) -> impl Iterator<Item = &FileChange> {
-        self.steps.iter().filter_map(|step| if let WorkStep::File(change) = step { Some(change) } else { None })
+        self.steps
+            .iter()
+            .filter_map(|step| if let WorkStep::File(change) = step { Some(change) } else { None })
     }
 
     /// Adds steps that restore state which no file records: addresses set by hand or by a script, and the bridge ports of VMs
@@ -165,11 +168,9 @@ impl Work {
                         .iter()
                         .map(|address| WorkStep::attempt(format!("ip address add {address} dev {name}"))),
                 );
-                self.undo.extend(
-                    link.gateways.iter().map(|gateway| {
-                        WorkStep::attempt(format!("ip route add default via {gateway} dev {name}"))
-                    }),
-                );
+                self.undo.extend(link.gateways.iter().map(|gateway| {
+                    WorkStep::attempt(format!("ip route add default via {gateway} dev {name}"))
+                }));
             }
         }
     }

@@ -114,7 +114,8 @@ impl Adoption {
         let shared: BTreeSet<_> =
             others.into_iter().flat_map(parameters).map(|pair| resolved(pair).id()).collect();
         for pair in ours.into_iter().flat_map(parameters) {
-            let attribute_of = |key| pair.attribute(key).or(resolved(pair).attribute(key)).unwrap_or_default();
+            let attribute_of =
+                |key| pair.attribute(key).or(resolved(pair).attribute(key)).unwrap_or_default();
             let (name, value) = (attribute_of("name"), attribute_of("value"));
             let new = match (name, value) {
                 ("migration_transport", "tls" | "ssh") | ("OCF_CHECK_LEVEL", _) => continue,

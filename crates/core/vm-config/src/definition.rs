@@ -233,7 +233,8 @@ mod tests {
 
     #[test]
     fn the_resource_looks_like_this() {
-        let xml = PlainVmDefinition { disks: vec!["/d".into()], ..PlainVmDefinition::new("web", 256) }.to_xml();
+        let xml =
+            PlainVmDefinition { disks: vec!["/d".into()], ..PlainVmDefinition::new("web", 256) }.to_xml();
         let wanted = r#"<primitive id="web" class="ocf" provider="hafen" type="qemu">
   <meta_attributes id="web-meta_attributes">
     <nvpair id="web-meta_attributes-allow-migrate" name="allow-migrate" value="false"/>

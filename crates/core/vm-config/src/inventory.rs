@@ -68,7 +68,8 @@ pub fn agent_name(cib: &Cib, primitive: Element<'_>) -> String {
 pub fn process_name(cib: &Cib, primitive: Element<'_>) -> Option<String> {
     let agent = VmAgent::named(&agent_name(cib, primitive))?;
     let parameters = values(primitive, "instance_attributes");
-    let parameter = |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
+    let parameter =
+        |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
     // Both libvirt's and xl's files are usually named after their VM.
     let named = agent.file_parameter().and_then(parameter).and_then(|path| {
         let name = path.rsplit('/').next()?;

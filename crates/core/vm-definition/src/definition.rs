@@ -14,7 +14,7 @@ use hafen_vm_config::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Disk, DiskLog, IdentitySeed, Requirement, PathRole, domain, xl};
+use crate::{Disk, DiskLog, IdentitySeed, PathRole, Requirement, domain, xl};
 
 /// The minimum timeout of a Xen migration, and the lowest speed that the timeout allows for. Xen reports no progress.
 const XEN_MIGRATION_SECONDS: u64 = 1200;

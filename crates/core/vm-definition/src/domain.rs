@@ -3,7 +3,7 @@
 use hafen_cib::{Document, Element, NodeId};
 
 use crate::disk::source_of;
-use crate::{Disk, DiskLog, VmDefinition, Hypervisor, IdentitySeed, Sizes, requirements};
+use crate::{Disk, DiskLog, Hypervisor, IdentitySeed, Sizes, VmDefinition, requirements};
 
 pub(crate) fn parse(text: &str) -> Result<Document, String> {
     Document::parse(text).map_err(|error| error.to_string())

@@ -160,7 +160,8 @@ fn assumed_baseline(defined: Hardware, now: &Hardware, scope: ChangeScope) -> Ha
     };
     let mut parts = defined.0;
     parts.retain(|key, _| {
-        is_comparable(key) && (scope == ChangeScope::All || !key.starts_with("disk ") || now.0.contains_key(key))
+        is_comparable(key)
+            && (scope == ChangeScope::All || !key.starts_with("disk ") || now.0.contains_key(key))
     });
     parts.extend(
         now.0.iter().filter(|(key, _)| !is_comparable(key)).map(|(key, state)| (key.clone(), state.clone())),

@@ -5,7 +5,7 @@ use hafen_fix::Objection;
 use hafen_vm_config::check_name;
 
 use crate::xl::{list, quoted};
-use crate::{VmDefinition, Hypervisor, Sizes};
+use crate::{Hypervisor, Sizes, VmDefinition};
 
 /// Disks are named by one letter, and one is kept for the CD.
 const DISKS_MAXIMUM: usize = 24;

@@ -7,7 +7,7 @@ use hafen_cib::Element;
 
 use crate::disk::{chain_of, source_of};
 use crate::domain::{attribute, devices, kib, text_of};
-use crate::{VmDefinition, Hypervisor, Requirement, PathRole};
+use crate::{Hypervisor, PathRole, Requirement, VmDefinition};
 
 const NVRAM_FOLDER: &str = "/var/lib/libvirt/qemu/nvram";
 const TPM_FOLDER: &str = "/var/lib/libvirt/swtpm";
@@ -111,9 +111,10 @@ fn cpu(cpu: Element<'_>, domain: Element<'_>, vm: &mut VmDefinition) {
     if !is_custom {
         vm.needs.insert(Requirement::HostCpu);
     } else if vm.hypervisor == Hypervisor::Kvm && is_special && cpu.attribute("check") != Some("none") {
-        vm
-            .needs
-            .insert(Requirement::Cpu(domain.attribute("type").unwrap_or_default().to_owned(), cpu.to_xml_compact()));
+        vm.needs.insert(Requirement::Cpu(
+            domain.attribute("type").unwrap_or_default().to_owned(),
+            cpu.to_xml_compact(),
+        ));
     } else if is_special {
         vm.skip("its CPU model");
     }
@@ -188,9 +189,7 @@ fn device(device: Element<'_>, vm: &mut VmDefinition) {
         "hostdev" => vm.pass_through(kind),
         "serial" | "parallel" if kind == "dev" => vm.pass_through(device.name()),
         "smartcard" if device.attribute("mode") != Some("passthrough") => vm.pass_through("smart card"),
-        "serial" | "parallel" | "console" | "channel" | "redirdev" | "smartcard" => {
-            stream(device, kind, vm)
-        }
+        "serial" | "parallel" | "console" | "channel" | "redirdev" | "smartcard" => stream(device, kind, vm),
         "input" if matches!(kind, "evdev" | "passthrough") => vm.pass_through("input"),
         "tpm" => tpm(device, vm),
         "filesystem" => {
@@ -228,22 +227,18 @@ fn other_device(device: Element<'_>, name: &str, kind: &str, vm: &mut VmDefiniti
                 Some(path) if path.starts_with("/dev/") => vm.pass_through("NVDIMM"),
                 path => path.into_iter().for_each(|path| vm.need_path(PathRole::Disk, &path)),
             }
-            vm.needs.extend(text_of(source, "nodemask").as_deref().and_then(highest).map(Requirement::NumaNode));
+            vm.needs
+                .extend(text_of(source, "nodemask").as_deref().and_then(highest).map(Requirement::NumaNode));
             if source.child("pagesize").is_some() {
                 vm.skip("the huge pages of its memory modules");
             }
         }
         ("vsock", ..) if attribute(device, "cid", "auto") != Some("yes") => {
-            vm
-                .claims
+            vm.claims
                 .extend(attribute(device, "cid", "address").map(|cid| format!("the vsock address {cid}")));
         }
-        ("lease", ..) => {
-            attribute(device, "target", "path").into_iter().for_each(|path| vm.need_file(path))
-        }
-        ("audio", ..) if !matches!(kind, "none" | "spice") => {
-            vm.skip(format!("the host's audio ({kind})"))
-        }
+        ("lease", ..) => attribute(device, "target", "path").into_iter().for_each(|path| vm.need_file(path)),
+        ("audio", ..) if !matches!(kind, "none" | "spice") => vm.skip(format!("the host's audio ({kind})")),
         ("video" | "rng" | "memory" | "vsock" | "audio" | "input", ..) => {}
         _ if is_in(PORTABLE_DEVICES, name) => {}
         _ => vm.skip(format!("<{name}>")),
@@ -289,7 +284,8 @@ fn interface(card: Element<'_>, kind: &str, vm: &mut VmDefinition) {
     if let Some(name) = attribute(card, "target", "dev").filter(is_own) {
         vm.claims.insert(format!("the network device {name}"));
         vm.needs.extend(
-            (attribute(card, "target", "managed") == Some("no")).then(|| Requirement::Bridge(name.to_owned())),
+            (attribute(card, "target", "managed") == Some("no"))
+                .then(|| Requirement::Bridge(name.to_owned())),
         );
     }
     if attribute(card, "backend", "type") == Some("passt") {
@@ -297,9 +293,7 @@ fn interface(card: Element<'_>, kind: &str, vm: &mut VmDefinition) {
     }
     match kind {
         "hostdev" | "vdpa" => vm.pass_through("network"),
-        "vhostuser" => {
-            endpoint(source("path").as_deref(), source("mode").as_deref() == Some("server"), vm)
-        }
+        "vhostuser" => endpoint(source("path").as_deref(), source("mode").as_deref() == Some("server"), vm),
         "server" => {
             source("address").into_iter().for_each(|address| vm.need_address(&address));
             source("port").into_iter().for_each(|port| vm.claim_port(&port));

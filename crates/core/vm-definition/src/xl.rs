@@ -3,7 +3,8 @@
 use hafen_vm_config::XlConfig;
 
 use crate::{
-    Disk, UpdatedDefinition, VmDefinition, Hardware, Hypervisor, IdentitySeed, RemoteImage, PathRole, Sizes, xl_requirements,
+    Disk, Hardware, Hypervisor, IdentitySeed, PathRole, RemoteImage, Sizes, UpdatedDefinition, VmDefinition,
+    xl_requirements,
 };
 
 /// The prefixes of paths in old disk specifications.

@@ -4,7 +4,7 @@ use hafen_vm_config::XlConfig;
 
 use crate::requirements::highest;
 use crate::xl::option;
-use crate::{VmDefinition, Requirement, PathRole};
+use crate::{PathRole, Requirement, VmDefinition};
 
 const SCRIPTS_FOLDER: &str = "/etc/xen/scripts";
 /// The port of VNC's display 0.
@@ -41,10 +41,7 @@ pub(crate) fn read(config: &XlConfig, vm: &mut VmDefinition) {
     }
     let nodes = config.values("vnuma").into_iter().filter_map(|one| option(one, "pnode")?.parse().ok());
     vm.needs.extend(nodes.map(Requirement::NumaNode));
-    DEVICES
-        .iter()
-        .filter(|(key, _)| config.value(key).is_some())
-        .for_each(|(_, kind)| vm.pass_through(kind));
+    DEVICES.iter().filter(|(key, _)| config.value(key).is_some()).for_each(|(_, kind)| vm.pass_through(kind));
     if config.values("usbdevice").iter().any(|one| one.starts_with("host:")) {
         vm.pass_through("usb");
     }
@@ -112,7 +109,8 @@ fn pinning(list: &str, vm: &mut VmDefinition) {
     let (nodes, cpus): (Vec<&str>, Vec<&str>) =
         list.split(',').map(str::trim).partition(|part| part.starts_with("node"));
     vm.needs.extend(highest(&cpus.join(",")).map(Requirement::CpuNumber));
-    vm.needs.extend(nodes.iter().filter_map(|part| highest(part.split_once(':')?.1)).map(Requirement::NumaNode));
+    vm.needs
+        .extend(nodes.iter().filter_map(|part| highest(part.split_once(':')?.1)).map(Requirement::NumaNode));
 }
 
 fn screen<'a>(value: impl Fn(&str) -> Option<&'a str>, vm: &mut VmDefinition) {

@@ -25,7 +25,10 @@ pub(crate) fn is_of(class: AgentClass) -> bool {
 
 /// Returns the command for an action, and the mapping of its result. The error is the outcome of an action that scripts do not
 /// have.
-pub(crate) fn command(executable: &Path, invocation: &Invocation) -> Result<(Command, ExitCodeMapping), Outcome> {
+pub(crate) fn command(
+    executable: &Path,
+    invocation: &Invocation,
+) -> Result<(Command, ExitCodeMapping), Outcome> {
     let is_heartbeat = invocation.agent.class == AgentClass::Heartbeat;
     let (word, reading): (&str, ExitCodeMapping) = match (invocation.task.as_str(), is_heartbeat) {
         ("monitor", true) => ("status", heartbeat_status),
@@ -70,10 +73,13 @@ fn status(outcome: &Outcome) -> OcfExitCode {
 /// status decides.
 fn heartbeat_status(outcome: &Outcome) -> OcfExitCode {
     let stdout = outcome.stdout.to_ascii_lowercase();
-    let has_word = |word: &str| stdout.split(|letter: char| !letter.is_alphanumeric()).any(|stdout| stdout == word);
+    let has_word =
+        |word: &str| stdout.split(|letter: char| !letter.is_alphanumeric()).any(|stdout| stdout == word);
     match outcome.rc {
         _ if has_word("stopped") || stdout.contains("not running") => OcfExitCode::NOT_RUNNING,
-        OcfExitCode::OK if stdout.trim().is_empty() || has_word("running") || has_word("ok") => OcfExitCode::OK,
+        OcfExitCode::OK if stdout.trim().is_empty() || has_word("running") || has_word("ok") => {
+            OcfExitCode::OK
+        }
         OcfExitCode::OK => OcfExitCode::NOT_RUNNING,
         _ => status(outcome),
     }

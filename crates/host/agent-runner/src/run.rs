@@ -401,9 +401,11 @@ impl RunningAgent {
                 let reason = format!("the agent was killed by signal {}", signal.unwrap_or_default());
                 (OcfExitCode::ERROR, OpStatus::Error, Some(reason))
             }
-            Err(error) => {
-                (OcfExitCode::ERROR, OpStatus::Error, Some(format!("cannot get the agent's exit status: {error}")))
-            }
+            Err(error) => (
+                OcfExitCode::ERROR,
+                OpStatus::Error,
+                Some(format!("cannot get the agent's exit status: {error}")),
+            ),
         };
         let note = self.note.clone();
         let mut outcome = self.outcome(rc, op_status, reason);

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Absence, FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState, OperationName};
 use hafen_operations::{
-    Condition, ClusterSnapshot, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device, names,
-    problems,
+    ClusterSnapshot, Condition, Problem, Urgency, dangers_of, failure_words, fencing_words, is_fence_device,
+    names, problems,
 };
 use hafen_scheduler::ResourceStatus;
 
@@ -386,7 +386,10 @@ mod tests {
     fn a_lost_remote_node_is_reported_as_a_lost_host_is() {
         let snapshot = with_lost_node();
         let cluster_problems = ClusterProblems::of(&snapshot);
-        assert_eq!(Vec::from_iter(cluster_problems.causes(&AlertLedger::default()).into_keys()), ["host-lost/far"]);
+        assert_eq!(
+            Vec::from_iter(cluster_problems.causes(&AlertLedger::default()).into_keys()),
+            ["host-lost/far"]
+        );
         assert_eq!(
             cluster_problems.describe("host-lost/far", None).summary,
             "far is lost; 1 resource may still run there"

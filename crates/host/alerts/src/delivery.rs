@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hafen_agent_runner::secrets::Secrets;
 use hafen_cib::Cib;
-use hafen_operations::alert_targets::{Mail, Target, Tls, AlertTransport, Webhook, configured};
+use hafen_operations::alert_targets::{AlertTransport, Mail, Target, Tls, Webhook, configured};
 use hafen_sys::{Capture, Runner};
 
 use crate::AlertMessage;

@@ -16,6 +16,6 @@ mod tracker;
 pub use accounts::user;
 pub use causes::FailureSignal;
 pub use delivery::{deliver, deliver_for_peer};
-pub use ledger::{LEDGER_ATTRIBUTE, AlertLedger};
+pub use ledger::{AlertLedger, LEDGER_ATTRIBUTE};
 pub use message::{Alert, AlertMessage, AlertSeverity, AlertStatus};
-pub use notifier::{Input, Notifier, Output, SenderRole, Saved, LedgerScope};
+pub use notifier::{Input, LedgerScope, Notifier, Output, Saved, SenderRole};

@@ -142,7 +142,9 @@ impl Notifier {
                     }
                 }
             }
-            Input::Delivered(LedgerScope::Cluster, target, result) => self.cluster.outbox.ended(&target, result),
+            Input::Delivered(LedgerScope::Cluster, target, result) => {
+                self.cluster.outbox.ended(&target, result)
+            }
             Input::Delivered(LedgerScope::Host, target, result) => self.host.outbox.ended(&target, result),
         }
     }

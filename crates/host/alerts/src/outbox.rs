@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::EventKind;
 use hafen_protocol::Now;
 
-use crate::{AlertLedger, Output, LedgerScope};
+use crate::{AlertLedger, LedgerScope, Output};
 
 /// Limit of queued messages. Beyond it, the oldest is dropped.
 pub(crate) const QUEUE_MAXIMUM: usize = 32;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{Absence, HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
 use hafen_cib::Cib;
-use hafen_operations::{Condition, ClusterSnapshot};
+use hafen_operations::{ClusterSnapshot, Condition};
 use hafen_protocol::Now;
 
 use super::*;
@@ -45,8 +45,10 @@ impl World {
             hosts,
             ..Default::default()
         };
-        let mut world =
-            Self { snapshot: ClusterSnapshot::of(status, &cib.expect("a CIB"), Vec::new(), 0), ..Self::default() };
+        let mut world = Self {
+            snapshot: ClusterSnapshot::of(status, &cib.expect("a CIB"), Vec::new(), 0),
+            ..Self::default()
+        };
         world.place(Some("b"));
         HOSTS.into_iter().for_each(|host| world.boot(host));
         world

@@ -104,7 +104,12 @@ impl Tracker {
     }
 
     /// Returns alerts for the reported causes that have ended or become critical.
-    pub(crate) fn updates(&mut self, now: Now, cluster_problems: &ClusterProblems<'_>, ledger: &mut AlertLedger) -> Vec<Alert> {
+    pub(crate) fn updates(
+        &mut self,
+        now: Now,
+        cluster_problems: &ClusterProblems<'_>,
+        ledger: &mut AlertLedger,
+    ) -> Vec<Alert> {
         let mut alerts = Vec::new();
         let before = std::mem::take(&mut self.changed);
         for (key, record) in ledger.records.iter_mut().filter(|(_, record)| record.open) {
@@ -117,8 +122,11 @@ impl Tracker {
             let known =
                 before.get(key).filter(|(status, _)| *status == alert.status && !(is_over && is_repeated));
             let since = known.map_or(now.monotonic_ms, |(_, since)| *since);
-            let wait_ms =
-                if is_over && record.count >= FLAPS_MAXIMUM { QUIET_MS } else { settle_delay_ms(cluster_problems) };
+            let wait_ms = if is_over && record.count >= FLAPS_MAXIMUM {
+                QUIET_MS
+            } else {
+                settle_delay_ms(cluster_problems)
+            };
             if now.monotonic_ms < since + wait_ms {
                 self.changed.insert(key.clone(), (alert.status, since));
                 continue;

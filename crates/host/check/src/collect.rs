@@ -9,13 +9,13 @@ use hafen_cib::Cib;
 use hafen_client::{Client, ClientError, REPLY_TIMEOUT};
 use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_peer::request::facts::LinkMeasure;
-use hafen_peer::request::{PeerReply, PeerRequest, LinkTarget};
+use hafen_peer::request::{LinkTarget, PeerReply, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess, PeerClient};
-use hafen_site_config::{SiteFindings, Site};
+use hafen_site_config::{Site, SiteFindings};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::{Code, Host, HostError, clock};
 
-use crate::{HostResponse, DaemonView, CheckInput, host_facts};
+use crate::{CheckInput, DaemonView, HostResponse, host_facts};
 
 /// Timeout for a host to report its facts.
 const FACTS_TIMEOUT: Duration = Duration::from_secs(15);

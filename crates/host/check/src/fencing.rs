@@ -9,7 +9,7 @@ use hafen_cib::views::FencingDevice;
 use hafen_fix::{Fix, Hint};
 use hafen_system::corosync_conf::CorosyncConf;
 
-use crate::{DaemonView, Level, CheckResults, CheckInput, Topic};
+use crate::{CheckInput, CheckResults, DaemonView, Level, Topic};
 
 /// Fence agents whose success does not prove that the host is off.
 const NO_PROOF: [&str; 4] = ["ssh", "external/ssh", "null", "external/null"];

@@ -10,7 +10,7 @@ use hafen_peer::request::facts::HostFacts;
 use hafen_protocol::quorum::known_after_ms;
 use hafen_system::corosync_conf::CorosyncConf;
 
-use crate::{HostResponse, CheckResults, CheckInput, Topic};
+use crate::{CheckInput, CheckResults, HostResponse, Topic};
 
 /// Clock skew that makes events hard to compare, in milliseconds.
 const CLOCK_WARNING_MS: u64 = 1_000;
@@ -112,7 +112,10 @@ fn names(situation: &CheckInput, lines: &mut CheckResults) {
         }
     }
     let known = situation.known().len();
-    lines.ok_unless_reported(Topic::Names, counted(known, "host resolves all names", "hosts resolve all names"));
+    lines.ok_unless_reported(
+        Topic::Names,
+        counted(known, "host resolves all names", "hosts resolve all names"),
+    );
 }
 
 /// Returns one of `addresses` that does not belong to the host `name`. Returns `None` if all do, or if that host's facts are

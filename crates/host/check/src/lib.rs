@@ -11,10 +11,10 @@ mod fencing;
 pub mod host_facts;
 mod hosts;
 mod links;
-mod vms;
 mod patterns;
 mod quorum;
 mod rights;
+mod vms;
 pub mod warnings;
 
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_membership::rejoin;
 use hafen_peer::request::facts::{HostFacts, LinkMeasure};
 use hafen_system::Code;
-use hafen_system::corosync_conf::{CorosyncConf, ConfFinding};
+use hafen_system::corosync_conf::{ConfFinding, CorosyncConf};
 use serde::{Deserialize, Serialize};
 
 pub use collect::collect;
@@ -78,7 +78,8 @@ pub enum Topic {
     /// Single points of failure.
     SinglePoint,
     /// libvirt and Xen.
-    #[serde(rename = "machines")] Vms,
+    #[serde(rename = "machines")]
+    Vms,
     /// The hosts match the site file.
     Site,
 }
@@ -114,7 +115,8 @@ pub struct CheckResult {
     /// The problem and its location, as a sentence without a full stop.
     pub what: String,
     /// Hint for fixing it. Empty if no action is needed.
-    #[serde(rename = "mend")] pub hint: String,
+    #[serde(rename = "mend")]
+    pub hint: String,
     /// The step of the hint, as data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Fix>,
@@ -205,8 +207,7 @@ impl CheckInput {
 
     /// Whether this host was removed: it has a removal notice, or a host refuses it as unlisted and none accepts it.
     fn was_removed(&self) -> bool {
-        let strange =
-            |answer: &HostResponse| matches!(answer, HostResponse::Silent { code, .. } if code.is_not_a_member());
+        let strange = |answer: &HostResponse| matches!(answer, HostResponse::Silent { code, .. } if code.is_not_a_member());
         self.has_removal_notice || self.others.values().any(strange) && self.known().len() == 1
     }
 }

@@ -9,7 +9,7 @@ use hafen_system::Host;
 use hafen_system::corosync_conf::{CorosyncConf, TotemTransport};
 use hafen_system::corosync_links::LinkState;
 
-use crate::{HostResponse, CheckResults, CheckInput, Topic};
+use crate::{CheckInput, CheckResults, HostResponse, Topic};
 
 /// Corosync's default port for its first link.
 const COROSYNC_PORT: u16 = 5405;
@@ -305,7 +305,10 @@ mod tests {
         let name = |id| format!("host{id}");
         let states = [state(0, 2, true), state(0, 3, true), state(1, 2, false), state(1, 3, false)];
         let messages = lost_of(&states, &name);
-        assert!(messages.len() == 1 && messages[0].starts_with("link 1 to host2, host3 is down"), "{messages:?}");
+        assert!(
+            messages.len() == 1 && messages[0].starts_with("link 1 to host2, host3 is down"),
+            "{messages:?}"
+        );
         assert_eq!(lost_of(&[state(0, 2, false), state(1, 2, false)], &name), [""; 0], "the host is off");
     }
 }

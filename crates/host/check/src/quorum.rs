@@ -3,7 +3,7 @@
 use hafen_system::corosync_conf::CorosyncConf;
 
 use crate::host_facts::NO_DEVICE_VOTE;
-use crate::{CheckResults, CheckInput, Topic};
+use crate::{CheckInput, CheckResults, Topic};
 
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(conf) = &situation.conf else { return };

@@ -41,7 +41,8 @@ fn check(device: &str, succeeded: bool) -> FenceCheck {
 
 /// A cluster without problems: three hosts, two links, one fence device.
 fn healthy() -> CheckInput {
-    let answer = |name: &str, id| HostResponse::Facts { facts: Box::new(facts(name, id)), ahead_ms: 3, took_ms: 2 };
+    let answer =
+        |name: &str, id| HostResponse::Facts { facts: Box::new(facts(name, id)), ahead_ms: 3, took_ms: 2 };
     let measure = |from: &str, to: &str, link| LinkMeasure {
         from: from.to_owned(),
         to: to.to_owned(),
@@ -377,8 +378,12 @@ fn an_untested_device_is_not_reported_as_tested() {
     let idle = FenceCheck { action: FenceCheck::NOT_TRIED.to_owned(), ..check("st", true) };
     situation.daemon.as_mut().expect("a daemon").drill = Some(Ok(vec![idle]));
     let lines = judge(&situation);
-    let reported = |level, text: &str| lines.iter().any(|line| line.level == level && line.what.contains(text));
-    assert!(reported(Level::Advice, "st was not tried here") && reported(Level::Ok, "(0 tried here)"), "{lines:#?}");
+    let reported =
+        |level, text: &str| lines.iter().any(|line| line.level == level && line.what.contains(text));
+    assert!(
+        reported(Level::Advice, "st was not tried here") && reported(Level::Ok, "(0 tried here)"),
+        "{lines:#?}"
+    );
 }
 
 #[test]
@@ -460,7 +465,8 @@ fn a_host_that_is_off_is_reported_once() {
     cut(second(&mut situation));
     situation.measures[0].to = "host3".into();
     situation.measures[0].failure = Some("refused".into());
-    let errors: Vec<CheckResult> = judge(&situation).into_iter().filter(|line| line.level == Level::Error).collect();
+    let errors: Vec<CheckResult> =
+        judge(&situation).into_iter().filter(|line| line.level == Level::Error).collect();
     assert_eq!(errors.len(), 1, "{errors:#?}");
 }
 

@@ -9,7 +9,7 @@ use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_peer::request::vm::LibvirtFacts;
 use hafen_vm_config::{Adoption, VirtualMachine, VmAgent, virtual_machines};
 
-use crate::{Level, CheckResults, CheckInput, Topic};
+use crate::{CheckInput, CheckResults, Level, Topic};
 
 /// Longest acceptable keepalive timeout. A VM stays paused that long if the other host is lost during a hand-over.
 const KEEPALIVE_MAXIMUM_S: u64 = 20;
@@ -231,8 +231,7 @@ fn agents(survey: &LibvirtSurvey, cib: &Cib, migrating: &[VirtualMachine], lines
     let immovable: BTreeSet<&String> = survey.hosts.values().flat_map(|facts| &facts.immovable_pv).collect();
     let may_restart = |vm: &VirtualMachine| {
         let operation = cib.resource(&vm.id).and_then(|resource| resource.operation("migrate_to", 0));
-        vm.agent == VmAgent::HafenXen
-            && operation.and_then(|one| one.option("on-fail")) == Some("restart")
+        vm.agent == VmAgent::HafenXen && operation.and_then(|one| one.option("on-fail")) == Some("restart")
     };
     let stuck = ids(&|vm| immovable.contains(&vm.id) && !may_restart(vm));
     if !stuck.is_empty() {

@@ -17,8 +17,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use self::caller::Caller;
 use self::follow::Follower;
-use self::incoming::{ReadError, Incoming};
-use self::quotas::{Memory, ConnectionSlot, Quotas};
+use self::incoming::{Incoming, ReadError};
+use self::quotas::{ConnectionSlot, Memory, Quotas};
 use crate::changes;
 use crate::consoles::{self, Consoles};
 use crate::log::{self, SharedEvents};
@@ -292,7 +292,8 @@ fn no_input(transition: u64, error: &io::Error) -> Reply {
     Reply::Failed(Failure {
         kind: ErrorCode::NotFound,
         message: format!("this host has no input of a transition {transition} ({error})"),
-        hint: "Ask the host that was coordinator at the time, with the number from its `plan` event".to_owned(),
+        hint: "Ask the host that was coordinator at the time, with the number from its `plan` event"
+            .to_owned(),
     })
 }
 

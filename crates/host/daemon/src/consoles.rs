@@ -71,7 +71,9 @@ impl Consoles {
     /// Connects to the console or the hypervisor that a request names.
     pub(crate) async fn open(&self, request: Request) -> Result<BoxStream, Failure> {
         let (host, wanted) = match request {
-            Request::Console { resource, host, kind } => (host, ConsoleRequest { resource, kind: Some(kind) }),
+            Request::Console { resource, host, kind } => {
+                (host, ConsoleRequest { resource, kind: Some(kind) })
+            }
             Request::Hypervisor { host } => (Some(host), ConsoleRequest::default()),
             _ => return Err(unreachable(&self.host, "the request names no console")),
         };
@@ -168,7 +170,8 @@ fn unreachable(host: &str, why: &str) -> Failure {
     Failure {
         kind: ErrorCode::Unreachable,
         message: format!("{host} cannot be reached: {why}"),
-        hint: "Check that the daemon of that host is running, and has the same version as this one".to_owned(),
+        hint: "Check that the daemon of that host is running, and has the same version as this one"
+            .to_owned(),
     }
 }
 

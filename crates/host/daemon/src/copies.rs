@@ -52,7 +52,8 @@ impl CopySearch {
             CopyCommand::List(skip) => {
                 if self.digest != node.replica().digest() {
                     node.replica().digest().clone_into(&mut self.digest);
-                    let _ = self.requests.send(HypervisorRequest::Watch(WatchedVm::all(node.replica().cib())));
+                    let _ =
+                        self.requests.send(HypervisorRequest::Watch(WatchedVm::all(node.replica().cib())));
                 }
                 let _ = self.requests.send(HypervisorRequest::List(skip));
             }
@@ -145,7 +146,10 @@ impl Helper {
         self.exchange(request).await.unwrap_or_else(|error| Err(error.to_string()))
     }
 
-    async fn exchange<T: DeserializeOwned>(&mut self, request: &HypervisorRequest) -> io::Result<Result<T, String>> {
+    async fn exchange<T: DeserializeOwned>(
+        &mut self,
+        request: &HypervisorRequest,
+    ) -> io::Result<Result<T, String>> {
         self.is_current &= self.stream.is_some();
         let mut stream = self.stream.take().map_or_else(|| hypervisor().map(BufReader::new), Ok)?;
         if !self.is_current {

@@ -30,7 +30,11 @@ fn publish(host: &Host, dangers: &[String]) -> Result<(), Failure> {
     }
     let text = dangers.join("\n");
     let value = Some(text.as_str()).filter(|text| !text.is_empty());
-    Cluster::of_daemon(client).set_transient(&TransientChange { name: HOST_DANGERS, value, ..TransientChange::default() })
+    Cluster::of_daemon(client).set_transient(&TransientChange {
+        name: HOST_DANGERS,
+        value,
+        ..TransientChange::default()
+    })
 }
 
 /// Runs for ever, in a thread.

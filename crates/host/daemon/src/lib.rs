@@ -17,13 +17,12 @@ mod copies;
 mod dangers;
 mod error;
 mod executor;
-mod vm_watch;
 mod log;
+mod membership_watch;
 mod memory;
 mod notify;
 #[cfg(feature = "corosync")]
 mod peer;
-mod membership_watch;
 mod private;
 #[cfg(test)]
 mod released;
@@ -35,6 +34,7 @@ mod switch_over;
 mod times;
 mod usage;
 mod users;
+mod vm_watch;
 
 pub use bus::InjectedNetwork;
 pub use config::{BOOT_ID_VARIABLE, BusConfig, DaemonConfig, HostEntry, WatchdogSettings};

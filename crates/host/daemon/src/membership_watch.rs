@@ -141,12 +141,15 @@ impl MembershipWatch {
     fn run_checks(&self) {
         let (mut pause, mut last_logged) = (FIRST_INTERVAL, describe(&Ok(MembershipStatus::Member)));
         loop {
-            let found = Host::this(Paths::default()).and_then(|host| match rejoin::check_membership(&host)? {
-                MembershipStatus::Member | MembershipStatus::Missing | MembershipStatus::Alone if ring_check::leave_unstable_ring(&host)? => {
-                    Ok(MembershipStatus::KeptOut)
-                }
-                membership => Ok(membership),
-            });
+            let found =
+                Host::this(Paths::default()).and_then(|host| match rejoin::check_membership(&host)? {
+                    MembershipStatus::Member | MembershipStatus::Missing | MembershipStatus::Alone
+                        if ring_check::leave_unstable_ring(&host)? =>
+                    {
+                        Ok(MembershipStatus::KeptOut)
+                    }
+                    membership => Ok(membership),
+                });
             let text = describe(&found);
             if text != last_logged {
                 tracing::warn!("{text}");
@@ -158,7 +161,9 @@ impl MembershipWatch {
             drop(known);
             pause = match membership {
                 MembershipStatus::CaughtUp => FIRST_INTERVAL,
-                MembershipStatus::KeptOut | MembershipStatus::Alone | MembershipStatus::Outdated => ALONE_INTERVAL,
+                MembershipStatus::KeptOut | MembershipStatus::Alone | MembershipStatus::Outdated => {
+                    ALONE_INTERVAL
+                }
                 _ => (pause * 2).min(INTERVAL_MAXIMUM),
             };
             let slept = Instant::now();
@@ -252,7 +257,9 @@ fn check_links(links: &Mutex<Links>) {
 /// reported the removal may be off by now.
 fn after(known: MembershipStatus, found: MembershipStatus) -> MembershipStatus {
     match (known, found) {
-        (MembershipStatus::Removed, MembershipStatus::Alone | MembershipStatus::Missing) => MembershipStatus::Removed,
+        (MembershipStatus::Removed, MembershipStatus::Alone | MembershipStatus::Missing) => {
+            MembershipStatus::Removed
+        }
         _ => found,
     }
 }
@@ -394,7 +401,12 @@ mod tests {
         assert_eq!(completed.advice, [Advice::Leave]);
         assert!(!completed.waiting_for.unwrap_or_default().contains("quorum"));
         let running = ResourceReport { hosts: vec!["host2".into()], ..ResourceReport::default() };
-        let completed = with_membership(StatusReport { resources: vec![running], ..report }, MembershipStatus::Removed);
-        assert!(completed.warnings.len() == 2 && completed.warnings[0].contains("TWICE"), "{:?}", completed.warnings);
+        let completed =
+            with_membership(StatusReport { resources: vec![running], ..report }, MembershipStatus::Removed);
+        assert!(
+            completed.warnings.len() == 2 && completed.warnings[0].contains("TWICE"),
+            "{:?}",
+            completed.warnings
+        );
     }
 }

@@ -6,7 +6,7 @@ mod worker;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
-use hafen_alerts::{Input, LEDGER_ATTRIBUTE, SenderRole, FailureSignal};
+use hafen_alerts::{FailureSignal, Input, LEDGER_ATTRIBUTE, SenderRole};
 use hafen_api::{Event, EventKind, EventResult};
 use hafen_node::Node;
 use hafen_node::replica::{HostState, Replica};
@@ -49,8 +49,11 @@ impl Notify {
         if !self.has_targets {
             return;
         }
-        let role =
-            SenderRole { quorate: node.quorate(), coordinator: node.is_coordinator(), settled: node.is_settled() };
+        let role = SenderRole {
+            quorate: node.quorate(),
+            coordinator: node.is_coordinator(),
+            settled: node.is_settled(),
+        };
         if role != self.role && self.send(Item::Input(Input::Role(role))) {
             self.role = role;
         }
@@ -97,7 +100,10 @@ fn signal(replica: &Replica, event: &Event) -> Option<FailureSignal> {
         EventKind::Result if event.result == Some(EventResult::Failed) => {
             // A probe that finds a running resource also counts as failed, and needs no alert.
             let is_probe = event.operation.as_deref() == Some("monitor") && event.interval_ms.is_none();
-            Some(FailureSignal::ResourceFailed { resource: event.resource.clone().filter(|_| !is_probe)?, host })
+            Some(FailureSignal::ResourceFailed {
+                resource: event.resource.clone().filter(|_| !is_probe)?,
+                host,
+            })
         }
         EventKind::HostLost | EventKind::FenceStart if event.operation.as_deref() != Some("on") => {
             let id = replica.host_by_name(&host)?;

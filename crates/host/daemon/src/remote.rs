@@ -13,7 +13,7 @@ use hafen_api::{AttributeMode, Request};
 use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_remote_link::{CallReply, Call, Caller, RemotePort};
+use hafen_remote_link::{Call, CallReply, Caller, RemotePort};
 use hafen_system::{HostError, Paths};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -112,7 +112,8 @@ impl Remote {
             port,
             link: executor::start(socket, command),
             connection: None,
-            request_queue: RequestQueue::listen(&clients).map_err(DaemonError::system("listen at", &clients))?,
+            request_queue: RequestQueue::listen(&clients)
+                .map_err(DaemonError::system("listen at", &clients))?,
             session: fs::read_to_string(&session_file).unwrap_or_default(),
             session_file,
             waiting: BTreeMap::new(),

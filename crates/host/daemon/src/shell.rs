@@ -14,7 +14,7 @@ use hafen_dispatch::{Dispatcher, LinkEvent};
 use hafen_node::api::{Input, Output};
 use hafen_node::{Identity, Node, Settings};
 use hafen_protocol::message::HostUsage;
-use hafen_protocol::{Delivery, HostId, StateMachine, MemberId};
+use hafen_protocol::{Delivery, HostId, MemberId, StateMachine};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -28,20 +28,20 @@ use crate::consoles::Consoles;
 use crate::copies::CopySearch;
 use crate::error::DaemonError;
 use crate::executor::{self, Link};
-use crate::vm_watch::VmWatch;
 use crate::log::EventLog;
+use crate::membership_watch::MembershipWatch;
 use crate::memory::{Memory, next_incarnation};
 use crate::notify::Notify;
-use crate::membership_watch::MembershipWatch;
 use crate::site::SiteWatch;
 use crate::storage::{self, Storage};
 use crate::usage;
+use crate::vm_watch::VmWatch;
 
 mod dispatch;
 mod leaving;
 mod load;
-mod settings;
 mod manual_fence;
+mod settings;
 
 use settings::{executor_command, identity_and_settings};
 
@@ -55,7 +55,11 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RELEASE_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
-pub fn run(config: DaemonConfig, agents: Agents, network: Option<InjectedNetwork>) -> Result<(), DaemonError> {
+pub fn run(
+    config: DaemonConfig,
+    agents: Agents,
+    network: Option<InjectedNetwork>,
+) -> Result<(), DaemonError> {
     if matches!(config.bus, BusConfig::Corosync { .. }) {
         hafen_sys::raise_thread_priority();
     }
@@ -66,7 +70,11 @@ pub fn run(config: DaemonConfig, agents: Agents, network: Option<InjectedNetwork
     runtime.block_on(serve(bus::complete(config)?, agents, network))
 }
 
-async fn serve(config: DaemonConfig, agents: Agents, network: Option<InjectedNetwork>) -> Result<(), DaemonError> {
+async fn serve(
+    config: DaemonConfig,
+    agents: Agents,
+    network: Option<InjectedNetwork>,
+) -> Result<(), DaemonError> {
     for folder in [&config.run_dir, &config.store_dir] {
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }
@@ -297,7 +305,11 @@ impl Shell {
             }
             Output::Storage { token, effect } => match self.storage.orders.try_reserve() {
                 Ok(permit) => {
-                    permit.send(storage::QueuedEffect { token, effect, failures_known: self.storage_failures });
+                    permit.send(storage::QueuedEffect {
+                        token,
+                        effect,
+                        failures_known: self.storage_failures,
+                    });
                 }
                 Err(_) => return Some(Output::Storage { token, effect }),
             },
@@ -395,7 +407,9 @@ impl Shell {
                     Err(failure) => self.reply(request, Reply::Failed(failure)),
                 }
             }
-            (body, user) if manual_fence::is_confirmation(&body) => self.verify_with_devices(request, user, body),
+            (body, user) if manual_fence::is_confirmation(&body) => {
+                self.verify_with_devices(request, user, body)
+            }
             (body, Some(user)) => self.feed(Input::ClientAs { request, user, body }),
             (body, None) => self.feed(Input::Client { request, body }),
         }

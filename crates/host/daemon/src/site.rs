@@ -67,7 +67,8 @@ impl SiteWatch {
             .values()
             .filter(|record| *record.state() == hafen_node::replica::HostState::Member)
         {
-            let reported = record.status.attributes.get(SITE_TROUBLES).into_iter().flat_map(|text| text.lines());
+            let reported =
+                record.status.attributes.get(SITE_TROUBLES).into_iter().flat_map(|text| text.lines());
             let changing = record.status.attributes.get(CHANGING).map(|origin| {
                 (format!("{} leaves the cluster to change its network ({origin})", record.uname), false)
             });
@@ -143,7 +144,8 @@ impl SiteWatch {
                 },
             )
         };
-        let checker = move || work().unwrap_or_else(|error| tracing::debug!("cannot check the site: {error}"));
+        let checker =
+            move || work().unwrap_or_else(|error| tracing::debug!("cannot check the site: {error}"));
         self.checker = thread::Builder::new().name("site".to_owned()).spawn(checker).ok();
     }
 

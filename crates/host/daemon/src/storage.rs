@@ -105,7 +105,10 @@ fn apply(folder: &Path, effect: &StorageEffect) -> io::Result<()> {
 /// Returns the path of a file in the store. Only plain, non-hidden names are valid.
 fn path(folder: &Path, file: &str) -> io::Result<PathBuf> {
     if file.is_empty() || file.contains('/') || file.starts_with('.') {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("'{file}' is not a file of the store")));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            format!("'{file}' is not a file of the store"),
+        ));
     }
     Ok(folder.join(file))
 }

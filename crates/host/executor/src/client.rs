@@ -8,7 +8,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
 use crate::frame::{FrameReader, encode};
-use crate::wire::{ExecutorEvent, OperationKey, PROTOCOL_VERSION, ExecutorRequest};
+use crate::wire::{ExecutorEvent, ExecutorRequest, OperationKey, PROTOCOL_VERSION};
 
 /// An error in communicating with the executor.
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +58,9 @@ pub async fn connect(socket: &Path) -> Result<(RequestSender, EventReceiver, Exe
             boot_id,
             recovered,
             journal_records_lost,
-        } => Ok((sender, receiver, ExecutorWelcome { executor_pid, boot_id, recovered, journal_records_lost })),
+        } => {
+            Ok((sender, receiver, ExecutorWelcome { executor_pid, boot_id, recovered, journal_records_lost }))
+        }
         ExecutorEvent::Rejected { reason } => Err(ClientError::Rejected(reason)),
         other => Err(ClientError::Unexpected(format!("{other:?}"))),
     }

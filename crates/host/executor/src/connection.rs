@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::frame::{FrameReader, encode};
 use crate::hung::HangDetector;
-use crate::wire::{ExecutorEvent, OPERATION_LENGTH_LIMIT_BYTES, PROTOCOL_VERSION, ExecutorRequest};
+use crate::wire::{ExecutorEvent, ExecutorRequest, OPERATION_LENGTH_LIMIT_BYTES, PROTOCOL_VERSION};
 
 /// Timeout for a new connection's `Hello`.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
@@ -75,7 +75,8 @@ async fn read(id: u64, stream: UnixStream, incoming: &mpsc::Sender<Incoming>) ->
     let peer = stream.peer_cred().ok();
     let (read, mut write) = stream.into_split();
     let mut requests = FrameReader::new(read);
-    let hello = timeout(HELLO_TIMEOUT, requests.next::<ExecutorRequest>()).await.map_err(io::Error::from)??;
+    let hello =
+        timeout(HELLO_TIMEOUT, requests.next::<ExecutorRequest>()).await.map_err(io::Error::from)??;
     let reason = match hello {
         Some(ExecutorRequest::Hello { protocol: PROTOCOL_VERSION }) => None,
         Some(ExecutorRequest::Hello { protocol }) => {

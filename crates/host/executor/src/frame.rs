@@ -89,8 +89,11 @@ mod tests {
     async fn frames_may_come_in_any_pieces() {
         for piece in 1..frames().len() {
             let mut stream = in_pieces(piece);
-            let expected =
-                [ExecutorRequest::Acknowledge { sequence: 1 }, ExecutorRequest::Acknowledge { sequence: 2 }, ExecutorRequest::List];
+            let expected = [
+                ExecutorRequest::Acknowledge { sequence: 1 },
+                ExecutorRequest::Acknowledge { sequence: 2 },
+                ExecutorRequest::List,
+            ];
             for request in expected {
                 assert_eq!(stream.next::<ExecutorRequest>().await.expect("a frame"), Some(request));
             }

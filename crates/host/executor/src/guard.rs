@@ -8,7 +8,10 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::ExecutorConfig;
 use crate::engine::Now;
-use crate::watchdog::{WatchdogOutcome, WatchdogFeeder, Keeper, SavedWatchdog, Memory, WatchdogCommand, StartRefusal, WatchdogConfig};
+use crate::watchdog::{
+    Keeper, Memory, SavedWatchdog, StartRefusal, WatchdogCommand, WatchdogConfig, WatchdogFeeder,
+    WatchdogOutcome,
+};
 
 /// The pause between two polls for the result of an order.
 const CHECK_PAUSE_MS: u64 = 50;

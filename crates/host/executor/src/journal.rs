@@ -20,7 +20,7 @@ use hafen_agent_runner::AnnounceTo;
 use hafen_sys::{Announcement, boot_id, closed_folder, lock_file, process_status};
 use rustix::fs::{FallocateFlags, FlockOperation, fallocate, flock};
 
-use crate::state::{JOURNAL_FORMAT, JournalState, JournalRecord};
+use crate::state::{JOURNAL_FORMAT, JournalRecord, JournalState};
 
 /// Disk space that is reserved for the journal.
 const RESERVE_BYTES: u64 = 256 * 1024;
@@ -88,7 +88,9 @@ pub fn replay(bytes: &[u8], boot: &str) -> Replay {
     let mut dated = false;
     for line in bytes.split_inclusive(|byte| *byte == b'\n').filter_map(|line| line.strip_suffix(b"\n")) {
         match serde_json::from_slice(line) {
-            Ok(JournalRecord::Header { boot: other, format, .. }) if other != boot || format != JOURNAL_FORMAT => {
+            Ok(JournalRecord::Header { boot: other, format, .. })
+                if other != boot || format != JOURNAL_FORMAT =>
+            {
                 return Replay::default();
             }
             Ok(record) => {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use hafen_sys::{Signal, group_members, kill_group};
 
-use crate::state::{JournalState, AgentRun};
+use crate::state::{AgentRun, JournalState};
 
 /// The grace period between SIGTERM and SIGKILL.
 const TERMINATE_GRACE: Duration = Duration::from_secs(2);

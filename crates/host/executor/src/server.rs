@@ -11,8 +11,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use hafen_agent_runner::{
     Agents, FenceInvocation, Invocation, NotStarted, OcfExitCode, OpStatus, RunningAgent, metadata_of,
 };
-use hafen_sys::{ProcessIdentity, become_subreaper, boot_id, reap_child};
 use hafen_operation_name::OperationName;
+use hafen_sys::{ProcessIdentity, become_subreaper, boot_id, reap_child};
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -30,7 +30,9 @@ use crate::journal::Journal;
 use crate::recovery::end_left_processes;
 use crate::state::AgentRun;
 use crate::surroundings::{adopted_children, is_allowed, is_shutting_down, listen};
-use crate::wire::{End, ExecutorEvent, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, ExecutorRequest};
+use crate::wire::{
+    End, ExecutorEvent, ExecutorRequest, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION,
+};
 
 /// A fatal error of the executor.
 #[derive(Debug, thiserror::Error)]
@@ -260,7 +262,9 @@ impl Shell {
             Incoming::Request(id, request) if self.daemon.as_ref().is_some_and(|daemon| daemon.id == id) => {
                 self.daemon_speaks(matches!(request, ExecutorRequest::Report { .. }));
                 match request {
-                    ExecutorRequest::Metadata { request_id, agent } => self.start_metadata(id, request_id, &agent),
+                    ExecutorRequest::Metadata { request_id, agent } => {
+                        self.start_metadata(id, request_id, &agent)
+                    }
                     ExecutorRequest::Report { allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms } => {
                         self.reported(allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms);
                     }
@@ -285,7 +289,9 @@ impl Shell {
         let Some((daemon, limit)) = self.daemon.as_mut().zip(self.hung_daemon_limit) else { return };
         match &mut daemon.pulse {
             Some(pulse) => pulse.beats(),
-            None if reports => daemon.pulse = daemon.peer.as_ref().and_then(|peer| HangDetector::of(peer, limit)),
+            None if reports => {
+                daemon.pulse = daemon.peer.as_ref().and_then(|peer| HangDetector::of(peer, limit))
+            }
             None => {}
         }
     }
@@ -332,8 +338,9 @@ impl Shell {
             && let Some(check) = (self.quick_check)(&operation)
         {
             let (ended, operation) = (self.ended.clone(), Box::new(operation.clone()));
-            let work =
-                move || ended.send(Completion::Check { run, call_id, operation, has_passed: check() }).is_ok();
+            let work = move || {
+                ended.send(Completion::Check { run, call_id, operation, has_passed: check() }).is_ok()
+            };
             if std::thread::Builder::new().spawn(work).is_ok() {
                 return;
             }

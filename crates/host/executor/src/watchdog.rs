@@ -15,9 +15,11 @@ mod keeper;
 mod memory;
 mod socket;
 
-pub use hafen_executor_core::watchdog::{WatchdogOutcome, WatchdogFeeder, IDLE_TIMEOUT_MS, WatchdogCommand, StartRefusal, TimeoutSpec};
+pub use hafen_executor_core::watchdog::{
+    IDLE_TIMEOUT_MS, StartRefusal, TimeoutSpec, WatchdogCommand, WatchdogFeeder, WatchdogOutcome,
+};
 pub(crate) use keeper::Keeper;
-pub(crate) use memory::{SavedWatchdog, Memory};
+pub(crate) use memory::{Memory, SavedWatchdog};
 
 /// The watchdog that a host uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

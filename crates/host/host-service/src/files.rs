@@ -13,7 +13,7 @@ use hafen_hypervisor::images;
 use hafen_operations::hypervisor::NewFile;
 use hafen_storage::volumes::named;
 use hafen_vm_config::format_mib;
-use hafen_vm_definition::{Requirement, PathRole};
+use hafen_vm_definition::{PathRole, Requirement};
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 
@@ -226,7 +226,8 @@ mod tests {
         use std::os::unix::fs::MetadataExt;
 
         let folder = tempfile::tempdir().expect("a folder");
-        let scratch = TemporaryFile::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
+        let scratch =
+            TemporaryFile::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
         assert_eq!(fs::metadata(&scratch.0).expect("a file").mode() & 0o777, 0o600);
     }
 

@@ -8,7 +8,7 @@ use hafen_hypervisor::files::real;
 use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::program;
 use hafen_storage::volumes::named;
-use hafen_vm_definition::{Disk, VmDefinition, Hypervisor};
+use hafen_vm_definition::{Disk, Hypervisor, VmDefinition};
 
 use crate::files::reserve;
 use crate::{deadline, running, volumes};
@@ -17,8 +17,7 @@ use crate::{deadline, running, volumes};
 const QCOW2_SIZE_OFFSET: u64 = 24;
 
 fn disk<'g>(vm: &'g VmDefinition, target: &str) -> Result<&'g Disk, String> {
-    vm
-        .disks
+    vm.disks
         .iter()
         .find(|disk| disk.target == target)
         .ok_or_else(|| format!("{} has no disk {target}", vm.name))

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use hafen_operations::hypervisor::{HypervisorFacts, HostSupport};
+use hafen_operations::hypervisor::{HostSupport, HypervisorFacts};
 
 use crate::xl;
 

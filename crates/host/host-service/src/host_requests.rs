@@ -55,8 +55,12 @@ pub(crate) fn answer(request: HostRequest) -> Result<Value, String> {
         HostRequest::SiteInit => own_host().and_then(|_| to_reply(background_apply::init())),
         HostRequest::SitePlan(order) => own_host().and_then(|_| to_reply(background_apply::plan(&order))),
         HostRequest::SiteApply(order) => to_reply(background_apply::begin(&own_host()?, order)),
-        HostRequest::PlanFix(host_fix) => own_host().and_then(|_| to_reply(background_apply::plan_fix(&host_fix))),
-        HostRequest::ApplyFix(host_fix) => own_host().and_then(|_| to_reply(background_apply::apply_fix(&host_fix))),
+        HostRequest::PlanFix(host_fix) => {
+            own_host().and_then(|_| to_reply(background_apply::plan_fix(&host_fix)))
+        }
+        HostRequest::ApplyFix(host_fix) => {
+            own_host().and_then(|_| to_reply(background_apply::apply_fix(&host_fix)))
+        }
         HostRequest::SiteProgress => to_reply(background_apply::progress(&own_host()?)),
     }
 }

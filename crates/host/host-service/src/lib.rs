@@ -25,9 +25,11 @@ use std::time::Duration;
 
 use hafen_hypervisor::files::{definition, real, resolved};
 use hafen_hypervisor::{identify, images, overlays};
-use hafen_operations::hypervisor::{DiskRequest, HypervisorFacts, ReportedVm, LEVEL, LINE_BYTES_MAXIMUM, HypervisorRequest};
+use hafen_operations::hypervisor::{
+    DiskRequest, HypervisorFacts, HypervisorRequest, LEVEL, LINE_BYTES_MAXIMUM, ReportedVm,
+};
 use hafen_sys::Deadline;
-use hafen_vm_definition::{VmDefinition, Hypervisor, ChangeScope};
+use hafen_vm_definition::{ChangeScope, Hypervisor, VmDefinition};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -92,7 +94,9 @@ fn answer(
         HypervisorRequest::Offers(needs, marks) => {
             json(Ok(needs.iter().map(|need| offers::offer(need, &needs, &marks, files)).collect::<Vec<_>>()))
         }
-        HypervisorRequest::Resolve(paths) => json(Ok(paths.iter().map(|path| resolved(path)).collect::<Vec<_>>())),
+        HypervisorRequest::Resolve(paths) => {
+            json(Ok(paths.iter().map(|path| resolved(path)).collect::<Vec<_>>()))
+        }
         HypervisorRequest::Bases(paths) => json(Ok(paths
             .iter()
             .map(|path| real(path).map(|image| images::bases(&image)).unwrap_or_default())
@@ -144,14 +148,10 @@ fn about_disks(question: DiskRequest) -> Result<Value, String> {
             json(Ok(sources.iter().map(footprint).collect::<Vec<_>>()))
         }
         DiskRequest::Follow(vm) if is_xl(&vm) => json(xl_disks::follow(&vm)),
-        DiskRequest::SetBaseline(vm, baseline) if is_xl(&vm) => {
-            json(xl_disks::set_baseline(&vm, &baseline))
-        }
+        DiskRequest::SetBaseline(vm, baseline) if is_xl(&vm) => json(xl_disks::set_baseline(&vm, &baseline)),
         DiskRequest::Follow(vm) => json(Libvirt::of(&vm)?.follow(&vm, ChangeScope::Disks)),
         DiskRequest::Accept(vm) => json(Libvirt::of(&vm)?.follow(&vm, ChangeScope::All)),
-        DiskRequest::SetBaseline(vm, baseline) => {
-            json(Libvirt::of(&vm)?.set_baseline(&vm, &baseline))
-        }
+        DiskRequest::SetBaseline(vm, baseline) => json(Libvirt::of(&vm)?.set_baseline(&vm, &baseline)),
         DiskRequest::Overlays(vm) => json(Ok(overlays::newer(&vm.disks, &vm.disk_log))),
         DiskRequest::Modified(source) => json(Ok(overlays::modified_ms(&source))),
         DiskRequest::Busy => {

@@ -12,7 +12,9 @@ use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu};
 use hafen_hypervisor::xen::xl::is_no_xen_host;
 use hafen_operations::hypervisor::{ReportedVm, identities};
-use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hardware, Hypervisor, ChangeScope, keeping_tpm_state};
+use hafen_vm_definition::{
+    ChangeScope, Hardware, Hypervisor, UpdatedDefinition, VmDefinition, keeping_tpm_state,
+};
 
 use crate::console::Endpoint;
 use crate::deadline;
@@ -111,7 +113,11 @@ impl Libvirt {
     }
 
     /// Returns the definition, updated with the changes of its running domain.
-    pub(crate) fn follow(&mut self, vm: &VmDefinition, scope: ChangeScope) -> Result<UpdatedDefinition, String> {
+    pub(crate) fn follow(
+        &mut self,
+        vm: &VmDefinition,
+        scope: ChangeScope,
+    ) -> Result<UpdatedDefinition, String> {
         let domain = self.find(&vm.name)?.ok_or_else(|| format!("{} is not running", vm.name))?;
         disks::follow(&mut self.0, &domain, vm, scope)
     }

@@ -12,9 +12,9 @@ use hafen_cib::{Document, Element};
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::{images, program};
-use hafen_operations::hypervisor::{INCOMPATIBLE_CPU, HostSupport, Part};
+use hafen_operations::hypervisor::{HostSupport, INCOMPATIBLE_CPU, Part};
 use hafen_vm_config::{XlConfig, format_mib};
-use hafen_vm_definition::{Requirement, PathRole};
+use hafen_vm_definition::{PathRole, Requirement};
 
 use crate::files::{Files, TemporaryFile, marked_folder};
 use crate::{deadline, hardware};
@@ -28,7 +28,12 @@ const XL_CONF: &str = "/etc/xen/xl.conf";
 const MISSING: &str = "is missing";
 
 /// Checks one requirement. `all` has every requirement of the same request.
-pub(crate) fn offer(need: &Requirement, all: &[Requirement], marks: &[String], files: &Files) -> Result<HostSupport, String> {
+pub(crate) fn offer(
+    need: &Requirement,
+    all: &[Requirement],
+    marks: &[String],
+    files: &Files,
+) -> Result<HostSupport, String> {
     let lists =
         |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
     let (is_met, otherwise) = match need {
@@ -167,12 +172,20 @@ fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String>
     Ok(Part { path: path.display().to_string(), place: place(path, marks).map_err(failed)?, content })
 }
 
-fn of_path(role: PathRole, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<HostSupport, String> {
+fn of_path(
+    role: PathRole,
+    path: &str,
+    is_qcow: bool,
+    marks: &[String],
+    files: &Files,
+) -> Result<HostSupport, String> {
     let real = real(path).map_err(unusable)?;
     let found = fs::metadata(&real).map_err(unusable)?;
     let mut offer = HostSupport { path: real.display().to_string(), ..HostSupport::default() };
     match role {
-        PathRole::Iso | PathRole::File | PathRole::Base if found.is_dir() => return Err("is a folder".to_owned()),
+        PathRole::Iso | PathRole::File | PathRole::Base if found.is_dir() => {
+            return Err("is a folder".to_owned());
+        }
         PathRole::Uefi | PathRole::Tpm | PathRole::Folder | PathRole::OwnFolder if !found.is_dir() => {
             return Err("is not a folder".to_owned());
         }
@@ -191,7 +204,9 @@ fn of_path(role: PathRole, path: &str, is_qcow: bool, marks: &[String], files: &
         return Ok(offer);
     }
     offer.identity = place(&real, marks).map_err(unusable)?;
-    let Some(folder) = marked_folder(&real) else { return Ok(HostSupport { format: "raw".to_owned(), ..offer }) };
+    let Some(folder) = marked_folder(&real) else {
+        return Ok(HostSupport { format: "raw".to_owned(), ..offer });
+    };
     if let Some(error) = files.why_unmarked(folder) {
         return Err(format!("cannot be written ({error})"));
     }

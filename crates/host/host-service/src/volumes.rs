@@ -45,7 +45,11 @@ pub(crate) fn offer(path: &str) -> Option<Result<HostSupport, String>> {
         None => run(&["lvs", "--noheadings", "-o", "lv_uuid", &volume]).ok(),
     };
     let identity = identity.ok_or_else(|| "is missing".to_owned());
-    Some(identity.map(|identity| HostSupport { identity, format: "raw".to_owned(), ..HostSupport::default() }))
+    Some(identity.map(|identity| HostSupport {
+        identity,
+        format: "raw".to_owned(),
+        ..HostSupport::default()
+    }))
 }
 
 /// A guard that keeps a volume active on this host, and deactivates it when dropped.
@@ -110,12 +114,15 @@ impl Drop for NewVolume {
 
 /// Removes a volume. Fails while it is open here, or active on another host.
 pub(crate) fn remove(volume: &str) -> Result<(), String> {
-    Volume::of(volume)
-        .map_or_else(|| run(&["lvremove", "--yes", volume]).map(drop), |replicated| error_as_text(replicated.remove()))
+    Volume::of(volume).map_or_else(
+        || run(&["lvremove", "--yes", volume]).map(drop),
+        |replicated| error_as_text(replicated.remove()),
+    )
 }
 
 pub(crate) fn size_mib(volume: &str) -> Result<u64, String> {
-    Volume::of(volume).map_or_else(|| mib("lvs", "lv_size", volume), |replicated| error_as_text(replicated.size_mib()))
+    Volume::of(volume)
+        .map_or_else(|| mib("lvs", "lv_size", volume), |replicated| error_as_text(replicated.size_mib()))
 }
 
 pub(crate) fn grow(volume: &str, to_mib: u64) -> Result<(), String> {

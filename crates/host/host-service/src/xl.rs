@@ -17,7 +17,7 @@ use hafen_libvirt_setup::xen_autostart::{self, MOVED_ASIDE};
 use hafen_operations::hypervisor::{HypervisorFacts, ReportedVm};
 use hafen_system::Paths;
 use hafen_vm_config::XlConfig;
-use hafen_vm_definition::{VmDefinition, Hypervisor};
+use hafen_vm_definition::{Hypervisor, VmDefinition};
 use serde_json::Value;
 
 use crate::console::Endpoint;

@@ -6,7 +6,7 @@
 
 use hafen_hypervisor::xen::notes::{Note, Notes};
 use hafen_hypervisor::xen::xl::Domain;
-use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hardware};
+use hafen_vm_definition::{Hardware, UpdatedDefinition, VmDefinition};
 
 use crate::xl::{find, live_disks};
 

@@ -8,7 +8,7 @@ use std::{fs, thread};
 
 use hafen_system::{Host, HostError, Paths};
 
-use crate::{managed_vms, here, libvirtd, xen_autostart, xendomains};
+use crate::{here, libvirtd, managed_vms, xen_autostart, xendomains};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Unchanged folders are compared with the cluster's VMs again after this time.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, thread};
 
-use hafen_peer::request::vm::{ManagedVm, LibvirtFacts, VmFacts};
+use hafen_peer::request::vm::{LibvirtFacts, ManagedVm, VmFacts};
 use hafen_system::{Host, HostError, Paths};
 
 use crate::certificates::{self, LIBVIRT};
@@ -23,8 +23,7 @@ pub(super) fn gather(host: &Host, vms: &[ManagedVm], targets: &[String]) -> Resu
         autostart.extend(xen_autostart::of(&host.paths, &vms)?.into_iter().map(|(vm, _)| vm.id.clone()));
         let mounts = hafen_system::inspect::mounts();
         let is_locked = |vm: &&ManagedVm| {
-            vm
-                .disks(&host.paths)
+            vm.disks(&host.paths)
                 .iter()
                 .any(|disk| hafen_site_config::pools::has_lasting_locks(disk, &mounts))
         };

@@ -8,7 +8,7 @@ use hafen_peer::request::vm::{Leases, LibvirtOptions, LibvirtOutcome};
 use hafen_system::{Host, HostError, Paths};
 
 use crate::settings::Settings;
-use crate::{certificates, managed_vms, in_time, leases, libvirtd, xendomains};
+use crate::{certificates, in_time, leases, libvirtd, managed_vms, xendomains};
 
 /// Interval at which the daemon checks that the certificates are up to date.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(10);
@@ -82,8 +82,9 @@ fn apply(host: &Host, options: &LibvirtOptions) -> Result<LibvirtOutcome, HostEr
     settings.save()?;
     libvirtd::set_units(host, tls)?;
     let (vms, own_paths) = (managed_vms::of_cluster(host), paths.clone());
-    notes
-        .extend(in_time("reading the VMs' definitions", move || managed_vms::end_autostart(&own_paths, &vms))?);
+    notes.extend(in_time("reading the VMs' definitions", move || {
+        managed_vms::end_autostart(&own_paths, &vms)
+    })?);
     let leases = settings.leases();
     let running: Vec<String> = libvirtd::running_vms(paths).into_iter().map(|(name, _)| name).collect();
     if leases != leases_before && !running.is_empty() {
@@ -135,7 +136,13 @@ pub(super) fn refresh(host: &Host) -> Result<LibvirtOutcome, HostError> {
         }
     }
     let restarted = restart_if_due(host, &mut notes)?;
-    Ok(LibvirtOutcome { has_libvirt: true, restarted, leases: settings.leases(), notes, ..LibvirtOutcome::default() })
+    Ok(LibvirtOutcome {
+        has_libvirt: true,
+        restarted,
+        leases: settings.leases(),
+        notes,
+        ..LibvirtOutcome::default()
+    })
 }
 
 /// Keeps libvirt's certificates in step with the cluster's key and hosts. Runs for ever in a thread of the daemon. A host that

@@ -3,7 +3,7 @@
 use std::fs::{File, OpenOptions};
 use std::path::PathBuf;
 
-use hafen_peer::request::vm::{LibvirtFacts, LockTest, LibvirtRequest};
+use hafen_peer::request::vm::{LibvirtFacts, LibvirtRequest, LockTest};
 use hafen_system::corosync_conf::NodeEntry;
 use hafen_system::{Host, HostError, disk};
 use rustix::fs::{FlockOperation, fcntl_lock};

@@ -8,12 +8,12 @@ mod autostart_watch;
 mod certificates;
 mod conf_file;
 mod facts;
-mod managed_vms;
 mod handshake;
 mod here;
 mod leases;
 mod libvirtd;
 mod lockspace;
+mod managed_vms;
 mod settings;
 pub mod xen_autostart;
 mod xendomains;
@@ -23,7 +23,9 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Cib;
-use hafen_peer::request::vm::{ManagedVm, Leases, LibvirtFacts, LibvirtOptions, LibvirtOutcome, LibvirtRequest, VmFacts};
+use hafen_peer::request::vm::{
+    Leases, LibvirtFacts, LibvirtOptions, LibvirtOutcome, LibvirtRequest, ManagedVm, VmFacts,
+};
 use hafen_peer::request::{PeerReply, PeerRequest};
 use hafen_peer::{PeerAccess, ask_all};
 use hafen_system::corosync_conf::NodeEntry;
@@ -125,7 +127,8 @@ impl LibvirtSurvey {
     /// If this host lacks the cluster's certificates.
     pub fn take(host: &Host, nodes: &[NodeEntry], cib: Option<&Cib>) -> Result<Self, HostError> {
         let targets = nodes.iter().map(|node| node.name.clone()).collect();
-        let mut survey = Self::of(facts_of(host, nodes, cib.map(managed_vms::of).unwrap_or_default(), targets)?);
+        let mut survey =
+            Self::of(facts_of(host, nodes, cib.map(managed_vms::of).unwrap_or_default(), targets)?);
         let own = survey.libvirt(&host.name).and_then(|facts| facts.leases.clone());
         survey.lease_fault = own
             .and_then(|folder| leases::prove(host, &survey.with_libvirt(nodes), &folder).err())

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use hafen_system::services::{self, ServiceManager, Service};
+use hafen_system::services::{self, Service, ServiceManager};
 use hafen_system::{Host, HostError, Paths, disk};
 
 use crate::settings::LIBVIRTD_CONF;

@@ -74,9 +74,12 @@ impl VmFiles for ManagedVm {
     }
 
     fn disks(&self, paths: &Paths) -> Vec<String> {
-        let definition = self.text(paths).and_then(|text| hafen_vm_definition::VmDefinition::parse(&text).ok());
-        let written =
-            definition.into_iter().flat_map(|definition| definition.disks).filter(hafen_vm_definition::Disk::is_exclusive);
+        let definition =
+            self.text(paths).and_then(|text| hafen_vm_definition::VmDefinition::parse(&text).ok());
+        let written = definition
+            .into_iter()
+            .flat_map(|definition| definition.disks)
+            .filter(hafen_vm_definition::Disk::is_exclusive);
         written.map(|disk| disk.source).collect()
     }
 

@@ -75,7 +75,10 @@ fn files(paths: &Paths, folder: &str) -> Vec<(String, PathBuf)> {
 }
 
 /// The files and links by which the service starts one of these VMs at boot.
-pub(super) fn of<'a>(paths: &Paths, vms: &'a [ManagedVm]) -> Result<Vec<(&'a ManagedVm, PathBuf)>, HostError> {
+pub(super) fn of<'a>(
+    paths: &Paths,
+    vms: &'a [ManagedVm],
+) -> Result<Vec<(&'a ManagedVm, PathBuf)>, HostError> {
     let conf = ConfFile::load(paths, CONF)?;
     let Some(folder) = setting(&conf) else { return Ok(Vec::new()) };
     let (mut files, skipped) = (files(paths, folder), skipped(&conf));

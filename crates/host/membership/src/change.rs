@@ -22,7 +22,7 @@ use hafen_peer::token::TokenStore;
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Code, Host, HostError, FailureClass, disk, roster};
+use hafen_system::{Code, FailureClass, Host, HostError, disk, roster};
 
 use crate::running::{self, WaitScope};
 use crate::synced_files;
@@ -300,12 +300,18 @@ fn held_by_those_that_answer(
 fn all_must_answer(name: &str, error: &HostError) -> HostError {
     let (code, why) = match error {
         // This error may be sent on to a leaving host, which would take the refusal's code or text for its own removal.
-        _ if error.code().is_not_a_member() => (Code::Other, "its nodelist lacks the host that asked".to_owned()),
+        _ if error.code().is_not_a_member() => {
+            (Code::Other, "its nodelist lacks the host that asked".to_owned())
+        }
         HostError::Refused { what, .. } => (error.code(), what.clone()),
         other => (other.code(), other.to_string()),
     };
     HostError::Refused {
-        kind: if error.kind() == FailureClass::Unreachable { FailureClass::Unreachable } else { FailureClass::State },
+        kind: if error.kind() == FailureClass::Unreachable {
+            FailureClass::Unreachable
+        } else {
+            FailureClass::State
+        },
         code,
         what: format!("{name} must know of the change, and does not answer: {why}"),
         hint: format!(

@@ -72,7 +72,11 @@ impl FileSurvey {
 
     /// Returns the files that differ between hosts.
     pub fn differing(&self) -> Vec<&str> {
-        self.files.keys().map(String::as_str).filter(|path| self.sync_status(path) != SyncStatus::Same).collect()
+        self.files
+            .keys()
+            .map(String::as_str)
+            .filter(|path| self.sync_status(path) != SyncStatus::Same)
+            .collect()
     }
 }
 
@@ -427,7 +431,10 @@ mod tests {
             ("b", Some("1"), Some("1")),
             ("c", Some("2"), Some("1")),
         ]);
-        assert_eq!(newer.sync_status("/f"), SyncStatus::Newer { on: ["a".to_owned(), "c".to_owned()].into() });
+        assert_eq!(
+            newer.sync_status("/f"),
+            SyncStatus::Newer { on: ["a".to_owned(), "c".to_owned()].into() }
+        );
         let fresh = survey_of(&[("a", Some("2"), None), ("b", None, None)]);
         assert_eq!(fresh.sync_status("/f"), SyncStatus::Newer { on: ["a".to_owned()].into() });
         let both = survey_of(&[("a", Some("2"), Some("1")), ("b", Some("3"), Some("1"))]);

@@ -11,11 +11,11 @@ use hafen_peer::token::{LIFETIME_SECONDS_DEFAULT, Token, TokenStore};
 use hafen_system::corosync_conf::{self, CorosyncConf, Item, NodeEntry, Section};
 use hafen_system::host::{check_name, parse_conf};
 use hafen_system::network::{self, InterfaceAddress, resolve};
-use hafen_system::services::{ServiceManager, Service};
+use hafen_system::services::{Service, ServiceManager};
 use hafen_system::{Host, HostError, clock, disk};
 
 use crate::fencing::{DELAY_SECONDS_DEFAULT, Device, escape};
-use crate::pending::{SetupCommand, Pending, put_store_aside};
+use crate::pending::{Pending, SetupCommand, put_store_aside};
 use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
 use crate::timing::{self, DETECTION_MS_DEFAULT};

@@ -13,16 +13,16 @@ use std::time::{Duration, Instant};
 use hafen_peer::pki::{self, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome};
 use hafen_peer::token::Token;
-use hafen_peer::{PeerAddress, Credentials, PeerAccess, PeerClient};
+use hafen_peer::{Credentials, PeerAccess, PeerAddress, PeerClient};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::host::{check_name, parse_conf};
 use hafen_system::network::resolve;
 use hafen_system::roster::{self, Roster};
-use hafen_system::services::{ServiceManager, Service};
-use hafen_system::{Code, Host, HostError, FailureClass, PEER_PORT_DEFAULT, disk};
+use hafen_system::services::{Service, ServiceManager};
+use hafen_system::{Code, FailureClass, Host, HostError, PEER_PORT_DEFAULT, disk};
 
 use crate::init::daemon_json;
-use crate::pending::{SetupCommand, Pending, put_store_aside};
+use crate::pending::{Pending, SetupCommand, put_store_aside};
 use crate::rejoin::{self, MembershipStatus};
 use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
@@ -108,7 +108,9 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<JoinReport, HostError>
     if let Err(error) = asking.ask(client, &mut pending, &mut notes) {
         // After a definite refusal, nothing has changed in the cluster. After any other error, the next run retries with the same
         // key.
-        if !maybe_member && matches!(error.kind(), FailureClass::Input | FailureClass::State | FailureClass::Conflict) {
+        if !maybe_member
+            && matches!(error.kind(), FailureClass::Input | FailureClass::State | FailureClass::Conflict)
+        {
             pending.forget()?;
         }
         return Err(error);
@@ -140,7 +142,9 @@ fn again(
             ));
         }
         notes.push("the cluster had renewed its certificates; this host has new ones, too".to_owned());
-    } else if is_removed(host, options, token)? || rejoin::check_membership_locked(host)? == MembershipStatus::Removed {
+    } else if is_removed(host, options, token)?
+        || rejoin::check_membership_locked(host)? == MembershipStatus::Removed
+    {
         return Err(HostError::state(rejoin::REMOVED, ""));
     }
     let conf = &host.corosync_conf()?;
@@ -200,7 +204,12 @@ fn take_vote(host: &Host) -> Result<String, HostError> {
 
 /// Requests new certificates after the cluster has renewed them without this host. Returns false if the token's cluster does not
 /// know this host.
-fn come_back(host: &Host, options: &JoinOptions, token: &Token, conf: &CorosyncConf) -> Result<bool, HostError> {
+fn come_back(
+    host: &Host,
+    options: &JoinOptions,
+    token: &Token,
+    conf: &CorosyncConf,
+) -> Result<bool, HostError> {
     let (name, port) = split_port(&options.host)?;
     let mut client = connect(token, &name, &resolve(&name, port)?)?;
     let certificate = disk::read_text_optional(&host.pki_dir()?.join(pki::HOST_FILE))?.unwrap_or_default();

@@ -22,7 +22,7 @@ use hafen_scheduler::unmanaged_on;
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
 use hafen_system::services::Service;
-use hafen_system::{Code, Host, HostError, FailureClass, clock, disk, roster};
+use hafen_system::{Code, FailureClass, Host, HostError, clock, disk, roster};
 
 use crate::pending::{Pending, put_store_aside, replaced};
 use crate::running::WaitScope;
@@ -217,7 +217,12 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<LeaveReport, HostErro
         return Ok(LeaveReport { cluster: None, kept: None, others: Vec::new(), is_unknown: false });
     }
     let Some(_) = host.corosync_text()? else {
-        return Ok(LeaveReport { cluster: None, kept: put_aside(host)?, others: Vec::new(), is_unknown: false });
+        return Ok(LeaveReport {
+            cluster: None,
+            kept: put_aside(host)?,
+            others: Vec::new(),
+            is_unknown: false,
+        });
     };
     let conf = host.corosync_conf()?;
     let cluster = conf.cluster_name().map(str::to_owned);
@@ -262,7 +267,8 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<LeaveReport, HostErro
         host.services.stop(Service::QuorumDevice)?;
     }
     host.services.stop(Service::Corosync)?;
-    let is_unknown = known == StatusOnPeers::Unknown || is_member && !request::ask_to_be_removed(host, &conf, &off)?;
+    let is_unknown =
+        known == StatusOnPeers::Unknown || is_member && !request::ask_to_be_removed(host, &conf, &off)?;
     Ok(LeaveReport { cluster, kept: put_aside(host)?, others, is_unknown })
 }
 

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_peer::request::facts::LinkMeasure;
-use hafen_peer::request::{ECHOES_MAXIMUM, PeerReply, PeerRequest, TARGETS_MAXIMUM, LinkTarget};
+use hafen_peer::request::{ECHOES_MAXIMUM, LinkTarget, PeerReply, PeerRequest, TARGETS_MAXIMUM};
 use hafen_peer::{Credentials, PeerAccess, PeerClient, ask_all};
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{Host, HostError};
@@ -21,7 +21,12 @@ const ECHO_TIMEOUT: Duration = Duration::from_secs(5);
 const AT_A_TIME: usize = 16;
 
 /// Measures this host's links to others.
-pub fn measure(host: &Host, credentials: &Credentials, targets: &[LinkTarget], echoes: u32) -> Vec<LinkMeasure> {
+pub fn measure(
+    host: &Host,
+    credentials: &Credentials,
+    targets: &[LinkTarget],
+    echoes: u32,
+) -> Vec<LinkMeasure> {
     let echoes = echoes.clamp(1, ECHOES_MAXIMUM);
     let targets = &targets[..targets.len().min(TARGETS_MAXIMUM)];
     let mut measures = Vec::with_capacity(targets.len());

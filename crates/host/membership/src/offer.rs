@@ -14,11 +14,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_api::StatusReport;
-use hafen_peer::request::{ConfigOffer, PeerReply, PeerRequest, LinkTarget};
+use hafen_peer::request::{ConfigOffer, LinkTarget, PeerReply, PeerRequest};
 use hafen_peer::{Credentials, PEER_ALPN, PeerAccess, PeerClient};
 use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Code, Host, HostError, FailureClass, Paths, clock, disk, roster};
+use hafen_system::{Code, FailureClass, Host, HostError, Paths, clock, disk, roster};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -181,7 +181,9 @@ impl Sender {
         let mut still_unaware = unaware.clone();
         for (target, reply) in send_to_all(host, &host.credentials()?, &due, &members, offer.as_ref()) {
             match reply {
-                Err(error) if matches!(error.kind(), FailureClass::Unreachable | FailureClass::System) => continue,
+                Err(error) if matches!(error.kind(), FailureClass::Unreachable | FailureClass::System) => {
+                    continue;
+                }
                 Err(error) if error.code().is_not_a_member() || error.code() == Code::OtherAuthority => {}
                 // An earlier version of hafen refuses the request as unknown, but only if the sender is a member.
                 _ => drop(still_unaware.remove(&target.name)),

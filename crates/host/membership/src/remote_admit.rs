@@ -8,7 +8,7 @@ use hafen_peer::token::{Token, TokenStore};
 use hafen_peer::{PeerAccess, on_all};
 use hafen_protocol::HostId;
 use hafen_remote_link::Call;
-use hafen_remote_link::nodes::{TIMEOUT, configuration, link, of_daemon, call_with_retry};
+use hafen_remote_link::nodes::{TIMEOUT, call_with_retry, configuration, link, of_daemon};
 use hafen_scheduler::joined::{self, Connection, JOINED};
 use hafen_system::{Host, HostError, disk, host};
 

@@ -66,7 +66,9 @@ pub fn join(host: &Host, options: &JoinOptions) -> Result<RemoteJoinReport, Host
     disk::write_whole(&remote_folder(&host.paths).join(AUTHORITIES_FILE), ca.as_bytes(), 0o644)?;
     host.services.start(Service::Remote)?;
     match client.ask_to_join(&JoinRequest::ConfirmRemote(joiner), TIMEOUT)? {
-        JoinReply::RemoteAdmitted { cluster, is_new, is_guest } => Ok(RemoteJoinReport { cluster, is_new, is_guest }),
+        JoinReply::RemoteAdmitted { cluster, is_new, is_guest } => {
+            Ok(RemoteJoinReport { cluster, is_new, is_guest })
+        }
         _ => Err(client.unexpected()),
     }
 }

@@ -93,7 +93,12 @@ enum LaggingService {
     Daemon(String),
 }
 
-fn late_part(running: &RunningConfig, name: &str, conf: &CorosyncConf, depth: WaitScope) -> Option<LaggingService> {
+fn late_part(
+    running: &RunningConfig,
+    name: &str,
+    conf: &CorosyncConf,
+    depth: WaitScope,
+) -> Option<LaggingService> {
     let (version, nodes) = (conf.config_version(), conf.nodes());
     let wanted: BTreeSet<u32> = nodes.iter().map(|node| node.id).collect();
     match running.config_version {
@@ -104,7 +109,9 @@ fn late_part(running: &RunningConfig, name: &str, conf: &CorosyncConf, depth: Wa
             return Some(LaggingService::Corosync(text));
         }
         _ if !running.listed.is_empty() && running.listed != wanted => {
-            return Some(LaggingService::Corosync(format!("Corosync on {name} still runs with another list of hosts")));
+            return Some(LaggingService::Corosync(format!(
+                "Corosync on {name} still runs with another list of hosts"
+            )));
         }
         _ => {}
     }
@@ -129,7 +136,8 @@ fn all_late(
     conf: &CorosyncConf,
     depth: WaitScope,
 ) -> Vec<LaggingService> {
-    let mut late: Vec<LaggingService> = late_part(&gather(host), &host.name, conf, depth).into_iter().collect();
+    let mut late: Vec<LaggingService> =
+        late_part(&gather(host), &host.name, conf, depth).into_iter().collect();
     for (name, answer) in ask_all(host, credentials, others, &PeerRequest::Running, ASK_TIMEOUT) {
         late.extend(match answer {
             Ok(PeerReply::Running(running)) => late_part(&running, &name, conf, depth),
@@ -266,7 +274,9 @@ mod tests {
         let list = RunningConfig { listed: [1, 2, 3].into(), ..done.clone() };
         assert!(matches!(late(&list), Some(LaggingService::Corosync(_))));
         let counts = RunningConfig { counted: names(&["a", "b", "c"]), ..done.clone() };
-        assert!(matches!(late(&counts), Some(LaggingService::Daemon(text)) if text.contains("still counts b")));
+        assert!(
+            matches!(late(&counts), Some(LaggingService::Daemon(text)) if text.contains("still counts b"))
+        );
         assert_eq!(late_part(&counts, "a", &conf(), WaitScope::Corosync), None);
         let unwritten = RunningConfig { on_disk: false, ..done };
         assert!(matches!(late(&unwritten), Some(LaggingService::Daemon(text)) if text.contains("disk")));

@@ -5,7 +5,7 @@ use hafen_system::corosync_conf::{CorosyncConf, NodeEntry};
 use hafen_system::surroundings::{can_be_member, pacemaker_runs};
 use hafen_system::{Host, HostError, disk};
 
-use crate::pending::{SetupCommand, Pending};
+use crate::pending::{Pending, SetupCommand};
 
 /// The kind of cluster that this host belongs to.
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::released_texts::{self, OTHER_AUTHORITY, REFUSED_CERTIFICATE};
-use crate::request::{Capability, JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal};
+use crate::request::{Capability, JoinReply, JoinRequest, PeerRefusal, PeerReply, PeerRequest};
 use crate::tls::{Credentials, PEER_ALPN, pinned_client};
 use crate::token::Token;
 use crate::{pki, wire};
@@ -188,9 +188,7 @@ fn failed(label: &str, error: &io::Error) -> HostError {
         io::ErrorKind::ConnectionRefused => {
             "Nothing listens there: start the daemon on that host ('systemctl start hafen')"
         }
-        io::ErrorKind::TimedOut => {
-            "Check that the host is on, and that no firewall blocks its port"
-        }
+        io::ErrorKind::TimedOut => "Check that the host is on, and that no firewall blocks its port",
         io::ErrorKind::InvalidData => "Use the same version of hafen on all hosts",
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
             "It closed the connection: check the events and the daemon's log there"

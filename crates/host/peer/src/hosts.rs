@@ -10,8 +10,8 @@ use hafen_system::corosync_conf::NodeEntry;
 use hafen_system::network::resolve;
 use hafen_system::{Host, HostError};
 
-use crate::request::{PeerReply, PeerRequest, LinkTarget};
-use crate::{PeerAddress, Credentials, PeerClient};
+use crate::request::{LinkTarget, PeerReply, PeerRequest};
+use crate::{Credentials, PeerAddress, PeerClient};
 
 /// A host's access to the peer ports of the others.
 pub trait PeerAccess {

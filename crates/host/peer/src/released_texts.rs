@@ -54,7 +54,12 @@ mod tests {
 
     #[test]
     fn the_release_reads_a_non_members_refusal_as_its_code_says() {
-        for outside in [NonMemberStatus::Unlisted, NonMemberStatus::BeingTakenOut, NonMemberStatus::Agreed, NonMemberStatus::Unknown] {
+        for outside in [
+            NonMemberStatus::Unlisted,
+            NonMemberStatus::BeingTakenOut,
+            NonMemberStatus::Agreed,
+            NonMemberStatus::Unknown,
+        ] {
             let PeerReply::Refused(refusal) = not_a_member(2, outside) else { panic!("{outside:?}") };
             assert_eq!(Some(code_of(&refusal.what)), refusal.code);
             assert_eq!(refusal.what.contains(NOT_LISTED), outside != NonMemberStatus::Unknown);

@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hafen_system::network::InterfaceAddress;
 use hafen_system::roster::RemovedHost;
-use hafen_system::{Code, HostError, FailureClass};
+use hafen_system::{Code, FailureClass, HostError};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::PeerAddress;
@@ -230,7 +230,8 @@ pub struct PeerRefusal {
     /// The cause.
     pub what: String,
     /// A hint on how to fix it.
-    #[serde(rename = "mend")] pub hint: String,
+    #[serde(rename = "mend")]
+    pub hint: String,
 }
 
 impl From<HostError> for PeerRefusal {

@@ -125,7 +125,9 @@ mod tests {
         let others = [slots.enter(address(2)).unwrap(), slots.enter(address(3)).unwrap()];
         let newest = slots.enter(address(4)).unwrap();
         assert!(is_notified(&busy[1].1).await, "of the address that holds most");
-        assert!(!is_notified(&others[0].1).await && !is_notified(&third.1).await && !is_notified(&newest.1).await);
+        assert!(
+            !is_notified(&others[0].1).await && !is_notified(&third.1).await && !is_notified(&newest.1).await
+        );
         assert_eq!(slots.taken().entries.len(), 4);
     }
 

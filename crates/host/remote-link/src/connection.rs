@@ -11,7 +11,7 @@ use hafen_system::network::resolve;
 use hafen_system::{Code, Host, HostError};
 use serde::Serialize;
 
-use crate::{CallReply, Call, container};
+use crate::{Call, CallReply, container};
 
 /// A connection for one call to a remote node.
 pub struct RemoteConnection(Transport);

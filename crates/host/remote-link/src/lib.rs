@@ -5,8 +5,8 @@
 //! final answer.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
-pub mod container;
 mod connection;
+pub mod container;
 pub mod nodes;
 mod port;
 

@@ -38,7 +38,9 @@ pub fn link(connection: &Connection, certificate: String) -> Link {
 pub fn call_with_retry(host: &Host, name: &str, link: &Link, call: &Call) -> Result<(), HostError> {
     let end = Instant::now() + TIMEOUT;
     loop {
-        match RemoteConnection::open(host, name, link, TIMEOUT).and_then(|line| line.call_without_session(call, TIMEOUT)) {
+        match RemoteConnection::open(host, name, link, TIMEOUT)
+            .and_then(|line| line.call_without_session(call, TIMEOUT))
+        {
             Err(_) if Instant::now() < end => thread::sleep(PAUSE),
             result => return result,
         }

@@ -27,7 +27,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use crate::{CallReply, CERTIFICATE_FILE, Call, KEY_FILE, container};
+use crate::{CERTIFICATE_FILE, Call, CallReply, KEY_FILE, container};
 
 /// Limits of unauthenticated connections.
 const LIMITS: SlotLimits = SlotLimits { total: 256, each: 64 };

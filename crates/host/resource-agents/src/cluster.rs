@@ -13,7 +13,7 @@ use hafen_operations::Cluster;
 use hafen_operations::hypervisor::Overlay;
 use hafen_site_config::Site;
 use hafen_vm_config::virtual_machines;
-use hafen_vm_definition::{Disk, DiskLog, VmDefinition, PathRole};
+use hafen_vm_definition::{Disk, DiskLog, PathRole, VmDefinition};
 
 fn daemon() -> Option<Cluster> {
     Client::connect(SOCKET_PATH.as_ref(), SHORT_REPLY_TIMEOUT).ok().map(Cluster::of_daemon)

@@ -6,11 +6,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
-use hafen_remote_link::{CallReply, Call, RemoteConnection};
+use hafen_remote_link::{Call, CallReply, RemoteConnection};
 use hafen_system::{Host, Paths};
-use hafen_operation_name::OperationName;
 
 use crate::PARAMETER;
 

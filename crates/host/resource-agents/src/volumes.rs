@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use hafen_hypervisor::files::definition;
 use hafen_hypervisor::outcome::AgentError;
-use hafen_protocol::handover::{VmCopyState, RecoveryStep};
+use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_storage::volumes::{self, POOLS_DIR};
 use hafen_sys::Deadline;
 use hafen_system::HostError;
@@ -27,7 +27,8 @@ const AFTERWARDS: Duration = Duration::from_secs(20);
 /// Returns the volumes in a VM's definition, and those that were activated for it.
 fn of(resource: &str, file_parameter: &str) -> Vec<String> {
     let variable = |name: &str| std::env::var(format!("{}{name}", crate::PARAMETER)).ok();
-    let sent = variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| VmDefinition::unpack(&packed).ok());
+    let sent =
+        variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| VmDefinition::unpack(&packed).ok());
     let stored = || VmDefinition::stored(&crate::cluster::configuration()?, resource)?.ok();
     let guest =
         sent.or_else(stored).or_else(|| definition(variable(file_parameter)?.as_ref())).unwrap_or_default();

@@ -11,7 +11,7 @@ use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_membership::running;
 use hafen_operations::{Failure, HostMode, TransientChange};
-use hafen_peer::request::site::{SitePeerReply, WorkRequest, NetworkChangePhase, SitePeerRequest};
+use hafen_peer::request::site::{NetworkChangePhase, SitePeerReply, SitePeerRequest, WorkRequest};
 use hafen_site_config::{CHANGING, Plan, Site, Stage, Work, pools, san};
 use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError};
@@ -41,7 +41,11 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, HostError> {
             Ok(SitePeerReply::Progress(NetworkChangePhase::Ended(failure))) => return Ok(failure),
             Ok(answer) => {
                 heard = Instant::now();
-                if answer == SitePeerReply::Progress(NetworkChangePhase::Leaving) { "leave the cluster" } else { "come back" }
+                if answer == SitePeerReply::Progress(NetworkChangePhase::Leaving) {
+                    "leave the cluster"
+                } else {
+                    "come back"
+                }
             }
             Err(_) => "come back",
         };
@@ -171,7 +175,8 @@ impl Apply<'_> {
 
     /// Sets or clears the attribute that makes all hosts log why a host is about to leave. Errors are ignored.
     fn announce(&self, name: &str, origin: Option<&str>) {
-        let attribute = TransientChange { host: Some(name), name: CHANGING, value: origin, ..TransientChange::default() };
+        let attribute =
+            TransientChange { host: Some(name), name: CHANGING, value: origin, ..TransientChange::default() };
         let _ = cluster(self.host).map(|mut cluster| cluster.set_transient(&attribute));
     }
 

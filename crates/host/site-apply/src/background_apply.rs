@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use hafen_operations::{HostFix, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
+use hafen_operations::{HostFix, PlanSummary, PrintedOutput, SitePlan, SiteRequest};
 use hafen_sys::{Capture, CommandHooks, Runner};
 use hafen_system::services::{self, ServiceManager};
 use hafen_system::{Host, HostError, disk};
@@ -79,7 +79,11 @@ pub fn plan(order: &SiteRequest) -> Result<SitePlan, HostError> {
 /// Returns a preview of a fix.
 pub fn plan_fix(host_fix: &HostFix) -> Result<PrintedOutput, HostError> {
     let (text, preview_arguments) = host_fix.plan();
-    let details = if preview_arguments.is_empty() { String::new() } else { printed(hafen().args(preview_arguments), "")?.text };
+    let details = if preview_arguments.is_empty() {
+        String::new()
+    } else {
+        printed(hafen().args(preview_arguments), "")?.text
+    };
     Ok(PrintedOutput { text: format!("{text}\n{details}"), succeeded: Some(true) })
 }
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use hafen_peer::PeerAccess;
-use hafen_site_config::facts::{self, SiteFacts, Files, NetworkService, PACKAGES, UNITS};
+use hafen_site_config::facts::{self, Files, NetworkService, PACKAGES, SiteFacts, UNITS};
 use hafen_site_config::{MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, lvm, networkd};
-use hafen_storage::inventory::{quick_facts, lockspaces};
+use hafen_storage::inventory::{lockspaces, quick_facts};
 use hafen_storage::{disks, drbd};
 use hafen_system::inspect::{entries, mounts, output, printed, text};
 use hafen_system::services::{self, in_time};

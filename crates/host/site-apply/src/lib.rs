@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_peer::request::site::{SitePeerReply, WorkRequest, NetworkChangePhase, SitePeerRequest};
-use hafen_site_config::{SiteFacts, SiteFindings, Site, Stage};
+use hafen_peer::request::site::{NetworkChangePhase, SitePeerReply, SitePeerRequest, WorkRequest};
+use hafen_site_config::{Site, SiteFacts, SiteFindings, Stage};
 use hafen_storage::requests::{self, Answers, FACTS_TIMEOUT};
 use hafen_storage::{disks, space};
 use hafen_system::local_daemon::cluster;
@@ -36,10 +36,12 @@ fn understood(text: &str) -> Result<Site, HostError> {
 /// Handles a request on this host.
 pub fn answer(host: &Host, question: SitePeerRequest) -> Result<SitePeerReply, HostError> {
     match question {
-        SitePeerRequest::Facts(_) if !matches!(worker::progress(host)?, NetworkChangePhase::Ended(_)) => Err(HostError::state(
-            "it is in the middle of a change of its network",
-            "`hafen site apply` takes that to its end",
-        )),
+        SitePeerRequest::Facts(_) if !matches!(worker::progress(host)?, NetworkChangePhase::Ended(_)) => {
+            Err(HostError::state(
+                "it is in the middle of a change of its network",
+                "`hafen site apply` takes that to its end",
+            ))
+        }
         SitePeerRequest::Facts(text) => {
             let (host, site) = (host.clone(), text.as_deref().map(understood).transpose()?);
             let limit = FACTS_TIMEOUT - Duration::from_secs(10);

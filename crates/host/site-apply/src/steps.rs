@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use hafen_site_config::{FileChange, WorkCommand, WorkStep, Work};
+use hafen_site_config::{FileChange, Work, WorkCommand, WorkStep};
 use hafen_system::{Host, HostError, clock, disk, services};
 
 use crate::iscsi_records;

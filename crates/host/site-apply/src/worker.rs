@@ -13,14 +13,14 @@ use std::time::{Duration, Instant};
 
 use hafen_membership::{running, start};
 use hafen_peer::request::LinkTarget;
-use hafen_peer::request::site::{SitePeerReply, NetworkChangePhase, SitePeerRequest};
+use hafen_peer::request::site::{NetworkChangePhase, SitePeerReply, SitePeerRequest};
 use hafen_peer::{PeerAccess, PeerClient};
-use hafen_site_config::{Site, WorkStep, ReachabilityCheck, Work};
-use hafen_storage::inventory::{quick_facts, lockspaces};
+use hafen_site_config::{ReachabilityCheck, Site, Work, WorkStep};
+use hafen_storage::inventory::{lockspaces, quick_facts};
 use hafen_sys::CommandHooks;
 use hafen_system::corosync_links::{LinkState, links};
 use hafen_system::inspect::{output, text};
-use hafen_system::services::{self, ServiceManager, Service};
+use hafen_system::services::{self, Service, ServiceManager};
 use hafen_system::{Host, HostError, disk};
 use serde::{Deserialize, Serialize};
 
@@ -129,11 +129,21 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), HostErro
     }
     let has_quorum_device = host.services.runs(Service::QuorumDevice)?;
     // Write the record before asking, so that of two hosts that begin at once, at least one sees the other.
-    Record { phase: NetworkChangePhase::Leaving, boot: boot(), site: site.text.clone(), work, has_quorum_device }
-        .enter(host, NetworkChangePhase::Leaving)?;
+    Record {
+        phase: NetworkChangePhase::Leaving,
+        boot: boot(),
+        site: site.text.clone(),
+        work,
+        has_quorum_device,
+    }
+    .enter(host, NetworkChangePhase::Leaving)?;
     let mut others = ask_all(host, &SitePeerRequest::Progress(Some(host.name.clone())))?.into_iter().skip(1);
     let begun = others.try_for_each(|(name, answer)| {
-        if matches!(answer?, SitePeerReply::Progress(NetworkChangePhase::Ended(_))) { Ok(()) } else { Err(busy(&name)) }
+        if matches!(answer?, SitePeerReply::Progress(NetworkChangePhase::Ended(_))) {
+            Ok(())
+        } else {
+            Err(busy(&name))
+        }
     });
     begun.and_then(|()| launch(host)).inspect_err(|_| drop(disk::remove(&record_path(host))))
 }
@@ -236,7 +246,8 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
     for node in host.others(&host.corosync_conf()?) {
         peers.extend(host.targets(&node)?.into_iter().filter(reaches));
     }
-    let reachability_checks: Vec<ReachabilityCheck> = record.work.reachability_checks.iter().copied().filter(|one| answers(*one)).collect();
+    let reachability_checks: Vec<ReachabilityCheck> =
+        record.work.reachability_checks.iter().copied().filter(|one| answers(*one)).collect();
     let ways: Vec<LinkState> = links(host).into_iter().filter(|way| way.connected).collect();
     leave(host, record)?;
     record.work.remember(&quick_facts(&host.name)?.links);
@@ -273,5 +284,7 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
         let missing = ways.iter().find(|way| !now.contains(way) || !ring.contains(&way.to));
         missing.map(|way| format!("Corosync does not reach host {} on link {}", way.to, way.link))
     })?;
-    record.enter(host, NetworkChangePhase::Returning(None)).inspect_err(|_| record.phase = NetworkChangePhase::Changing)
+    record
+        .enter(host, NetworkChangePhase::Returning(None))
+        .inspect_err(|_| record.phase = NetworkChangePhase::Changing)
 }

@@ -160,7 +160,9 @@ pub(super) fn answer(host: &Host, name: &str, act: &DrbdAction) -> Result<(), Ho
             let forced = run(&["primary", "--force", name]).and_then(|_| run(&["secondary", name]));
             disk::remove(&forced_mark(name)).and(forced.map(drop))
         }
-        DrbdAction::Authenticate(secret) => disk::write_whole(&pool::secret_file(name), secret.as_bytes(), 0o600),
+        DrbdAction::Authenticate(secret) => {
+            disk::write_whole(&pool::secret_file(name), secret.as_bytes(), 0o600)
+        }
         DrbdAction::Create(..) | DrbdAction::Extend(_) | DrbdAction::Remove => pool::answer(host, name, act),
     }
 }

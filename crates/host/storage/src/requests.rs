@@ -26,22 +26,32 @@ pub fn answer(host: &Host, question: SitePeerRequest) -> Result<SitePeerReply, H
             volumes::activate(&resource, &all, volumes::LockMode::Shared).map(|()| SitePeerReply::Done)
         }
         SitePeerRequest::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| SitePeerReply::Done),
-        SitePeerRequest::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| SitePeerReply::Done),
-        SitePeerRequest::Release(resource) => volumes::release(&resource, &[]).map(|()| SitePeerReply::Done),
-        SitePeerRequest::Facts(_) | SitePeerRequest::Work(_) | SitePeerRequest::Progress(_) | SitePeerRequest::Resume => {
-            Err(hafen_peer::unknown_request())
+        SitePeerRequest::Unlock(resource, disks) => {
+            volumes::unlock_here(&resource, &disks).map(|()| SitePeerReply::Done)
         }
+        SitePeerRequest::Release(resource) => volumes::release(&resource, &[]).map(|()| SitePeerReply::Done),
+        SitePeerRequest::Facts(_)
+        | SitePeerRequest::Work(_)
+        | SitePeerRequest::Progress(_)
+        | SitePeerRequest::Resume => Err(hafen_peer::unknown_request()),
     }
 }
 
 /// Sends a request to a host, which may be this one.
-pub fn send(host: &Host, name: &str, question: SitePeerRequest, local: LocalHandler) -> Result<SitePeerReply, HostError> {
+pub fn send(
+    host: &Host,
+    name: &str,
+    question: SitePeerRequest,
+    local: LocalHandler,
+) -> Result<SitePeerReply, HostError> {
     if name == host.name {
         return local(host, question);
     }
     let timeout = match question {
         SitePeerRequest::Work(_) => WORK_TIMEOUT,
-        SitePeerRequest::Replica(_, DrbdAction::Create(..) | DrbdAction::Extend(_)) => drbd::pool::WRITE_TIMEOUT,
+        SitePeerRequest::Replica(_, DrbdAction::Create(..) | DrbdAction::Extend(_)) => {
+            drbd::pool::WRITE_TIMEOUT
+        }
         SitePeerRequest::Progress(_) | SitePeerRequest::Resume => Duration::from_secs(10),
         _ => FACTS_TIMEOUT,
     };
@@ -61,7 +71,11 @@ pub fn send(host: &Host, name: &str, question: SitePeerRequest, local: LocalHand
 pub type Answers = Vec<(String, Result<SitePeerReply, HostError>)>;
 
 /// Sends a request to all hosts in parallel. This host's reply comes first.
-pub fn send_to_all(host: &Host, question: &SitePeerRequest, local: LocalHandler) -> Result<Answers, HostError> {
+pub fn send_to_all(
+    host: &Host,
+    question: &SitePeerRequest,
+    local: LocalHandler,
+) -> Result<Answers, HostError> {
     let others = host.others(&host.corosync_conf()?).into_iter().map(|node| node.name);
     let names: Vec<String> = [host.name.clone()].into_iter().chain(others).collect();
     let answers: Vec<_> = thread::scope(|scope| {

@@ -64,7 +64,10 @@ pub fn lock_file(path: &Path) -> io::Result<File> {
             Ok(file) => {
                 let found = file.metadata()?;
                 if !found.is_file() {
-                    return Err(io::Error::new(io::ErrorKind::InvalidInput, "it exists and is not a regular file"));
+                    return Err(io::Error::new(
+                        io::ErrorKind::InvalidInput,
+                        "it exists and is not a regular file",
+                    ));
                 }
                 let was_open = found.permissions().mode() & OTHERS != 0;
                 if was_open && is_own(&found) {

@@ -94,11 +94,21 @@ impl HostError {
     }
 
     pub fn unreachable(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Refused { kind: FailureClass::Unreachable, code: Code::Other, what: what.into(), hint: hint.into() }
+        Self::Refused {
+            kind: FailureClass::Unreachable,
+            code: Code::Other,
+            what: what.into(),
+            hint: hint.into(),
+        }
     }
 
     pub fn conflict(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Refused { kind: FailureClass::Conflict, code: Code::Other, what: what.into(), hint: hint.into() }
+        Self::Refused {
+            kind: FailureClass::Conflict,
+            code: Code::Other,
+            what: what.into(),
+            hint: hint.into(),
+        }
     }
 
     /// Returns a closure for `map_err` that wraps an I/O error.

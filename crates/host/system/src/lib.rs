@@ -16,6 +16,6 @@ pub mod roster;
 pub mod services;
 pub mod surroundings;
 
-pub use error::{Code, HostError, FailureClass};
+pub use error::{Code, FailureClass, HostError};
 pub use host::{Host, PEER_PORT_DEFAULT, SetupLock};
 pub use paths::Paths;

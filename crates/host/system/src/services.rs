@@ -181,7 +181,9 @@ impl Services {
     /// There is no service manager, or it does not answer.
     pub fn runs(&self, service: Service) -> Result<bool, HostError> {
         let output = match &self.manager {
-            ServiceManager::Systemd => run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?,
+            ServiceManager::Systemd => {
+                run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?
+            }
             ServiceManager::Program(program) => run(program, &["status", service.name()], SERVICE_TIMEOUT)?,
             ServiceManager::Nobody => return Err(nobody("check", service)),
         };

@@ -4,13 +4,13 @@
 
 pub mod book;
 pub mod case;
-mod rng;
 pub mod generate;
 pub mod graph;
 pub mod measure;
 pub mod oracle;
 pub mod ours;
 pub mod play;
+mod rng;
 pub mod shell;
 pub mod shrink;
 pub mod themes;

@@ -64,7 +64,9 @@ fn once(words: &[String], rounds: u32) -> io::Result<Cost> {
 fn spent_s() -> Result<f64, String> {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").map_err(|error| error.to_string())?;
     let nanoseconds = text.split_whitespace().next().and_then(|word| word.parse::<u64>().ok());
-    nanoseconds.map(|spent| spent as f64 / 1e9).ok_or_else(|| format!("unexpected content of schedstat: {text}"))
+    nanoseconds
+        .map(|spent| spent as f64 / 1e9)
+        .ok_or_else(|| format!("unexpected content of schedstat: {text}"))
 }
 
 /// Returns the CPU seconds needed to compute the plan of a parsed CIB.

@@ -152,7 +152,8 @@ fn batch(
             Ok(oracle) => {
                 let difference = shrink::difference(&oracle, ours::ask(source), level);
                 found.extend(
-                    difference.map(|difference| (seed, DifferingCase { cib: cib.clone(), difference, oracle })),
+                    difference
+                        .map(|difference| (seed, DifferingCase { cib: cib.clone(), difference, oracle })),
                 );
             }
         }

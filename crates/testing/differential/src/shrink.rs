@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::graph::{SchedulerResult, Difference, Level, compare};
+use crate::graph::{Difference, Level, SchedulerResult, compare};
 use crate::oracle::Oracle;
 use crate::ours;
 use crate::tree::Tree;
@@ -47,7 +47,11 @@ fn alike(first: &Difference, second: &Difference) -> bool {
 
 /// Compares our result with the oracle's. An error on our side counts as a difference.
 #[must_use]
-pub fn difference(oracle: &SchedulerResult, ours: Result<SchedulerResult, String>, level: Level) -> Option<Difference> {
+pub fn difference(
+    oracle: &SchedulerResult,
+    ours: Result<SchedulerResult, String>,
+    level: Level,
+) -> Option<Difference> {
     match ours {
         Ok(ours) => compare(oracle, &ours, level),
         Err(text) => {
@@ -109,7 +113,11 @@ pub fn shrink(oracle: &Oracle, found: DifferingCase) -> io::Result<DifferingCase
 }
 
 /// Applies as many as possible of the cuts that succeeded alone.
-fn together(oracle: &Oracle, best: &DifferingCase, kept: Vec<(Cut, DifferingCase)>) -> io::Result<Option<DifferingCase>> {
+fn together(
+    oracle: &Oracle,
+    best: &DifferingCase,
+    kept: Vec<(Cut, DifferingCase)>,
+) -> io::Result<Option<DifferingCase>> {
     let mut cuts: Vec<Cut> = kept.iter().map(|(cut, _)| cut.clone()).collect();
     while cuts.len() > 1 {
         let mut made = best.cib.clone();
@@ -222,7 +230,10 @@ fn natural(cib: &Tree) -> bool {
     let mut unique = Vec::new();
     for clone in cib.all("clone") {
         let is_set = |name: &str| {
-            clone.all("nvpair").iter().any(|pair| pair.has_value("name", name) && pair.has_value("value", "true"))
+            clone
+                .all("nvpair")
+                .iter()
+                .any(|pair| pair.has_value("name", name) && pair.has_value("value", "true"))
         };
         let inner: Vec<&str> =
             clone.all("primitive").iter().filter_map(|tree| tree.attribute("id")).collect();
@@ -250,7 +261,9 @@ fn natural(cib: &Tree) -> bool {
         records.children.iter().zip(&bases).all(|(record, base)| {
             let known = configured.contains(&base.as_str());
             let promoted = record.children.iter().any(|op| {
-                op.has_value("rc-code", "8") || op.has_value("operation", "promote") || op.has_value("operation", "demote")
+                op.has_value("rc-code", "8")
+                    || op.has_value("operation", "promote")
+                    || op.has_value("operation", "demote")
             });
             let alone = bases.iter().filter(|other| *other == base).count() == 1;
             !known

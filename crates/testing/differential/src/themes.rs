@@ -206,7 +206,10 @@ impl<'a> ThemeScanner<'a> {
         self.note(Theme::Placement, self.has("placement-strategy", &strategies));
         self.note(Theme::MaintenanceResource, {
             let resources = self.cib.all("resources");
-            resources.iter().flat_map(|tree| tree.all("nvpair")).any(|pair| pair.has_value("name", "maintenance"))
+            resources
+                .iter()
+                .flat_map(|tree| tree.all("nvpair"))
+                .any(|pair| pair.has_value("name", "maintenance"))
         });
         self.note(Theme::Unmanaged, self.has("is-managed", &["false"]));
         for op in self.cib.all("op") {

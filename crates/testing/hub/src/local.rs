@@ -114,7 +114,9 @@ async fn receive(
     loop {
         let frame = match read_frame(&mut reader).await {
             Ok(frame) => frame,
-            Err(WireError::Io(error)) => return DisconnectReason::Lost(format!("the connection ended ({error})")),
+            Err(WireError::Io(error)) => {
+                return DisconnectReason::Lost(format!("the connection ended ({error})"));
+            }
             Err(error) => return DisconnectReason::Lost(error.to_string()),
         };
         match FromHub::parse(&frame) {
@@ -125,7 +127,9 @@ async fn receive(
                 }
             }
             Ok(FromHub::Accepted) => {}
-            Ok(FromHub::Refused(reason)) => return DisconnectReason::Lost(format!("it refused this daemon: {reason}")),
+            Ok(FromHub::Refused(reason)) => {
+                return DisconnectReason::Lost(format!("it refused this daemon: {reason}"));
+            }
             Ok(FromHub::Left) => return DisconnectReason::Over,
             Err(error) => return DisconnectReason::Lost(error.to_string()),
         }
@@ -133,7 +137,10 @@ async fn receive(
 }
 
 /// Sends until the daemon drops its end, leaves, or the connection fails. Never returns: the reading side ends the connection.
-async fn transmit(mut write: OwnedWriteHalf, transmissions: &mut mpsc::Receiver<Transmission>) -> DisconnectReason {
+async fn transmit(
+    mut write: OwnedWriteHalf,
+    transmissions: &mut mpsc::Receiver<Transmission>,
+) -> DisconnectReason {
     while let Some(transmission) = transmissions.recv().await {
         let leave = transmission == Transmission::Leave;
         if write.write_all(&ToHub::Transmit(transmission).to_bytes()).await.is_err() {

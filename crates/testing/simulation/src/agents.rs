@@ -8,9 +8,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
-use hafen_operation_name::OperationName;
 
 use crate::rng::{Bounds, SeededRng, bounds};
 
@@ -122,11 +122,17 @@ impl Agents {
         let honest = OperationCourse { holds_after_ms, ends_after_ms, answer: ResultKind::Truth };
         let lie = OperationCourse { holds_after_ms: None, ends_after_ms, answer: ResultKind::Good };
         let (hangs, failing, lying) = match &order.task {
-            OperationName::Start => (fault_rates.start_hangs, fault_rates.start_fails, fault_rates.start_lies),
+            OperationName::Start => {
+                (fault_rates.start_hangs, fault_rates.start_fails, fault_rates.start_lies)
+            }
             OperationName::Stop => (fault_rates.stop_hangs, fault_rates.stop_fails, fault_rates.stop_lies),
-            OperationName::Monitor if order.interval_ms == 0 && fault_rates.probe_fails > 0 => (0, fault_rates.probe_fails, 0),
+            OperationName::Monitor if order.interval_ms == 0 && fault_rates.probe_fails > 0 => {
+                (0, fault_rates.probe_fails, 0)
+            }
             OperationName::Promote | OperationName::Demote => (0, fault_rates.role_change_fails, 0),
-            OperationName::Monitor => (fault_rates.monitor_hangs, fault_rates.monitor_fails, fault_rates.monitor_lies),
+            OperationName::Monitor => {
+                (fault_rates.monitor_hangs, fault_rates.monitor_fails, fault_rates.monitor_lies)
+            }
             OperationName::MigrateTo => (fault_rates.migrate_hangs, fault_rates.migrate_fails, 0),
             _ => (0, 0, 0),
         };
@@ -179,10 +185,14 @@ impl Agents {
     pub fn end(&mut self, order: &Execute, course: &OperationCourse) -> (i32, i32) {
         let running = self.is_active(order.host, &order.resource);
         let truth = match &order.task {
-            OperationName::Monitor if running && self.is_active(order.host, &promoted(&order.resource)) => RC_PROMOTED,
+            OperationName::Monitor if running && self.is_active(order.host, &promoted(&order.resource)) => {
+                RC_PROMOTED
+            }
             OperationName::Monitor if running => RC_OK,
             OperationName::Monitor => RC_NOT_RUNNING,
-            OperationName::Start | OperationName::MigrateFrom | OperationName::Promote if !running => RC_ERROR,
+            OperationName::Start | OperationName::MigrateFrom | OperationName::Promote if !running => {
+                RC_ERROR
+            }
             OperationName::Stop | OperationName::MigrateTo if running => RC_ERROR,
             _ => RC_OK,
         };

@@ -9,7 +9,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use foldhash::{HashMap, HashSet};
-use hafen_ownership::{OperationKind, Claims, Evidence, LostSites, LedgerOperation, Role, Rule, Holder, SiteState, admit};
+use hafen_ownership::{
+    Claims, Evidence, Holder, LedgerOperation, LostSites, OperationKind, Role, Rule, SiteState, admit,
+};
 
 const NAMES: [&str; 2] = ["a", "b"];
 
@@ -240,8 +242,12 @@ impl Model {
             let (job, slot) = (host.jobs[at], self.slot(host.jobs[at].name));
             let after = match (job.task, host.real[slot]) {
                 (Task::Stop, _) => ActualState::Stopped,
-                (Task::Start | Task::Receive, ActualState::Stopped | ActualState::Paused) => ActualState::Running,
-                (Task::Resume, ActualState::Paused) | (Task::Demote, ActualState::Promoted) => ActualState::Running,
+                (Task::Start | Task::Receive, ActualState::Stopped | ActualState::Paused) => {
+                    ActualState::Running
+                }
+                (Task::Resume, ActualState::Paused) | (Task::Demote, ActualState::Promoted) => {
+                    ActualState::Running
+                }
                 (Task::Promote, ActualState::Running) => ActualState::Promoted,
                 (Task::Send(_), ActualState::Running) => ActualState::Paused,
                 (_, real) => real,
@@ -331,8 +337,9 @@ impl Model {
             && let Task::Send(distance) = jobs[index].task
             && self.host(state[(at + distance) % 3]).standing != SiteState::Off
         {
-            let arrived = self
-                .changed(state, (at + distance) % 3, Change::Arrived, |host| host.real[0] = ActualState::Running);
+            let arrived = self.changed(state, (at + distance) % 3, Change::Arrived, |host| {
+                host.real[0] = ActualState::Running
+            });
             for phase in [Phase::Failed, Phase::Succeeded(ActualState::Stopped)] {
                 next.push(self.changed(arrived, at, Change::Sent(phase), |host| {
                     (host.real[0], host.jobs[index].phase) = (ActualState::Stopped, phase);
@@ -355,8 +362,9 @@ impl Model {
     fn acts_alone(&mut self, state: State, at: usize, next: &mut Vec<State>) {
         let (real, role) = self.exclusive();
         let claims = |host: &Host| NAMES.iter().any(|name| host.claims.claim(name, role).is_raised());
-        let is_free =
-            |host: &Host| !claims(host) && host.real.iter().all(|one| *one != real && *one != ActualState::Paused);
+        let is_free = |host: &Host| {
+            !claims(host) && host.real.iter().all(|one| *one != real && *one != ActualState::Paused)
+        };
         let host = self.host(state[at]);
         if host.standing == SiteState::Lost
             && host.jobs.is_empty()

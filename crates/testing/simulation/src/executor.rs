@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use hafen_executor_core::engine::{Engine, Now};
 use hafen_executor_core::state::JournalState;
-use hafen_executor_core::watchdog::{WatchdogFeeder, StartRefusal};
+use hafen_executor_core::watchdog::{StartRefusal, WatchdogFeeder};
 use hafen_executor_core::wire::Operation;
 use hafen_protocol::message::Execute;
 
@@ -73,7 +73,8 @@ impl Executor {
     /// Starts a new process, which kills the previous one's agents and takes over its files.
     pub fn restart(&mut self, now: Now) {
         let left = self.feeding.plan.to_remember();
-        let feeding = WatchdogFeeder::new(DAEMON_RESTART_TIMEOUT_MS, left, left.and(self.feeding.allowed_until_ms));
+        let feeding =
+            WatchdogFeeder::new(DAEMON_RESTART_TIMEOUT_MS, left, left.and(self.feeding.allowed_until_ms));
         *self = Executor { alive: true, ..Executor::with(self.engine.state().clone(), feeding, now) };
     }
 

@@ -273,7 +273,11 @@ impl Fault {
         let (kind, _, lasting) = KINDS[index];
         let trigger = rng.pick_weighted(kind.aims()).unwrap_or(FaultTrigger::Anyone);
         let trigger =
-            if fencing || !matches!(trigger, FaultTrigger::FencingCoordinator | FaultTrigger::Fencer) { trigger } else { FaultTrigger::Anyone };
+            if fencing || !matches!(trigger, FaultTrigger::FencingCoordinator | FaultTrigger::Fencer) {
+                trigger
+            } else {
+                FaultTrigger::Anyone
+            };
         Fault { at_ms, kind, trigger, lasts_ms: rng.within(lasting), roll: rng.number() }
     }
 }
@@ -323,8 +327,13 @@ pub fn draw_administration(from_ms: u64, to_ms: u64, rng: &mut SeededRng) -> Vec
         let Some((kind, lasting)) = rng.pick_weighted(ADMINISTRATION) else { continue };
         let soon = bounds(at_ms, (at_ms + 5_000).min(to_ms));
         at_ms = if rng.chance(500) { rng.within(soon) } else { rng.within(bounds(from_ms, to_ms)) };
-        let fault =
-            Fault { at_ms, kind, trigger: FaultTrigger::Anyone, lasts_ms: rng.within(lasting), roll: rng.number() };
+        let fault = Fault {
+            at_ms,
+            kind,
+            trigger: FaultTrigger::Anyone,
+            lasts_ms: rng.within(lasting),
+            roll: rng.number(),
+        };
         faults.push(fault);
         if kind == FaultKind::Maintenance && rng.chance(500) {
             // The same roll strikes the same host.

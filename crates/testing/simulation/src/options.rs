@@ -4,8 +4,8 @@ use std::fmt;
 
 use crate::configuration::fencing::Fencing;
 use crate::configuration::{self, Configuration};
+use crate::fault::{self, ClusterFeatures, Fault, FaultKind, FaultTrigger, Kinds};
 use crate::rng::{Bounds, SeededRng, bounds};
-use crate::fault::{self, FaultTrigger, ClusterFeatures, Fault, FaultKind, Kinds};
 use crate::seed::{Kind, Seed};
 use crate::votequorum::QuorumSettings;
 
@@ -124,8 +124,11 @@ impl Options {
         if name.kind == Kind::Slow {
             configuration.allow_slow_operations();
         }
-        let exposed =
-            ClusterFeatures { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
+        let exposed = ClusterFeatures {
+            fencing,
+            device: fencing && how != Fencing::Watchdogs,
+            quorum_device: quorum.device,
+        };
         let until_ms =
             if storm { CALM_START_MS + rng.within(STORM_MS) } else { FAULTS_UNTIL_MS - LAST_FAULT_MS };
         let kinds = Kinds::all(exposed);
@@ -135,7 +138,11 @@ impl Options {
             _ => kinds.few(&mut rng),
         };
         let mut faults = fault::draw(CALM_START_MS, until_ms, &kinds, &mut SeededRng::new(seed, "faults"));
-        faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut SeededRng::new(seed, "maintenance")));
+        faults.extend(fault::draw_maintenance(
+            CALM_START_MS,
+            until_ms,
+            &mut SeededRng::new(seed, "maintenance"),
+        ));
         if name.kind == Kind::Promotable {
             faults.extend(fault::draw_administration(
                 CALM_START_MS,

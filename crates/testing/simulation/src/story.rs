@@ -69,7 +69,8 @@ impl Story {
             let ends = |rest: &str| !rest.starts_with(|next: char| next.is_ascii_alphanumeric());
             violation.text.match_indices(about).any(|(at, _)| ends(&violation.text[at + about.len()..]))
         };
-        let sentences = self.sentences.iter().flatten().filter(|one| one.about.as_deref().is_none_or(concerns));
+        let sentences =
+            self.sentences.iter().flatten().filter(|one| one.about.as_deref().is_none_or(concerns));
         let mut times: BTreeMap<&str, usize> = BTreeMap::new();
         sentences.clone().for_each(|one| *times.entry(&one.text).or_default() += 1);
         let mut so_far: BTreeMap<&str, usize> = BTreeMap::new();

@@ -1,6 +1,5 @@
 //! The simulated world: hosts, network, fence devices and clients on one virtual clock, driven by one event queue (the agenda).
 
-mod triggers;
 mod checks;
 mod clients;
 mod daemon;
@@ -12,7 +11,6 @@ mod fencing;
 mod foreign;
 mod handover;
 mod hang;
-mod scheduled_event;
 mod hosts;
 mod links;
 mod maintenance;
@@ -24,6 +22,8 @@ mod quorum;
 mod recovery;
 mod remote;
 mod requests;
+mod scheduled_event;
+mod triggers;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -42,7 +42,6 @@ use crate::agents::Agents;
 use crate::clients::Clients;
 use crate::configuration::uname;
 use crate::device::Devices;
-use crate::rng::{SeededRng, bounds};
 use crate::fault::Fault;
 use crate::host::Host;
 use crate::invariants::no_fencing_storm::Causes;
@@ -50,6 +49,7 @@ use crate::invariants::same_order_same_state::Observed;
 use crate::invariants::{Invariant, Violation};
 use crate::mutant::Mutant;
 use crate::options::{CALM_START_MS, Options, SETTLES_WITHIN_MS, STAYS_SETTLED_MS};
+use crate::rng::{SeededRng, bounds};
 use crate::seed::Seed;
 use crate::situations::{Situation, Table};
 use crate::story::{self, Story};
@@ -189,7 +189,11 @@ impl World {
             },
             fencings: BTreeMap::new(),
             shot: Vec::new(),
-            clients: Clients::new(SeededRng::new(seed, "clients"), options.overrides, options.seed.is_storm()),
+            clients: Clients::new(
+                SeededRng::new(seed, "clients"),
+                options.overrides,
+                options.seed.is_storm(),
+            ),
             armed: BTreeSet::new(),
             active: BTreeMap::new(),
             struck: 0,

@@ -161,7 +161,8 @@ fn every_option_that_a_message_names_exists() {
     let mut known = BTreeSet::new();
     options_below(&[], &mut known);
     // The top-level help has groups instead of one list, and omits the internal commands.
-    for command in <hafen_commands::arguments::Arguments as clap::CommandFactory>::command().get_subcommands() {
+    for command in <hafen_commands::arguments::Arguments as clap::CommandFactory>::command().get_subcommands()
+    {
         options_below(&[command.get_name()], &mut known);
     }
     assert!(known.len() > 60, "options are found: {known:?}");

@@ -116,7 +116,10 @@ const INTERRUPTING: [(&str, bool); 9] = [
 fn at_a_terminal_every_way_in_asks_before_it_interrupts() {
     for (line, _) in INTERRUPTING {
         let output = run(line, Some("n"));
-        assert!(output.text.contains("Stop d1 on host2") && output.text.contains("(y/n)"), "{line}: {output:?}");
+        assert!(
+            output.text.contains("Stop d1 on host2") && output.text.contains("(y/n)"),
+            "{line}: {output:?}"
+        );
         assert!(!output.has_changed && output.status != 0, "{line}: {output:?}");
         let output = run(line, Some("y"));
         assert!(output.has_changed && output.status == 0, "{line}: {output:?}");
@@ -155,7 +158,10 @@ fn at_a_terminal_every_way_in_asks_before_protection_is_lost() {
         let output = run(line, Some("y"));
         assert!(output.has_changed && output.status == 0, "{line}: {output:?}");
         let output = run(line, None);
-        assert!(output.has_changed && output.status == 0 && !output.text.contains("(y/n)"), "{line}: {output:?}");
+        assert!(
+            output.has_changed && output.status == 0 && !output.text.contains("(y/n)"),
+            "{line}: {output:?}"
+        );
         assert_eq!(output.text.contains(why), is_hafens, "{line}: {output:?}");
     }
 }
@@ -164,7 +170,10 @@ fn at_a_terminal_every_way_in_asks_before_protection_is_lost() {
 fn at_a_terminal_pacemaker_s_tool_asks_before_it_cuts_power() {
     let line = "stonith_admin --reboot host2 --timeout 1";
     let output = run(line, Some("n"));
-    assert!(!output.has_changed && output.status != 0 && output.text.contains("power of host2"), "{output:?}");
+    assert!(
+        !output.has_changed && output.status != 0 && output.text.contains("power of host2"),
+        "{output:?}"
+    );
     assert!(run(line, Some("y")).has_changed);
     let output = run(line, None);
     assert!(output.has_changed && !output.text.contains("(y/n)"), "{output:?}");
@@ -173,7 +182,10 @@ fn at_a_terminal_pacemaker_s_tool_asks_before_it_cuts_power() {
 #[test]
 fn at_a_terminal_the_shell_asks_before_it_cuts_power() {
     let output = run("crm node fence host2", Some("n"));
-    assert!(!output.has_changed && output.status == 1 && output.text.contains("nothing was done"), "{output:?}");
+    assert!(
+        !output.has_changed && output.status == 1 && output.text.contains("nothing was done"),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -203,7 +215,10 @@ fn what_is_asked_for_by_name_needs_no_second_word() {
         ["crm resource stop d1", "crm_resource -r d1 --meta -p target-role -v Stopped", "node online host1"]
     {
         let output = run(line, Some("n"));
-        assert!(output.has_changed && output.status == 0 && !output.text.contains("(y/n)"), "{line}: {output:?}");
+        assert!(
+            output.has_changed && output.status == 0 && !output.text.contains("(y/n)"),
+            "{line}: {output:?}"
+        );
     }
 }
 
@@ -212,7 +227,10 @@ fn an_older_file_is_refused_but_by_force() {
     for line in ["config load older.xml", "crm configure load xml replace older.xml"] {
         let output = run(line, None);
         assert!(!output.has_changed && output.status != 0, "{line}: {output:?}");
-        assert!(output.text.contains("0.53 against 0.54") && output.text.contains("--force"), "{line}: {output:?}");
+        assert!(
+            output.text.contains("0.53 against 0.54") && output.text.contains("--force"),
+            "{line}: {output:?}"
+        );
     }
     for line in ["config load older.xml --force", "crm --force configure load xml replace older.xml"] {
         let output = run(line, None);
@@ -235,7 +253,10 @@ fn an_agent_that_is_not_there_needs_force() {
     for agent in ["ocf:nosuch:Thing", "ocf:pacemaker:Thing", "stonith:fence_nosuch"] {
         let line = format!("configure primitive x {agent}");
         let output = run(&format!("crm {line}"), None);
-        assert!(!output.has_changed && output.status == 1 && output.text.contains("is not installed"), "{output:?}");
+        assert!(
+            !output.has_changed && output.status == 1 && output.text.contains("is not installed"),
+            "{output:?}"
+        );
         let output = run(&format!("crm -F {line}"), None);
         assert!(output.has_changed && output.status == 0, "{output:?}");
     }

@@ -8,8 +8,8 @@ use hafen_api::{Edit, FailuresOf, Request};
 use hafen_cib::{Cib, PairIds};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{
-    RestartObserver, RestartErrorCause, Cluster, Failure, Fence, CleanupScope, HostMode, Proposal, ResourceValue, Restart, Scope,
-    RestartProgress, Switch, TransientChange, ValueKind, MoveOptions,
+    CleanupScope, Cluster, Failure, Fence, HostMode, MoveOptions, Proposal, ResourceValue, Restart,
+    RestartErrorCause, RestartObserver, RestartProgress, Scope, Switch, TransientChange, ValueKind,
 };
 use hafen_vm_config::PlainVmDefinition;
 
@@ -92,7 +92,9 @@ const OF_A_RUNNING_CLUSTER: [(&str, Operation); 9] = [
     ("restart", |cluster| {
         let restart = Restart { resource: "vm1", host: None, limit: Duration::ZERO };
         match cluster.restart(&restart, &mut Interrupter).map_err(|unfinished| unfinished.cause) {
-            Err(Some(RestartErrorCause::Failed(failure))) if matches!(failure, Failure::NeedsCluster) => Err(failure),
+            Err(Some(RestartErrorCause::Failed(failure))) if matches!(failure, Failure::NeedsCluster) => {
+                Err(failure)
+            }
             // The fake daemon starts and stops nothing.
             _ => Ok(()),
         }

@@ -210,15 +210,18 @@ fn a_start_that_fails_is_a_failure_with_its_reason() {
 #[test]
 fn a_restart_is_refused_on_a_host_where_the_resource_does_not_run() {
     let cluster = Cluster::start(Agent::Obeys);
-    let two_hosts = Cib::parse(&CIB.replace("</nodes>", r#"<node id="2" uname="host2"/></nodes>"#)).expect("a CIB");
+    let two_hosts =
+        Cib::parse(&CIB.replace("</nodes>", r#"<node id="2" uname="host2"/></nodes>"#)).expect("a CIB");
     let before = two_hosts.root().to_xml();
     *cluster.cib.lock().expect("no panic") = two_hosts;
-    let (output, errors) = end(cluster.spawn(&["crm_resource", "--restart", "--resource", "r", "--node", "host2"]));
+    let (output, errors) =
+        end(cluster.spawn(&["crm_resource", "--restart", "--resource", "r", "--node", "host2"]));
     assert_eq!(output.status.code(), Some(105), "{errors}");
     assert!(errors.contains("r is not running on host2 and so cannot be restarted"), "{errors}");
     assert_eq!(cluster.cib.lock().expect("no panic").root().to_xml(), before);
 
     let cluster = Cluster::start(Agent::Obeys);
-    let (output, errors) = end(cluster.spawn(&["crm_resource", "--restart", "--resource", "r", "--node", "host1"]));
+    let (output, errors) =
+        end(cluster.spawn(&["crm_resource", "--restart", "--resource", "r", "--node", "host1"]));
     assert!(output.status.success(), "{errors}");
 }

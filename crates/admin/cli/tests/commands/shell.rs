@@ -216,7 +216,8 @@ fn a_preview_says_what_a_change_leads_to() {
     assert!(output.out.contains("c allocation score on node1"), "{output:?}");
     let output = cluster.crm("configure simulate nonsense");
     assert!(output.status == 1 && output.err.contains("utilization"), "{output:?}");
-    let output = cluster.script("configure\nprimitive b stonith:null params hostlist=node2\nquit\nnonsense\n");
+    let output =
+        cluster.script("configure\nprimitive b stonith:null params hostlist=node2\nquit\nnonsense\n");
     assert_eq!(output.status, 0, "nothing is read after `quit`: {output:?}");
     assert!(cluster.shown().contains("primitive b"));
 }

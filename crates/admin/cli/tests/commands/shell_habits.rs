@@ -132,7 +132,10 @@ fn a_batch_goes_on_after_a_commit_that_is_refused() {
     let output = cluster.script("configure\nfrobnicate\nprimitive c Dummy\nquit\n");
     assert!(output.status == 0 && output.err.contains("not applied: line 2"), "{output:?}");
     let output = cluster.script("configure\nproperty stonith-enabled=perhaps\nquit\n");
-    assert!(output.status == 1 && output.err.contains("what was changed since the last commit"), "{output:?}");
+    assert!(
+        output.status == 1 && output.err.contains("what was changed since the last commit"),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -196,7 +199,8 @@ fn options_of_the_tools_are_taken_as_pacemaker_takes_them() {
     let verified = tool(&cluster, &format!("crm_verify -V -x {}", file.display()));
     let stderr = String::from_utf8_lossy(&verified.stderr).into_owned();
     assert!(
-        status(&verified) == 78 && stderr.contains("Support for the master-max meta-attribute (such as in m)"),
+        status(&verified) == 78
+            && stderr.contains("Support for the master-max meta-attribute (such as in m)"),
         "{stderr}"
     );
 }
@@ -230,7 +234,10 @@ fn a_saved_text_does_not_undo_later_changes_unasked() {
     cluster.done("configure primitive b ocf:pacemaker:Dummy");
     for mode in ["replace", "push"] {
         let output = cluster.crm(&format!("configure load {mode} old.crm"));
-        assert!(output.status == 1 && output.err.contains("older than the present configuration"), "{output:?}");
+        assert!(
+            output.status == 1 && output.err.contains("older than the present configuration"),
+            "{output:?}"
+        );
         assert!(cluster.shown().contains("primitive b"));
     }
     let output = cluster.crm("configure load update old.crm");

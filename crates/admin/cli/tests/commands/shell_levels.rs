@@ -73,7 +73,10 @@ fn a_copy_is_not_lost_and_not_left_with_changes() {
     // Uncommitted changes belong to the CIB that they were made on.
     let before = cluster.cib();
     let output = cluster.script("configure\nproperty batch-limit=7\ncib use one\n");
-    assert!(output.status == 1 && output.err.contains("standard input:3: error: there are changes"), "{output:?}");
+    assert!(
+        output.status == 1 && output.err.contains("standard input:3: error: there are changes"),
+        "{output:?}"
+    );
     assert_eq!(cluster.cib(), before);
     for choice in ["use missing", "import missing.xml"] {
         assert_ne!(cluster.script(&format!("cib {choice}\nconfigure property batch-limit=7\n")).status, 0);
@@ -201,7 +204,10 @@ fn the_json_of_a_configuration_loads_again_by_its_texts() {
     assert!(one.contains("\"location\"") && !one.contains("\"primitive\""), "{one}");
     for words in ["configure show json none", "configure show xml none", "configure show none"] {
         let output = cluster.crm(words);
-        assert!(output.status == 1 && output.err.contains("object none does not exist"), "{words}: {output:?}");
+        assert!(
+            output.status == 1 && output.err.contains("object none does not exist"),
+            "{words}: {output:?}"
+        );
     }
     cluster.done("configure save json all.json type:primitive");
     let saved = fs::read_to_string(cluster.path("all.json")).expect("a file");
@@ -332,7 +338,10 @@ fn preferences_are_kept_in_a_file() {
     }
     fs::write(&file, "output = plain\nnonsense\n").expect("written");
     let output = cluster.crm("options show output");
-    assert!(output.status == 0 && output.out == "plain\n" && output.err.contains("crm.conf:2:"), "{output:?}");
+    assert!(
+        output.status == 0 && output.out == "plain\n" && output.err.contains("crm.conf:2:"),
+        "{output:?}"
+    );
     cluster.done("options reset");
     assert_eq!(fs::read_to_string(&file).expect("a file"), "");
 }

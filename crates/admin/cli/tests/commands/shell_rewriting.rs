@@ -21,7 +21,8 @@ fn comments_survive_loading_and_editing() {
     for part in ["# the first machine\nprimitive a", "# together\ngroup g", "# options\nproperty"] {
         assert!(shown.contains(part), "{part}: {shown}");
     }
-    let output = cluster.call(&["configure", "edit"], "", "sed -i 's/batch-limit=3//;s/# options/# fencing/'");
+    let output =
+        cluster.call(&["configure", "edit"], "", "sed -i 's/batch-limit=3//;s/# options/# fencing/'");
     assert_eq!(output.status, 0, "{output:?}");
     let shown = cluster.shown();
     assert!(shown.contains("# fencing\nproperty") && !shown.contains("batch-limit"), "{shown}");
@@ -32,7 +33,10 @@ fn comments_survive_loading_and_editing() {
     fs::write(cluster.path("end.crm"), "primitive c ocf:pacemaker:Dummy\n# nothing follows\n")
         .expect("written");
     let output = cluster.crm("configure load update end.crm");
-    assert!(output.status == 0 && output.err.contains("end.crm:2: note: this comment is not kept"), "{output:?}");
+    assert!(
+        output.status == 0 && output.err.contains("end.crm:2: note: this comment is not kept"),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -78,7 +82,10 @@ fn a_program_filters_the_configuration() {
 fn changes_are_shown_with_options_and_deletions_and_patterns_delete() {
     let cluster = cluster();
     let output = cluster.script("configure\nproperty batch-limit=5\ndelete l\nshow changed\nrefresh\n");
-    assert!(output.out.contains("batch-limit=5") && output.out.contains("# deleted: location l"), "{output:?}");
+    assert!(
+        output.out.contains("batch-limit=5") && output.out.contains("# deleted: location l"),
+        "{output:?}"
+    );
     assert!(cluster.done("configure show node*").contains("node 1: node1\nnode 2: node2"));
     cluster.done("configure delete [ab]");
     assert!(!cluster.shown().contains("primitive"), "{}", cluster.shown());

@@ -103,7 +103,10 @@ fn errors_need_force_and_doubtful_values_get_a_warning() {
     is_fine(&cluster.crm("configure set x.fake 2"));
     let changed = "primitive x ocf:pacemaker:Dummy fakee=1 fakes=2\n";
     let output = cluster.call(&["configure", "load", "update", "-"], changed, "false");
-    assert!(output.status == 1 && output.err.contains("`fakes`") && !output.err.contains("`fakee`"), "{output:?}");
+    assert!(
+        output.status == 1 && output.err.contains("`fakes`") && !output.err.contains("`fakee`"),
+        "{output:?}"
+    );
 }
 
 #[test]

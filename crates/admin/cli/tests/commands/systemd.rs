@@ -64,7 +64,9 @@ impl Manager {
                 .expect("the signal is sent");
             tokio::time::sleep(JOB).await;
             shared.lock().expect("the state").units.insert(unit.clone(), state.to_owned());
-            Self::job_removed(&emitter, number, ended.into(), unit, result.into()).await.expect("the signal is sent");
+            Self::job_removed(&emitter, number, ended.into(), unit, result.into())
+                .await
+                .expect("the signal is sent");
         });
         Ok(job)
     }

@@ -50,7 +50,8 @@ const READY: &str = "for try in $(seq 200); do crm_mon -1 | grep -q 'r2.*Started
 
 /// Returns one shell script with all commands, which prints `MARK` before each output and each exit status.
 fn script(steps: &[ExpectedCommand]) -> String {
-    let each = |step: &ExpectedCommand| format!("echo '{MARK}'\n{{ {}\n}} 2>&1\necho \"{MARK}$?\"\n", step.command);
+    let each =
+        |step: &ExpectedCommand| format!("echo '{MARK}'\n{{ {}\n}} 2>&1\necho \"{MARK}$?\"\n", step.command);
     READY.to_owned() + &steps.iter().map(each).collect::<String>()
 }
 

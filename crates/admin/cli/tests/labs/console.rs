@@ -54,7 +54,8 @@ impl Console {
 
     fn spawn(command: &mut Command) -> Self {
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
-        let mut stderr_lines = BufReader::new(process.stderr.take().expect("piped")).lines().map_while(Result::ok);
+        let mut stderr_lines =
+            BufReader::new(process.stderr.take().expect("piped")).lines().map_while(Result::ok);
         let address =
             stderr_lines.find_map(|line| line.split_once("://")?.1.trim().trim_end_matches('/').parse().ok());
         let log = Arc::<Mutex<String>>::default();

@@ -208,7 +208,9 @@ fn alerts_are_sent_once() {
         let text = shell(&lab, "host1", "cat /tmp/sent/[0-9]* 2>/dev/null");
         text.contains("CRM_alert_desc=lost").then_some(text)
     });
-    assert!(output.is_some_and(|output| output.contains("CRM_alert_node=host2") && output.contains("CRM_alert_kind=node")));
+    assert!(output.is_some_and(
+        |output| output.contains("CRM_alert_node=host2") && output.contains("CRM_alert_kind=node")
+    ));
 }
 
 /// A promotable clone with notifications gets the same calls and meta variables as under a live Pacemaker 3.0. The same agent

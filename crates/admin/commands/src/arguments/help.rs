@@ -65,7 +65,11 @@ mod tests {
         for command in Arguments::command().get_subcommands() {
             let line = help.lines().find(|line| line.starts_with(&format!("  {} ", command.get_name())));
             let about = command.get_about().expect("a description").to_string();
-            assert_eq!(line.map(|line| line.ends_with(&about)), (!command.is_hide_set()).then_some(true), "{about}");
+            assert_eq!(
+                line.map(|line| line.ends_with(&about)),
+                (!command.is_hide_set()).then_some(true),
+                "{about}"
+            );
         }
         for part in ["\nVMs and hosts:\n  vm ", "\nOptions:\n", "--timeout", "\nExit statuses:\n"] {
             assert!(help.contains(part), "{part} in {help}");

@@ -6,7 +6,9 @@ use std::process::ExitCode;
 use hafen_alerts::{AlertLedger, AlertMessage};
 use hafen_api::{Edit, StatusReport};
 use hafen_operations::Cluster;
-use hafen_operations::alert_targets::{ConfiguredTarget, Mail, Smtp, Target, Tls, AlertTransport, Webhook, configured};
+use hafen_operations::alert_targets::{
+    AlertTransport, ConfiguredTarget, Mail, Smtp, Target, Tls, Webhook, configured,
+};
 use serde_json::json;
 
 use super::alarm::utc;
@@ -142,7 +144,8 @@ fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     }
     let (name, destination) = (&target.name, target.transport.destination());
     let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
-    let result = hafen_alerts::deliver(target, &AlertMessage::test(&status.cluster, &status.host, now_ms, name));
+    let result =
+        hafen_alerts::deliver(target, &AlertMessage::test(&status.cluster, &status.host, now_ms, name));
     match &result {
         Ok(()) => outln!("Sent a test message to {name} ({destination})."),
         Err(error) => eprintln!("hafen: cannot send a test message to {name} ({destination}): {error}"),
@@ -176,11 +179,13 @@ fn test(name: Option<&str>, all_hosts: bool, connection: &ConnectionOptions) -> 
 
 fn list(as_json: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut cluster = open(connection)?;
-    let (all, ledger) = (configured(&cluster.cib(false)?), AlertLedger::of_cluster(&cluster.running()?.status()?));
+    let (all, ledger) =
+        (configured(&cluster.cib(false)?), AlertLedger::of_cluster(&cluster.running()?.status()?));
     let (mut rows, mut text) = (Vec::new(), String::new());
     for ConfiguredTarget { name, enabled, target } in &all {
         let transport = target.as_ref().ok().map(|target| &target.transport);
-        let (kind, destination) = (transport.map(AlertTransport::kind), transport.map(AlertTransport::destination));
+        let (kind, destination) =
+            (transport.map(AlertTransport::kind), transport.map(AlertTransport::destination));
         let error = target.as_ref().err().or(ledger.errors.get(name));
         let (waiting, delivered_ms) = (ledger.waiting(name), ledger.delivered_ms.get(name));
         rows.push(json!({

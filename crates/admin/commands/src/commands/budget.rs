@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_analysis::budget::{Budget, RecoveryStep, RecoveryPath, Recovery};
+use hafen_analysis::budget::{Budget, Recovery, RecoveryPath, RecoveryStep};
 use hafen_api::ProtectionGap;
 use hafen_operations::{Cluster, shortening};
 use hafen_system::{Host, Paths};

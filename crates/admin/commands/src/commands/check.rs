@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_check::{Level, CheckResult, Topic, collect, judge, worst};
+use hafen_check::{CheckResult, Level, Topic, collect, judge, worst};
 
 use super::setup::this_host;
 use super::table::Column::Left;

@@ -13,7 +13,7 @@ use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
 use hafen_terminal::guard;
 
 use super::alarm::utc;
-use super::editing::{cluster, guarded, guard_settings, print_note};
+use super::editing::{cluster, guard_settings, guarded, print_note};
 use super::table::Column::Left;
 use super::text::wrapped;
 use crate::arguments::{ConfigCommand, ConnectionOptions};
@@ -147,7 +147,11 @@ fn translate_file(file: &Path, dry_run: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn translate_cluster(dry_run: bool, without_quorum: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
+fn translate_cluster(
+    dry_run: bool,
+    without_quorum: bool,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
     let before = parsed(&client.cib(false)?, "the cluster's configuration")?;
     let (after, notes) = translate(&before);

@@ -3,7 +3,7 @@
 use hafen_api::{Edit, ErrorCode};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
-use hafen_terminal::guard::{TerminalConsent, GuardSettings, ask_yes_no, at_terminal};
+use hafen_terminal::guard::{GuardSettings, TerminalConsent, ask_yes_no, at_terminal};
 
 use crate::target;
 
@@ -31,7 +31,12 @@ pub(super) fn print_note(cluster: &mut Cluster) {
 }
 
 /// Applies edits to the configuration and prints the daemon's note.
-pub(super) fn change(client: Client, edits: Vec<Edit>, guard_settings: GuardSettings, what: &str) -> anyhow::Result<()> {
+pub(super) fn change(
+    client: Client,
+    edits: Vec<Edit>,
+    guard_settings: GuardSettings,
+    what: &str,
+) -> anyhow::Result<()> {
     let mut cluster = cluster(client, guard_settings, what);
     cluster.edit(edits, false)?;
     print_note(&mut cluster);

@@ -3,7 +3,9 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hafen_analysis::explain::{Contribution, Counterfactual, Explanation, PrimitiveExplanation, HostScore, explain};
+use hafen_analysis::explain::{
+    Contribution, Counterfactual, Explanation, HostScore, PrimitiveExplanation, explain,
+};
 use hafen_cib::Cib;
 use hafen_scheduler::{ScoreChange, score};
 use serde_json::{Value, json};

@@ -28,7 +28,9 @@ pub(super) fn run(command: FenceCommand, connection: &ConnectionOptions) -> anyh
         FenceCommand::History { target, verbose, json } => {
             history::run(target, verbose, json, connection)?;
         }
-        FenceCommand::Now { target, off, confirmation } => return now(&target, off, &confirmation, connection),
+        FenceCommand::Now { target, off, confirmation } => {
+            return now(&target, off, &confirmation, connection);
+        }
         FenceCommand::Confirm { target, confirmation } => confirm_off(&target, &confirmation, connection)?,
         FenceCommand::Drill { target, real, json, confirmation } => {
             return drill::run(target, real, json, &confirmation, connection);
@@ -149,15 +151,21 @@ fn tell_end(cluster: &mut Cluster, host: &str, record: Option<FenceRecord>) -> a
         }
         None => {
             let after = FENCING_TIMEOUT.as_secs();
-            let text =
-                format!("{host} is not fenced after {after} s. Check the progress with `hafen fence history {host}`.");
+            let text = format!(
+                "{host} is not fenced after {after} s. Check the progress with `hafen fence history {host}`."
+            );
             out!("{}", wrapped("", &text));
             Ok(ExitCode::FAILURE)
         }
     }
 }
 
-fn now(host: &str, off: bool, confirmation: &HostConfirmation, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
+fn now(
+    host: &str,
+    off: bool,
+    confirmation: &HostConfirmation,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<ExitCode> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;
@@ -171,7 +179,11 @@ fn now(host: &str, off: bool, confirmation: &HostConfirmation, connection: &Conn
     tell_end(&mut cluster, host, record)
 }
 
-fn confirm_off(host: &str, confirmation: &HostConfirmation, connection: &ConnectionOptions) -> anyhow::Result<()> {
+fn confirm_off(
+    host: &str,
+    confirmation: &HostConfirmation,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<()> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;

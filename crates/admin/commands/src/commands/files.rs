@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use hafen_membership::files::{self, PushOutcome, PushOptions, PushResult, SyncStatus, FileSurvey};
+use hafen_membership::files::{self, FileSurvey, PushOptions, PushOutcome, PushResult, SyncStatus};
 use hafen_membership::synced_files;
 use hafen_system::Host;
 

@@ -14,7 +14,6 @@ mod files;
 mod manual;
 mod node;
 mod pki;
-mod vm_hosts;
 mod quorum;
 mod secret;
 mod setup;
@@ -28,6 +27,7 @@ mod text;
 mod token;
 mod user;
 mod vm;
+mod vm_hosts;
 
 use std::process::ExitCode;
 

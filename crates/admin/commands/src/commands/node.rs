@@ -14,7 +14,9 @@ pub(super) fn run(command: NodeCommand, connection: &ConnectionOptions) -> anyho
     let (word, mode, node, assume_yes) = match command {
         NodeCommand::Standby { node, assume_yes, .. } => ("standby", HostMode::Standby, node, assume_yes),
         NodeCommand::Online { node, assume_yes } => ("online", HostMode::Online, node, assume_yes),
-        NodeCommand::Maintenance { node, assume_yes } => ("maintenance", HostMode::Maintenance, node, assume_yes),
+        NodeCommand::Maintenance { node, assume_yes } => {
+            ("maintenance", HostMode::Maintenance, node, assume_yes)
+        }
         NodeCommand::Ready { node, assume_yes } => ("ready", HostMode::Ready, node, assume_yes),
     };
     let mut client = target::connect(connection)?;

@@ -11,10 +11,10 @@ use hafen_system::{Host, HostError, Paths};
 use serde_json::json;
 
 use super::editing::{cluster, guard_settings};
-use super::fence::{check_host, connect_for_fencing, read_power, print_confirmation, what_runs};
+use super::fence::{check_host, connect_for_fencing, print_confirmation, read_power, what_runs};
 use super::table::Column::Left;
 use super::text::{confirm, wrapped};
-use crate::arguments::{ConnectionOptions, QuorumArguments, QuorumCommand, HostConfirmation};
+use crate::arguments::{ConnectionOptions, HostConfirmation, QuorumArguments, QuorumCommand};
 use crate::target;
 
 /// Timeout for Corosync to recount its votes.
@@ -159,7 +159,8 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
         let mut hint = "Without quorum nothing is started and nothing is changed.".to_owned();
         // Print the same advice as the status, unless the "Waiting for" text contains it already.
         let waiting_for = status.waiting_for.as_deref().unwrap_or_default();
-        for advice in status.advice.iter().map(Advice::text).filter(|advice| !waiting_for.contains(advice.as_str()))
+        for advice in
+            status.advice.iter().map(Advice::text).filter(|advice| !waiting_for.contains(advice.as_str()))
         {
             hint += &format!(" {advice}");
         }
@@ -168,7 +169,11 @@ fn render(status: &StatusReport, corosync: &Corosync) -> String {
     text
 }
 
-fn proceed_without(host: &str, confirmation: &HostConfirmation, connection: &ConnectionOptions) -> anyhow::Result<()> {
+fn proceed_without(
+    host: &str,
+    confirmation: &HostConfirmation,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<()> {
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;

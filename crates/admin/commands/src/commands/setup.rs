@@ -124,7 +124,8 @@ pub(super) fn join(arguments: JoinArguments) -> anyhow::Result<ExitCode> {
 }
 
 fn join_remote(host: &Host, options: &join::JoinOptions) -> anyhow::Result<ExitCode> {
-    let (name, RemoteJoinReport { cluster, is_new, is_guest }) = (&host.name, remote_join::join(host, options)?);
+    let (name, RemoteJoinReport { cluster, is_new, is_guest }) =
+        (&host.name, remote_join::join(host, options)?);
     outln!("{name} is a {} node of the cluster '{cluster}'.", if is_guest { "guest" } else { "remote" });
     if is_new {
         outln!(
@@ -230,7 +231,11 @@ pub(super) fn leave(last: bool, removed: bool, yes: bool) -> anyhow::Result<Exit
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) fn remove(names: &[String], keep_keys: bool, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
+pub(super) fn remove(
+    names: &[String],
+    keep_keys: bool,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     // Require a running daemon: only it knows whether a host may be removed.
     drop(target::connect(connection)?.status()?);

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_analysis::explain::names;
 use hafen_terminal::guard::at_terminal;
 
-use super::editing::{confirm_or_decline, cluster, guard_settings};
+use super::editing::{cluster, confirm_or_decline, guard_settings};
 use crate::arguments::ConnectionOptions;
 use crate::exit::WrongInput;
 use crate::target;
@@ -47,8 +47,8 @@ pub(super) fn all(
 }
 
 pub(super) fn cancel(connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
-    let missed =
-        cluster(target::connect(connection)?, guard_settings(true, &[]), "shutdown --cancel").cancel_shutdown()?;
+    let missed = cluster(target::connect(connection)?, guard_settings(true, &[]), "shutdown --cancel")
+        .cancel_shutdown()?;
     outln!("The cluster is not shutting down.");
     if !missed.is_empty() {
         outln!("Not in the cluster now: {}. Power on, or run `systemctl start hafen` there.", names(&missed));

@@ -9,9 +9,11 @@ use anyhow::Context;
 use hafen_cib::Cib;
 use hafen_cib::text::printable;
 use hafen_fix::Fix;
-use hafen_operations::{Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
+use hafen_operations::{
+    Cluster, HostMode, PlanEffect, PlanStep, PlanSummary, PrintedOutput, SitePlan, SiteRequest,
+};
 use hafen_site_apply::{Apply, SiteSurvey, background_apply, worker};
-use hafen_site_config::{SiteFindings, Plan, Site, WorkStep, Work};
+use hafen_site_config::{Plan, Site, SiteFindings, Work, WorkStep};
 use hafen_storage::drbd;
 use hafen_system::{Host, disk, local_daemon};
 use hafen_terminal::guard;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use hafen_api::{GapExtent, HostReport, ProtectionGap, RemoteReport, ResourceReport, StatusReport};
-use hafen_operations::{Cluster, Overview, ClusterSnapshot, Problem, Urgency, problems};
+use hafen_operations::{Cluster, ClusterSnapshot, Overview, Problem, Urgency, problems};
 use hafen_terminal::screen::{self, FailureText, ViewSettings};
 
 use super::alarm::utc;
@@ -36,7 +36,8 @@ pub(super) fn run(
     let mut out = std::io::stdout().lock();
     let mut last = String::new();
     loop {
-        let seen = target::connect(connection).and_then(|client| Ok(Cluster::of_daemon(client).snapshot()?.0));
+        let seen =
+            target::connect(connection).and_then(|client| Ok(Cluster::of_daemon(client).snapshot()?.0));
         let shown = match seen {
             Ok(snapshot) if json => serde_json::to_string(&Overview::of(&snapshot, &utc))? + "\n",
             Ok(snapshot) => render(&snapshot),
@@ -60,7 +61,12 @@ fn on_screen(connection: &ConnectionOptions, failure_text: FailureText) -> anyho
     drop(target::connect(connection)?);
     let connection = connection.clone();
     let connect = move || target::connect(&connection).map_err(|error| exit::error_text(&error));
-    screen::run(connect, failure_text, ViewSettings { with_idle: true, ..ViewSettings::default() }, SCREEN_INTERVAL)?;
+    screen::run(
+        connect,
+        failure_text,
+        ViewSettings { with_idle: true, ..ViewSettings::default() },
+        SCREEN_INTERVAL,
+    )?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -297,7 +303,7 @@ mod tests {
         report.hosts[0].name = "host1".into();
         report.hosts.truncate(1);
         let text = render(&snapshot(report));
-        let head = "The machine is on a lost host, and may still run\nNOT PROTECTED: maintenance mode is on\n  -> fix it\n! host1 is lost. Affected: vm1\nCluster ";
+        let head = "The VM is on a lost host, and may still run\nNOT PROTECTED: maintenance mode is on\n  -> fix it\n! host1 is lost. Affected: vm1\nCluster ";
         assert!(text.starts_with(head), "{text}");
         for wanted in ["maintenance mode is on", "vm1 is not managed. fix it", "WARNING: a full disk"] {
             assert_eq!(text.matches(wanted).count(), 1, "{wanted}: {text}");
@@ -329,7 +335,7 @@ mod tests {
         report.host = "host2".into();
         let text = render(&snapshot(report));
         let words: Vec<&str> = text.split_whitespace().collect();
-        let head = "host2 cannot tell how the machines on other hosts are ! host2 has no quorum: it does not see host1; what \
+        let head = "host2 cannot tell how the VMs on other hosts are ! host2 has no quorum: it does not see host1; what \
                     runs there is unknown; what runs on host2 is stopped in 11 s";
         assert!(words.join(" ").starts_with(head), "{text}");
         assert!(!text.contains("is lost"), "{text}");
@@ -350,7 +356,7 @@ mod tests {
     fn programs_get_the_problems_too() {
         let json = serde_json::to_value(Overview::of(&snapshot(report()), &utc)).expect("JSON");
         assert_eq!(json["host"], "host1");
-        assert_eq!(json["headline"], "The machine runs");
+        assert_eq!(json["headline"], "The VM runs");
         assert_eq!(json["problems"][0]["kind"], "host-lost");
         assert_eq!(json["problems"][0]["urgency"], "mending");
     }

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use hafen_api::{NodeState, ResourceState};
-use hafen_operations::{Cluster, Failure, CleanupScope};
+use hafen_operations::{CleanupScope, Cluster, Failure};
 use hafen_site_config::{Site, Space, pools};
 use hafen_storage::{drbd, space, volumes};
 use hafen_system::HostError;

@@ -42,7 +42,12 @@ pub(super) fn span(ms: u64) -> String {
 }
 
 /// Calls [`confirm_to`] with the action "go on".
-pub(super) fn confirm(confirmation: &HostConfirmation, host: &str, question: &str, wanted: &str) -> anyhow::Result<()> {
+pub(super) fn confirm(
+    confirmation: &HostConfirmation,
+    host: &str,
+    question: &str,
+    wanted: &str,
+) -> anyhow::Result<()> {
     confirm_to("go on", confirmation, host, question, wanted)
 }
 

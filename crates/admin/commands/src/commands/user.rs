@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_cib::acl::roles::{self, Grantee, AccessRole};
+use hafen_cib::acl::roles::{self, AccessRole, Grantee};
 use hafen_cib::{Cib, Element};
 use hafen_operations::{Cluster, Failure, HostAccounts, administers, grant, without_role};
 use hafen_sys::tickets::SERVER_USER;
@@ -90,7 +90,11 @@ fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
 
 fn role_names(roles: &[AccessRole]) -> Vec<String> {
     let is_scoped = roles.iter().any(|role| matches!(role, AccessRole::OperatorOf(_)));
-    roles.iter().filter(|role| !is_scoped || **role != AccessRole::Viewer).map(AccessRole::to_string).collect()
+    roles
+        .iter()
+        .filter(|role| !is_scoped || **role != AccessRole::Viewer)
+        .map(AccessRole::to_string)
+        .collect()
 }
 
 fn print_roles(cib: &Cib, grantee: &Grantee) {

@@ -11,15 +11,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use hafen_api::{Edit, ResourceState};
 use hafen_cib::Cib;
 use hafen_client::Client;
-use hafen_operations::{Cluster, MovePreview, Resize, Switch, MoveMethod, MoveOptions};
+use hafen_operations::{Cluster, MoveMethod, MoveOptions, MovePreview, Resize, Switch};
 use hafen_terminal::guard::TerminalConsent;
 use hafen_vm_config::{parse_until, virtual_machine, virtual_machines};
 use hafen_vm_definition::VmDefinition;
 
 use super::alarm::utc;
 use super::editing::{self, guard_settings};
-use super::vm_hosts;
 use super::table::Column::{Left, Right};
+use super::vm_hosts;
 use crate::arguments::{ConnectionOptions, VmCommand};
 use crate::exit::WrongInput;
 use crate::target;

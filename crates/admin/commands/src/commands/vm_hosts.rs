@@ -1,6 +1,8 @@
 //! `hafen vm hosts`: previews the move of a VM to each host.
 
-use hafen_operations::{Cluster, Failure, MoveEffects, MovePreview, StrandedResources, MoveMethod, MoveOptions};
+use hafen_operations::{
+    Cluster, Failure, MoveEffects, MoveMethod, MoveOptions, MovePreview, StrandedResources,
+};
 use serde_json::{Value, json};
 
 use super::table::Column::Left;
@@ -121,7 +123,8 @@ fn to_json(candidate: &Candidate) -> Value {
         MovePreview::Yes(outcome) => ("yes", outcome.leaves.clone(), Some(outcome)),
     };
     let also: Vec<String> = outcome.iter().flat_map(|outcome| others("", outcome)).collect();
-    let stranded = candidate.stranded.iter().map(|one| json!({ "lost": one.host, "resources": one.resources }));
+    let stranded =
+        candidate.stranded.iter().map(|one| json!({ "lost": one.host, "resources": one.resources }));
     json!({
         "host": candidate.host,
         "answer": answer,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hafen_vm_definition::{VmDefinition, Hardware};
+use hafen_vm_definition::{Hardware, VmDefinition};
 use serde::{Deserialize, Serialize};
 
 /// A request about disks. Each variant names the type of its reply, if it has one.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use hafen_client::Client;
 use hafen_vm_config::DomainId;
 
-use super::{ReportedVm, HypervisorRequest, Session};
+use super::{HypervisorRequest, ReportedVm, Session};
 use crate::Failure;
 
 /// Returns the domain for each pair of resource and file, from the first other host that identifies it within the timeout.

@@ -8,7 +8,7 @@ use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::PauseReason;
 
 use super::{OfferedAction, Problem, Urgency, names, remotes};
-use crate::{Condition, ClusterSnapshot};
+use crate::{ClusterSnapshot, Condition};
 
 pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
     let status = &snapshot.status;

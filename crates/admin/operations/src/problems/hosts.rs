@@ -7,7 +7,7 @@ use hafen_fix::Fix;
 
 use super::{OfferedAction, Problem, Urgency, names};
 use crate::snapshot::condition_of_host;
-use crate::{Condition, ClusterSnapshot};
+use crate::{ClusterSnapshot, Condition};
 
 pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
     let status = &snapshot.status;
@@ -18,7 +18,9 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> Strin
             // Without quorum, this host can neither know the other's state nor recover anything. The missing quorum is the
             // problem.
             Condition::Wrong
-                if host.state == NodeState::Unclean && !snapshot.sees_all() && !is_seen_to(snapshot, host) => {}
+                if host.state == NodeState::Unclean
+                    && !snapshot.sees_all()
+                    && !is_seen_to(snapshot, host) => {}
             Condition::Wrong => all.push(lost(snapshot, host, moment)),
             Condition::Warn | Condition::Busy => {
                 let is_joining = condition == Condition::Busy;
@@ -97,7 +99,8 @@ pub(super) fn lost(snapshot: &ClusterSnapshot, host: &HostReport, moment: &dyn F
         why = if why.is_empty() { words } else { format!("{why}; {words}") };
     }
     // A host that is cut off cannot know that another host's resources are down. Those of a host without a daemon keep running.
-    let down = snapshot.lost_with(name).filter(|_| snapshot.sees_all() && host.state != NodeState::DaemonLost);
+    let down =
+        snapshot.lost_with(name).filter(|_| snapshot.sees_all() && host.state != NodeState::DaemonLost);
     let mut holds_up: Vec<String> = down.map(|resource| resource.id.clone()).collect();
     if gap.is_some() {
         let waits = snapshot.idle().filter(|(resource, _)| snapshot.failures_of(resource).next().is_none());
@@ -106,7 +109,8 @@ pub(super) fn lost(snapshot: &ClusterSnapshot, host: &HostReport, moment: &dyn F
     // A daemon that was stopped does not come back by itself.
     let waits = host.state == NodeState::DaemonLost && host.attributes.contains_key(LEFT_RUNNING);
     let special = record.and_then(|record| special_fix(snapshot, record));
-    let urgency = if gap.is_some() || waits || special.is_some() { Urgency::Human } else { Urgency::Recovering };
+    let urgency =
+        if gap.is_some() || waits || special.is_some() { Urgency::Human } else { Urgency::Recovering };
     let cause = match host.state {
         NodeState::DaemonLost => format!("the daemon of {name} is lost"),
         _ => format!("{name} is lost"),

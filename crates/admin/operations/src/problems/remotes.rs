@@ -5,7 +5,7 @@ use hafen_fix::{Fix, Hint};
 
 use super::hosts::{is_seen_to, lost};
 use super::{Problem, Urgency, explain, failure_words};
-use crate::{Condition, ClusterSnapshot};
+use crate::{ClusterSnapshot, Condition};
 
 pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
     for (node, host) in snapshot.status.remote_nodes.iter().zip(snapshot.remotes()) {
@@ -62,7 +62,8 @@ fn of_lost(
     // Once its connection is closed, only the daemon remembers what ran there.
     let last_seen = snapshot.status.resources.iter().filter(|one| one.hosts == [name.as_str()]);
     for id in last_seen.map(|one| one.id.clone()).chain(waiting_for(snapshot, node)) {
-        let is_listed = problem.holds_up.iter().any(|listed| listed.split(':').next() == Some(&id) || *listed == id);
+        let is_listed =
+            problem.holds_up.iter().any(|listed| listed.split(':').next() == Some(&id) || *listed == id);
         if snapshot.sees_all() && !is_listed {
             problem.holds_up.push(id);
         }
@@ -96,11 +97,8 @@ fn of_offline(snapshot: &ClusterSnapshot, node: &RemoteReport) -> Option<Problem
     let has_failed = snapshot.status.failed_operations.iter().any(|one| is_part_of(node, one));
     let (why, hint) = match &node.machine {
         _ if is_disabled => {
-            let what = if node.machine.is_some() {
-                format!("its VM {needs}")
-            } else {
-                "its connection".to_owned()
-            };
+            let what =
+                if node.machine.is_some() { format!("its VM {needs}") } else { "its connection".to_owned() };
             (
                 format!("{what} is configured to be stopped"),
                 Fix::Start { resource: needs.clone() }.hint(|command| format!("{command} starts it")),

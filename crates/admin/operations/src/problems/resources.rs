@@ -7,7 +7,7 @@ use hafen_vm_config::PauseReason;
 
 use super::{OfferedAction, Problem, Urgency, explain, names};
 use crate::snapshot::is_fence_device;
-use crate::{Condition, ClusterSnapshot};
+use crate::{ClusterSnapshot, Condition};
 
 /// Limit of stopped resources that get a row each. More share one row.
 const APART_MAXIMUM: usize = 3;
@@ -51,7 +51,8 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, all: &mut Vec<Problem>) {
     all.extend(idle.into_iter().map(|resource| {
         let (id, name) = (&resource.id, resource.name.clone());
         let hint = hint_for(&name);
-        let why = snapshot.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
+        let why =
+            snapshot.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
         let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why);
         Problem { resource: Some(name), ..problem.with_hint(hint) }
     }));

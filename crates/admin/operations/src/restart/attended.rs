@@ -13,8 +13,8 @@ use hafen_scheduler::{Action, ActionKind, ResourceStatus, resource_statuses};
 use super::{is_active, subject};
 use crate::cluster::now;
 use crate::{
-    Cluster, Failure, Move, ResourceLookup, ResourceValue, ValueChange, ValueKind, MoveOptions, clear_moves, hosts,
-    resource_element,
+    Cluster, Failure, Move, MoveOptions, ResourceLookup, ResourceValue, ValueChange, ValueKind, clear_moves,
+    hosts, resource_element,
 };
 
 /// The polling interval.
@@ -180,7 +180,8 @@ fn target_role(named: &ResourceLookup) -> ResourceValue<'_> {
 /// Whether the named resource, or a part of it, runs on a host.
 fn runs_on(named: &ResourceLookup, host: &str) -> bool {
     let mut parts = named.all.iter().filter(|part| belongs(&named.all, part, &named.name));
-    named.active().iter().any(|(at, _)| *at == host) || parts.any(|part| part.hosts.iter().any(|at| at == host))
+    named.active().iter().any(|(at, _)| *at == host)
+        || parts.any(|part| part.hosts.iter().any(|at| at == host))
 }
 
 impl Run<'_> {
@@ -241,7 +242,11 @@ impl Run<'_> {
     }
 
     /// Reverts the setting that stopped the resource, whether or not the stop succeeded.
-    fn take_back(&mut self, stop: StopSetting, stopped: Result<(), RestartErrorCause>) -> Result<(), Box<RestartError>> {
+    fn take_back(
+        &mut self,
+        stop: StopSetting,
+        stopped: Result<(), RestartErrorCause>,
+    ) -> Result<(), Box<RestartError>> {
         self.observer.on_rollback();
         let began = Instant::now();
         let why = loop {
@@ -249,7 +254,8 @@ impl Run<'_> {
             let connected = self.observer.connect().map(|client| self.cluster.reconnect(client));
             match connected.map_err(Failure::from).and_then(|()| self.undo(&stop)) {
                 Ok(is_changed) => {
-                    let restored = if is_changed { RollbackOutcome::TakenBack } else { RollbackOutcome::Untouched };
+                    let restored =
+                        if is_changed { RollbackOutcome::TakenBack } else { RollbackOutcome::Untouched };
                     return stopped.map_err(|cause| Box::new(RestartError { cause: Some(cause), restored }));
                 }
                 Err(failure) if began.elapsed() >= ABSENCE_MAXIMUM || !is_passing(&failure) => break failure,
@@ -319,7 +325,9 @@ impl Run<'_> {
                 }
                 Err(_) => {
                     is_connected = false;
-                    self.observer.on_progress(&RestartProgress::WaitingFor("the host's daemon, which does not answer"));
+                    self.observer.on_progress(&RestartProgress::WaitingFor(
+                        "the host's daemon, which does not answer",
+                    ));
                 }
             }
             if self.observer.pause(LOOK_INTERVAL) {
@@ -423,7 +431,9 @@ fn stopping(cib: &Cib, running: &BTreeSet<String>, own: &str) -> Vec<String> {
 
 fn stopped(action: &Action) -> Option<&str> {
     match &action.kind {
-        ActionKind::Resource { resource, task, .. } if *task == OperationName::Stop => Some(resource.id.as_str()),
+        ActionKind::Resource { resource, task, .. } if *task == OperationName::Stop => {
+            Some(resource.id.as_str())
+        }
         _ => None,
     }
 }

@@ -7,7 +7,7 @@ use hafen_analysis::{Consequence, Preview, preview};
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::date::parse;
 use hafen_scheduler::simulation::carried_out;
-use hafen_scheduler::{Leftover, LeftoverKind, Verb, ResourceStatus};
+use hafen_scheduler::{Leftover, LeftoverKind, ResourceStatus, Verb};
 use hafen_vm_config::format_until;
 
 use super::{is_active, subject};
@@ -142,7 +142,8 @@ pub(crate) fn preview_with(before: &Cib, after: &Cib, halts: &[Halt], now: u64) 
             Some(start) if start.is_blocked => one.reason = start.reason,
             Some(start) => {
                 one.to = start.to;
-                one.effect = ConsequenceKind::Resource(if one.to == one.from { Verb::Restart } else { Verb::Move });
+                one.effect =
+                    ConsequenceKind::Resource(if one.to == one.from { Verb::Restart } else { Verb::Move });
                 one.reason = None;
             }
             None => {}
@@ -172,7 +173,7 @@ mod tests {
     use super::*;
     use hafen_api::StatusReport;
 
-    use crate::{ChangePreview, ProposalError, ClusterSnapshot, Proposal};
+    use crate::{ChangePreview, ClusterSnapshot, Proposal, ProposalError};
 
     const RUNS: &str = r#"operation="start" call-id="2" rc-code="0" op-status="0" interval="0"
         transition-key="1:1:0:00000000-0000-0000-0000-000000000001" transition-magic="0:0;1:1:0:00000000-0000-0000-0000-000000000001"/>"#;
@@ -261,13 +262,16 @@ mod tests {
         assert_eq!(running(&stopped, began), ["ping", "ping"]);
         let halts = halts(&stopped);
         let [halt] = halts.as_slice() else { panic!("{halts:?}") };
-        assert!(halt.has_stopped(&hafen_scheduler::resource_statuses(&stopped, began)) && !halt.is_over(began));
+        assert!(
+            halt.has_stopped(&hafen_scheduler::resource_statuses(&stopped, began)) && !halt.is_over(began)
+        );
         // A restart is a problem only if its initiator is gone.
         let problems = |now| {
             let snapshot = ClusterSnapshot::of(StatusReport::default(), &stopped, Vec::new(), now);
             crate::problems(&snapshot, &|wall_ms| wall_ms.to_string())
         };
-        let is_listed = |now| problems(now).iter().any(|one| one.kind == "restart" && one.cause.contains("db"));
+        let is_listed =
+            |now| problems(now).iter().any(|one| one.kind == "restart" && one.cause.contains("db"));
         assert!(!is_listed(began + 5) && is_listed(began + 60), "{:?}", problems(began + 60));
         let due = hafen_scheduler::schedule(&stopped, began).recheck_after.expect("it is looked at again");
         assert!(due <= HALT_SECONDS + 2, "{due}");
@@ -290,6 +294,9 @@ mod tests {
         let idle: Vec<&str> = found.preview.leaves_nowhere().map(|idle| idle.resource.as_str()).collect();
         assert_eq!(idle, ["db"], "{:?}", found.preview);
         let consequences = consequences(&found);
-        assert!(consequences.iter().any(|one| one.starts_with("Stop web on host1, due to")), "{consequences:?}");
+        assert!(
+            consequences.iter().any(|one| one.starts_with("Stop web on host1, due to")),
+            "{consequences:?}"
+        );
     }
 }

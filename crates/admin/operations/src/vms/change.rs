@@ -5,12 +5,12 @@ use hafen_api::ChangeRecord;
 use hafen_cib::Cib;
 use hafen_fix::Objection;
 use hafen_vm_config::format_mib;
-use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor, Sizes};
+use hafen_vm_definition::{Hypervisor, Sizes, UpdatedDefinition, VmDefinition};
 
 use super::create::sizes_in_words;
+use super::host_fit::Fit;
 use super::resource::Ban;
 use super::storage::{leave, named_by, needed_by, old_storage};
-use super::host_fit::Fit;
 use super::{PreparedChange, refuse, stored};
 use crate::history::state_before;
 use crate::hypervisor::{DiskRequest, HypervisorRequest, Session};
@@ -102,7 +102,13 @@ impl PreparedChange {
 
     /// Removes a VM's dependencies on storage that its new definition does not need. The old files are not opened, since their
     /// server may be gone. A running VM still uses them, so the periodic check removes its dependencies later.
-    fn leave_storage(&mut self, vm: &str, (old, new): (&VmDefinition, &VmDefinition), fit: &Fit, is_running: bool) {
+    fn leave_storage(
+        &mut self,
+        vm: &str,
+        (old, new): (&VmDefinition, &VmDefinition),
+        fit: &Fit,
+        is_running: bool,
+    ) {
         let mut before = old_storage(&self.base, vm);
         before.extend(named_by(&self.base, old).into_iter().map(str::to_owned));
         let is_deferred = is_running || fit.partly_checked.contains(&fit.home);
@@ -165,7 +171,12 @@ impl Cluster {
     }
 
     /// Prepares to enlarge a disk, named as in the definition. A VM's only disk needs no name.
-    pub fn prepare_growth(&mut self, vm: &str, disk: Option<&str>, mib: u64) -> Result<PreparedChange, Failure> {
+    pub fn prepare_growth(
+        &mut self,
+        vm: &str,
+        disk: Option<&str>,
+        mib: u64,
+    ) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         let guest = stored(&change.base, vm)?;
         let all: Vec<&String> =
@@ -214,7 +225,12 @@ impl Cluster {
     }
 
     /// Prepares a resize. Memory changes immediately, up to the maximum that the VM was started with.
-    pub fn prepare_resize(&mut self, vm: &str, spec: Resize, restrict: bool) -> Result<PreparedChange, Failure> {
+    pub fn prepare_resize(
+        &mut self,
+        vm: &str,
+        spec: Resize,
+        restrict: bool,
+    ) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
         let sizes = Sizes {
@@ -236,7 +252,11 @@ impl Cluster {
                 if fits { "now, if it has a balloon driver" } else { "at its next start" }
             ));
             change.afterwards.extend(fits.then(|| {
-                (host, HypervisorRequest::Balloon(new), format!("the memory of {vm} changes only at its next start"))
+                (
+                    host,
+                    HypervisorRequest::Balloon(new),
+                    format!("the memory of {vm} changes only at its next start"),
+                )
             }));
         }
         self.foresee(change)

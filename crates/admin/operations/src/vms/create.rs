@@ -4,11 +4,11 @@ use std::path::Path;
 
 use hafen_fix::Objection;
 use hafen_vm_config::{PlainVmDefinition, check_name, format_mib, virtual_machine};
-use hafen_vm_definition::{Disk, VmDefinition, Hypervisor, Requirement, DefinitionSpec, PathRole};
+use hafen_vm_definition::{DefinitionSpec, Disk, Hypervisor, PathRole, Requirement, VmDefinition};
 
 use super::host_fit::Fit;
 use super::{PreparedChange, all_stored, refuse, stored};
-use crate::hypervisor::{NewFile, HypervisorRequest, identities};
+use crate::hypervisor::{HypervisorRequest, NewFile, identities};
 use crate::pools::{pool_of_volume, pools};
 use crate::problems::names;
 use crate::{Cluster, Failure};

@@ -2,7 +2,7 @@
 
 use hafen_cib::{Cib, Element};
 use hafen_vm_config::virtual_machine;
-use hafen_vm_definition::{VmDefinition, Requirement, PathRole};
+use hafen_vm_definition::{PathRole, Requirement, VmDefinition};
 
 use super::{PreparedChange, refuse};
 use crate::hypervisor::HypervisorRequest;
@@ -104,7 +104,13 @@ impl Cluster {
         let left: Vec<String> = files
             .iter()
             .filter_map(|file| {
-                Some(change.hosts.ask::<()>(&host, &HypervisorRequest::Remove(file.clone())).err()?.to_string())
+                Some(
+                    change
+                        .hosts
+                        .ask::<()>(&host, &HypervisorRequest::Remove(file.clone()))
+                        .err()?
+                        .to_string(),
+                )
             })
             .collect();
         if left.is_empty() {

@@ -5,14 +5,14 @@
 
 use hafen_cib::Cib;
 use hafen_vm_config::{DEFINITION, VmAgent, virtual_machine};
-use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor, Requirement};
+use hafen_vm_definition::{Hypervisor, Requirement, UpdatedDefinition, VmDefinition};
 
 use super::storage::{left_by, order_after, remove_order, storage_of};
 use super::{PreparedChange, refuse, stored};
 use crate::capacity::set_value;
-use crate::hypervisor::{DiskRequest, ReportedVm, Overlay, HypervisorRequest, Session};
+use crate::hypervisor::{DiskRequest, HypervisorRequest, Overlay, ReportedVm, Session};
 use crate::problems::names;
-use crate::{Cluster, Failure, CleanupScope};
+use crate::{CleanupScope, Cluster, Failure};
 
 impl Cluster {
     /// Stores each disk change of a host's libvirt VMs as it happens. Returns only with an error.
@@ -37,7 +37,8 @@ impl Cluster {
         // A VM that starts from a file gets a stored definition when its disks change. That takes precedence over the file.
         let old = match (VmDefinition::stored(&cib, vm), resource.instance_attribute("config")) {
             (None, Some(file)) => {
-                let found: Vec<ReportedVm> = session.ask(&HypervisorRequest::Guests(vec![file.to_owned()]))?;
+                let found: Vec<ReportedVm> =
+                    session.ask(&HypervisorRequest::Guests(vec![file.to_owned()]))?;
                 found.into_iter().filter(|one| one.file.is_some()).find_map(|one| one.defined)
             }
             (stored, _) => stored.and_then(Result::ok),
@@ -78,16 +79,21 @@ impl Cluster {
         needs: impl Iterator<Item = &'a Requirement>,
     ) -> Result<(), Failure> {
         let mut work = base.clone();
-        for storage in needs
-            .filter_map(|need| if let Requirement::Path(_, path) = need { storage_of(base, path) } else { None })
-        {
+        for storage in needs.filter_map(|need| {
+            if let Requirement::Path(_, path) = need { storage_of(base, path) } else { None }
+        }) {
             order_after(&mut work, vm, storage.id());
         }
         self.commit_if_harmless(base, &work)
     }
 
     /// Prepares the choice between two files of which either may hold a stopped VM's disk.
-    pub fn prepare_resolve(&mut self, vm: &str, keep: &str, restrict: bool) -> Result<PreparedChange, Failure> {
+    pub fn prepare_resolve(
+        &mut self,
+        vm: &str,
+        keep: &str,
+        restrict: bool,
+    ) -> Result<PreparedChange, Failure> {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
         if let Some((host, _)) = change.hosts.running(&old.name)? {
@@ -125,7 +131,8 @@ impl PreparedChange {
                 self.lines.push(format!("Warning: {keep} was not seen to be complete. Keep it only if virsh has reported the pivot."));
             }
             let left = if job.to == keep { &job.from } else { &job.to };
-            let modified_ms = self.hosts.ask(home, &HypervisorRequest::Disks(DiskRequest::Modified(left.clone())))?;
+            let modified_ms =
+                self.hosts.ask(home, &HypervisorRequest::Disks(DiskRequest::Modified(left.clone())))?;
             return Ok((
                 old.with_job_ended(job, job.to == keep, modified_ms).map_err(Failure::Machine)?,
                 left.clone(),

@@ -6,7 +6,7 @@ use hafen_analysis::explain::names;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_vm_config::virtual_machine;
-use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
+use hafen_vm_definition::{Hypervisor, PathRole, Requirement, VmDefinition};
 
 use super::hosts::{Hosts, in_parallel};
 use super::refuse;
@@ -211,7 +211,8 @@ impl Cluster {
     /// The features of this host's CPU that another host lacks.
     pub fn cpu_features_lacking_on(&mut self, target: &str) -> Result<Vec<String>, Failure> {
         let client = self.running()?;
-        let (here, question) = (client.status()?.host, HypervisorRequest::Offers(vec![Requirement::HostCpu], Vec::new()));
+        let (here, question) =
+            (client.status()?.host, HypervisorRequest::Offers(vec![Requirement::HostCpu], Vec::new()));
         let offer = |host: &str| {
             let offers: Vec<Result<HostSupport, String>> = Session::open(client, host)?.ask(&question)?;
             offers
@@ -227,7 +228,9 @@ impl Cluster {
     /// not block the move.
     pub fn check_move(&mut self, vm: &str, to: &str) -> Result<(), Failure> {
         let cib = self.cib(false)?;
-        let (Some(Ok(guest)), Some(client)) = (VmDefinition::stored(&cib, vm), self.client()) else { return Ok(()) };
+        let (Some(Ok(guest)), Some(client)) = (VmDefinition::stored(&cib, vm), self.client()) else {
+            return Ok(());
+        };
         let from = client
             .status()?
             .resources
@@ -282,8 +285,11 @@ mod tests {
                </instance_attributes></primitive></clone></resources></configuration></cib>"#,
         );
         let need = Requirement::Path(role, "/srv/vms/web".to_owned());
-        let offer =
-            |identity: &str| HostSupport { identity: identity.to_owned(), looks_local: true, ..HostSupport::default() };
+        let offer = |identity: &str| HostSupport {
+            identity: identity.to_owned(),
+            looks_local: true,
+            ..HostSupport::default()
+        };
         let answer = |host: &str, identity: Result<&str, &str>| {
             (host.to_owned(), Offers::from([(need.clone(), identity.map(offer).map_err(str::to_owned))]))
         };

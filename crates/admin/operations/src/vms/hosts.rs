@@ -7,11 +7,11 @@ use hafen_api::ErrorCode;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_vm_config::{VirtualMachine, virtual_machines};
-use hafen_vm_definition::{Disk, VmDefinition, PathRole};
+use hafen_vm_definition::{Disk, PathRole, VmDefinition};
 use serde::de::DeserializeOwned;
 
 use super::{all_stored, refuse};
-use crate::hypervisor::{DiskRequest, HypervisorFacts, Footprint, ReportedVm, HypervisorRequest, Session};
+use crate::hypervisor::{DiskRequest, Footprint, HypervisorFacts, HypervisorRequest, ReportedVm, Session};
 use crate::{Cluster, Failure};
 
 pub(crate) struct Host {
@@ -79,7 +79,11 @@ impl Hosts {
             if san.contains(&host.name) {
                 return Ok(Host { facts: HypervisorFacts::default(), guests: Vec::new(), session });
             }
-            Ok(Host { facts: session.ask(&HypervisorRequest::Facts)?, guests: session.ask(&guests)?, session })
+            Ok(Host {
+                facts: session.ask(&HypervisorRequest::Facts)?,
+                guests: session.ask(&guests)?,
+                session,
+            })
         });
         let mut hosts = Self::default();
         for answer in answers {
@@ -105,7 +109,11 @@ impl Hosts {
         self.absent.first().map_or(Ok(()), |why| Err(silent(why)))
     }
 
-    pub(super) fn ask<T: DeserializeOwned>(&mut self, host: &str, question: &HypervisorRequest) -> Result<T, Failure> {
+    pub(super) fn ask<T: DeserializeOwned>(
+        &mut self,
+        host: &str,
+        question: &HypervisorRequest,
+    ) -> Result<T, Failure> {
         let found = self.all.iter_mut().find(|one| one.name() == host);
         found.ok_or_else(|| Failure::Silent(format!("{host} does not answer")))?.session.ask(question)
     }
@@ -206,7 +214,12 @@ impl Hosts {
     }
 
     /// Refuses a VM that shares a disk, MAC address, UUID or port with another one.
-    pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &VmDefinition) -> Result<(), Failure> {
+    pub(super) fn must_be_unique(
+        &mut self,
+        cib: &Cib,
+        home: &str,
+        guest: &VmDefinition,
+    ) -> Result<(), Failure> {
         let others = self.others(cib, &guest.name);
         let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);
         let footprints = self.footprints(home, disks)?;
@@ -262,8 +275,9 @@ impl Hosts {
                 ));
             }
             // A stopped VM can be a template. Its agent refuses to start it below a newer overlay.
-            let is_live =
-                |(_, found): (_, &ReportedVm)| found.live.as_ref().is_some_and(|live| live.disks.contains(theirs));
+            let is_live = |(_, found): (_, &ReportedVm)| {
+                found.live.as_ref().is_some_and(|live| live.disks.contains(theirs))
+            };
             let runs = || {
                 hafen_vm_config::virtual_machine(cib, other).is_some_and(|vm| vm.should_run)
                     || self.found().any(is_live)

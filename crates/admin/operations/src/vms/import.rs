@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use hafen_fix::Objection;
 use hafen_vm_config::{VirtualMachine, VmAgent, process_name, virtual_machine, virtual_machines};
-use hafen_vm_definition::{UpdatedDefinition, VmDefinition, Hypervisor};
+use hafen_vm_definition::{Hypervisor, UpdatedDefinition, VmDefinition};
 
 use super::create::sizes_in_words;
 use super::host_fit::needs_of;
 use super::{PreparedChange, refuse};
-use crate::hypervisor::{DiskRequest, ReportedVm, HypervisorRequest};
+use crate::hypervisor::{DiskRequest, HypervisorRequest, ReportedVm};
 use crate::{Cluster, Failure};
 
 /// The VMs to import.

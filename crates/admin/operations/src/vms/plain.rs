@@ -7,7 +7,7 @@ use std::path::Path;
 use hafen_api::Edit;
 use hafen_vm_config::PlainVmDefinition;
 
-use super::{DiskSpec, Hosts, VmSpec, PreparedChange, VmKind, refuse};
+use super::{DiskSpec, Hosts, PreparedChange, VmKind, VmSpec, refuse};
 use crate::{Cluster, Failure};
 
 fn is_qcow2(path: &str) -> bool {
@@ -59,7 +59,10 @@ impl VmSpec {
 impl Cluster {
     /// Prepares a plain QEMU machine. It has no preview yet: like any edit, its commit shows one if it disturbs other resources.
     pub(super) fn prepare_plain(&mut self, definition: PlainVmDefinition) -> Result<PreparedChange, Failure> {
-        Ok(PreparedChange { plain: Some(definition), ..PreparedChange::unchanged(self.cib(false)?, Hosts::default()) })
+        Ok(PreparedChange {
+            plain: Some(definition),
+            ..PreparedChange::unchanged(self.cib(false)?, Hosts::default())
+        })
     }
 
     /// Adds a VM to the cluster, which then starts it.

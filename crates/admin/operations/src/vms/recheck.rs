@@ -10,14 +10,14 @@ use hafen_analysis::preview;
 use hafen_cib::Cib;
 use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, MigrationObstacle};
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
-use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement};
+use hafen_vm_definition::{Hypervisor, Requirement, VmDefinition};
 
 use super::PreparedChange;
+use super::host_fit::{Fit, OfferReplies, Shortfall, needs_of};
 use super::resource::{Ban, is_banned};
 use super::storage::{leave, needed_by, old_storage};
-use super::host_fit::{OfferReplies, Fit, Shortfall, needs_of};
 use crate::cluster::now;
-use crate::hypervisor::{ReportedVm, INCOMPATIBLE_CPU};
+use crate::hypervisor::{INCOMPATIBLE_CPU, ReportedVm};
 use crate::{Cluster, Failure, TransientChange, merged, reconfigured};
 
 /// The node attribute with the VM problems that the last check found, one sentence per line.
@@ -129,7 +129,8 @@ impl PreparedChange {
         };
         let fit = answers.fit(&self.base, &needs_of(definition, live), &homes)?;
         // The backing files of a file that was not examined could be anywhere.
-        let is_unknown = |need: &Requirement| matches!(need, Requirement::Path(..)) && !fit.offers.contains_key(need);
+        let is_unknown =
+            |need: &Requirement| matches!(need, Requirement::Path(..)) && !fit.offers.contains_key(need);
         if fit.partly_checked.contains(&fit.home)
             || live.is_some_and(|live| live.needs.iter().any(is_unknown))
         {
@@ -162,7 +163,9 @@ impl PreparedChange {
         let mut all = Vec::from_iter(found.busy.clone().map(|why| obstacle(&[], why)));
         for ((need, how), hosts) in fit.ties.iter().filter(|(_, hosts)| !hosts.contains(home)) {
             let reason = format!("on {}, {} {}", hosts.join(", "), need.subject(), how.text());
-            if need.is_for_migration() || matches!(need, Requirement::Cpu(..)) && how.text() == INCOMPATIBLE_CPU {
+            if need.is_for_migration()
+                || matches!(need, Requirement::Cpu(..)) && how.text() == INCOMPATIBLE_CPU
+            {
                 all.push(obstacle(hosts, reason));
             } else if !subject.definition.needs.contains(need) && hosts.len() + 1 == self.hosts.all.len() {
                 // Such as a CD that was inserted from a local folder. Ejecting it is better than a restart.

@@ -10,10 +10,10 @@ use hafen_cib::{Cib, Element};
 use hafen_fix::{Fix, Objection};
 use hafen_scheduler::{Verb, parameters_digest};
 use hafen_vm_config::{DEFINITION, XlConfig, format_mib, free_id};
-use hafen_vm_definition::{VmDefinition, Hypervisor, Requirement, PathRole};
+use hafen_vm_definition::{Hypervisor, PathRole, Requirement, VmDefinition};
 
-use super::storage::order_after;
 use super::host_fit::Fit;
+use super::storage::order_after;
 use super::{PreparedChange, all_stored, fill_host, refuse};
 use crate::capacity::set_value;
 use crate::cluster::now;

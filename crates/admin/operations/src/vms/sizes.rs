@@ -130,7 +130,11 @@ mod tests {
         )
         .expect("a CIB");
         let sizes_after = |cib: &mut Cib, memory_mib, huge_pages_mib, cpus| {
-            measure(cib, "a", &HypervisorFacts { memory_mib, huge_pages_mib, cpus, ..HypervisorFacts::default() });
+            measure(
+                cib,
+                "a",
+                &HypervisorFacts { memory_mib, huge_pages_mib, cpus, ..HypervisorFacts::default() },
+            );
             let host = cib.configured_node("a").expect("a host");
             [MEMORY, HUGE_PAGES, CPU].map(|name| host.utilization().get(name).unwrap_or("-")).join(" ")
         };

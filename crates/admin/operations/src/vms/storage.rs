@@ -5,13 +5,13 @@ use std::path::Path;
 
 use hafen_cib::Cib;
 use hafen_cib::views::Resource;
-use hafen_vm_definition::{VmDefinition, Requirement, PathRole};
+use hafen_vm_definition::{PathRole, Requirement, VmDefinition};
 
-use super::resource::constrain;
 use super::host_fit::Fit;
+use super::resource::constrain;
 use crate::Failure;
 use crate::capacity::set_value;
-use crate::hypervisor::{ReportedVm, HostSupport, HypervisorRequest, Session};
+use crate::hypervisor::{HostSupport, HypervisorRequest, ReportedVm, Session};
 
 /// The meta attribute that lists the storage that was dropped from a VM's definition while the VM ran.
 pub const OLD_STORAGE: &str = "old-storage";
@@ -69,7 +69,11 @@ pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {
 }
 
 /// The resources that provide a path, as written or as resolved, and those that provide a disk's backing files.
-pub(super) fn providers<'c>(cib: &'c Cib, need: &Requirement, offer: Option<&HostSupport>) -> Vec<Resource<'c>> {
+pub(super) fn providers<'c>(
+    cib: &'c Cib,
+    need: &Requirement,
+    offer: Option<&HostSupport>,
+) -> Vec<Resource<'c>> {
     let Requirement::Path(_, path) = need else { return Vec::new() };
     let own = storage_of(cib, path).or_else(|| storage_of(cib, &offer?.path));
     let parts =
@@ -107,7 +111,11 @@ pub(super) fn remove_order(cib: &mut Cib, vm: &str, storage: &str) -> bool {
 /// The files of a definition, with both files of each block job.
 fn files_of(guest: &VmDefinition) -> BTreeSet<Requirement> {
     let of_jobs = guest.disk_log.jobs.iter().flat_map(|job| [&job.from, &job.to]);
-    let own = guest.needs.iter().filter(|need| matches!(need, Requirement::Path(..) | Requirement::Qcow(_))).cloned();
+    let own = guest
+        .needs
+        .iter()
+        .filter(|need| matches!(need, Requirement::Path(..) | Requirement::Qcow(_)))
+        .cloned();
     own.chain(of_jobs.map(|path| Requirement::Path(PathRole::Disk, path.clone()))).collect()
 }
 
@@ -133,7 +141,8 @@ pub(super) fn left_by<'c>(
     after.extend(running.flat_map(|one| files_of(one.live.as_ref().unwrap_or(old))));
     let mut examine = |needs: BTreeSet<Requirement>| -> Result<(BTreeSet<&'c str>, bool), Failure> {
         let needs = Vec::from_iter(needs);
-        let offers: Vec<Result<HostSupport, String>> = session.ask(&HypervisorRequest::Offers(needs.clone(), Vec::new()))?;
+        let offers: Vec<Result<HostSupport, String>> =
+            session.ask(&HypervisorRequest::Offers(needs.clone(), Vec::new()))?;
         let all =
             needs.iter().zip(&offers).flat_map(|(need, offer)| providers(cib, need, offer.as_ref().ok()));
         Ok((all.map(Resource::id).collect(), offers.iter().all(Result::is_ok)))

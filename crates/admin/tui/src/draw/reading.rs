@@ -1,12 +1,12 @@
 //! Full-screen views: help, explanations, host selection, and the preview of an action.
 
-use hafen_operations::{OfferedAction, Condition, condition_of_host, host_state_label};
+use hafen_operations::{Condition, OfferedAction, condition_of_host, host_state_label};
 use ratatui::style::{Modifier, Style};
 
 use super::{LineWriter, first};
-use crate::theme;
 use crate::screen::Screen;
 use crate::text;
+use crate::theme;
 
 const HELP: [&str; 22] = [
     "up, down, j, k      select (also PgUp, PgDn, Home, End)",
@@ -73,7 +73,13 @@ pub(super) fn text(screen: &Screen, paper: &mut LineWriter<'_>, title: &str, lin
 }
 
 /// Draws the list of target hosts for a move.
-pub(super) fn hosts(screen: &Screen, paper: &mut LineWriter<'_>, resource: &str, hosts: &[String], at: usize) {
+pub(super) fn hosts(
+    screen: &Screen,
+    paper: &mut LineWriter<'_>,
+    resource: &str,
+    hosts: &[String],
+    at: usize,
+) {
     bar(paper, &format!("Move {resource} to which host?"));
     let page = paper.free().saturating_sub(1);
     let top = first(screen, at, hosts.len(), page);

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use hafen_api::{HostReport, NodeState, TransitionReport};
-use hafen_operations::{Condition, ClusterSnapshot, condition_of_host, host_state_label};
+use hafen_operations::{ClusterSnapshot, Condition, condition_of_host, host_state_label};
 use ratatui::style::{Modifier, Style};
 
 use super::LineWriter;
-use crate::theme;
 use crate::screen::Screen;
 use crate::text;
+use crate::theme;
 
 /// Limit of the lines for one kind of node.
 const HOST_LINES_MAXIMUM: usize = 3;

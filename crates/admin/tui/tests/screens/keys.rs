@@ -2,7 +2,7 @@
 
 use hafen_api::{Alarm, FenceOutcome};
 use hafen_operations::OfferedAction;
-use hafen_tui::{ScreenReply, ScreenRequest, Screen, ViewSettings};
+use hafen_tui::{Screen, ScreenReply, ScreenRequest, ViewSettings};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use crate::cluster::{Cluster, event};
@@ -221,7 +221,10 @@ fn alarms_and_fencings_are_acknowledged_where_they_are_read() {
     let mut screen = screen_of(&cluster);
     let lost = seen(&screen, 80, 24);
     assert!(lost.contains("login failed"), "{lost}");
-    assert_eq!(press(&mut screen, "ffc"), Some(ScreenRequest::Preview(OfferedAction::ForgetFencings { host: "host2".into() })));
+    assert_eq!(
+        press(&mut screen, "ffc"),
+        Some(ScreenRequest::Preview(OfferedAction::ForgetFencings { host: "host2".into() }))
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use hafen_api::{FenceOutcome, GapExtent, ProtectionGap};
 use hafen_operations::OfferedAction;
-use hafen_tui::{ScreenReply, Screen, ViewSettings};
+use hafen_tui::{Screen, ScreenReply, ViewSettings};
 use insta::assert_snapshot;
 
 use crate::cluster::{Cluster, event, host};

@@ -5,7 +5,7 @@ mod keys;
 mod looks;
 mod remote;
 
-use hafen_tui::{ScreenRequest, Screen, ViewSettings, draw};
+use hafen_tui::{Screen, ScreenRequest, ViewSettings, draw};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};

@@ -88,13 +88,17 @@ fn resources(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
 
 /// Returns an agent's metadata, if available. A missing agent is reported as an error of the resource, and unreadable metadata as
 /// a warning.
-fn load_metadata(id: &str, agent: &AgentName, force_hint: &str, found: &mut Findings) -> Option<AgentMetadata> {
+fn load_metadata(
+    id: &str,
+    agent: &AgentName,
+    force_hint: &str,
+    found: &mut Findings,
+) -> Option<AgentMetadata> {
     if is_built_in(agent) {
         return None;
     }
     if own_agents::is_own(agent) {
-        let text =
-            own_agents::metadata(agent).map_err(|why| found.errors.push(format!("{id}: {why}")));
+        let text = own_agents::metadata(agent).map_err(|why| found.errors.push(format!("{id}: {why}")));
         return AgentMetadata::parse(&text.ok()?).ok();
     }
     if agent.class == AgentClass::Systemd {
@@ -139,9 +143,9 @@ fn check_unit(id: &str, agent: &AgentName, force_hint: &str, found: &mut Finding
             "systemd has no unit of that name",
             force_hint,
         )),
-        Err(error) => found
-            .warnings
-            .push(format!("{id}: cannot ask systemd for the unit {}: {error}", agent.kind)),
+        Err(error) => {
+            found.warnings.push(format!("{id}: cannot ask systemd for the unit {}: {error}", agent.kind))
+        }
     }
 }
 

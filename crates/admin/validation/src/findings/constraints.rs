@@ -174,7 +174,11 @@ mod tests {
             ("order o Mandatory: disk:promote lun:start ip:start", [true, false]),
         ] {
             let reported = apart_from_drbd(&san(text)).join("\n");
-            assert_eq!(["`colocation", "`order"].map(|kind| reported.contains(kind)), lacks, "{text}: {reported}");
+            assert_eq!(
+                ["`colocation", "`order"].map(|kind| reported.contains(kind)),
+                lacks,
+                "{text}: {reported}"
+            );
         }
     }
 

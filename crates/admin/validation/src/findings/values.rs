@@ -46,16 +46,13 @@ fn problems(cib: &Cib) -> impl Iterator<Item = ValueProblem> {
 pub fn misread_values(cib: &Cib) -> Vec<String> {
     let of_options =
         checks::check_fallbacks(cib).into_iter().map(|one| format!("{}; {}", one.problem, one.hint));
-    problems(cib)
-        .map(|problem| problem.text)
-        .chain(checks::wrong_values(cib))
-        .chain(of_options)
-        .collect()
+    problems(cib).map(|problem| problem.text).chain(checks::wrong_values(cib)).chain(of_options).collect()
 }
 
 /// Returns the problems that are not errors.
 pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
-    let mut all: Vec<String> = problems(cib).filter(|problem| !problem.is_error).map(|problem| problem.text).collect();
+    let mut all: Vec<String> =
+        problems(cib).filter(|problem| !problem.is_error).map(|problem| problem.text).collect();
     for one in cib.primitives().filter(|one| (one.provider(), one.agent_type()) == ("hafen", "replicas")) {
         if let Some(rate) = one.instance_attribute("sync_rate").filter(|rate| rate.parse::<u64>().is_err()) {
             all.push(format!("{}: `sync_rate={rate}` is ignored; write a whole number", one.id()));
@@ -65,7 +62,10 @@ pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
 }
 
 fn is_date(element: Element<'_>, name: &str) -> bool {
-    matches!((element.name(), name), ("date_expression", "start" | "end") | ("op" | "nvpair", "interval-origin"))
+    matches!(
+        (element.name(), name),
+        ("date_expression", "start" | "end") | ("op" | "nvpair", "interval-origin")
+    )
 }
 
 fn problem(element: Element<'_>, name: &str, value: &str) -> Option<&'static str> {

@@ -7,9 +7,9 @@ use axum::extract::State;
 use hafen_analysis::budget::Budget;
 use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_api::{FenceOutcome, ProofLevel};
-use hafen_check::{Level, CheckResult};
+use hafen_check::{CheckResult, Level};
 use hafen_fix::{Fix, Hint};
-use hafen_operations::{Cluster, Failure, HostRequest, HostFix, PrintedOutput, fencing_words, shortening};
+use hafen_operations::{Cluster, Failure, HostFix, HostRequest, PrintedOutput, fencing_words, shortening};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -110,7 +110,8 @@ pub(crate) async fn findings(
     State(console): State<Arc<Console>>,
     user: User,
 ) -> Result<Json<Vec<Finding>>, ApiError> {
-    let lines: Vec<CheckResult> = console.work(&user, |cluster| Ok(here(cluster, HostRequest::Check)?)).await?;
+    let lines: Vec<CheckResult> =
+        console.work(&user, |cluster| Ok(here(cluster, HostRequest::Check)?)).await?;
     Ok(Json(
         lines
             .into_iter()
@@ -243,7 +244,8 @@ pub(crate) struct FixRequest {
     /// It has `fix` (`set-up-migration`, `replace-tls`, `adopt`, `renew-certificates`, `push-files`, `tune`, `add-link`, `cancel-shutdown`), and `about`
     /// for the machine or the network.
     #[schema(value_type = Object)]
-    #[serde(rename = "mend")] host_fix: HostFix,
+    #[serde(rename = "mend")]
+    host_fix: HostFix,
 }
 
 /// The plan of a fix.
@@ -285,7 +287,9 @@ pub(crate) async fn apply_fix(
         let mut cluster = Cluster::of_daemon(own.connect(&who.name, ANSWER_TIMEOUT).map_err(Failure::from)?);
         own.jobs().begin(&who.name.clone(), move || {
             who.note(format_args!("runs {}", command(&host_fix)));
-            match here(&mut cluster, HostRequest::ApplyFix(host_fix)).map_err(|failure| failure.to_string())? {
+            match here(&mut cluster, HostRequest::ApplyFix(host_fix))
+                .map_err(|failure| failure.to_string())?
+            {
                 PrintedOutput { text, succeeded: Some(true) } => Ok(vec![text]),
                 PrintedOutput { text, .. } => Err(text),
             }

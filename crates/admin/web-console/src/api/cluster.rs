@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::sync::broadcast::Receiver;
 
 use crate::access::{User, token};
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::server::Console;
 use crate::view::View;
 

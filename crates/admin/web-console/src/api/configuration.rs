@@ -19,7 +19,7 @@ use utoipa::ToSchema;
 
 use super::proposals::{ProposalsRequest, change_preview};
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::server::Console;
 
 /// Limit of completion candidates in a reply.

@@ -9,17 +9,17 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_fix::Fix;
 use hafen_operations::{
-    Cluster, DiskSpec, Failure, Import, VmSpec, PreparedChange, Resize, Storage, VmKind, pool_spaces,
+    Cluster, DiskSpec, Failure, Import, PreparedChange, Resize, Storage, VmKind, VmSpec, pool_spaces,
 };
 use hafen_site_config::{InterfaceKind, Site};
 use hafen_vm_config::parse_mib;
-use hafen_vm_definition::{VmDefinition, Requirement, DefinitionSpec, Sizes};
+use hafen_vm_definition::{DefinitionSpec, Requirement, Sizes, VmDefinition};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::proposals::NextFailure;
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::jobs::Job;
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::{ANSWER_TIMEOUT, Console};
@@ -99,7 +99,8 @@ pub(crate) struct NewDisk {
 #[derive(Debug, Clone, Deserialize, ToSchema)]
 #[schema(as = Wished)]
 pub(crate) struct VmChangeRequest {
-    #[serde(rename = "wish")] vm_change: VmChange,
+    #[serde(rename = "wish")]
+    vm_change: VmChange,
     /// Ban the VM from hosts that lack something it needs.
     #[serde(default)]
     restrict: bool,
@@ -227,7 +228,10 @@ impl NewVm {
     }
 }
 
-fn prepare(cluster: &mut Cluster, VmChangeRequest { vm_change, restrict, .. }: &VmChangeRequest) -> Result<PreparedRequest, Failure> {
+fn prepare(
+    cluster: &mut Cluster,
+    VmChangeRequest { vm_change, restrict, .. }: &VmChangeRequest,
+) -> Result<PreparedRequest, Failure> {
     let (restrict, parsed) = (*restrict, |text: &String| VmDefinition::parse(text).map_err(Failure::Machine));
     let change = match vm_change {
         VmChange::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
@@ -244,7 +248,9 @@ fn prepare(cluster: &mut Cluster, VmChangeRequest { vm_change, restrict, .. }: &
             );
             cluster.prepare_resize(vm, Resize { memory_mib, max_memory_mib, cpus: *cpus }, restrict)
         }
-        VmChange::Grow { vm, disk, size: text } => cluster.prepare_growth(vm, Some(disk), size("Disk", text)?),
+        VmChange::Grow { vm, disk, size: text } => {
+            cluster.prepare_growth(vm, Some(disk), size("Disk", text)?)
+        }
         VmChange::Edit { vm, definition, was } => {
             let old = cluster.definition(vm)?;
             if fingerprint(&old.text) != *was {
@@ -284,7 +290,10 @@ fn preview(ready: &PreparedRequest) -> VmChangePreview {
                 if files.is_empty() { " Its disks are kept." } else { "" }
             );
             let files = files.iter().map(|file| format!("Delete {file}. That cannot be undone."));
-            VmChangePreview { steps: [first].into_iter().chain(files).collect(), ..VmChangePreview::default() }
+            VmChangePreview {
+                steps: [first].into_iter().chain(files).collect(),
+                ..VmChangePreview::default()
+            }
         }
     };
     if let PreparedRequest::Change(change) = ready {
@@ -307,7 +316,9 @@ pub(crate) async fn consider(
     let found = console.work(&user, move |cluster| {
         let ready = prepare(cluster, &request)?;
         let next_failure = match &ready {
-            PreparedRequest::Change(change) if change.change_preview().before != change.change_preview().after => {
+            PreparedRequest::Change(change)
+                if change.change_preview().before != change.change_preview().after =>
+            {
                 Some(NextFailure::of(change.change_preview())?)
             }
             _ => None,
@@ -406,7 +417,11 @@ pub(crate) async fn definition(
     let guest = console.work(&user, move |cluster| Ok(cluster.definition(&id)?)).await?;
     let disks = guest.disks.iter().filter(|disk| disk.is_exclusive());
     let network = |need: &Requirement| {
-        if let Requirement::Bridge(name) | Requirement::Network(name) = need { Some(name.clone()) } else { None }
+        if let Requirement::Bridge(name) | Requirement::Network(name) = need {
+            Some(name.clone())
+        } else {
+            None
+        }
     };
     Ok(Json(Definition {
         disks: disks.map(|disk| DiskView { name: disk.target.clone(), path: disk.source.clone() }).collect(),

@@ -73,7 +73,8 @@ pub(crate) async fn difference(
     let found = console.work(&user, move |cluster| {
         let (before, after) = cluster.around(&version)?;
         let text = |cib: &Cib| {
-            let guests = virtual_machines(cib).into_iter().filter_map(|vm| VmDefinition::stored(cib, &vm.id)?.ok());
+            let guests =
+                virtual_machines(cib).into_iter().filter_map(|vm| VmDefinition::stored(cib, &vm.id)?.ok());
             let site = Site::stored(cib).ok().flatten().unwrap_or_default().text;
             shown(cib, []) + &site + &guests.map(|guest| guest.text + "\n").collect::<String>()
         };

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::live::now_ms;
 use crate::server::Console;
 
@@ -159,11 +159,15 @@ pub(crate) fn fates(mut fates: Vec<ResourceForecast>) -> Vec<FateView> {
         .into_iter()
         .map(|one| {
             let (host, reasons) = match one.fate {
-                ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => (Some(host), Vec::new()),
+                ForecastOutcome::Starts { host } | ForecastOutcome::Waits { host, .. } => {
+                    (Some(host), Vec::new())
+                }
                 ForecastOutcome::GoesOnWithout { hosts } => {
                     (None, vec![format!("Its other instances keep running on {}", hosts.join(", "))])
                 }
-                ForecastOutcome::Nowhere { reasons } => (None, reasons.iter().map(ToString::to_string).collect()),
+                ForecastOutcome::Nowhere { reasons } => {
+                    (None, reasons.iter().map(ToString::to_string).collect())
+                }
             };
             FateView { resource: one.resource, host, reasons }
         })

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use hafen_operations::{ChangePreview, PROPOSALS_MAXIMUM, MovePreview, MoveMethod};
+use hafen_operations::{ChangePreview, MoveMethod, MovePreview, PROPOSALS_MAXIMUM};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::explanation::{ExplanationView, explained_now};
 use crate::outcome::{Kind, Line, Outcome};
 use crate::server::Console;
@@ -133,8 +133,13 @@ pub(crate) async fn host(
 }
 
 fn view(id: &str, move_preview: MovePreview) -> MovePreviewView {
-    let plain =
-        |answer, why| MovePreviewView { answer, why, waits_for: None, leaves: Vec::new(), others: Vec::new() };
+    let plain = |answer, why| MovePreviewView {
+        answer,
+        why,
+        waits_for: None,
+        leaves: Vec::new(),
+        others: Vec::new(),
+    };
     let outcome = match move_preview {
         MovePreview::Here => return plain("here", Vec::new()),
         MovePreview::No(why) => return plain("no", why),

@@ -8,13 +8,15 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use hafen_cib::acl;
-use hafen_operations::{Cluster, ChangePreview, Failure, ProposalError, PROPOSALS_MAXIMUM, Proposal, StrandedResources};
+use hafen_operations::{
+    ChangePreview, Cluster, Failure, PROPOSALS_MAXIMUM, Proposal, ProposalError, StrandedResources,
+};
 use hafen_vm_config::virtual_machines;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::outcome::{Outcome, fingerprint};
 use crate::server::Console;
 
@@ -93,22 +95,27 @@ pub(crate) struct ApplyResponse {
     left: Option<String>,
 }
 
-pub(crate) fn change_preview(cluster: &mut Cluster, proposed: &ProposalsRequest) -> Result<ChangePreview, ApiError> {
+pub(crate) fn change_preview(
+    cluster: &mut Cluster,
+    proposed: &ProposalsRequest,
+) -> Result<ChangePreview, ApiError> {
     if proposed.proposals.len() > PROPOSALS_MAXIMUM {
         let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
         return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
-    cluster.preview_changes(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(|obstacle| {
-        match obstacle {
-            ProposalError::Proposal(place, failure) => ApiError { proposal: Some(place), ..ApiError::from(failure) },
+    cluster.preview_changes(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(
+        |obstacle| match obstacle {
+            ProposalError::Proposal(place, failure) => {
+                ApiError { proposal: Some(place), ..ApiError::from(failure) }
+            }
             ProposalError::Failed(failure) => failure.into(),
             ProposalError::Conflict(disputed) => {
                 let text = "The same was changed meanwhile";
                 let refused = ApiError::new(StatusCode::CONFLICT, RefusalCode::Conflict, text);
                 ApiError { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
             }
-        }
-    })
+        },
+    )
 }
 
 /// Returns an error for each VM that the changes give more memory than the largest host has.
@@ -127,7 +134,12 @@ fn too_large(cluster: &mut Cluster, ChangePreview { before, after, .. }: &Change
 }
 
 /// Builds the preview for the user `name`, including checks of VM memory, fencing after maintenance mode, and ACLs.
-fn outcome_for(cluster: &mut Cluster, name: &str, change_preview: &ChangePreview, proposed: &ProposalsRequest) -> Outcome {
+fn outcome_for(
+    cluster: &mut Cluster,
+    name: &str,
+    change_preview: &ChangePreview,
+    proposed: &ProposalsRequest,
+) -> Outcome {
     let mut outcome = Outcome::of(change_preview, &proposed.proposals);
     let mut errors = too_large(cluster, change_preview);
     errors.extend(hafen_operations::fencings_after_maintenance(
@@ -176,7 +188,10 @@ pub(crate) async fn next_failure(
     user: User,
     Json(proposed): Json<ProposalsRequest>,
 ) -> Result<Json<NextFailure>, ApiError> {
-    console.work(&user, move |cluster| Ok(NextFailure::of(change_preview(cluster, &proposed)?)?)).await.map(Json)
+    console
+        .work(&user, move |cluster| Ok(NextFailure::of(change_preview(cluster, &proposed)?)?))
+        .await
+        .map(Json)
 }
 
 /// Makes changes, all or none. `seen` says which outcome they were agreed to with; where they would lead to another one now, nothing is made.

@@ -15,7 +15,7 @@ use hafen_operations::Failure;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::access::{User, is_own, token};
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::server::{ANSWER_TIMEOUT, Console};
 
 /// Size limit of a WebSocket message from the browser.
@@ -45,8 +45,12 @@ pub(crate) async fn console(
     let upgrade = match upgrade {
         Ok(upgrade) => upgrade,
         Err(rejection) => {
-            return ApiError::new(StatusCode::UPGRADE_REQUIRED, RefusalCode::Websocket, rejection.body_text())
-                .into_response();
+            return ApiError::new(
+                StatusCode::UPGRADE_REQUIRED,
+                RefusalCode::Websocket,
+                rejection.body_text(),
+            )
+            .into_response();
         }
     };
     // Check the origin: browsers let any page open a WebSocket to any site, and send the cookie along.

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use hafen_operations::{Cluster, Failure, HostRequest, PlanSummary, PrintedOutput, SiteRequest, SitePlan};
+use hafen_operations::{Cluster, Failure, HostRequest, PlanSummary, PrintedOutput, SitePlan, SiteRequest};
 use hafen_site_apply::SiteOverview;
-use hafen_site_config::{SiteFacts, Site};
+use hafen_site_config::{Site, SiteFacts};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -100,7 +100,12 @@ impl From<PrintedOutput> for SiteOutput {
 
 impl SiteFileRequest {
     fn order(self, origin: &str) -> SiteRequest {
-        SiteRequest { text: self.text, erase: self.erase, overwrite: self.overwrite, origin: origin.to_owned() }
+        SiteRequest {
+            text: self.text,
+            erase: self.erase,
+            overwrite: self.overwrite,
+            origin: origin.to_owned(),
+        }
     }
 }
 
@@ -139,8 +144,12 @@ fn host(facts: SiteFacts) -> SiteHost {
 
 /// The interfaces and LUNs of all hosts, and their drift.
 #[utoipa::path(get, path = "/api/v1/site", responses((status = 200, body = SiteView), (status = 403, body = ApiError)))]
-pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteView>, ApiError> {
-    let mut found: SiteOverview = console.work(&user, |cluster| Ok(here(cluster, HostRequest::Site)?)).await?;
+pub(crate) async fn site(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<SiteView>, ApiError> {
+    let mut found: SiteOverview =
+        console.work(&user, |cluster| Ok(here(cluster, HostRequest::Site)?)).await?;
     found.hosts.sort_by(|one, other| one.host.cmp(&other.host));
     let findings =
         found.findings.into_iter().map(|(is_error, what, fix)| Finding::of_site(is_error, what, fix));
@@ -149,7 +158,10 @@ pub(crate) async fn site(State(console): State<Arc<Console>>, user: User) -> Res
 
 /// The stored site file. If there is none, one is made from what the hosts have.
 #[utoipa::path(get, path = "/api/v1/site/file", responses((status = 200, body = SiteFile), (status = 403, body = ApiError)))]
-pub(crate) async fn file(State(console): State<Arc<Console>>, user: User) -> Result<Json<SiteFile>, ApiError> {
+pub(crate) async fn file(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<SiteFile>, ApiError> {
     let found = console.work(&user, |cluster| {
         if let Some(site) = Site::stored(&cluster.cib(false)?).map_err(Failure::Unreadable)? {
             return Ok(SiteFile { text: site.text, is_stored: true });

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use hafen_analysis::forecast;
 use hafen_api::{Event, EventKind, EventResult};
 use hafen_cib::Cib;
-use hafen_operations::{Cluster, Failure, HostRequest, HarmfulChange};
+use hafen_operations::{Cluster, Failure, HarmfulChange, HostRequest};
 use hafen_scheduler::{ActionKind, Plan, schedule};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use super::configuration::shown;
 use super::hosts::{FateView, fates};
 use crate::access::User;
-use crate::answers::{RefusalCode, ApiError};
+use crate::answers::{ApiError, RefusalCode};
 use crate::past::{PastView, is_shown};
 use crate::server::Console;
 
@@ -72,7 +72,8 @@ pub(crate) struct PastPlan {
     /// Whether more than half of the hosts would have been left.
     keeps_majority: bool,
     /// The last changes before it, without which more would have run.
-    #[serde(rename = "regrets")] harmful_changes: Vec<HarmfulChangeView>,
+    #[serde(rename = "regrets")]
+    harmful_changes: Vec<HarmfulChangeView>,
 }
 
 /// A change that made a failure worse.
@@ -244,8 +245,9 @@ pub(crate) async fn plan(
         let keeps_majority = 2 * cib.node_states().filter(is_left).count() > cib.configured_nodes().count();
         let fate = then.lost.map(|lost| fates(forecast(&cib, date, &[lost]).resources)).unwrap_or_default();
         let harmful_changes = cluster.harmful_changes(&cib, date).unwrap_or_default().into_iter();
-        let harmful_changes =
-            harmful_changes.map(|HarmfulChange { version, origin, resources }| HarmfulChangeView { version, origin, resources });
+        let harmful_changes = harmful_changes.map(|HarmfulChange { version, origin, resources }| {
+            HarmfulChangeView { version, origin, resources }
+        });
         Ok(PastPlan {
             steps,
             more,

@@ -14,7 +14,7 @@ use super::reading::{accept, read};
 use super::{ReadError, Shell, exit, help};
 use crate::graph_xml;
 use crate::scores::{score_text, score_xml};
-use crate::status::{StatusOptions, StatusFormatter};
+use crate::status::{StatusFormatter, StatusOptions};
 use crate::transition::transition_summary;
 
 /// Runs the program and returns its exit status.

@@ -155,7 +155,11 @@ pub(super) fn inject(
     Ok(())
 }
 
-fn cluster_wide(injections: &Injections, status: &mut StatusWriter<'_>, out: &mut Out) -> Result<(), InjectionError> {
+fn cluster_wide(
+    injections: &Injections,
+    status: &mut StatusWriter<'_>,
+    out: &mut Out,
+) -> Result<(), InjectionError> {
     if let Some(quorum) = &injections.quorum {
         out.item(format_args!("Setting quorum: {quorum}"));
         if !matches!(quorum.as_str(), "0" | "1" | "true" | "false") {
@@ -174,7 +178,11 @@ fn cluster_wide(injections: &Injections, status: &mut StatusWriter<'_>, out: &mu
     Ok(())
 }
 
-fn nodes(injections: &Injections, status: &mut StatusWriter<'_>, out: &mut Out) -> Result<(), InjectionError> {
+fn nodes(
+    injections: &Injections,
+    status: &mut StatusWriter<'_>,
+    out: &mut Out,
+) -> Result<(), InjectionError> {
     let online = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
     let offline = [("in_ccm", "false"), ("crmd", "offline"), ("join", "down"), ("expected", "down")];
     let lost = [("in_ccm", "false")];
@@ -191,9 +199,10 @@ fn nodes(injections: &Injections, status: &mut StatusWriter<'_>, out: &mut Out) 
             if word == "Online" {
                 status.configure_host(node);
             }
-            let state = status
-                .host(node, None)
-                .map_err(|unknown| InjectionError { message: unknown.0, status: super::exit::NO_SUCH_OBJECT })?;
+            let state = status.host(node, None).map_err(|unknown| InjectionError {
+                message: unknown.0,
+                status: super::exit::NO_SUCH_OBJECT,
+            })?;
             status.set_membership(state, values, "crm_simulate");
             if word == "Offline" {
                 status.forget(state);

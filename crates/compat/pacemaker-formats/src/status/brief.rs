@@ -35,7 +35,13 @@ impl StatusFormatter<'_, '_> {
     }
 
     /// Lists a node's resources by agent. Resources that also run on another node get an extra line for that node.
-    pub(super) fn list_node_briefly(&self, out: &mut Listing, depth: usize, node: NodeIndex, how: DisplayOptions<'_>) {
+    pub(super) fn list_node_briefly(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        node: NodeIndex,
+        how: DisplayOptions<'_>,
+    ) {
         let running =
             self.cluster.node(node).running.iter().copied().filter(|resource| how.only.resource(*resource));
         for (agent, Kind { active, .. }) in self.kinds(running) {

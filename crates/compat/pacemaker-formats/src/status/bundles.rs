@@ -22,7 +22,13 @@ impl StatusFormatter<'_, '_> {
         self.cluster.rsc(bundle).replicas.iter().enumerate().filter(is_shown).collect()
     }
 
-    pub(super) fn show_bundle(&self, out: &mut Listing, depth: usize, bundle: ResourceId, how: DisplayOptions<'_>) {
+    pub(super) fn show_bundle(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        bundle: ResourceId,
+        how: DisplayOptions<'_>,
+    ) {
         let known = self.cluster.rsc(bundle);
         let (replicas, shown) = (&known.replicas, self.shown_replicas(bundle, how.only));
         if shown.is_empty() {
@@ -54,7 +60,13 @@ impl StatusFormatter<'_, '_> {
     }
 
     /// Shows a replica in one line: the state of the contained resource, with the container's node.
-    fn show_replica(&self, out: &mut Listing, depth: usize, replica: &ReplicaResources, how: DisplayOptions<'_>) {
+    fn show_replica(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        replica: &ReplicaResources,
+        how: DisplayOptions<'_>,
+    ) {
         let container = replica.container;
         let shown_resource = replica.inside.unwrap_or(container);
         let mut words = self.cluster.rsc(replica.connection.unwrap_or(container)).id.clone();

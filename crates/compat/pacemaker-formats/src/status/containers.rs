@@ -8,7 +8,13 @@ use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role, Variant};
 use super::{DisplayOptions, Listing, StatusFilter, StatusFormatter};
 
 impl StatusFormatter<'_, '_> {
-    pub(super) fn show_group(&self, out: &mut Listing, depth: usize, group: ResourceId, how: DisplayOptions<'_>) {
+    pub(super) fn show_group(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        group: ResourceId,
+        how: DisplayOptions<'_>,
+    ) {
         let known = self.cluster.rsc(group);
         let mut title = format!("Resource Group: {}", known.id);
         let shown = |member: &ResourceId| self.is_shown(*member) && self.member_fits(*member, how);
@@ -35,7 +41,13 @@ impl StatusFormatter<'_, '_> {
         }
     }
 
-    fn add_marks(&self, title: &mut String, resource: ResourceId, mut marks: Vec<String>, how: DisplayOptions<'_>) {
+    fn add_marks(
+        &self,
+        title: &mut String,
+        resource: ResourceId,
+        mut marks: Vec<String>,
+        how: DisplayOptions<'_>,
+    ) {
         let known = self.cluster.rsc(resource);
         if self.is_disabled(resource) {
             marks.push("disabled".to_owned());
@@ -55,7 +67,13 @@ impl StatusFormatter<'_, '_> {
         }
     }
 
-    pub(super) fn show_clone(&self, out: &mut Listing, depth: usize, clone: ResourceId, how: DisplayOptions<'_>) {
+    pub(super) fn show_clone(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        clone: ResourceId,
+        how: DisplayOptions<'_>,
+    ) {
         self.show_clone_title(out, depth, clone, how);
         let known = self.cluster.rsc(clone);
         let mut promoted: Vec<NodeIndex> = Vec::new();
@@ -174,7 +192,14 @@ impl StatusFormatter<'_, '_> {
     }
 
     /// Lists the nodes where no instance runs, grouped by reason.
-    fn show_stopped(&self, out: &mut Listing, depth: usize, clone: ResourceId, disabled: bool, only: &StatusFilter) {
+    fn show_stopped(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        clone: ResourceId,
+        disabled: bool,
+        only: &StatusFilter,
+    ) {
         let known = self.cluster.rsc(clone);
         let first = known.children.first().map_or("", |instance| self.cluster.shown_name(*instance));
         let mut runs = vec![false; self.cluster.nodes.len()];

@@ -23,7 +23,13 @@ struct FailCount<'a> {
 }
 
 impl<'a> StatusFormatter<'_, 'a> {
-    pub(super) fn list_failure_counts(&self, out: &mut Listing, depth: usize, only: &StatusFilter, ids: bool) {
+    pub(super) fn list_failure_counts(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        only: &StatusFilter,
+        ids: bool,
+    ) {
         for (node, failures) in self.failure_counts(only) {
             out.node_title(depth, &named(self.cluster.node(node), ids));
             for FailCount { name, threshold, count, last } in failures {
@@ -117,7 +123,13 @@ impl<'a> StatusFormatter<'_, 'a> {
         self.cluster.failed_operations.iter().filter(shown).copied().collect()
     }
 
-    pub(super) fn list_failed_operations(&self, out: &mut Listing, depth: usize, only: &StatusFilter, detail: bool) {
+    pub(super) fn list_failed_operations(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        only: &StatusFilter,
+        detail: bool,
+    ) {
         for (node, operation) in self.shown_failures(only) {
             let node = &self.cluster.node(node).uname;
             let words =

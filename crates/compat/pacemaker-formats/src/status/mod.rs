@@ -7,11 +7,11 @@ mod constraints;
 mod containers;
 mod failures;
 mod history;
-mod query;
 mod monitor;
 mod nodes;
 mod primitive;
 mod probes;
+mod query;
 mod rest;
 mod summary;
 mod words;
@@ -23,8 +23,8 @@ use hafen_scheduler::cluster::{Cluster, NodeIndex, ResourceId, Role, Variant};
 
 use crate::Format;
 
-pub use query::{AgentCall, ResourceQuery, QueryOutput};
 pub use monitor::{MonitorView, Sections};
+pub use query::{AgentCall, QueryOutput, ResourceQuery};
 
 /// Formatter for the state of a cluster. Its methods are spread over this module's files.
 #[derive(Clone, Copy)]
@@ -92,7 +92,15 @@ pub(super) struct DisplayOptions<'h> {
 impl<'h> DisplayOptions<'h> {
     /// Returns the options that `crm_simulate` uses.
     pub(super) fn simulated(pending: bool, only: &'h StatusFilter) -> DisplayOptions<'h> {
-        DisplayOptions { pending, inactive: true, detail: false, brief: false, description: false, placed: true, only }
+        DisplayOptions {
+            pending,
+            inactive: true,
+            detail: false,
+            brief: false,
+            description: false,
+            placed: true,
+            only,
+        }
     }
 }
 
@@ -221,7 +229,13 @@ impl<'a> StatusFormatter<'_, 'a> {
         !self.cluster.rsc(resource).orphan || self.cluster.is_active(resource, false)
     }
 
-    pub(super) fn show_resource(&self, out: &mut Listing, depth: usize, resource: ResourceId, how: DisplayOptions<'_>) {
+    pub(super) fn show_resource(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        resource: ResourceId,
+        how: DisplayOptions<'_>,
+    ) {
         match self.cluster.rsc(resource).variant {
             Variant::Primitive => self.show_primitive(out, depth, resource, how),
             Variant::Group => self.show_group(out, depth, resource, how),

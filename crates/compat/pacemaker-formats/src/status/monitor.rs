@@ -141,12 +141,16 @@ impl MonitorView {
                 true
             });
         }
-        if self.sections.has(Sections::MAINTENANCE) && formatter.cluster.properties.maintenance && !self.html {
+        if self.sections.has(Sections::MAINTENANCE) && formatter.cluster.properties.maintenance && !self.html
+        {
             page.text(
                 "              *** Resource management is DISABLED ***\n  The cluster will not attempt to start, \
                  stop or recover services\n",
             );
-        } else if self.sections.has(Sections::MAINTENANCE) && formatter.cluster.properties.stop_all && !self.html {
+        } else if self.sections.has(Sections::MAINTENANCE)
+            && formatter.cluster.properties.stop_all
+            && !self.html
+        {
             page.text("    *** Resource management is DISABLED ***\n  The cluster will keep all resources stopped\n");
         }
         formatter.add_text(&mut page, self, &only);
@@ -356,7 +360,8 @@ impl StatusFormatter<'_, '_> {
         if node.guest && view.detail {
             // Append the host that runs the guest. Its connection resource may run elsewhere.
             let guest_resource = self.cluster.guest_resource_of(index);
-            let host = guest_resource.and_then(|guest_resource| self.cluster.rsc(guest_resource).running_on.first());
+            let host =
+                guest_resource.and_then(|guest_resource| self.cluster.rsc(guest_resource).running_on.first());
             name = format!("{name}@{}", host.map_or("", |host| &self.cluster.node(*host).uname));
         }
         if out.html {

@@ -3,7 +3,7 @@
 use hafen_scheduler::cluster::{Node, NodeIndex, by_name};
 use hafen_scheduler::score::INFINITY;
 
-use super::{Listing, StatusFilter, Span, StatusFormatter};
+use super::{Listing, Span, StatusFilter, StatusFormatter};
 
 /// A node's health, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,7 +5,13 @@ use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 use super::{DisplayOptions, Listing, StatusFormatter};
 
 impl StatusFormatter<'_, '_> {
-    pub(super) fn show_primitive(&self, out: &mut Listing, depth: usize, resource: ResourceId, how: DisplayOptions<'_>) {
+    pub(super) fn show_primitive(
+        &self,
+        out: &mut Listing,
+        depth: usize,
+        resource: ResourceId,
+        how: DisplayOptions<'_>,
+    ) {
         if self.is_implied_connection(resource) && !how.detail {
             return;
         }
@@ -102,7 +108,12 @@ impl StatusFormatter<'_, '_> {
         }
     }
 
-    fn marks(&self, resource: ResourceId, node: Option<NodeIndex>, how: DisplayOptions<'_>) -> Vec<&'static str> {
+    fn marks(
+        &self,
+        resource: ResourceId,
+        node: Option<NodeIndex>,
+        how: DisplayOptions<'_>,
+    ) -> Vec<&'static str> {
         let known = self.cluster.rsc(resource);
         let mut marks = Vec::new();
         if let Some(node) = node {

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_cib::xml::Element;
 use hafen_scheduler::cluster::{
-    NodeIndex, Record, ResourceId, Role, SchedulerRun, Values, Variant, active_range, base_name, hashed_fewer, key_of,
-    sorted,
+    NodeIndex, Record, ResourceId, Role, SchedulerRun, Values, Variant, active_range, base_name,
+    hashed_fewer, key_of, sorted,
 };
 use hafen_scheduler::{Options, execution_status, hash_order, parameters_digest, score};
 
@@ -86,7 +86,8 @@ impl<'a> ResourceQuery<'a> {
     #[must_use]
     pub fn resources(&self) -> QueryOutput {
         let (formatter, only) = (self.formatter(), StatusFilter::default());
-        let how = DisplayOptions { description: true, placed: false, ..DisplayOptions::simulated(true, &only) };
+        let how =
+            DisplayOptions { description: true, placed: false, ..DisplayOptions::simulated(true, &only) };
         let mut out = Listing { text: "Full List of Resources:\n".to_owned(), html: false };
         let mut xml = XmlWriter::default();
         xml.open("resources");
@@ -389,7 +390,11 @@ impl<'a> StatusFormatter<'_, 'a> {
             Some(resource) => {
                 let only = StatusFilter::default();
                 let mut out = Listing::default();
-                let how = DisplayOptions { description: true, placed: false, ..DisplayOptions::simulated(true, &only) };
+                let how = DisplayOptions {
+                    description: true,
+                    placed: false,
+                    ..DisplayOptions::simulated(true, &only)
+                };
                 self.show_primitive(&mut out, 0, resource, how);
                 out.text.trim_end_matches('\n').trim_start_matches("* ").to_owned()
             }

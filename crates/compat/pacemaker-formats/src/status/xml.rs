@@ -3,7 +3,7 @@
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Variant};
 
 use super::nodes::Health;
-use super::{DisplayOptions, StatusFilter, StatusOptions, StatusFormatter};
+use super::{DisplayOptions, StatusFilter, StatusFormatter, StatusOptions};
 use crate::Format;
 use crate::xml::XmlWriter;
 
@@ -40,7 +40,12 @@ impl StatusFormatter<'_, '_> {
     }
 
     /// Writes a node's element. With `running`, it contains the resources that run on the node.
-    pub(super) fn node_xml(&self, xml: &mut XmlWriter, index: NodeIndex, running: Option<DisplayOptions<'_>>) {
+    pub(super) fn node_xml(
+        &self,
+        xml: &mut XmlWriter,
+        index: NodeIndex,
+        running: Option<DisplayOptions<'_>>,
+    ) {
         let node = self.cluster.node(index);
         xml.open("node");
         xml.attribute("name", &node.uname);

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use hafen_cib::Cib;
 use hafen_cib::merge::Conflict;
 use hafen_operations::{Failure, conforms, merged};
-use hafen_terminal::guard::{self, LINES_MAXIMUM, GuardSettings};
+use hafen_terminal::guard::{self, GuardSettings, LINES_MAXIMUM};
 use hafen_validation::new_errors;
 
 use super::commit;
@@ -237,7 +237,11 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
 
 fn replace_live(shell: &Shell, name: &str, copy: &Cib) -> Outcome {
     confirmed(shell, copy)?;
-    let _guard = guard::install_settings(GuardSettings { yes: true, is_forced: shell.settings.force, ..GuardSettings::default() });
+    let _guard = guard::install_settings(GuardSettings {
+        yes: true,
+        is_forced: shell.settings.force,
+        ..GuardSettings::default()
+    });
     crm_shadow(shell, COMMIT, name)
 }
 
@@ -301,8 +305,7 @@ fn imported(shell: &Shell, file: &str) -> Result<String, ExitCode> {
     if let (Ok(number), false) = (file.parse::<u64>(), path.exists()) {
         let mut source = source::Source::open_real().map_err(|failed| shell.report_failure(&failed))?;
         let Some(client) = source.daemon() else {
-            let text =
-                format!("there is no file {file}, and a CIB file has no transitions");
+            let text = format!("there is no file {file}, and a CIB file has no transitions");
             return Err(shell.failed(&text));
         };
         return client

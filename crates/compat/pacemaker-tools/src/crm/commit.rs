@@ -10,7 +10,7 @@ use hafen_cib::{Cib, Document, Element, merge};
 use hafen_operations::{
     Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
 };
-use hafen_terminal::guard::{TerminalConsent, LINES_MAXIMUM, lines};
+use hafen_terminal::guard::{LINES_MAXIMUM, TerminalConsent, lines};
 use hafen_terminal::interrupt::Activity;
 use hafen_terminal::{guard, interrupt};
 use hafen_validation::Findings;

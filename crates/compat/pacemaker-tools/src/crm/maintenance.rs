@@ -4,7 +4,7 @@ use hafen_cib::values::parse_boolean;
 use hafen_operations::Scope;
 
 use super::levels::{Level, command};
-use super::shell::{Outcome, Shell, shown_by, outcome_of};
+use super::shell::{Outcome, Shell, outcome_of, shown_by};
 use super::{node, switching};
 use crate::crm_attribute::{self, AttributeAction, AttributeSelector};
 use crate::crm_resource;
@@ -64,7 +64,10 @@ fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
 
 /// Shows or sets the cluster option `maintenance-mode`.
 pub(super) fn of_cluster(action: AttributeAction<'_>) -> Outcome {
-    let wanted = AttributeSelector { default: Some("false"), ..AttributeSelector::new(Scope::Cluster, "maintenance-mode") };
+    let wanted = AttributeSelector {
+        default: Some("false"),
+        ..AttributeSelector::new(Scope::Cluster, "maintenance-mode")
+    };
     outcome_of(crm_attribute::perform_and_print(&wanted, action))
 }
 

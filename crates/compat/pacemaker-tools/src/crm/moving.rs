@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use effect::{hosts_of, no_effect, not_moved};
 use hafen_analysis::explain::Explanation;
-use hafen_analysis::{MoveRequest, MoveOutcome, has_arrived, leaves, settle};
+use hafen_analysis::{MoveOutcome, MoveRequest, has_arrived, leaves, settle};
 use hafen_api::StatusReport;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
@@ -52,7 +52,8 @@ struct MoveArguments<'w> {
 
 fn parse_arguments(words: &[String], now: u64) -> Option<MoveArguments<'_>> {
     let (id, rest) = words.split_first()?;
-    let mut arguments = MoveArguments { id, host: None, lifetime: None, timeout: None, once: false, force: false };
+    let mut arguments =
+        MoveArguments { id, host: None, lifetime: None, timeout: None, once: false, force: false };
     let mut rest = rest.iter();
     while let Some(word) = rest.next() {
         match word.as_str() {
@@ -64,7 +65,9 @@ fn parse_arguments(words: &[String], now: u64) -> Option<MoveArguments<'_>> {
                 let milliseconds = parse_duration_ms(rest.next()?).filter(|milliseconds| *milliseconds > 0);
                 arguments.timeout = Some(Duration::from_millis(milliseconds?));
             }
-            word if is_lifetime(word) && arguments.lifetime.is_none() => arguments.lifetime = Some(word.to_owned()),
+            word if is_lifetime(word) && arguments.lifetime.is_none() => {
+                arguments.lifetime = Some(word.to_owned())
+            }
             word if arguments.host.is_none() && !word.starts_with('-') => arguments.host = Some(word),
             _ => return None,
         }
@@ -100,8 +103,12 @@ impl MoveArguments<'_> {
         let is_forced = self.force || shell.settings.force;
         let until = self.lifetime.as_deref().map(end_of).transpose();
         let until = until.map_err(|failed| shell.report_failure(&failed))?;
-        let move_options =
-            hafen_operations::MoveOptions { promoted: false, until, keeps: is_forced, bans_present: is_forced };
+        let move_options = hafen_operations::MoveOptions {
+            promoted: false,
+            until,
+            keeps: is_forced,
+            bans_present: is_forced,
+        };
         let mut source = shell.source()?;
         let cluster = source.cluster(APPLET);
         let planned = match self.host.filter(|_| !is_ban) {
@@ -141,8 +148,11 @@ pub(super) fn move_(shell: &mut Shell, words: &[String]) -> Outcome {
 }
 
 pub(super) fn ban(shell: &mut Shell, words: &[String]) -> Outcome {
-    let arguments = parse_arguments(words, output::now()).filter(|arguments| !arguments.once && arguments.timeout.is_none());
-    let Some(arguments) = arguments else { return shell.fail("it is `ban ID [HOST] [LIFETIME] [--until TIME]`") };
+    let arguments = parse_arguments(words, output::now())
+        .filter(|arguments| !arguments.once && arguments.timeout.is_none());
+    let Some(arguments) = arguments else {
+        return shell.fail("it is `ban ID [HOST] [LIFETIME] [--until TIME]`");
+    };
     constrain(shell, &arguments, true)
 }
 

@@ -8,7 +8,7 @@ use hafen_operations::{HostMode, Scope, known_host};
 
 use super::cluster;
 use super::resource::{Change, value_of};
-use super::shell::{Outcome, Shell, shown_by, outcome_of};
+use super::shell::{Outcome, Shell, outcome_of, shown_by};
 use crate::crm_attribute::{self, AttributeAction, AttributeSelector};
 use crate::stonith_admin;
 

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use hafen_api::FailuresOf;
 use hafen_cib::values::parse_duration_ms;
-use hafen_operations::{Cluster, CleanupScope, ResourceValue, Restart, Scope, ValueKind};
+use hafen_operations::{CleanupScope, Cluster, ResourceValue, Restart, Scope, ValueKind};
 use hafen_validation::{Findings, tags};
 
 use super::shell::{Outcome, Shell, outcome_of};
@@ -217,7 +217,10 @@ pub(super) fn failcount(shell: &mut Shell, words: &[String]) -> Outcome {
             return shell.fail(&format!("`{interval}` is no interval: write 10s"));
         };
         let name = crm_failcount::attribute(id, Some((operation, interval_ms)));
-        outcome_of(crm_attribute::perform_and_print(&Attribute::of(Scope::Transient, host, &name), AttributeAction::Set(value)))
+        outcome_of(crm_attribute::perform_and_print(
+            &Attribute::of(Scope::Transient, host, &name),
+            AttributeAction::Set(value),
+        ))
     };
     let crm_failcount = |act: &dyn Fn(&mut Source) -> Result<Printed, Failed>| {
         outcome_of(output::run_and_print(crm_failcount::NAME, || act(&mut Source::open()?)))

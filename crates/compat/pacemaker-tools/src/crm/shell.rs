@@ -110,8 +110,12 @@ impl Shell {
         let (asked, preferences) = (settings.clone(), Preferences::load());
         let mut settings = settings;
         preferences.apply(&mut settings);
-        let manner =
-            GuardSettings { yes: settings.yes, is_forced: settings.force, warns_without_terminal: true, ..GuardSettings::default() };
+        let manner = GuardSettings {
+            yes: settings.yes,
+            is_forced: settings.force,
+            warns_without_terminal: true,
+            ..GuardSettings::default()
+        };
         Self {
             settings,
             asked,

@@ -18,7 +18,7 @@ use rustyline::history::FileHistory;
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 
-use super::completion::{self, CursorPosition, CompletionData};
+use super::completion::{self, CompletionData, CursorPosition};
 use super::script;
 use super::shell::{Flow, Outcome, Shell};
 
@@ -172,7 +172,9 @@ impl Hinter for EditorHelper<'_> {
         }
         let level = self.shell.borrow().level();
         match completion::at(level, line).0 {
-            CursorPosition::Command(_, command, words) if words.is_empty() => Some(Usage(command.usage.to_owned())),
+            CursorPosition::Command(_, command, words) if words.is_empty() => {
+                Some(Usage(command.usage.to_owned()))
+            }
             CursorPosition::Statement(from) => {
                 // Prefetch the agent's metadata, so that it is ready for completion.
                 let words: Vec<&str> = line.get(from..)?.split_whitespace().collect();

@@ -253,7 +253,8 @@ mod tests {
     #[test]
     fn one_of_several_is_traced_no_more() {
         let mut changed = cib();
-        begin(&mut changed, &OperationSelector { folder: Some("/tmp/x"), ..of("d", None, None) }).expect("it is there");
+        begin(&mut changed, &OperationSelector { folder: Some("/tmp/x"), ..of("d", None, None) })
+            .expect("it is there");
         assert_eq!(end(&mut changed, &of("d", Some("start"), None)), Ok(vec!["start".to_owned()]));
         let left = changed.to_xml();
         assert_eq!(left.matches("name=\"trace_dir\" value=\"/tmp/x\"").count(), 2, "{left}");

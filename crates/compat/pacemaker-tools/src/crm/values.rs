@@ -73,8 +73,9 @@ pub(super) fn schema(shell: &mut Shell, words: &[String]) -> Outcome {
 pub(super) fn upgrade(shell: &mut Shell, words: &[String]) -> Outcome {
     let is_sure = shell.settings.force || matches!(words, [word] if word == "force");
     if !is_sure {
-        return shell
-            .fail(&format!("this brings the configuration to {SCHEMA} at once: confirm with `upgrade force`"));
+        return shell.fail(&format!(
+            "this brings the configuration to {SCHEMA} at once: confirm with `upgrade force`"
+        ));
     }
     if shell.changed_draft().is_some() {
         return shell.fail("there are changes that are not committed: `commit` or `refresh` first");

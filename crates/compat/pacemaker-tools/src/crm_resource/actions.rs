@@ -7,12 +7,12 @@ use hafen_api::FailuresOf;
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_client::{Client, ClientError, Waiting};
-use hafen_operations::{Failure, CleanupScope};
+use hafen_operations::{CleanupScope, Failure};
 
 use super::super::options::ParsedArgs;
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
-use super::{SPEC, ResourceSelection};
+use super::{ResourceSelection, SPEC};
 
 /// Default timeout for waiting.
 pub(crate) const WAIT_MAXIMUM: Duration = Duration::from_secs(3600);
@@ -103,7 +103,11 @@ fn add_check(printed: &mut Printed, wanted: &ResourceSelection, cib: &Cib) {
 }
 
 /// Marks a resource as failed on a host.
-pub(super) fn fail(given: &ParsedArgs, wanted: &ResourceSelection, source: &mut Source) -> Result<Printed, Failed> {
+pub(super) fn fail(
+    given: &ParsedArgs,
+    wanted: &ResourceSelection,
+    source: &mut Source,
+) -> Result<Printed, Failed> {
     connected(source)?;
     let name = given.value(&['r']).unwrap_or_default();
     let host = wanted.host.as_deref().unwrap_or_default();

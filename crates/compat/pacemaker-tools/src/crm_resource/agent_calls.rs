@@ -10,11 +10,11 @@ use hafen_cib::{Cib, FEATURE_SET};
 use hafen_pacemaker_formats::AgentCall;
 use hafen_scheduler::{execution_status, exit_status};
 
-use super::super::options::{ParsedArgs, OUTPUT_AS};
+use super::super::options::{OUTPUT_AS, ParsedArgs};
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::{crm_node, source};
 use super::actions::impossible;
-use super::{AGENT, CLASS, FORCE_CHECK, PARAMETER, PROVIDER, VALIDATE, ResourceSelection};
+use super::{AGENT, CLASS, FORCE_CHECK, PARAMETER, PROVIDER, ResourceSelection, VALIDATE};
 
 /// Timeout of an agent that is called without a resource.
 const TIMEOUT_MS: u64 = 20_000;

@@ -82,7 +82,8 @@ pub(super) fn metadata(name: &str) -> Result<Printed, Failed> {
     };
     let unknown = || failed(format!("Metadata query for {name} failed: No such device or address"));
     let xml = found.ok_or_else(unknown)?;
-    let xml = if agent.class == AgentClass::Stonith { fence_metadata::rewrite_like_fencer(&xml) } else { xml };
+    let xml =
+        if agent.class == AgentClass::Stonith { fence_metadata::rewrite_like_fencer(&xml) } else { xml };
     Ok(Printed {
         text: format!("{}\n", xml.trim_end()),
         xml: format!("  <metadata><![CDATA[{xml}]]></metadata>\n"),

@@ -6,7 +6,7 @@ use jiff::{Span, Timestamp, tz::TimeZone};
 use super::super::options::ParsedArgs;
 use super::super::output::{self, CrmExit, Failed, Printed};
 use super::super::source::Source;
-use super::{PROMOTED, SPEC, ResourceSelection};
+use super::{PROMOTED, ResourceSelection, SPEC};
 
 /// Returns the warning for a ban: it holds until it is removed.
 fn warning(resource: &str, role: &str, host: &str) -> String {

@@ -3,14 +3,15 @@
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Cib, PairIds};
 use hafen_operations::{
-    ChangedValue, Failure, RedirectedTarget, ResourceLookup, ResourceValue, ValueChange, ValueKind, resource_element,
+    ChangedValue, Failure, RedirectedTarget, ResourceLookup, ResourceValue, ValueChange, ValueKind,
+    resource_element,
 };
 
 use super::super::crm_attribute::ambiguous;
 use super::super::options::ParsedArgs;
 use super::super::output::{CrmExit, Failed, Printed, now};
 use super::super::source::{NOT_VALID, Source};
-use super::{ELEMENT, RECURSIVE, SPEC, ResourceSelection};
+use super::{ELEMENT, RECURSIVE, ResourceSelection, SPEC};
 
 /// Returns the value that the options select. `name` is the option that holds its name.
 pub(super) fn value<'a>(given: &'a ParsedArgs, name: char) -> ResourceValue<'a> {

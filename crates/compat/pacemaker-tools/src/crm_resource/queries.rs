@@ -160,11 +160,21 @@ pub(crate) fn resources(wanted: &ResourceSelection, cib: &Cib) -> Printed {
 }
 
 /// Lists the operation history. It records the instances of an anonymous clone only under their common name.
-pub(crate) fn operations(resource: Option<&str>, wanted: &ResourceSelection, cib: &Cib, all: bool) -> Printed {
+pub(crate) fn operations(
+    resource: Option<&str>,
+    wanted: &ResourceSelection,
+    cib: &Cib,
+    all: bool,
+) -> Printed {
     printed(wanted.query(cib).operations(resource, wanted.host.as_deref(), all))
 }
 
-pub(crate) fn constraints(wanted: &ResourceSelection, cib: &Cib, all: bool, is_forced: bool) -> Result<Printed, Failed> {
+pub(crate) fn constraints(
+    wanted: &ResourceSelection,
+    cib: &Cib,
+    all: bool,
+    is_forced: bool,
+) -> Result<Printed, Failed> {
     let id = &wanted.resource()?.id;
     Ok(printed(wanted.query(cib).constraints(id, all, is_forced)))
 }

@@ -4,7 +4,10 @@ use std::io::Write;
 use std::time::Duration;
 
 use hafen_client::{Client, ClientError, Waiting};
-use hafen_operations::{RestartObserver, RestartErrorCause, ResourceValue, Restart, RollbackOutcome, RestartProgress, StopSetting, RestartError, ValueKind};
+use hafen_operations::{
+    ResourceValue, Restart, RestartError, RestartErrorCause, RestartObserver, RestartProgress,
+    RollbackOutcome, StopSetting, ValueKind,
+};
 use hafen_terminal::guard::{self, GuardSettings};
 use hafen_terminal::interrupt::{self, Interrupt};
 
@@ -51,7 +54,9 @@ impl RestartObserver for ProgressPrinter<'_> {
     fn on_progress(&mut self, step: &RestartProgress<'_>) {
         let value = ResourceValue::new(self.resource, ValueKind::Meta, "target-role");
         match step {
-            RestartProgress::Role(change, Some(role)) => self.print(parameters::describe_set(&value, change, role)),
+            RestartProgress::Role(change, Some(role)) => {
+                self.print(parameters::describe_set(&value, change, role))
+            }
             RestartProgress::Role(change, None) => self.print(parameters::describe_deletion(&value, change)),
             RestartProgress::Stopping(resources) => self.announce("stop", resources),
             RestartProgress::Starting(resources) => self.announce("start again", resources),

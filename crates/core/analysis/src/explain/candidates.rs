@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role, Task, Variant, base_name};
-use hafen_scheduler::{ScoreChange, Ledger, ScoreReason};
+use hafen_scheduler::{Ledger, ScoreChange, ScoreReason};
 
 use super::{DRBD_FENCE, Hypothesis};
 use crate::view::ClusterView;
@@ -28,7 +28,11 @@ pub(super) fn general(cluster: &ClusterView<'_>, parts: &[ResourceId]) -> Vec<Hy
         let resources = chain(cluster, *part);
         let known = cluster.rsc(*part);
         if cluster.target_role(*part).is_some() {
-            edits.push(Hypothesis::Meta { resources: resources.clone(), name: "target-role", value: "Started" });
+            edits.push(Hypothesis::Meta {
+                resources: resources.clone(),
+                name: "target-role",
+                value: "Started",
+            });
         }
         if !known.managed && !properties.maintenance && !known.blocked && !cluster.hold_still {
             edits.push(Hypothesis::Meta { resources, name: "is-managed", value: "true" });
@@ -135,8 +139,12 @@ pub(super) fn from_ledger(
             ScoreReason::ColocatedWith { primary } if is_drbd(cluster, primary) => continue,
             ScoreReason::Location => remove("location constraint"),
             ScoreReason::PromotionScore if !entry.source.is_empty() => remove("location constraint"),
-            ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } => remove("colocation constraint"),
-            ScoreReason::FailureThreshold | ScoreReason::FailedOperation | ScoreReason::FailedStop if !elsewhere => {
+            ScoreReason::ColocatedWith { .. } | ScoreReason::DependentPreference { .. } => {
+                remove("colocation constraint")
+            }
+            ScoreReason::FailureThreshold | ScoreReason::FailedOperation | ScoreReason::FailedStop
+                if !elsewhere =>
+            {
                 let resource = cluster.by_id.get(&entry.resource).map(|id| cluster.shared_name(*id));
                 Hypothesis::Cleanup { resource: resource.unwrap_or_default(), host: entry.node.clone() }
             }
@@ -162,7 +170,11 @@ pub(super) fn from_ledger(
 }
 
 /// Returns edits of host states: unavailable hosts return, and the hosts assigned to the parts are lost.
-pub(super) fn from_hosts(cluster: &ClusterView<'_>, parts: &[ResourceId], host: Option<&str>) -> Vec<Hypothesis> {
+pub(super) fn from_hosts(
+    cluster: &ClusterView<'_>,
+    parts: &[ResourceId],
+    host: Option<&str>,
+) -> Vec<Hypothesis> {
     /// Limit of hosts tried for each of the two kinds.
     const HOSTS_MAXIMUM: usize = 8;
     let mut back = Vec::new();

@@ -6,7 +6,7 @@ use hafen_scheduler::Options;
 use hafen_scheduler::cluster::ResourceId;
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::score::INFINITY;
-use hafen_scheduler::{ScoreChange, Entry, Measure, ScoreReason};
+use hafen_scheduler::{Entry, Measure, ScoreChange, ScoreReason};
 
 use super::{UnknownName, unknown_host, unknown_resource};
 use crate::view::ClusterView;
@@ -43,7 +43,8 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
         for host_score in cluster.host_scores(*part, &ledger) {
             let is_banned =
                 host_score.unavailable.is_some() || host_score.score.is_some_and(|score| score <= -INFINITY);
-            let obstacles = if is_banned { cluster.obstacles(*part, &host_score, &ledger) } else { Vec::new() };
+            let obstacles =
+                if is_banned { cluster.obstacles(*part, &host_score, &ledger) } else { Vec::new() };
             let place = match found.iter_mut().find(|known| known.host == host_score.host) {
                 Some(place) => place,
                 None => {

@@ -3,9 +3,9 @@
 mod candidates;
 mod destinations;
 mod edit;
+mod host_scores;
 mod nearest;
 mod remote;
-mod host_scores;
 mod text;
 mod variations;
 mod verdict;
@@ -15,7 +15,7 @@ use hafen_cib::Cib;
 use hafen_scheduler::cluster::{ResourceId, Variant, base_name};
 use hafen_scheduler::corrections::{self, Correction, CorrectionEffect};
 use hafen_scheduler::date::Seconds;
-use hafen_scheduler::{ScoreChange, Options};
+use hafen_scheduler::{Options, ScoreChange};
 
 use crate::view::ClusterView;
 

@@ -3,7 +3,7 @@
 use hafen_scheduler::ScoreChange;
 use hafen_scheduler::score;
 
-use super::{Contribution, Counterfactual, Explanation, PrimitiveExplanation, HostScore};
+use super::{Contribution, Counterfactual, Explanation, HostScore, PrimitiveExplanation};
 
 /// The terminal width to which text is wrapped.
 const COLUMNS: usize = 80;

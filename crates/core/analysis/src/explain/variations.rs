@@ -171,7 +171,13 @@ impl Search<'_> {
 
     /// Finds the smallest value at which an edit has an effect, by binary search. Returns `None` if even `greatest` has none. The
     /// effect is assumed to be monotonic in the value. `guess` is the value that the scores predict.
-    fn least(&mut self, edit: &dyn Fn(i64) -> Hypothesis, smallest: i64, greatest: i64, guess: i64) -> Option<i64> {
+    fn least(
+        &mut self,
+        edit: &dyn Fn(i64) -> Hypothesis,
+        smallest: i64,
+        greatest: i64,
+        guess: i64,
+    ) -> Option<i64> {
         if !self.changes(&edit(greatest)) {
             return None;
         }
@@ -209,7 +215,8 @@ impl Search<'_> {
     }
 
     fn side_effects(&self, others: &PlannedHosts) -> String {
-        let hosts = |places: &[PlannedHost]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
+        let hosts =
+            |places: &[PlannedHost]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
         let moved = |(name, then): &(&String, &Vec<PlannedHost>)| {
             let before = hosts(self.others.get(*name).map_or(&[], Vec::as_slice));
             let runs = self.running.get(*name).is_some_and(|running| !running.is_empty());
@@ -231,7 +238,8 @@ impl Search<'_> {
     }
 
     fn difference(&self, name: &str, before: &[PlannedHost], then: &[PlannedHost]) -> String {
-        let hosts = |places: &[PlannedHost]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
+        let hosts =
+            |places: &[PlannedHost]| places.iter().map(|place| place.host.clone()).collect::<Vec<_>>();
         let promoted = |places: &[PlannedHost]| {
             let those = places.iter().filter(|place| place.promoted);
             those.map(|place| place.host.clone()).collect::<Vec<_>>()
@@ -440,7 +448,8 @@ fn try_room(search: &mut Search<'_>, cluster: &ClusterView<'_>, parts: &[Resourc
                         node.utilization().get(name).and_then(hafen_scheduler::score::leading_integer)
                     })
                     .unwrap_or(0);
-                let edit = |amount: i64| Hypothesis::Room { host: node.uname.clone(), name: name.clone(), amount };
+                let edit =
+                    |amount: i64| Hypothesis::Room { host: node.uname.clone(), name: name.clone(), amount };
                 if let Some(amount) = search.least(&edit, has + 1, has.saturating_add(*need), *need) {
                     search.attempt(edit(amount));
                 }

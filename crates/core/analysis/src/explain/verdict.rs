@@ -10,7 +10,7 @@ use hafen_scheduler::cluster::{
 };
 use hafen_scheduler::score::INFINITY;
 
-use super::{PrimitiveExplanation, HostScore, words};
+use super::{HostScore, PrimitiveExplanation, words};
 use crate::view::ClusterView;
 
 /// Limit of actions visited to find what an action waits for.
@@ -63,7 +63,8 @@ impl ClusterView<'_> {
         if let Some(node) = asked.filter(|node| planned != Some(*node) && !known.left_alone) {
             let host = &self.node(node).uname;
             let host_score = hosts.iter().find(|host_score| host_score.host == *host);
-            let why = host_score.map(|host_score| self.obstacles(resource, host_score, ledger)).unwrap_or_default();
+            let why =
+                host_score.map(|host_score| self.obstacles(resource, host_score, ledger)).unwrap_or_default();
             because.extend(self.why_not(host, &why, host_score, planned, &hosts));
         }
         PrimitiveExplanation {
@@ -197,12 +198,12 @@ impl ClusterView<'_> {
         if self.properties.stop_all && !known.stonith_device {
             return idle("Everything is configured to be stopped (stop-all-resources=true).");
         }
-        let failures: Vec<_> =
-            hosts.iter().filter_map(|host_score| self.banned_by_failure(resource, host_score, ledger)).collect();
-        let cleanup = format!(
-            "When that is fixed, run `hafen crm resource cleanup {}`.",
-            base_name(&known.history_id)
-        );
+        let failures: Vec<_> = hosts
+            .iter()
+            .filter_map(|host_score| self.banned_by_failure(resource, host_score, ledger))
+            .collect();
+        let cleanup =
+            format!("When that is fixed, run `hafen crm resource cleanup {}`.", base_name(&known.history_id));
         if let Some(first) = failures.first()
             && failures.len() == hosts.len()
             && failures.iter().all(|failure| failure.task == "start" && failure.how == first.how)

@@ -57,12 +57,16 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
         ScoreReason::ColocatedWith { primary } => {
             format!("{} draws it to {}", constraint("colocation"), place(primary))
         }
-        ScoreReason::DependentPreference { of } if source == "#group-members" => format!("group: {of} runs with it"),
+        ScoreReason::DependentPreference { of } if source == "#group-members" => {
+            format!("group: {of} runs with it")
+        }
         ScoreReason::DependentPreference { of } => {
             let how = if away { "would rather not have it here" } else { "would like to run here with it" };
             format!("{}: {of} {how}", constraint("colocation"))
         }
-        ScoreReason::PreferencesCapped => "dependents' preferences would ban it here, and are ignored".to_owned(),
+        ScoreReason::PreferencesCapped => {
+            "dependents' preferences would ban it here, and are ignored".to_owned()
+        }
         ScoreReason::Capacity => "not enough capacity is left there (utilization)".to_owned(),
         ScoreReason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one".to_owned(),
         ScoreReason::NodeClosed => "the host can run nothing, or the clone is kept from it".to_owned(),

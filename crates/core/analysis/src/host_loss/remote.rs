@@ -65,8 +65,7 @@ pub(super) fn switch_off(cib: &mut Cib, name: &str) {
             continue;
         }
         let histories = state.descendants().filter(|part| part.name() == "lrm_resource");
-        let its =
-            histories.filter(|one| one.id().is_some_and(|id| id == name || Some(id) == vm.as_deref()));
+        let its = histories.filter(|one| one.id().is_some_and(|id| id == name || Some(id) == vm.as_deref()));
         void.extend(its.map(Element::node));
     }
     for part in void {

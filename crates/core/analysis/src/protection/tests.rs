@@ -32,8 +32,18 @@ fn properties_that_disable_protection_are_reported_with_a_fix() {
     /// Properties, the expected severity, and substrings of the problem and the fix.
     type Case = (&'static [(&'static str, &'static str)], GapSeverity, &'static str, &'static str);
     let cases: [Case; 7] = [
-        (&[("maintenance-mode", "true")], GapSeverity::Off, "maintenance mode is on", "maintenance-mode=false"),
-        (&[("stop-all-resources", "yes")], GapSeverity::Off, "stop-all-resources", "stop-all-resources=false"),
+        (
+            &[("maintenance-mode", "true")],
+            GapSeverity::Off,
+            "maintenance mode is on",
+            "maintenance-mode=false",
+        ),
+        (
+            &[("stop-all-resources", "yes")],
+            GapSeverity::Off,
+            "stop-all-resources",
+            "stop-all-resources=false",
+        ),
         (&[("stonith-enabled", "off")], GapSeverity::Off, "fencing is off", "stonith-enabled=true"),
         (
             &[("no-quorum-policy", "ignore")],
@@ -41,8 +51,18 @@ fn properties_that_disable_protection_are_reported_with_a_fix() {
             "no-quorum-policy is ignore",
             "no-quorum-policy=stop",
         ),
-        (&[("startup-fencing", "false")], GapSeverity::Weak, "startup-fencing is false", "startup-fencing=true"),
-        (&[("enable-startup-probes", "false")], GapSeverity::Weak, "a second time", "enable-startup-probes=true"),
+        (
+            &[("startup-fencing", "false")],
+            GapSeverity::Weak,
+            "startup-fencing is false",
+            "startup-fencing=true",
+        ),
+        (
+            &[("enable-startup-probes", "false")],
+            GapSeverity::Weak,
+            "a second time",
+            "enable-startup-probes=true",
+        ),
         (
             &[("no-quorum-policy", "ignore"), ("stonith-enabled", "false")],
             GapSeverity::Off,
@@ -128,7 +148,11 @@ fn a_single_host_or_resource_ranks_lower_than_the_cluster() {
     let gaps = protection(&cib, NOW);
     let reported: Vec<(GapSeverity, bool)> =
         gaps.iter().map(|gap| (gap.extent, gap.what.contains("stays down"))).collect();
-    assert_eq!(reported, [(GapSeverity::Weak, false), (GapSeverity::Part, true), (GapSeverity::Part, true)], "{gaps:#?}");
+    assert_eq!(
+        reported,
+        [(GapSeverity::Weak, false), (GapSeverity::Part, true), (GapSeverity::Part, true)],
+        "{gaps:#?}"
+    );
     assert!(gaps[1].what.starts_with("host2 is in maintenance"), "{gaps:#?}");
     assert!(gaps[2].what.starts_with("vm1 is not managed"), "{gaps:#?}");
     assert!(gaps[2].fix.contains("hafen crm resource manage vm1"), "{gaps:#?}");
@@ -147,5 +171,8 @@ fn when_all_hosts_are_in_standby_nothing_can_run() {
     set_attribute(&mut cib, "host3", "standby", "on");
     let gaps = protection(&cib, NOW);
     assert!(gaps.len() == 1 && gaps[0].what.contains("host1, host2 and host3"), "{gaps:#?}");
-    assert!(gaps[0].extent == GapSeverity::Off && gaps[0].fix.contains("hafen node online host1"), "{gaps:#?}");
+    assert!(
+        gaps[0].extent == GapSeverity::Off && gaps[0].fix.contains("hafen node online host1"),
+        "{gaps:#?}"
+    );
 }

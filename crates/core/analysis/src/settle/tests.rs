@@ -149,7 +149,8 @@ fn promotable(scores: [&str; 2], constraint: &str) -> MoveOutcome {
     }
     let cib = Cib::parse(&xml).expect("a CIB");
     let constraints = vec!["cli-prefer-ms".to_owned()];
-    let moving = MoveRequest { resource: "ms".to_owned(), host: "host2".to_owned(), promoted: true, constraints };
+    let moving =
+        MoveRequest { resource: "ms".to_owned(), host: "host2".to_owned(), promoted: true, constraints };
     settle(&cib, NOW, &moving).expect("it exists")
 }
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use hafen_analysis::explain::{Hypothesis, Explanation, RUNS_MAXIMUM, UnknownName, explain};
+use hafen_analysis::explain::{Explanation, Hypothesis, RUNS_MAXIMUM, UnknownName, explain};
 use hafen_cib::Cib;
 
 const NOW: u64 = 1_700_000_000;

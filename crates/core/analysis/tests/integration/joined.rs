@@ -156,7 +156,11 @@ fn explain_reports_that_the_vm_of_a_guest_node_is_not_running() {
 fn what_runs_on_a_guest_node_goes_down_with_its_host() {
     assert_eq!(Cluster::new().fate("b", "app"), Some(ForecastOutcome::Starts { host: "inner".into() }));
     let tied = Cluster { constraints: VM_ONLY_ON_B, ..Cluster::new() };
-    assert!(matches!(tied.fate("b", "app"), Some(ForecastOutcome::Nowhere { .. })), "{:?}", tied.fate("b", "app"));
+    assert!(
+        matches!(tied.fate("b", "app"), Some(ForecastOutcome::Nowhere { .. })),
+        "{:?}",
+        tied.fate("b", "app")
+    );
     assert_eq!(Cluster::new().fate("a", "app"), None);
 }
 
@@ -233,7 +237,10 @@ fn a_preview_lists_what_stops_with_the_vm_of_a_guest_node() {
     let before = Cluster::new().cib();
     let stopped = before.to_xml().replace(r#"value="Started""#, r#"value="Stopped""#);
     let previewed = preview(&before, &Cib::parse(&stopped).expect("a CIB"), NOW);
-    assert!(previewed.consequences.iter().any(|one| one.is(Verb::Stop) && one.subject == "app"), "{previewed:?}");
+    assert!(
+        previewed.consequences.iter().any(|one| one.is(Verb::Stop) && one.subject == "app"),
+        "{previewed:?}"
+    );
     assert!(previewed.idle.iter().all(|idle| idle.resource != "inner"), "{previewed:?}");
     let why = explain(&Cib::parse(&stopped).expect("a CIB"), NOW, "app", None).expect("an answer");
     has(&why.parts[0].because.concat(), "The start of app on inner waits for the start of vm.");

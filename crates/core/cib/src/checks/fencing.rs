@@ -130,7 +130,9 @@ fn devices(checker: &mut Checker<'_>) {
     let is_shared = |device: &FencingDevice<'_>| device.listed_targets().is_none_or(|names| names.len() > 1);
     let shared: Vec<_> = devices.into_iter().filter(is_shared).collect();
     let has_no_shared_device = |uname: &str| !shared.iter().any(|device| device.may_target(uname));
-    let alone = cib.configured_nodes().filter(|node| !has_no_shared_device(node.uname()) && !cib.others_can_fence(*node));
+    let alone = cib
+        .configured_nodes()
+        .filter(|node| !has_no_shared_device(node.uname()) && !cib.others_can_fence(*node));
     let alone: Vec<&str> = alone.map(|node| node.uname()).collect();
     if let (true, false, Some(resources)) = (several_hosts, alone.is_empty(), cib.resources()) {
         checker.unsafe_(

@@ -163,7 +163,15 @@ impl<'a> Checker<'a> {
         let with_id = std::iter::successors(Some(element), |element| element.parent()).find_map(Element::id);
         let id = with_id.unwrap_or("").to_string();
         let Hint { text: hint, remedy } = hint.into();
-        self.findings.push(Finding { severity, id, line: element.line(), problem, hint, remedy, device: None });
+        self.findings.push(Finding {
+            severity,
+            id,
+            line: element.line(),
+            problem,
+            hint,
+            remedy,
+            device: None,
+        });
     }
 
     fn device_error(&mut self, device: &str, element: Element<'_>, problem: String, hint: impl Into<Hint>) {

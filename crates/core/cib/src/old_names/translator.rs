@@ -153,7 +153,11 @@ impl Translator {
             .collect();
         match strange[..] {
             [] => {}
-            [name] => return Some(format!("its parameter `{name}` has no equivalent: recreate the resource without it")),
+            [name] => {
+                return Some(format!(
+                    "its parameter `{name}` has no equivalent: recreate the resource without it"
+                ));
+            }
             _ => {
                 return Some(format!(
                     "its parameters `{}` have no equivalent: recreate the resource without them",

@@ -131,7 +131,12 @@ impl<'a> Level<'a> {
     }
 
     /// Returns, for each new child, the position of the matching old child, if any.
-    fn pairs(&self, old: &[u32], new: &[u32], groups: &BTreeMap<&str, SameNamePositions>) -> Vec<Option<usize>> {
+    fn pairs(
+        &self,
+        old: &[u32],
+        new: &[u32],
+        groups: &BTreeMap<&str, SameNamePositions>,
+    ) -> Vec<Option<usize>> {
         let mut pairs = vec![None; new.len()];
         let equal = |(a, b): (&usize, &usize)| self.old.hash(old[*a]) == self.new.hash(new[*b]);
         let all_equal = |a: &[usize], b: &[usize]| a.len() == b.len() && a.iter().zip(b).all(equal);

@@ -212,7 +212,9 @@ impl<'a> PatchChange<'a> {
     pub fn path(&self) -> &'a str {
         match self {
             PatchChange::Create { parent, .. } => parent,
-            PatchChange::Modify { path, .. } | PatchChange::Delete { path, .. } | PatchChange::Move { path, .. } => path,
+            PatchChange::Modify { path, .. }
+            | PatchChange::Delete { path, .. }
+            | PatchChange::Move { path, .. } => path,
             PatchChange::Replace { .. } => "/cib",
         }
     }
@@ -237,7 +239,9 @@ fn read_change(change: Element<'_>) -> Result<PatchChange<'_>, PatchError> {
         None => malformed(change, "expected `position`"),
     };
     match change.attribute("operation") {
-        Some("create") => Ok(PatchChange::Create { parent: path, position: needed(position)?, holder: change }),
+        Some("create") => {
+            Ok(PatchChange::Create { parent: path, position: needed(position)?, holder: change })
+        }
         Some("delete") => Ok(PatchChange::Delete { path, position }),
         Some("move") => Ok(PatchChange::Move { path, position: needed(position)? }),
         Some("modify") => Ok(PatchChange::Modify { path, attributes: read_attributes(change)? }),

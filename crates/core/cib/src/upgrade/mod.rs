@@ -41,9 +41,8 @@ pub enum DeclaredSchema {
 pub fn claim(cib: &Cib) -> DeclaredSchema {
     match cib.root().attribute("validate-with") {
         Some("none") => DeclaredSchema::Unchecked,
-        Some(text) => {
-            known_version(text).map_or(DeclaredSchema::Unknown, |(major, minor)| DeclaredSchema::Schema { major, minor })
-        }
+        Some(text) => known_version(text)
+            .map_or(DeclaredSchema::Unknown, |(major, minor)| DeclaredSchema::Schema { major, minor }),
         None => DeclaredSchema::Unknown,
     }
 }

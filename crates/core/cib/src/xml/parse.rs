@@ -9,7 +9,7 @@ use super::document::Document;
 use super::error::{ParseError, ParseErrorKind};
 use super::limits::Limits;
 use super::names::Symbol;
-use super::scan::{ScanError, IN_VALUE, fault, limit, name_end, reference, skip_blank, syntax};
+use super::scan::{IN_VALUE, ScanError, fault, limit, name_end, reference, skip_blank, syntax};
 
 /// Typical bytes of source per node and per attribute in the status of a large cluster.
 const BYTES_PER_NODE: usize = 128;
@@ -281,7 +281,12 @@ impl<'a> Parser<'a> {
 
     /// Parses the attribute name at an offset, and returns it with its end offset. First tries the name that last followed
     /// `before`.
-    fn attribute_name(&mut self, before: Symbol, at: usize, end: usize) -> Result<(Symbol, usize), ScanError> {
+    fn attribute_name(
+        &mut self,
+        before: Symbol,
+        at: usize,
+        end: usize,
+    ) -> Result<(Symbol, usize), ScanError> {
         if let Some(Some(guess)) = self.followers.get(before.0 as usize) {
             let text = self.document.names.text(*guess).as_bytes();
             let rest = &self.source.as_bytes()[at..end];

@@ -1,7 +1,7 @@
 //! Completion of attribute names and values.
 
 use hafen_cib::Element;
-use hafen_cib::catalogue::{CLUSTER, OptionMetadata, FENCING, PRIMITIVE, ValueType};
+use hafen_cib::catalogue::{CLUSTER, FENCING, OptionMetadata, PRIMITIVE, ValueType};
 use hafen_cib::metadata::{AgentMetadata, Parameter};
 
 use super::CompletionContext;
@@ -35,7 +35,13 @@ pub(super) fn described(context: &mut CompletionContext<'_>, since: usize, table
 }
 
 /// Offers `NAME=`, or its known values once the name is typed.
-pub(super) fn named(context: &mut CompletionContext<'_>, since: usize, name: &str, about: &str, values: &[String]) {
+pub(super) fn named(
+    context: &mut CompletionContext<'_>,
+    since: usize,
+    name: &str,
+    about: &str,
+    values: &[String],
+) {
     if context.given_since(since, name) {
         return;
     }

@@ -162,7 +162,11 @@ fn primitive(context: &mut CompletionContext<'_>, word: &str) {
 }
 
 /// Completes the list's unfinished rule if it has one, and otherwise calls `offer`.
-fn in_list<'p>(context: &mut CompletionContext<'p>, since: usize, offer: impl FnOnce(&mut CompletionContext<'p>)) {
+fn in_list<'p>(
+    context: &mut CompletionContext<'p>,
+    since: usize,
+    offer: impl FnOnce(&mut CompletionContext<'p>),
+) {
     let ruled = context.words.iter().rposition(|word| word.is("rule")).filter(|at| *at > since);
     let in_rule = ruled.is_some_and(|at| rule(context, at));
     if !in_rule {
@@ -386,7 +390,8 @@ fn rights(context: &mut CompletionContext<'_>, word: &str) {
             for head in ["ref:", "meta:", "params:", "utilization:", "location:"] {
                 objects(context, head, |found| head == "ref:" || is_resource(found));
             }
-            context.keywords(&["type:primitive", "type:node", "type:nvpair", "type:rsc_location"], "elements");
+            context
+                .keywords(&["type:primitive", "type:node", "type:nvpair", "type:rsc_location"], "elements");
         }
     }
 }

@@ -31,7 +31,8 @@ pub(super) fn rule(context: &mut CompletionContext<'_>, start: usize) -> bool {
             }
             Some(_) => return false,
             None if finished => {
-                let boolean_ops: &[&str] = boolean_op.as_ref().map_or(&["and", "or"][..], std::slice::from_ref);
+                let boolean_ops: &[&str] =
+                    boolean_op.as_ref().map_or(&["and", "or"][..], std::slice::from_ref);
                 context.keywords(boolean_ops, "another expression");
                 date_parts(context, rest);
                 return false;

@@ -19,7 +19,7 @@ use hafen_cib::Document;
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::draft::Draft;
 use crate::grammar::{self, WORDS};
-use crate::statement::{ReferenceKind, Reference, Statement};
+use crate::statement::{Reference, ReferenceKind, Statement};
 use crate::text::{self, Line, Span, TEXT_BYTES_MAXIMUM, Token};
 
 /// Marks a parse failure. Its diagnostic is already recorded.

@@ -116,7 +116,11 @@ fn statements(text: &str) -> Vec<FormattedStatement> {
                 // The ID of an `xml` statement is its third word.
                 let count = if written.starts_with("xml ") { 3 } else { 2 };
                 let name = written.split_whitespace().take(count).collect::<Vec<_>>().join(" ");
-                found.push(FormattedStatement { name, comments: std::mem::take(&mut comments), lines: vec![written] });
+                found.push(FormattedStatement {
+                    name,
+                    comments: std::mem::take(&mut comments),
+                    lines: vec![written],
+                });
             }
         }
         goes_on = line.ends_with('\\');

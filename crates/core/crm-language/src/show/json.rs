@@ -87,8 +87,10 @@ pub fn show_json(cib: &Cib, filter: &Filter) -> String {
         content: of_object(object, filter),
         text: entry(object),
     });
-    let shown =
-        JsonOutput { schema: cib.root().attribute("validate-with").unwrap_or(""), objects: objects.collect() };
+    let shown = JsonOutput {
+        schema: cib.root().attribute("validate-with").unwrap_or(""),
+        objects: objects.collect(),
+    };
     // The data has only strings, lists and maps, so serialization cannot fail.
     serde_json::to_string_pretty(&shown).map(|json| json + "\n").unwrap_or_default()
 }

@@ -55,10 +55,7 @@ fn work(vms: usize) {
     apply(&mut cib, &parse(&groups).expect("it parses"), Mode::Update).expect("it applies");
     assert!(shown(&cib).lines().count() > vms * 10);
     let filter = Filter::parse(["related:VirtualDomain", "and", "type:location"]).expect("a filter");
-    assert_eq!(
-        show(&cib, &filter).lines().filter(|line| line.starts_with("location")).count(),
-        vms / 10
-    );
+    assert_eq!(show(&cib, &filter).lines().filter(|line| line.starts_with("location")).count(), vms / 10);
 }
 
 #[test]
@@ -73,8 +70,7 @@ fn work_for_vms() {
 /// Returns the cost of the workload, in millions of instructions.
 fn count(vms: usize) -> f64 {
     hafen_test_support::instructions(
-        hafen_test_support::test_process(module_path!(), "work_of_machines")
-            .env(VMS, vms.to_string()),
+        hafen_test_support::test_process(module_path!(), "work_of_machines").env(VMS, vms.to_string()),
     )
 }
 

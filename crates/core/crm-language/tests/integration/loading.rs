@@ -1,7 +1,7 @@
 //! Tests loading a text in the modes replace, update and push, and the filters of `show`.
 
 use crate::common::generate::Dialect;
-use crate::common::{EMPTY, generate, make, shown, render_problems};
+use crate::common::{EMPTY, generate, make, render_problems, shown};
 use hafen_cib::Cib;
 use hafen_crm_language::{Filter, Mode, apply, objects, parse, show};
 
@@ -15,7 +15,8 @@ const BOOK: &str = "node n1\nnode n2\nprimitive vm1 Dummy params fake=1\nprimiti
 fn taken(cib: &Cib, text: &str, mode: Mode) -> Cib {
     let mut cib = cib.clone();
     let statements = parse(text).unwrap_or_else(|problems| panic!("{}", render_problems(text, &problems)));
-    apply(&mut cib, &statements, mode).unwrap_or_else(|problems| panic!("{}", render_problems(text, &problems)));
+    apply(&mut cib, &statements, mode)
+        .unwrap_or_else(|problems| panic!("{}", render_problems(text, &problems)));
     cib
 }
 

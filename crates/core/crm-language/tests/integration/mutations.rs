@@ -1,7 +1,7 @@
 //! Tests that randomly mutated configurations cause at most an error message, never a panic.
 
-use crate::common::rng::Rng;
 use crate::common::generate::{self, Dialect};
+use crate::common::rng::Rng;
 use hafen_crm_language::fuzzing::run;
 
 /// Number of texts per test run.

@@ -4,7 +4,7 @@ use hafen_executor_core::OpStatus;
 use hafen_executor_core::wire::End;
 use hafen_protocol::message::FENCE_ANSWER_BYTES_MAXIMUM;
 
-use super::{STATUS_OFF, STATUS_ON, FencingStage};
+use super::{FencingStage, STATUS_OFF, STATUS_ON};
 
 /// Describes a failure: the exit status, and the agent's exit reason or standard error.
 pub(super) fn failure_text(end: &End) -> String {

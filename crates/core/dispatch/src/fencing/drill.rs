@@ -10,7 +10,7 @@ use hafen_node::fence_devices::{DeviceCheck, DeviceKnowledge};
 use hafen_protocol::message::StateVersion;
 
 use super::agent::AgentFacts;
-use super::device_check::{CheckResult, RunningCheck, CheckProgress, Purpose};
+use super::device_check::{CheckProgress, CheckResult, Purpose, RunningCheck};
 
 /// Limit of concurrent drills.
 const DRILLS_MAXIMUM: usize = 16;
@@ -93,13 +93,19 @@ impl Drills {
     }
 
     /// Handles an agent's metadata, or the failure to get it.
-    pub(crate) fn described(&mut self, agent: &str, metadata: Result<&str, &str>, here: &str) -> Vec<DeviceAction> {
+    pub(crate) fn described(
+        &mut self,
+        agent: &str,
+        metadata: Result<&str, &str>,
+        here: &str,
+    ) -> Vec<DeviceAction> {
         let facts =
             metadata.ok().and_then(|xml| AgentMetadata::parse(xml).ok()).map(|data| AgentFacts::of(&data));
         self.agents.insert(agent.to_owned(), facts);
         let known: Vec<DeviceCheck> =
             self.to_learn.iter().filter(|check| check.device.agent == agent).cloned().collect();
-        let mut todo: Vec<DeviceAction> = known.iter().filter_map(|check| self.report_metadata(check)).collect();
+        let mut todo: Vec<DeviceAction> =
+            known.iter().filter_map(|check| self.report_metadata(check)).collect();
         todo.extend(self.learn(here));
         todo
     }
@@ -180,7 +186,8 @@ impl Drills {
 
     /// Handles a step's result. Returns `None` if the step belongs to none of these checks.
     pub(crate) fn step_ended(&mut self, id: &str, end: &End) -> Option<Vec<DeviceAction>> {
-        let running_check = self.running_checks.iter_mut().find(|running_check| running_check.operation_id() == id)?;
+        let running_check =
+            self.running_checks.iter_mut().find(|running_check| running_check.operation_id() == id)?;
         let number = running_check.number;
         Some(match running_check.step_ended(end) {
             CheckProgress::Run(operation) => vec![DeviceAction::Run(operation)],
@@ -190,7 +197,8 @@ impl Drills {
 
     /// Handles a step that could not be run. Returns `None` if it belongs to none of these checks.
     pub(crate) fn step_lost(&mut self, id: &str, reason: &str) -> Option<Vec<DeviceAction>> {
-        let running_check = self.running_checks.iter_mut().find(|running_check| running_check.operation_id() == id)?;
+        let running_check =
+            self.running_checks.iter_mut().find(|running_check| running_check.operation_id() == id)?;
         let (number, found) = (running_check.number, running_check.step_lost(reason));
         Some(self.found(number, found))
     }

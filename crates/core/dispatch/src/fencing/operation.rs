@@ -34,7 +34,9 @@ impl Fencing {
         let device = self.device()?;
         let timeout_ms = self.left_ms(now);
         let action = match self.step {
-            FencingStage::Reboot => device.actions.get("reboot").map_or("reboot", |action| action.name.as_str()),
+            FencingStage::Reboot => {
+                device.actions.get("reboot").map_or("reboot", |action| action.name.as_str())
+            }
             step => device.actions.get(step.action()).map_or(step.action(), |action| action.name.as_str()),
         };
         (timeout_ms > 0).then(|| {

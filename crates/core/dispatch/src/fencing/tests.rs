@@ -170,7 +170,10 @@ fn only_a_device_that_reboots_switches_on_again() {
     let mut custom = start("reboot", "a");
     custom.levels[0][0].actions.get_mut("reboot").expect("there").name = "cycle".to_owned();
     let played = play(custom, facts(METADATA), &[0]);
-    assert_eq!((played.ran, played.reported), (vec!["a:cycle".to_owned()], vec![Ok(ProofLevel::AgentReported)]));
+    assert_eq!(
+        (played.ran, played.reported),
+        (vec!["a:cycle".to_owned()], vec![Ok(ProofLevel::AgentReported)])
+    );
     let no_off = METADATA.replace(r#"<action name="off"/>"#, "");
     assert_eq!(play(start("reboot", "a"), facts(&no_off), &[0]).ran, ["a:reboot"]);
 }

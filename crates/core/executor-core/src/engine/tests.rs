@@ -130,7 +130,9 @@ impl Bench {
                 let Operation { resource, task, .. } = &result.operation;
                 Some(format!("{resource} {task} {}", result.end.rc.0))
             }
-            ExecutorEvent::FenceResult(result) => Some(format!("fence {} {}", result.operation.id, result.end.rc.0)),
+            ExecutorEvent::FenceResult(result) => {
+                Some(format!("fence {} {}", result.operation.id, result.end.rc.0))
+            }
             _ => None,
         });
         reported.collect()
@@ -269,7 +271,9 @@ fn results_are_repeated_until_they_are_acknowledged() {
     bench.handle(at(5), Input::Connected);
     assert_eq!(bench.results(), [""; 0]);
     bench.handle(at(6), Input::Request(ExecutorRequest::List));
-    let Some(ExecutorEvent::Snapshot { operations, last: true }) = bench.events.pop() else { panic!("no snapshot") };
+    let Some(ExecutorEvent::Snapshot { operations, last: true }) = bench.events.pop() else {
+        panic!("no snapshot")
+    };
     assert_eq!(operations.len(), 2, "the history stays");
 }
 
@@ -324,7 +328,10 @@ fn what_is_forgotten_is_gone_and_its_monitors_end() {
     let only = Some(("start".into(), 0));
     bench.handle(at(3), Input::Request(ExecutorRequest::ForgetResource { resource: "a".to_owned(), only }));
     assert_eq!(bench.engine.state().history.len(), 1);
-    bench.handle(at(4), Input::Request(ExecutorRequest::ForgetResource { resource: "a".to_owned(), only: None }));
+    bench.handle(
+        at(4),
+        Input::Request(ExecutorRequest::ForgetResource { resource: "a".to_owned(), only: None }),
+    );
     let state = bench.engine.state();
     assert!(state.history.is_empty() && state.operations.is_empty() && state.unacknowledged.is_empty());
     assert_eq!(bench.engine.poll_timeout(), None);
@@ -459,7 +466,10 @@ fn a_probe_also_asks_the_agent_that_started_the_resource() {
         bench.events.clear();
         bench.execute(2, by_new("monitor", "2"));
         answers.iter().for_each(|rc| bench.end(3, "a monitor", end(*rc)));
-        assert!(matches!(&bench.events[..], [ExecutorEvent::Result(one)] if one.end.rc.0 == result), "{answers:?}");
+        assert!(
+            matches!(&bench.events[..], [ExecutorEvent::Result(one)] if one.end.rc.0 == result),
+            "{answers:?}"
+        );
         bench.execute(4, by_new("stop", "3"));
         let stops: Vec<bool> =
             bench.engine.state().operations.values().map(|stop| stop.agent == new).collect();

@@ -103,7 +103,9 @@ impl WatchdogPlan {
     fn change(&self) -> Option<WatchdogCommand> {
         match (self.left, self.wanted, self.running) {
             (Some((spec, _)), _, None) => Some(WatchdogCommand::Arm(spec)),
-            (_, Some(TimeoutSpec { timeout_ms: 0, .. }), Some(running)) if !running.endless => Some(WatchdogCommand::Disarm),
+            (_, Some(TimeoutSpec { timeout_ms: 0, .. }), Some(running)) if !running.endless => {
+                Some(WatchdogCommand::Disarm)
+            }
             (_, Some(spec), running) if spec.timeout_ms > 0 => {
                 running.is_none_or(|running| running.spec != spec).then_some(WatchdogCommand::Arm(spec))
             }
@@ -127,7 +129,8 @@ impl WatchdogPlan {
             }
             (_, Ok(WatchdogOutcome::Stopped)) => (self.running, self.failure) = (None, None),
             (_, Ok(WatchdogOutcome::GoesOn(timeout_ms))) => {
-                self.running = Some(Running { spec: TimeoutSpec::IDLE, timeout_ms, idle: true, endless: true });
+                self.running =
+                    Some(Running { spec: TimeoutSpec::IDLE, timeout_ms, idle: true, endless: true });
                 (self.failure, self.feed_not_before_ms) = (None, 0);
             }
             (_, Ok(_)) => {}

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::Execute;
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, FenceAction, NodeRef, ResourceRef};
-use hafen_operation_name::OperationName;
 
 /// The prefix of attributes that are not an agent's parameters.
 const META_PREFIX: &str = "CRM_meta_";

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{HostLoad, LoadLevel};
-use hafen_operation_name::OperationName;
 
 use super::{DriverSettings, OPERATIONS_PER_HOST_MAXIMUM};
 

@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_operation_name::OperationName;
 
 use super::limits::is_departure;
 use super::{Driver, WaitingFor, command};
@@ -62,7 +62,13 @@ impl Pacing {
             let counts = match &action.kind {
                 ActionKind::Resource { task, .. } => {
                     self.stops_all
-                        || matches!(task, OperationName::Start | OperationName::Promote | OperationName::Monitor | OperationName::Notify)
+                        || matches!(
+                            task,
+                            OperationName::Start
+                                | OperationName::Promote
+                                | OperationName::Monitor
+                                | OperationName::Notify
+                        )
                 }
                 other => matches!(other, ActionKind::Pseudo { .. }),
             };
@@ -123,7 +129,8 @@ impl Driver {
 
     pub(super) fn paced(&self, action: &Action, host: HostId) -> Option<WaitingFor> {
         let pacing = &self.settings.pacing;
-        let [starts, stops] = [OperationName::Start, OperationName::Stop].map(|task| pacing.subject(action, &task).is_some());
+        let [starts, stops] =
+            [OperationName::Start, OperationName::Stop].map(|task| pacing.subject(action, &task).is_some());
         let priority = |vm: &String| pacing.priorities.get(vm);
         let own = pacing.subject(action, &OperationName::Start).and_then(priority);
         if stops && self.ends_migration(action) {
@@ -146,8 +153,10 @@ impl Driver {
     /// a host with.
     fn departure_before(&self, migration: &Action) -> Option<&Action> {
         let pacing = &self.settings.pacing;
-        let (apart, target) =
-            (pacing.apart.get(pacing.subject(migration, &OperationName::MigrateTo)?)?, migration.migration_target()?);
+        let (apart, target) = (
+            pacing.apart.get(pacing.subject(migration, &OperationName::MigrateTo)?)?,
+            migration.migration_target()?,
+        );
         self.keys.values().chain(self.ready.ids()).filter_map(|id| self.plan.action(*id)).find(|other| {
             matches!(&other.kind, ActionKind::Resource { resource, task, .. } if is_departure(task) && apart.contains(&resource.id))
                 && other.node.as_ref().is_some_and(|node| node.uname == target)
@@ -171,7 +180,8 @@ impl Driver {
 
     pub(super) fn note_boot(&mut self, id: u32, now: Now) {
         let pacing = &mut self.settings.pacing;
-        if let Some(vm) = self.plan.action(id).and_then(|action| pacing.subject(action, &OperationName::Start))
+        if let Some(vm) =
+            self.plan.action(id).and_then(|action| pacing.subject(action, &OperationName::Start))
             && pacing.start_limit > 0
             && pacing.boot_ms > 0
         {

@@ -126,7 +126,10 @@ fn a_failure_aborts_and_what_is_in_flight_is_awaited() {
     ]);
     assert_eq!(drain(&mut driver).len(), 2);
     let matched = driver.operation_ended(&key(1, 0), 1, 0);
-    assert_eq!(matched, CompletionMatch::Failed("a_stop_0 on host1 ended with 1, the plan expected 0".into()));
+    assert_eq!(
+        matched,
+        CompletionMatch::Failed("a_stop_0 on host1 ended with 1, the plan expected 0".into())
+    );
     assert!(!driver.is_finished());
     let reasons: Vec<WaitingFor> = driver.explain_waiting().into_iter().map(|w| w.reason).collect();
     assert_eq!(reasons[0], WaitingFor::Answer { since: now(0) });
@@ -332,7 +335,10 @@ fn the_controllers_own_actions_become_orders() {
     assert!(matches!(&commands[2], Command::ClearFailcount { host: HostId(2), .. }));
     assert!(matches!(&commands[3], Command::Shutdown { host: HostId(2), .. }));
     for command in &commands {
-        assert_eq!(driver.completed(command.transition_key(), ActionOutcome::Done), CompletionMatch::AsPlanned);
+        assert_eq!(
+            driver.completed(command.transition_key(), ActionOutcome::Done),
+            CompletionMatch::AsPlanned
+        );
     }
     assert!(driver.is_finished());
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::{HostId, Now, handover};
 use hafen_scheduler::{Action, ActionKind};
-use hafen_operation_name::OperationName;
 
-use super::{Driver, ActionOutcome, ActionState, command, limits};
+use super::{ActionOutcome, ActionState, Driver, command, limits};
 
 /// An unfinished action and what it waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -176,8 +176,8 @@ impl Driver {
 /// paused until then.
 pub(super) fn limited_host(action: &Action) -> Option<HostId> {
     let ActionKind::Resource { task, resource, .. } = &action.kind else { return None };
-    let resumes =
-        *task == OperationName::MigrateFrom && handover::is_kept_by(resource.provider.as_deref(), &resource.type_);
+    let resumes = *task == OperationName::MigrateFrom
+        && handover::is_kept_by(resource.provider.as_deref(), &resource.type_);
     command::host_of(action).ok().filter(|_| !resumes)
 }
 

@@ -14,7 +14,12 @@ pub(super) struct Delays {
 }
 
 /// Combines `priority-fencing-delay`, `pcmk_delay_base` and the random part of `pcmk_delay_max`. The action `on` has no delay.
-pub(super) fn delays(situation: &FencingInputs<'_>, levels: &[Level<'_>], target: &str, action: &str) -> Delays {
+pub(super) fn delays(
+    situation: &FencingInputs<'_>,
+    levels: &[Level<'_>],
+    target: &str,
+    action: &str,
+) -> Delays {
     let mut random = situation.random;
     let mut own_ms = |device: &Device<'_>| {
         random = random_of("", random);

@@ -99,7 +99,11 @@ fn refusal(situation: &FencingInputs<'_>, device: FencingDevice<'_>, uname: &str
 }
 
 /// Returns the levels for `on`. All devices that provide unfencing form one level, so each must succeed.
-fn unfencing<'a>(learned: &DeviceReports, able: Vec<Device<'a>>, uname: &str) -> Result<Vec<Level<'a>>, String> {
+fn unfencing<'a>(
+    learned: &DeviceReports,
+    able: Vec<Device<'a>>,
+    uname: &str,
+) -> Result<Vec<Level<'a>>, String> {
     let provides = |device: &Device<'_>| {
         let configured = device.configured().is_some_and(FencingDevice::provides_unfencing);
         configured || learned.unfences(device.id())

@@ -58,7 +58,15 @@ impl<'a> Asked<'a> {
     fn of(cib: &'a Cib) -> Self {
         let facts = hafen_scheduler::fencing_facts(cib, 0);
         let members = vec![1, 2, 3];
-        Asked { cib, learned: DeviceReports::default(), facts, coordinator: 1, members, majority: true, random: 0 }
+        Asked {
+            cib,
+            learned: DeviceReports::default(),
+            facts,
+            coordinator: 1,
+            members,
+            majority: true,
+            random: 0,
+        }
     }
 
     fn choose(&self, target: &str, action: &str) -> Result<FencingChoice, String> {

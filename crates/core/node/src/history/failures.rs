@@ -1,7 +1,7 @@
 //! Maintains the `fail-count-*` and `last-failure-*` attributes.
 
-use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
 use hafen_operation_name::OperationName;
+use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
 
 use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE, last_failure_id};
 
@@ -39,7 +39,8 @@ pub(super) fn count_failure(
         note_failure(status, &operation, result.ended_wall_ms);
         return None;
     }
-    let is_fatal = order.task == OperationName::Stop || order.task == OperationName::Start && start_failure_is_fatal;
+    let is_fatal =
+        order.task == OperationName::Stop || order.task == OperationName::Start && start_failure_is_fatal;
     Some(raise_count(status, &operation, is_fatal, result.ended_wall_ms))
 }
 

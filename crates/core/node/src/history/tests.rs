@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::HostId;
 use hafen_operation_name::OperationName;
+use hafen_protocol::HostId;
 
 use super::*;
 

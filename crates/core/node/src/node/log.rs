@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use hafen_api::Event;
-use hafen_protocol::message::{Execute, FenceResult, FenceStart, OperationResult};
 use hafen_operation_name::OperationName;
+use hafen_protocol::message::{Execute, FenceResult, FenceStart, OperationResult};
 
 use super::Node;
 use crate::api::Output;

@@ -11,7 +11,7 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_protocol::message::{Acknowledgement, Hello, ResourceHistory};
 use hafen_protocol::{HostId, MemberId};
 
-use super::copies::{CopyReport, ActiveSince, promoted_since, running_since};
+use super::copies::{ActiveSince, CopyReport, promoted_since, running_since};
 use super::{HostRecord, HostState, Replica};
 use crate::history;
 
@@ -102,7 +102,9 @@ impl Replica {
     /// Checks a resource for a double run after a host's result. A result that was outstanding when the view began may be stale,
     /// because it may have waited for the host's daemon. It therefore only raises a suspicion.
     pub fn find_double_after_result(&mut self, host: HostId, resource: &str, at: u64) -> Option<Alarm> {
-        if self.outstanding_results.is_empty() || !self.outstanding_results.remove(&(host, resource.to_owned())) {
+        if self.outstanding_results.is_empty()
+            || !self.outstanding_results.remove(&(host, resource.to_owned()))
+        {
             return self.find_double(resource, Some(at));
         }
         let (running, allowed) = self.limited_copies(resource, false);
@@ -279,8 +281,9 @@ impl Replica {
     /// Whether a host has a failure that must not be erased, because no restart has followed it.
     fn has_failed(&self, host: HostId, resource: &str) -> bool {
         let history = self.hosts.get(&host).and_then(|record| record.status.resources.get(resource));
-        history
-            .is_some_and(|history| history::reported_failure(history).is_some() && !history::is_healthy(history))
+        history.is_some_and(|history| {
+            history::reported_failure(history).is_some() && !history::is_healthy(history)
+        })
     }
 
     /// Whether every suspected host has a result for the resource again.

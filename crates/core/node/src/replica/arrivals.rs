@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use hafen_api::ProofLevel;
+use hafen_operation_name::OperationName;
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 use hafen_protocol::{HostId, handover};
-use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::{HostEvent, HostRecord, HostState, Replica};
@@ -55,8 +55,10 @@ impl Replica {
     /// The scheduler compares a migration's records from different hosts by their times. Clock skew would make it restart a
     /// healthy resource repeatedly, or treat each failure as expired.
     pub(crate) fn after_earlier_records(&self, result: &OperationResult) -> Option<OperationResult> {
-        let is_migration = |task: &OperationName| matches!(task, OperationName::MigrateTo | OperationName::MigrateFrom);
-        let histories = self.node_entries().filter_map(|entry| entry.status.resources.get(&result.order.resource));
+        let is_migration =
+            |task: &OperationName| matches!(task, OperationName::MigrateTo | OperationName::MigrateFrom);
+        let histories =
+            self.node_entries().filter_map(|entry| entry.status.resources.get(&result.order.resource));
         let records = histories.flat_map(|history| history.operations.values());
         let compared =
             records.filter(|record| is_migration(&record.task) || is_migration(&result.order.task));

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::views::{Resource, ResourceKind};
+use hafen_operation_name::OperationName;
 use hafen_ownership::{Claim, Claims, Evidence, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{OperationRecord, ResourceHistory};
-use hafen_operation_name::OperationName;
 use hafen_vm_config::{PauseReason, VmAgent, agent_name};
 use serde::{Deserialize, Serialize};
 
@@ -198,7 +198,8 @@ fn ancestors(resource: Resource<'_>) -> impl Iterator<Item = Resource<'_>> {
 pub(super) fn running_since(history: &ResourceHistory) -> Option<ActiveSince> {
     let at = history::runs_since(history)?;
     let began = |record: &OperationRecord| {
-        matches!(record.task, OperationName::Start | OperationName::MigrateFrom) && record.last_rc_change == at
+        matches!(record.task, OperationName::Start | OperationName::MigrateFrom)
+            && record.last_rc_change == at
     };
     Some(ActiveSince { at, is_exact: history.operations.values().any(began) })
 }

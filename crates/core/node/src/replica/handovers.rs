@@ -5,11 +5,11 @@
 //! the resource still runs on its source. The migration enters the history as a success once the source's copy has
 //! [`VmCopyState::Left`].
 
+use hafen_operation_name::OperationName;
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{self, BrokenMigration, VmCopyState, RecoveryStep};
+use hafen_protocol::handover::{self, BrokenMigration, RecoveryStep, VmCopyState};
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_operation_name::OperationName;
 
 use super::{HostRecord, Replica};
 use crate::history;
@@ -36,14 +36,19 @@ fn after(step: RecoveryStep, found: Option<VmCopyState>) -> Result<RecoveryStep,
     match (step, found) {
         (RecoveryStep::Abort | RecoveryStep::Release, Some(VmCopyState::Left)) => Err(Progress::Moved),
         // If the VM kept running on its source, the target's copy is outdated.
-        (RecoveryStep::Abort | RecoveryStep::Release, Some(VmCopyState::Running | VmCopyState::Absent)) => Ok(RecoveryStep::Discard),
+        (RecoveryStep::Abort | RecoveryStep::Release, Some(VmCopyState::Running | VmCopyState::Absent)) => {
+            Ok(RecoveryStep::Discard)
+        }
         (RecoveryStep::Abort, Some(VmCopyState::Held) | None) => Ok(RecoveryStep::Inspect),
         (RecoveryStep::Inspect, Some(VmCopyState::Held | VmCopyState::Running)) => Ok(RecoveryStep::Release),
         (RecoveryStep::Inspect, _) => Ok(RecoveryStep::Discard),
         (RecoveryStep::Discard, Some(VmCopyState::Absent | VmCopyState::Left)) => Ok(RecoveryStep::Resume),
         // Do not resume the source beside a running copy. The target is probed next, and a double run raises the alarm.
         (RecoveryStep::Discard, Some(VmCopyState::Running)) => Err(Progress::Stayed),
-        (RecoveryStep::Release | RecoveryStep::Discard | RecoveryStep::Resume, Some(VmCopyState::Held) | None) => Ok(step),
+        (
+            RecoveryStep::Release | RecoveryStep::Discard | RecoveryStep::Resume,
+            Some(VmCopyState::Held) | None,
+        ) => Ok(step),
         (RecoveryStep::Resume, Some(_)) => Err(Progress::Stayed),
     }
 }
@@ -101,8 +106,10 @@ impl Replica {
         let order = Some(&result.order).filter(|order| order.remote_node.is_none())?;
         let is_kept = handover::is_kept_by(order.provider.as_deref(), &order.agent);
         let has_failed = (result.rc, result.op_status) != (0, 0);
-        let breaks =
-            is_kept && order.task == OperationName::MigrateTo && has_failed && self.runs_once(&order.resource);
+        let breaks = is_kept
+            && order.task == OperationName::MigrateTo
+            && has_failed
+            && self.runs_once(&order.resource);
         let status = &mut self.hosts.get_mut(&order.host)?.status;
         if let Some(step) = RecoveryStep::of(&order.task) {
             history::drop_pending(status, order);
@@ -123,7 +130,9 @@ impl Replica {
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
         }
-        if matches!(order.task, OperationName::Stop | OperationName::MigrateTo) || found_by(result) == Some(VmCopyState::Absent) {
+        if matches!(order.task, OperationName::Stop | OperationName::MigrateTo)
+            || found_by(result) == Some(VmCopyState::Absent)
+        {
             match &mut status.broken_migrations.get_mut(&order.resource)?.next {
                 None => drop(status.broken_migrations.remove(&order.resource)),
                 Some(RecoveryStep::Resume) => {}

@@ -5,14 +5,14 @@
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{
-    OperationKind, Claim, Claims, LostSites, LedgerOperation, Permit, Role, Rule, Holder, SiteState as Trust,
+    Claim, Claims, Holder, LedgerOperation, LostSites, OperationKind, Permit, Role, Rule, SiteState as Trust,
 };
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::DisconnectedState;
 use hafen_vm_config::{DEFINITION, DomainId};
 
-use super::{HostRecord, HostState, Replica, RemoteState};
+use super::{HostRecord, HostState, RemoteState, Replica};
 
 /// An order that the ledger has refused, with the hosts and remote nodes in its way.
 pub(crate) type Refused = hafen_ownership::Refusal<Execute, HostId>;
@@ -119,7 +119,8 @@ impl Replica {
         let (at, no_claims) = (site_of(&order), Claims::default());
         let mut sites = if rule.limit.is_some() { self.sites(&order, &no_claims) } else { Vec::new() };
         // A foreign copy must not keep the rightful one from migrating, or from being resumed.
-        let is_new = rule.limit.is_some() && matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote));
+        let is_new = rule.limit.is_some()
+            && matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote));
         let (hosts, foreign) = if is_new { self.foreign_claims(&order.resource) } else { Default::default() };
         for site in sites.iter_mut().filter(|site| site.id != at && hosts.contains(&site.id)) {
             site.claims = &foreign;
@@ -174,7 +175,9 @@ impl Replica {
         let packed = self.cib().resource(&order.resource).and_then(|resource| resource.meta(DEFINITION));
         match packed {
             Some(packed) => DomainId::unpack(packed)?.uuid,
-            None => self.node_entry(site_of(order))?.status.claims.identity(&order.resource).map(str::to_owned),
+            None => {
+                self.node_entry(site_of(order))?.status.claims.identity(&order.resource).map(str::to_owned)
+            }
         }
     }
 

@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::ProofLevel;
+use hafen_operation_name::OperationName;
 use hafen_ownership::Evidence;
 use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult};
 use hafen_protocol::remote::{DisconnectedState, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
-use hafen_operation_name::OperationName;
 
 use super::{HostRecord, HostState, Replica};
 use crate::history;
@@ -103,9 +103,7 @@ impl Replica {
     /// Returns the guest node that runs in a VM or container resource.
     pub(crate) fn guest_in(&self, vm: &str) -> Option<&str> {
         let mut remotes = self.properties().remotes.iter();
-        remotes
-            .find(|(_, remote)| remote.connection.vm.as_deref() == Some(vm))
-            .map(|(name, _)| name.as_str())
+        remotes.find(|(_, remote)| remote.connection.vm.as_deref() == Some(vm)).map(|(name, _)| name.as_str())
     }
 
     /// Returns the name of a remote node, or `None` for a host or an unknown ID.
@@ -146,7 +144,8 @@ impl Replica {
         let began = records()
             .find(|record| record.transition_key == remote.link.session)
             .map(|record| record.call_id);
-        let failure = record.status.resources.get(name).and_then(|history| history::reported_failure(history));
+        let failure =
+            record.status.resources.get(name).and_then(|history| history::reported_failure(history));
         failure.is_some_and(|failure| Some(failure.call_id) > began)
             || remote.status.resources.values().any(|history| history::went_unanswered(history))
     }
@@ -155,15 +154,16 @@ impl Replica {
     /// Without quorum this also applies to the stop of its connection, which is queued behind a hanging call and must not delay
     /// the stops on the hosts.
     pub(crate) fn is_in_vain(&self, order: &Execute, has_quorum: bool) -> bool {
-        let connection =
-            (!has_quorum && order.is_of_connection() && order.task == OperationName::Stop).then_some(&order.resource);
+        let connection = (!has_quorum && order.is_of_connection() && order.task == OperationName::Stop)
+            .then_some(&order.resource);
         order.remote_node.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
     /// Whether an order would stop a connection a second time. Plans without quorum do not wait for that stop, so each would
     /// queue another one. The last would be overdue when quorum returns, and its healthy host would be fenced.
     pub(crate) fn is_under_way(&self, order: &Execute) -> bool {
-        let is_same = |other: &Execute| other.remote_node.is_none() && other.operation_key == order.operation_key;
+        let is_same =
+            |other: &Execute| other.remote_node.is_none() && other.operation_key == order.operation_key;
         order.task == OperationName::Stop
             && order.is_of_connection()
             && self.hosts.get(&order.host).is_some_and(|record| record.status.orders().any(is_same))
@@ -286,10 +286,14 @@ impl Replica {
     pub(crate) fn release_remotes(&mut self, host: HostId) {
         let Some(record) = self.hosts.get_mut(&host) else { return };
         // A pending connection may have succeeded and started something, so the node must not count as empty.
-        for order in
-            record.status.orders().filter(|order| order.is_of_connection() && order.task == OperationName::Start)
+        for order in record
+            .status
+            .orders()
+            .filter(|order| order.is_of_connection() && order.task == OperationName::Start)
         {
-            self.closed.retain(|name, closed| *name != order.resource || matches!(closed, DisconnectedState::Lost(_)));
+            self.closed.retain(|name, closed| {
+                *name != order.resource || matches!(closed, DisconnectedState::Lost(_))
+            });
         }
         let remotes = std::mem::take(&mut record.status.remotes).into_iter();
         self.closed.extend(remotes.map(|(name, last)| (name, DisconnectedState::Lost(Box::new(last)))));
@@ -312,10 +316,12 @@ impl Replica {
         let newest = hellos.values().map(|hello| hello.quorate_ring).max();
         let last = hellos.values().filter(|hello| Some(hello.quorate_ring) == newest);
         let reported: Vec<_> = last.filter_map(|hello| hello.closed.as_ref()).collect();
-        let is_empty =
-            |name: &String| reported.iter().all(|one| matches!(one.get(name), Some(DisconnectedState::Empty { .. })));
+        let is_empty = |name: &String| {
+            reported.iter().all(|one| matches!(one.get(name), Some(DisconnectedState::Empty { .. })))
+        };
         let all = reported.iter().copied().flatten();
-        let kept = all.filter(|(name, closed)| matches!(closed, DisconnectedState::Lost(_)) || is_empty(name));
+        let kept =
+            all.filter(|(name, closed)| matches!(closed, DisconnectedState::Lost(_)) || is_empty(name));
         self.closed = kept.map(|(name, closed)| (name.clone(), closed.clone())).collect();
         // A member may have closed a connection without quorum. No other member then knows what the node was last seen to run.
         // Only the hellos may decide this: `closed` is not in a state copy, so every member must get the same result.

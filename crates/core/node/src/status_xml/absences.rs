@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::views::ResourceKind;
 use hafen_cib::{Cib, Element};
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::{HostStatus, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::PROBED_ABSENT;
-use hafen_operation_name::OperationName;
 
 use super::{operation, write_history};
 use crate::history;
@@ -92,8 +92,10 @@ impl Absences {
                 });
             parts.push((absent, others));
         }
-        let on_remotes =
-            replica.node_entries().filter(|site| site.id != site.host).flat_map(|site| &site.status.resources);
+        let on_remotes = replica
+            .node_entries()
+            .filter(|site| site.id != site.host)
+            .flat_map(|site| &site.status.resources);
         for (id, history) in parts.iter().flat_map(|(_, others)| others).copied().chain(on_remotes) {
             let migrations = history.operations.values().filter_map(|one| one.migration.clone());
             for host in migrations.flat_map(<[String; 2]>::from) {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use hafen_cib::xml::Shape;
 use hafen_cib::{Document, FEATURE_SET, NodeId};
+use hafen_operation_name::OperationName;
 use hafen_protocol::handover::RecoveryStep;
 use hafen_protocol::message::{Execute, OperationRecord, ResourceHistory};
-use hafen_operation_name::OperationName;
 
 use super::ORIGIN;
 use crate::history;

@@ -7,7 +7,7 @@ use hafen_scheduler::LEFT_ALONE;
 use hafen_scheduler::joined::{DOUBTED, MANAGED};
 
 use super::{ORIGIN, operation, write_attributes, write_history};
-use crate::replica::{HostState, Replica, RemoteState};
+use crate::replica::{HostState, RemoteState, Replica};
 
 /// Adds the states of all remote nodes and guest nodes to the status section.
 pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
@@ -18,7 +18,13 @@ pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
         match replica.remote_state(name) {
             RemoteState::Connected(_, record, remote) => {
                 state_attributes[0].1 = "true".to_owned();
-                write_state(cib, name, &state_attributes, &remote.status, *record.state() != HostState::Member);
+                write_state(
+                    cib,
+                    name,
+                    &state_attributes,
+                    &remote.status,
+                    *record.state() != HostState::Member,
+                );
             }
             RemoteState::Empty(proof, wall_ms) => {
                 state_attributes.extend(proof.map(|_| ("node_fenced", (wall_ms / 1000).to_string())));
@@ -46,7 +52,13 @@ pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
 
 /// Writes one node's state, with the additional attributes in `state_attributes`. `left_alone` puts it into maintenance because no daemon
 /// manages it, like a host without a daemon.
-fn write_state(cib: &mut Cib, name: &str, state_attributes: &[(&str, String)], status: &HostStatus, left_alone: bool) {
+fn write_state(
+    cib: &mut Cib,
+    name: &str,
+    state_attributes: &[(&str, String)],
+    status: &HostStatus,
+    left_alone: bool,
+) {
     let section = cib.status_or_new();
     let document = cib.document_mut();
     let state = document.append_new(section, "node_state").with("remote_node", "true").with("id", name);

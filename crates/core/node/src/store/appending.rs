@@ -1,7 +1,9 @@
 //! Appends records to the current log, in batches that share a sync.
 
 use super::format::{Chain, Record, SyncMark, encode_record};
-use super::{LOG_BYTES_MAXIMUM, LOG_RECORDS_MAXIMUM, EffectUpdate, Store, StoredState, WritePosition, log_name};
+use super::{
+    EffectUpdate, LOG_BYTES_MAXIMUM, LOG_RECORDS_MAXIMUM, Store, StoredState, WritePosition, log_name,
+};
 use crate::api::StorageEffect;
 
 impl Store {

@@ -3,7 +3,7 @@
 use hafen_api::{AttributeMode, Edit, Reply, Request};
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
-use hafen_cib::acl::roles::{self, Grantee, AccessRole};
+use hafen_cib::acl::roles::{self, AccessRole, Grantee};
 use hafen_node::api::Input;
 use hafen_protocol::HostId;
 

@@ -112,7 +112,12 @@ fn what_ended_while_its_daemon_was_away_did_not_run_twice_and_nothing_is_stopped
         world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, second));
         let stopped = world.ran.iter().any(|(_, task, resource)| task == "stop" && resource == "vm2");
         let reported = world.status(second).alarms;
-        assert_eq!((stopped, reported.len()), (!ended, usize::from(!ended)), "{reported:?}\n{}", world.story());
+        assert_eq!(
+            (stopped, reported.len()),
+            (!ended, usize::from(!ended)),
+            "{reported:?}\n{}",
+            world.story()
+        );
         assert_eq!(running_on(&world, "vm2").len(), 1, "{}", world.story());
         assert!(reported.iter().all(|alarm| alarm.hosts.len() == 2 && alarm.since < back), "{reported:?}");
     }
@@ -207,7 +212,9 @@ fn hosts_of_the_previous_release_understand_the_messages() {
     // An older release reads only the fields that it knows, and its own messages lack the others.
     let old = r#"{"Operator":{"Replan":{"cause":"alice"}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");
-    let Message::Operator(OperatorRequest::Replan { acknowledged: None, .. }) = &read else { panic!("{read:?}") };
+    let Message::Operator(OperatorRequest::Replan { acknowledged: None, .. }) = &read else {
+        panic!("{read:?}")
+    };
     assert_eq!(serde_json::to_string(&read).expect("text"), old, "no new field is sent without need");
     let old = r#"{"Operator":{"ConfirmOff":{"host":2,"origin":"alice","wall_ms":1}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");

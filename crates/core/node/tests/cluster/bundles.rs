@@ -17,8 +17,7 @@ fn bundle(replicas: u32) -> String {
 }
 
 fn with_replicas(replicas: u32) -> World {
-    let mut world =
-        World::new(3, &VMS.replace("</resources>", &format!("{}</resources>", bundle(replicas))));
+    let mut world = World::new(3, &VMS.replace("</resources>", &format!("{}</resources>", bundle(replicas))));
     world.until("all replicas run", |world| {
         settled(world, 1) && world.agents.on_remotes.len() == replicas as usize
     });

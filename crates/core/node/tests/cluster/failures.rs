@@ -168,8 +168,10 @@ fn standby_empties_the_host() {
 fn fence_takes_the_host_down() {
     let (monitor, start, stop) = (after_a_monitor_fences(), after_a_start("fence"), after_a_stop("fence"));
     for (world, what) in [(monitor, "monitor"), (start, "start"), (stop, "stop")] {
-        let reported = |event: &&hafen_api::Event| event.kind.as_str() == "fence-start" && event.host == "host2";
-        let causes: Vec<&str> = world.events.iter().filter(reported).map(|event| event.cause.as_str()).collect();
+        let reported =
+            |event: &&hafen_api::Event| event.kind.as_str() == "fence-start" && event.host == "host2";
+        let causes: Vec<&str> =
+            world.events.iter().filter(reported).map(|event| event.cause.as_str()).collect();
         assert_eq!(causes, [format!("{what} of r failed on it")], "{}", world.story());
         assert_eq!(running_on(&world, "other").len(), 1, "{what}: {}", world.story());
         let wanted = usize::from(what != "stop");

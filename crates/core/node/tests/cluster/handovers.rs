@@ -31,9 +31,8 @@ fn broken(operation: &str, answers: &[(u32, &str, i32)]) -> World {
         <nvpair id="m2" name="is-managed" value="true"/></meta_attributes><operations>{operation}"#
     );
     let likes = r#"<constraints><rsc_location id="first" rsc="vm1" node="host1" score="100"/></constraints>"#;
-    let cib = VMS
-        .replace(r#"provider="test" type="vm"><operations>"#, &agent)
-        .replace("<constraints/>", likes);
+    let cib =
+        VMS.replace(r#"provider="test" type="vm"><operations>"#, &agent).replace("<constraints/>", likes);
     let mut world = World::new(3, &cib);
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [1]);
     for (host, step, rc) in [(1, "to", 1), (2, "discard", VmCopyState::Absent as i32)].iter().chain(answers) {
@@ -239,8 +238,10 @@ fn a_paused_copy_is_destroyed_where_the_guest_was_started_on_the_target_meanwhil
 
 #[test]
 fn an_outdated_copy_is_not_resumed_when_the_target_dies_before_its_release() {
-    let mut world =
-        broken("", &[(1, "abort", HELD), (2, "inspect", VmCopyState::Running as i32), (1, "release", UNKNOWN)]);
+    let mut world = broken(
+        "",
+        &[(1, "abort", HELD), (2, "inspect", VmCopyState::Running as i32), (1, "release", UNKNOWN)],
+    );
     assert!(done_after(&mut world, 5).starts_with("1 to, 1 abort, 2 inspect, 1 release"));
     world.power_off(HostId(2));
     world.agents.fail(1, "vm1", "migrate_release", LEFT);

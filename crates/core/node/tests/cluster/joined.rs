@@ -19,9 +19,8 @@ pub(crate) fn with(connection: &str) -> World {
         <nvpair id="far-j" name="hafen-remote" value="00"/></instance_attributes></node></nodes>"#;
     let there = r#"</resources><constraints><rsc_location id="there" rsc="vm1" node="far" score="100"/>
         <rsc_location id="not-there" rsc="vm2" node="far" score="-INFINITY"/></constraints>"#;
-    let cib = VMS
-        .replace("<nodes/>", node)
-        .replace("</resources><constraints/>", &format!("{connection}{there}"));
+    let cib =
+        VMS.replace("<nodes/>", node).replace("</resources><constraints/>", &format!("{connection}{there}"));
     let mut world = World::new(3, &cib);
     world.until("vm1 runs there", |world| settled(world, 1) && world.agents.on_remotes.contains("vm1@far"));
     world.ran.clear();

@@ -129,7 +129,10 @@ fn every_host_knows_what_the_others_use() {
     for asked in 1..=3 {
         let report = world.node(asked).report();
         let reported = report.hosts.iter().find(|one| one.id == host).expect("it is configured");
-        assert_eq!((reported.up_seconds, reported.cpu_percent, reported.available_mib), (Some(99), Some(80), Some(1024)));
+        assert_eq!(
+            (reported.up_seconds, reported.cpu_percent, reported.available_mib),
+            (Some(99), Some(80), Some(1024))
+        );
         let vm1 = report.resources.iter().find(|one| one.id == "vm1").expect("it is configured");
         assert_eq!((vm1.cpu_percent, vm1.memory_mib), (Some(150), Some(512)), "by host{asked}");
     }

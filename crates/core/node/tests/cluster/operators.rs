@@ -163,7 +163,11 @@ fn the_last_of_three_goes_on_when_both_others_are_confirmed_off() {
     assert_eq!(command(&mut world).as_deref(), Some("hafen quorum proceed-without host3"), "the next one");
     world.ask(1, proceed_without("host3"));
     world.until("the VMs run", both_run);
-    assert_eq!(world.proceeded.last(), Some(&(1, BTreeSet::from([HostId(2), HostId(3)]))), "both are reported");
+    assert_eq!(
+        world.proceeded.last(),
+        Some(&(1, BTreeSet::from([HostId(2), HostId(3)]))),
+        "both are reported"
+    );
 }
 
 #[test]

@@ -41,7 +41,8 @@ fn what_belongs_to_a_remote_node_is_never_run_on_a_host() {
     assert_eq!(touched, BTreeSet::from(["switch", "vm1", "vm2", "vm3"]), "{}", world.story());
     let warnings = world.status(survivor).warnings;
     for left in ["far", "web", "beside", "shop", "mail", "inner"] {
-        let reported = warnings.iter().filter(|line| line.starts_with(&format!("{left} is left alone"))).count();
+        let reported =
+            warnings.iter().filter(|line| line.starts_with(&format!("{left} is left alone"))).count();
         assert_eq!(reported, 1, "{left}: {warnings:?}");
     }
 }

@@ -30,8 +30,7 @@ fn configuration(hosts: u32, remotes: usize) -> String {
         r#"<rsc_location id="webN-there" rsc="webN" node="farN" score="100" resource-discovery="exclusive"/>"#,
     );
     let all: Vec<String> = (1..=hosts).map(|host| format!("host{host}")).collect();
-    VMS
-        .replace("host1 host2 host3", &all.join(" "))
+    VMS.replace("host1 host2 host3", &all.join(" "))
         .replace("<nodes/>", &format!("<nodes>{nodes}</nodes>"))
         .replace(
             "</resources><constraints/>",

@@ -13,7 +13,7 @@ use hafen_node::api::{Identity, Input, Output, Settings, StorageError};
 use hafen_node::node::{Checkpoint, Node};
 use hafen_node::testing::SimulatedDisk;
 use hafen_protocol::message::{Execute, FenceResult, OperationResult};
-use hafen_protocol::{Delivery, HostId, Incarnation, StateMachine, MemberId, Now, Transmission};
+use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Now, StateMachine, Transmission};
 use hafen_scheduler::schedule;
 
 use crate::scale::timed;

@@ -1,7 +1,8 @@
 //! Each exemption and each kind of evidence, by example.
 
 use hafen_ownership::{
-    OperationKind, Admitted, Claim, Claims, Evidence, LostSites, LedgerOperation, Role, Rule, Holder, SiteState, admit,
+    Admitted, Claim, Claims, Evidence, Holder, LedgerOperation, LostSites, OperationKind, Role, Rule,
+    SiteState, admit,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -108,7 +109,10 @@ fn the_limit_says_how_many_may_have_the_role() {
     let promoted = after(&[Evidence::Promoted]);
     for (limit, expected) in [(Some(1), false), (Some(2), true), (None, true)] {
         let rule = Rule { limit, ..ONCE };
-        assert_eq!(passes(Op("vm", OperationKind::Promote), &rule, &promoted, SiteState::Known, true), expected);
+        assert_eq!(
+            passes(Op("vm", OperationKind::Promote), &rule, &promoted, SiteState::Known, true),
+            expected
+        );
     }
 }
 
@@ -119,13 +123,22 @@ fn a_vm_does_not_pass_under_another_name() {
     claims.observe("renamed", Evidence::Stopped);
     for (uuid, expected) in [("uuid", false), ("another", true)] {
         let rule = Rule { identity: Some(uuid.to_owned()), ..ONCE };
-        assert_eq!(passes(Op("renamed", OperationKind::Start), &rule, &claims, SiteState::Known, true), expected);
+        assert_eq!(
+            passes(Op("renamed", OperationKind::Start), &rule, &claims, SiteState::Known, true),
+            expected
+        );
     }
 }
 
 #[test]
 fn nothing_that_brings_up_a_copy_runs_without_its_claim() {
-    for act in [OperationKind::Start, OperationKind::Promote, OperationKind::Send, OperationKind::Receive, OperationKind::Resume] {
+    for act in [
+        OperationKind::Start,
+        OperationKind::Promote,
+        OperationKind::Send,
+        OperationKind::Receive,
+        OperationKind::Resume,
+    ] {
         assert_eq!(Admitted::without_claim(Op("vm", act)), None);
         assert_eq!(Claims::default().readmit(Op("vm", act)), None);
     }

@@ -75,7 +75,8 @@ impl Cluster<'_> {
     pub(super) fn probe_bundle(&mut self, bundle: ResourceId, node: NodeIndex, probing: &Probing) {
         let alone_on_host = !self.rsc(bundle).unique;
         for at in 0..self.rsc(bundle).replicas.len() {
-            let ReplicaResources { container, ip, connection, inside, node: own, .. } = self.rsc(bundle).replicas[at];
+            let ReplicaResources { container, ip, connection, inside, node: own, .. } =
+                self.rsc(bundle).replicas[at];
             for part in ip.into_iter().chain(inside.filter(|_| own == Some(node))) {
                 self.probe_primitive(part, node, probing);
             }

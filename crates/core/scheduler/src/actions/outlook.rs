@@ -36,7 +36,14 @@ impl Deref for ProtectedFlags {
 
 /// Returns the flags of a new action, which is runnable.
 pub(super) fn begin(optional: bool) -> ProtectedFlags {
-    ProtectedFlags(ActionFlags { pseudo: false, runnable: true, optional, shown: false, migratable: false, reason: None })
+    ProtectedFlags(ActionFlags {
+        pseudo: false,
+        runnable: true,
+        optional,
+        shown: false,
+        migratable: false,
+        reason: None,
+    })
 }
 
 impl Cluster<'_> {

@@ -241,7 +241,8 @@ impl<'a> Cluster<'a> {
         work[node.at()] = Weight { score: self.node(node).score, present: true, ..Weight::default() };
         for &at in self.this_with(instance).iter() {
             let via = Via { colocation: at, factor: scaled(1.0, self.colocations[at].score) };
-            let merge_options = MergeOptions { owner: None, side: Side::Primary, cautious: false, nonnegative: false };
+            let merge_options =
+                MergeOptions { owner: None, side: Side::Primary, cautious: false, nonnegative: false };
             self.ask(self.colocations[at].primary, via, merge_options, &mut work);
         }
         for &at in self.with_this(instance).iter() {
@@ -250,7 +251,8 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             let via = Via { colocation: at, factor: scaled(1.0, colocation.score) };
-            let merge_options = MergeOptions { owner: None, side: Side::Primary, cautious: false, nonnegative: true };
+            let merge_options =
+                MergeOptions { owner: None, side: Side::Primary, cautious: false, nonnegative: true };
             self.ask(colocation.dependent, via, merge_options, &mut work);
         }
         known.insert(instance, work[node.at()].score);

@@ -40,7 +40,13 @@ impl<'a> Cluster<'a> {
     pub(crate) fn add_score(&mut self, resource: ResourceId, node: NodeIndex, amount: i32, cause: Cause) {
         let weight = &mut self.resources[resource.0 as usize].placing.0.allowed[node.at()];
         weight.present = true;
-        self.assignment.0.journal.write(&mut weight.score, Some(resource), node, ScoreChange::Add(amount), cause);
+        self.assignment.0.journal.write(
+            &mut weight.score,
+            Some(resource),
+            node,
+            ScoreChange::Add(amount),
+            cause,
+        );
     }
 
     /// Sets a resource's score on a node, if the node is in its score table.

@@ -6,18 +6,18 @@ mod colocation;
 mod criteria;
 mod group;
 pub(crate) mod lists;
+mod preferences;
 mod primitive;
 mod promote;
 mod remote;
 mod scores;
 mod tickets;
 mod utilization;
-mod preferences;
 
-use crate::ledger::{Cause, ScoreChange, Journal};
+use crate::ledger::{Cause, Journal, ScoreChange};
 use crate::model::{
-    Amounts, Assignment, Cluster, ResourceFacts, NodeIndex, Placement, Placing, ResourceId, Role, Usage, Variant,
-    Weight,
+    Amounts, Assignment, Cluster, NodeIndex, Placement, Placing, ResourceFacts, ResourceId, Role, Usage,
+    Variant, Weight,
 };
 use crate::run::Options;
 use crate::score::INFINITY;
@@ -64,7 +64,11 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the initial assignment state and scores of a new resource.
-    pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &ResourceFacts<'a>) -> PhaseOutput<Placing> {
+    pub(crate) fn first_placing(
+        &mut self,
+        handle: ResourceId,
+        resource: &ResourceFacts<'a>,
+    ) -> PhaseOutput<Placing> {
         let mut allowed = vec![Weight::default(); self.nodes.len()];
         let symmetric = self.properties.symmetric;
         // The connection to a guest node is allowed wherever its VM or container is.

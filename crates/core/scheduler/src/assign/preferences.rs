@@ -88,7 +88,13 @@ impl<'a> Cluster<'a> {
     }
 
     /// Adds the preferences of `source`, and of the resources colocated with it, to the table `work`.
-    pub(crate) fn ask(&mut self, source: ResourceId, via: Via, merge_options: MergeOptions, work: &mut Vec<Weight>) {
+    pub(crate) fn ask(
+        &mut self,
+        source: ResourceId,
+        via: Via,
+        merge_options: MergeOptions,
+        work: &mut Vec<Weight>,
+    ) {
         let mut steps = 0;
         self.ask_at(source, via, merge_options, work, 0, &mut steps);
     }
@@ -112,7 +118,8 @@ impl<'a> Cluster<'a> {
                 self.ask_at(first, via, merge_options, work, depth + 1, steps);
             }
         } else {
-            let saved = merge_options.cautious.then(|| (self.spare_table(work), self.assignment.0.journal.mark()));
+            let saved =
+                merge_options.cautious.then(|| (self.spare_table(work), self.assignment.0.journal.mark()));
             self.add_matching(work, source, via, merge_options);
             if self.any_available(work) {
                 let further = MergeOptions { cautious: true, ..merge_options };
@@ -183,7 +190,13 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn add_matching(&mut self, work: &mut [Weight], source: ResourceId, via: Via, merge_options: MergeOptions) {
+    fn add_matching(
+        &mut self,
+        work: &mut [Weight],
+        source: ResourceId,
+        via: Via,
+        merge_options: MergeOptions,
+    ) {
         let cause = Cause::DependentPreference { colocation: via.colocation, of: source };
         let only_place = via.factor < 0.0 && self.has_one_place(self.colocations[via.colocation].dependent);
         let influence = self.has_influence(via.colocation);
@@ -221,7 +234,13 @@ impl<'a> Cluster<'a> {
                 }
             }
             let change = ScoreChange::Add(change);
-            self.assignment.0.journal.write(&mut weight.score, merge_options.owner, NodeIndex(at), change, cause);
+            self.assignment.0.journal.write(
+                &mut weight.score,
+                merge_options.owner,
+                NodeIndex(at),
+                change,
+                cause,
+            );
         }
     }
 

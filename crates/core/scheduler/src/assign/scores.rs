@@ -104,8 +104,11 @@ impl<'a> Cluster<'a> {
                     self.assignment.0.journal.replay(member, node, Measure::Placement),
                 );
                 if has != replayed {
-                    let text =
-                        format!("{} on {}: {has}, not {replayed}", self.rsc(member).id, self.node(node).uname);
+                    let text = format!(
+                        "{} on {}: {has}, not {replayed}",
+                        self.rsc(member).id,
+                        self.node(node).uname
+                    );
                     self.assignment.0.journal.contradictions.push(text);
                 }
             }

@@ -6,7 +6,7 @@ mod probes;
 mod seen;
 mod select;
 
-pub(crate) use cycles::{break_cycles, prune_unrunnable, migrations_on_cycles};
+pub(crate) use cycles::{break_cycles, migrations_on_cycles, prune_unrunnable};
 pub(crate) use probes::await_own_probes_alone;
 pub(crate) use seen::FlagChanges;
 

@@ -31,7 +31,10 @@ pub(crate) fn await_own_probes_alone(plan: &mut Plan) {
 
 /// Returns, by action ID, the probes that each action inherits from a group's or clone's stop pseudo-action before it. The
 /// members must wait for these themselves, because only they have a host.
-fn probes_behind_pseudo_stops(actions: &[Action], probes: &BTreeMap<u32, Arc<NodeRef>>) -> BTreeMap<u32, BTreeSet<u32>> {
+fn probes_behind_pseudo_stops(
+    actions: &[Action],
+    probes: &BTreeMap<u32, Arc<NodeRef>>,
+) -> BTreeMap<u32, BTreeSet<u32>> {
     let is_pseudo_stop = |action: &Action| is_stop(action) && action.node.is_none();
     let pseudo_stops: BTreeSet<u32> =
         actions.iter().filter(|action| is_pseudo_stop(action)).map(|action| action.id).collect();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::xml::Element;
 
 use super::nvpairs::Values;
-use crate::model::{ResourceFacts, Recovery, Requires, Role, Variant};
+use crate::model::{Recovery, Requires, ResourceFacts, Role, Variant};
 use crate::score;
 
 /// Returns a stopped, managed resource with default settings.

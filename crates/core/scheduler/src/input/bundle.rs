@@ -8,7 +8,9 @@ use hafen_cib::xml::Element;
 use super::blank::blank;
 use super::nvpairs::Values;
 use super::remote::{implied, implied_connection};
-use crate::model::{CloneOptions, Cluster, ResourceFacts, ConfiguredOperation, ReplicaResources, ResourceId, Role, Variant};
+use crate::model::{
+    CloneOptions, Cluster, ConfiguredOperation, ReplicaResources, ResourceFacts, ResourceId, Role, Variant,
+};
 use crate::score::{self, INFINITY};
 pub(crate) use parameters::Layout;
 pub use parameters::{REMOTE_DAEMON, REMOTE_KEY};
@@ -147,7 +149,14 @@ impl<'a> Cluster<'a> {
             self.close_remote_nodes(connection);
             connection
         });
-        self.rsc_mut(bundle).replicas.push(ReplicaResources { container, ip, connection, inside, node, address });
+        self.rsc_mut(bundle).replicas.push(ReplicaResources {
+            container,
+            ip,
+            connection,
+            inside,
+            node,
+            address,
+        });
     }
 
     fn add_part(&mut self, bundle: ResourceId, number: u32, mut part: ResourceFacts<'a>) -> ResourceId {

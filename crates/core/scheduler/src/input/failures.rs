@@ -7,7 +7,7 @@ use super::record::{Record, rc, status};
 use super::status::base_name;
 use crate::actions::operation_key;
 use crate::ledger::Cause;
-use crate::model::{Cluster, NodeFacts, NodeIndex, ConfiguredOperation, ResourceId, Variant};
+use crate::model::{Cluster, ConfiguredOperation, NodeFacts, NodeIndex, ResourceId, Variant};
 use crate::order::relation::FIRST_IMPLIES_THEN;
 use crate::score;
 

@@ -129,7 +129,8 @@ impl<'a> Cluster<'a> {
         }
         for top in self.top.clone() {
             let instances = self.rsc(top).clone.as_ref().map_or(1, |options| options.max);
-            let preference = self.family(top).into_iter().find_map(|part| self.preferred_remote_node(part, instances));
+            let preference =
+                self.family(top).into_iter().find_map(|part| self.preferred_remote_node(part, instances));
             if let Some(node) = preference {
                 self.leave_alone(top, LeftAlone::WantedOn(self.node(node).uname.clone()));
             }

@@ -2,7 +2,7 @@
 
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
-use crate::model::{Cluster, ResourceFacts, Recovery, Requires, Variant};
+use crate::model::{Cluster, Recovery, Requires, ResourceFacts, Variant};
 use crate::score;
 
 impl<'a> Cluster<'a> {

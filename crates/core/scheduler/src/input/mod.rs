@@ -32,7 +32,7 @@ use crate::actions::{self, Catalogue};
 use crate::assign;
 use crate::build::FlagChanges;
 use crate::date::Seconds;
-use crate::model::{Cluster, ResourceFacts, Input, NodeFacts, NodeIndex, Requires, ResourceId};
+use crate::model::{Cluster, Input, NodeFacts, NodeIndex, Requires, ResourceFacts, ResourceId};
 use crate::order::Relations;
 use crate::run::Options;
 use left_alone::RemoteHistory;

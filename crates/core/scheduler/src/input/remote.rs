@@ -12,7 +12,8 @@ use super::status::records;
 use crate::bundles::is_node_of;
 use crate::joined::{DOUBTED, MANAGED};
 use crate::model::{
-    Cluster, ResourceFacts, NodeFacts, NodeIndex, ConfiguredOperation, Remote, ResourceId, Role, Task, Variant,
+    Cluster, ConfiguredOperation, NodeFacts, NodeIndex, Remote, ResourceFacts, ResourceId, Role, Task,
+    Variant,
 };
 use crate::score;
 
@@ -21,8 +22,11 @@ const FAILURE_TIMEOUT_SECONDS: i64 = 60;
 
 /// Whether a primitive or an `lrm_resource` uses the agent `ocf:pacemaker:remote`.
 pub(crate) fn is_connection(element: Element<'_>, template: Option<Element<'_>>) -> bool {
-    let declared = |name| element.attribute(name).or_else(|| template.and_then(|known| known.attribute(name)));
-    declared("type") == Some("remote") && declared("provider") == Some("pacemaker") && declared("class") == Some("ocf")
+    let declared =
+        |name| element.attribute(name).or_else(|| template.and_then(|known| known.attribute(name)));
+    declared("type") == Some("remote")
+        && declared("provider") == Some("pacemaker")
+        && declared("class") == Some("ocf")
 }
 
 /// Creates an OCF primitive that has no XML of its own. `element` is the element that implies it.

@@ -9,7 +9,9 @@ use super::blank::blank;
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
 use crate::actions;
-use crate::model::{CloneOptions, Cluster, ResourceFacts, ConfiguredOperation, Resource, ResourceId, Role, Variant};
+use crate::model::{
+    CloneOptions, Cluster, ConfiguredOperation, Resource, ResourceFacts, ResourceId, Role, Variant,
+};
 use crate::score;
 
 /// Limit of instances per clone. Further ones are not created.

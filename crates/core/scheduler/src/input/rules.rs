@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::xml::Element;
 
-use crate::date::{self, Fields, Seconds, CalendarSpan};
+use crate::date::{self, CalendarSpan, Fields, Seconds};
 use crate::score;
 
 /// Limit of nesting. Deeper rules never match.

@@ -158,7 +158,9 @@ impl Cluster<'_> {
             return;
         }
         for then in (0..u32::try_from(self.actions.len()).unwrap_or(u32::MAX)).map(ActionId) {
-            let Some(guest) = self.act(then).resource.and_then(|guest_resource| self.guest_in(guest_resource)) else {
+            let Some(guest) =
+                self.act(then).resource.and_then(|guest_resource| self.guest_in(guest_resource))
+            else {
                 continue;
             };
             for at in 0..self.before(then).len() {

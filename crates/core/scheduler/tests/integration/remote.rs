@@ -151,7 +151,11 @@ fn each_object_that_is_left_alone_is_reported() {
         let lines = left_alone(&case(name), NOW);
         let reported: Vec<&str> =
             lines.iter().filter_map(|line| line.split_once(" is left alone")).map(|two| two.0).collect();
-        assert_eq!(reported.into_iter().collect::<BTreeSet<_>>(), ids.into_iter().collect(), "{name}: {lines:?}");
+        assert_eq!(
+            reported.into_iter().collect::<BTreeSet<_>>(),
+            ids.into_iter().collect(),
+            "{name}: {lines:?}"
+        );
     }
     assert_eq!(left_alone(&case("clone-everywhere"), NOW), Vec::<String>::new());
 }
@@ -241,7 +245,10 @@ fn an_explanation_names_the_remote_node_and_no_way_to_a_second_start() {
         for host in [None, Some("berlin")] {
             let reported = explain(&case(name), NOW, resource, host).expect("an answer");
             assert_eq!(reported.parts[0].headline, text, "{name}");
-            assert!(reported.parts[0].because.is_empty() && reported.counterfactuals.is_empty(), "{reported:?}");
+            assert!(
+                reported.parts[0].because.is_empty() && reported.counterfactuals.is_empty(),
+                "{reported:?}"
+            );
             assert!(reported.complete);
         }
     }

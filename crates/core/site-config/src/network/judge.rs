@@ -6,7 +6,7 @@ use super::Change;
 use crate::facts::{InterfaceState, NetworkService};
 use crate::finding::listed;
 use crate::plan::needs_package;
-use crate::{SiteFindings, Interface, InterfaceKind, Work};
+use crate::{Interface, InterfaceKind, SiteFindings, Work};
 
 const IPV6_MTU_MINIMUM: u32 = 1280;
 

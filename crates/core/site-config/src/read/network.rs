@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use super::NamedSection;
 use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
-use crate::table::{Lines, Section, unknown_name_hint, is_word};
-use crate::{Cidr, SiteFindings, Interface, Interfaces, InterfaceKind, Site};
+use crate::table::{Lines, Section, is_word, unknown_name_hint};
+use crate::{Cidr, Interface, InterfaceKind, Interfaces, Site, SiteFindings};
 
 const COMMON: [&str; 8] =
     ["address", "gateway", "mtu", "migration", "hosts", "ifupdown", "network", "netdev"];
@@ -108,7 +108,11 @@ fn interface(section: &mut Section<'_>, named: &NamedSection<'_>, number: u64) -
             section.needs("ports", r#"["eth0", "eth1"]"#);
             let mode = section.text("mode").unwrap_or_else(|| "active-backup".to_owned());
             if bond_mode(&mode).is_none() {
-                section.wrong("mode", format!("a bond has no mode '{mode}'"), unknown_name_hint(&mode, &BOND_MODES));
+                section.wrong(
+                    "mode",
+                    format!("a bond has no mode '{mode}'"),
+                    unknown_name_hint(&mode, &BOND_MODES),
+                );
             }
             one.kind = InterfaceKind::Bond(bond_mode(&mode).unwrap_or_default().to_owned());
             &["ports", "mode"]
@@ -270,7 +274,8 @@ fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut SiteFinding
                 );
             }
             match (&one.kind, &all[port].kind) {
-                (_, InterfaceKind::Card) | (InterfaceKind::Bridge { .. }, InterfaceKind::Bond(_) | InterfaceKind::Vlan(_)) => {}
+                (_, InterfaceKind::Card)
+                | (InterfaceKind::Bridge { .. }, InterfaceKind::Bond(_) | InterfaceKind::Vlan(_)) => {}
                 (_, kind) => wrong(
                     "ports",
                     format!("the {} {port} cannot be a port of {name}", kind.word()),

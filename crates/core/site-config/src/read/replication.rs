@@ -7,7 +7,7 @@ use super::network::numbered;
 use super::storage::path;
 use crate::drbd::{FIRST_VOLUME_MINOR, Mirror};
 use crate::table::{Section, is_word};
-use crate::{SiteFindings, ServedLun, Site};
+use crate::{ServedLun, Site, SiteFindings};
 
 /// The keys of a mirror.
 pub(super) const KEYS: [&str; 2] = ["replication", "sync_rate"];

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{NamedSection, replication};
-use crate::table::{Lines, Section, unknown_name_hint, is_word};
-use crate::{SiteFindings, Iscsi, Lun, Pool, PoolKind, Site};
+use crate::table::{Lines, Section, is_word, unknown_name_hint};
+use crate::{Iscsi, Lun, Pool, PoolKind, Site, SiteFindings};
 
 /// The options of a `device` section of multipath.conf, except for `no_path_retry`, which Hafen sets.
 const DEVICE_OPTIONS: [&str; 21] = [
@@ -62,7 +62,8 @@ pub(super) fn read(
                             .map(|(host, disk)| format!("{disk} of {host}")),
                     );
                     claims.extend(lun.wwid.iter().map(|wwid| format!("the WWID {wwid}")));
-                    claims.extend(lun.san_address.iter().map(|(san, number)| format!("LUN {number} of {san}")));
+                    claims
+                        .extend(lun.san_address.iter().map(|(san, number)| format!("LUN {number} of {san}")));
                     site.luns.insert(name, lun);
                 }
                 _ => {

@@ -8,7 +8,7 @@ mod storage;
 
 use hafen_cib::Cib;
 use hafen_site_config::facts::{InterfaceState, NetworkService, PACKAGES, UNITS};
-use hafen_site_config::{SiteFacts, InterfaceKind, Plan, Site, WorkStep, Work, ifupdown, networkd};
+use hafen_site_config::{InterfaceKind, Plan, Site, SiteFacts, Work, WorkStep, ifupdown, networkd};
 
 const HOSTS: &str = "[hosts]\nhost1 = 11\nhost2 = 12\n";
 
@@ -27,7 +27,9 @@ fn site(sections: &str) -> Site {
 
 /// Simulates a boot: gives a host the interfaces that its files configure.
 fn boot(facts: &mut SiteFacts) {
-    let card = |number| (format!("eth{number}"), InterfaceState { mtu: 1500, has_carrier: true, ..InterfaceState::default() });
+    let card = |number| {
+        (format!("eth{number}"), InterfaceState { mtu: 1500, has_carrier: true, ..InterfaceState::default() })
+    };
     facts.links = (0..4).map(card).collect();
     let found = if facts.manager == NetworkService::Networkd {
         networkd::read(facts, &facts.files)

@@ -181,7 +181,8 @@ fn a_bond_that_would_fail_later_is_found_now() {
     let lazy = hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, text)]);
     has(check(&site, &lazy, &cib()), "host2, host1: bond0 does not come up at boot");
     assert_eq!(plan(&site, &lazy).works[0].2.restarts, [""; 0], "nothing is interrupted for that");
-    let mut blind = hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, &text.replace(" bond-miimon 100\n", ""))]);
+    let mut blind =
+        hosts(NetworkService::Ifupdown, &[(ifupdown::MAIN, &text.replace(" bond-miimon 100\n", ""))]);
     has(check(&site, &blind, &cib()), "bond0 does not notice a pulled cable");
     apply(&plan(&site, &blind), &mut blind);
     assert_eq!(check(&site, &blind, &cib()).0, []);

@@ -1,7 +1,7 @@
 //! Tests with output recorded from Debian 12's tools, on the hosts of the scenarios `site-storage` and `site-network`.
 
 use hafen_site_config::facts::{NetworkService, links, node};
-use hafen_site_config::{SiteFacts, Site};
+use hafen_site_config::{Site, SiteFacts};
 
 use crate::{hosts, plan};
 

@@ -1,8 +1,8 @@
 //! A SAN of two hosts, and pools with DRBD and OCFS2.
 
 use hafen_analysis::preview;
-use hafen_scheduler::simulation::carried_out;
 use hafen_scheduler::resource_statuses;
+use hafen_scheduler::simulation::carried_out;
 use hafen_site_config::drbd::{self, DrbdState};
 use hafen_site_config::facts::{Content, Disk};
 use hafen_site_config::{Stage, pools, san, troubles};
@@ -65,9 +65,10 @@ fn the_first_sync_begins_only_where_neither_copy_has_ever_had_data() {
     let mut begins = |is_new, connection: &str, peer_disk: &str| {
         for facts in &mut hosts {
             let (disk, connection, peer_disk) = ("Inconsistent".into(), connection.into(), peer_disk.into());
-            facts
-                .replicas
-                .insert("vms".into(), DrbdState { is_new, disk, connection, peer_disk, ..DrbdState::default() });
+            facts.replicas.insert(
+                "vms".into(),
+                DrbdState { is_new, disk, connection, peer_disk, ..DrbdState::default() },
+            );
         }
         steps(&plan(&site, &hosts), Stage::Sync)
     };
@@ -266,7 +267,10 @@ fn the_state_of_a_copy_is_reported_with_its_fix() {
     has(messages(|one| one.rate_kib = 1024), "vms is being synchronized, and has one good copy until then: ");
     has(messages(|_| ()), "of 127 MiB done at 1.0 MiB/s, about");
     assert_eq!(messages(|one| (one.disk, one.replication) = ("UpToDate".into(), "Established".into())), "");
-    has(messages(|one| one.connection = "Connecting".into()), "vms does not reach host1, and is not replicated");
+    has(
+        messages(|one| one.connection = "Connecting".into()),
+        "vms does not reach host1, and is not replicated",
+    );
     has(messages(|one| one.disk = "Consistent".into()), "`hafen storage resolve vms --keep host2`");
     has(messages(|one| one.disk = "Diskless".into()), "the disk under vms has failed");
     has(messages(|one| one.connection = "StandAlone".into()), "the disk under vms is not attached");

@@ -108,7 +108,8 @@ fn what_is_wrong_with_a_san_is_named() {
 fn a_lun_is_overwritten_only_by_its_name() {
     let mut hosts = logged_in(&Content::Other("data (ext4)".into()));
     has(plan(&site(SAN), &hosts).findings, "line 16, host1, host2: the LUN vms holds data (ext4)");
-    let erasing = |hosts: &[SiteFacts]| hafen_site_config::plan(&site(SAN), hosts, &cib(), &["vms".to_owned()]);
+    let erasing =
+        |hosts: &[SiteFacts]| hafen_site_config::plan(&site(SAN), hosts, &cib(), &["vms".to_owned()]);
     assert!(!erasing(&hosts).findings.has_errors());
     assert_eq!(commands(&erasing(&hosts).groups[0].work.steps)[0], "wipefs --all /dev/mapper/vms");
     hosts[1].disks.values_mut().for_each(|disk| disk.is_open = true);

@@ -113,8 +113,9 @@ fn a_copy_has_nothing_in_common_with_its_original() {
         ..DefinitionSpec::default()
     };
     for hypervisor in [Hypervisor::Kvm, Hypervisor::Xl] {
-        let old =
-            recipe.definition(hypervisor, true, &[("/old".into(), "raw".into())], IdentitySeed(1)).expect("made");
+        let old = recipe
+            .definition(hypervisor, true, &[("/old".into(), "raw".into())], IdentitySeed(1))
+            .expect("made");
         assert_eq!((old.sizes, Some(&old.disks[1].source)), (recipe.sizes, recipe.iso.as_ref()));
         let copy = |files: &[_]| old.cloned("new", files, IdentitySeed(1 << 20)).expect("copied");
         assert_eq!(copy(&[]).clash(&old, |_, _| false).as_deref(), Some("the disk /old"));
@@ -140,8 +141,8 @@ fn disks_that_xl_attaches_or_detaches_are_followed_and_edits_are_kept() {
     let running =
         |names: &str| Vec::from_iter(names.chars().map(|name| format!("vdev=xvd{name},target=/{name}")));
     // An edit has removed c and added d.
-    let edited =
-        VmDefinition::parse("name='a'\ndisk=['phy:/a,xvda,w', 'phy:/b,xvdb,w', 'phy:/d,xvdd,w']").expect("read");
+    let edited = VmDefinition::parse("name='a'\ndisk=['phy:/a,xvda,w', 'phy:/b,xvdb,w', 'phy:/d,xvdd,w']")
+        .expect("read");
     let follow = |names| {
         edited
             .following_xl(&running(names), &crate::Hardware::of_xl(&running("abc")))

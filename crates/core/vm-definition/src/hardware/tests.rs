@@ -55,8 +55,11 @@ fn a_changed_disk_is_followed_and_edits_for_the_next_start_stay() {
 
 #[test]
 fn plugged_and_unplugged_disks_are_followed() {
-    let plugged =
-        follow(&domain(1, OLD, None), &domain(1, &format!("{OLD}{SECOND}"), Some(&started())), ChangeScope::Disks);
+    let plugged = follow(
+        &domain(1, OLD, None),
+        &domain(1, &format!("{OLD}{SECOND}"), Some(&started())),
+        ChangeScope::Disks,
+    );
     assert!(plugged.definition.disks.len() == 2 && !plugged.definition.text.contains("alias"));
     let unplugged = follow(&plugged.definition, &domain(1, OLD, Some(&plugged.baseline)), ChangeScope::Disks);
     assert_eq!(disks(&unplugged.definition), ["vda /old raw"]);
@@ -88,9 +91,12 @@ fn a_block_job_is_recorded_until_it_is_seen_to_end() {
         assert_eq!((disks(&settled), settled.disk_log), (vec![disk.to_owned()], DiskLog::default()));
     }
 
-    let switched =
-        follow(&stored, &domain(1, &OLD.replace("/old", "/new"), Some(&copying.baseline)), ChangeScope::Disks)
-            .definition;
+    let switched = follow(
+        &stored,
+        &domain(1, &OLD.replace("/old", "/new"), Some(&copying.baseline)),
+        ChangeScope::Disks,
+    )
+    .definition;
     assert_eq!((disks(&switched), switched.disk_log.jobs.len()), (vec!["vda /new raw".to_owned()], 0));
     assert_eq!(Vec::from_iter(switched.disk_log.retired()), [("/old", 7)]);
 }

@@ -78,7 +78,8 @@ fn the_dummies_live_a_whole_life() {
 #[test]
 fn a_wrong_parameter_is_reported_with_its_reason() {
     let agents = Agents::default();
-    if !installed(&agents, &["ocf:heartbeat:IPaddr2"]) || !inside("a_wrong_parameter_is_reported_with_its_reason")
+    if !installed(&agents, &["ocf:heartbeat:IPaddr2"])
+        || !inside("a_wrong_parameter_is_reported_with_its_reason")
     {
         return;
     }

@@ -78,8 +78,11 @@ mod tests {
         assert_eq!(header("[a] b: c"), "[a] b: c");
         assert_eq!(header("ü\r\nBcc: x"), "=?UTF-8?Q?=C3=BC=0D=0ABcc=3A=20x?=");
         assert_eq!(quoted_printable("a=ü \nb"), "a=3D=C3=BC\nb\n");
-        let mail =
-            compose(&AlertMessage::test(&"港".repeat(99), "host1", 0, "t"), "a@example.org", &["root".into()]);
+        let mail = compose(
+            &AlertMessage::test(&"港".repeat(99), "host1", 0, "t"),
+            "a@example.org",
+            &["root".into()],
+        );
         assert!(mail.is_ascii() && mail.lines().all(|line| line.len() <= 76), "{mail}");
         assert!(mail.contains("\nDate: Thu, 01 Jan 1970 00:00:00 +0000\n"), "{mail}");
     }

@@ -54,7 +54,8 @@ mod tests {
     use super::*;
 
     fn sent_to(url: &str) -> Value {
-        let message = AlertMessage { body: "é".repeat(3000), ..AlertMessage::test("site", "host1", 0, "chat") };
+        let message =
+            AlertMessage { body: "é".repeat(3000), ..AlertMessage::test("site", "host1", 0, "chat") };
         for_webhook(&Webhook { url: url.to_owned(), headers: Vec::new(), ca_file: None }, &message)
     }
 

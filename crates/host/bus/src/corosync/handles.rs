@@ -192,7 +192,9 @@ impl Handles {
     fn later(&self, result: Result<(), CsError>, what: &'static str) -> Result<SendResult, CorosyncError> {
         match result {
             Ok(()) => Ok(SendResult::Done),
-            Err(CsError::CsErrTryAgain | CsError::CsErrBusy | CsError::CsErrQueueFull) => Ok(SendResult::Later),
+            Err(CsError::CsErrTryAgain | CsError::CsErrBusy | CsError::CsErrQueueFull) => {
+                Ok(SendResult::Later)
+            }
             Err(error) => Err(self.loss(what, error)),
         }
     }

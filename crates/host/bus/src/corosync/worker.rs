@@ -257,7 +257,11 @@ impl Thread {
     }
 
     /// Handles all pending events, timers and packets.
-    fn turn(&mut self, handles: &mut Handles, duties: &mut PendingWork) -> Result<Option<DisconnectReason>, CorosyncError> {
+    fn turn(
+        &mut self,
+        handles: &mut Handles,
+        duties: &mut PendingWork,
+    ) -> Result<Option<DisconnectReason>, CorosyncError> {
         self.pulse.beat();
         self.heed_reset();
         let (events, more) = handles.dispatch(self.outbox_bytes < OUTBOX_BYTES_MAXIMUM)?;
@@ -315,7 +319,11 @@ impl Thread {
     }
 
     /// Leaves the group if the daemon has asked for it. Pending data is sent first, for up to [`LEAVE_TIMEOUT`].
-    fn leave(&mut self, handles: &Handles, duties: &mut PendingWork) -> Result<Option<DisconnectReason>, CorosyncError> {
+    fn leave(
+        &mut self,
+        handles: &Handles,
+        duties: &mut PendingWork,
+    ) -> Result<Option<DisconnectReason>, CorosyncError> {
         let Some(since) = self.leaving else { return Ok(None) };
         let waits = !self.packets.is_empty() || self.group.holds_data();
         if waits && since.elapsed() < LEAVE_TIMEOUT {

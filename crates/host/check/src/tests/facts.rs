@@ -37,5 +37,9 @@ pub(super) fn facts(name: &str, id: u8) -> HostFacts {
 }
 
 pub(super) fn silent_host3() -> HostResponse {
-    HostResponse::Silent { code: Code::NoResponse, what: "host3 does not answer".into(), hint: "Start it".into() }
+    HostResponse::Silent {
+        code: Code::NoResponse,
+        what: "host3 does not answer".into(),
+        hint: "Start it".into(),
+    }
 }

@@ -52,10 +52,14 @@ impl Quotas {
         };
         let own = taken.users.get(&user).map_or(0, |share| share.connections);
         if own >= CONNECTIONS_PER_USER_MAXIMUM {
-            return Err(busy(format!("you have {own} connections to the daemon, which is the limit per user")));
+            return Err(busy(format!(
+                "you have {own} connections to the daemon, which is the limit per user"
+            )));
         }
         if all >= CONNECTIONS_MAXIMUM - CONNECTIONS_FOR_ROOT {
-            return Err(busy(format!("the daemon has {all} connections, and the rest are reserved for root")));
+            return Err(busy(format!(
+                "the daemon has {all} connections, and the rest are reserved for root"
+            )));
         }
         taken.connections += 1;
         taken.users.entry(user).or_default().connections += 1;

@@ -5,10 +5,10 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use hafen_alerts::{Input, LEDGER_ATTRIBUTE, AlertMessage, Notifier, Output, Saved, LedgerScope, deliver};
+use hafen_alerts::{AlertMessage, Input, LEDGER_ATTRIBUTE, LedgerScope, Notifier, Output, Saved, deliver};
 use hafen_api::{AttributeMode, Event, EventKind, Request};
 use hafen_client::Client;
-use hafen_operations::alert_targets::{ConfiguredTarget, Target, AlertTransport};
+use hafen_operations::alert_targets::{AlertTransport, ConfiguredTarget, Target};
 use hafen_operations::{Cluster, ClusterSnapshot};
 use hafen_peer_service::alerts::deliver_from;
 use hafen_sys::Fsync;

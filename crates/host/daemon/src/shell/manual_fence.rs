@@ -52,7 +52,9 @@ impl Shell {
         }
         let host = confirmed_host(&body).map(str::to_owned);
         let confirmation = ManualFenceConfirmation { user, body };
-        if confirmation.lowers_quorum() && self.membership_watch.offers_due().is_some_and(|due| Instant::now() < due) {
+        if confirmation.lowers_quorum()
+            && self.membership_watch.offers_due().is_some_and(|due| Instant::now() < due)
+        {
             // The daemon has just started, and a newer host list may still arrive.
             return self.deferred.push((request, confirmation));
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use hafen_sys::WatchdogDevice;
 
-use super::{DisarmOutcome, Watchdog, TimeoutSpec};
+use super::{DisarmOutcome, TimeoutSpec, Watchdog};
 
 /// If a driver rejects the requested timeout, longer ones are tried one by one, up to this many seconds above it.
 const TRIED_ABOVE_S: u64 = 30;

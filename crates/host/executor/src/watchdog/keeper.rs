@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use super::{DisarmOutcome, WatchdogOutcome, WatchdogCommand, Watchdog};
+use super::{DisarmOutcome, Watchdog, WatchdogCommand, WatchdogOutcome};
 
 /// Timeout for arming and disarming. Starts wait for them.
 const ARM_TIMEOUT: Duration = Duration::from_secs(3);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use hafen_sys::{Fsync, write_atomic};
 use serde::{Deserialize, Serialize};
 
-use super::{WatchdogConfig, TimeoutSpec};
+use super::{TimeoutSpec, WatchdogConfig};
 
 #[derive(Debug, Serialize, Deserialize)]
 struct StateFile {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DisarmOutcome, Watchdog, TimeoutSpec};
+use super::{DisarmOutcome, TimeoutSpec, Watchdog};
 
 /// Timeout for reading from and writing to the socket.
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);

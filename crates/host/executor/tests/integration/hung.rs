@@ -24,8 +24,11 @@ async fn daemon_process() {
             Err(_) => tokio::time::sleep(Duration::from_millis(10)).await,
         }
     };
-    let report =
-        ExecutorRequest::Report { allow_watchdog: false, watchdog_timeout_ms: Some(0), watchdog_limit_ms: None };
+    let report = ExecutorRequest::Report {
+        allow_watchdog: false,
+        watchdog_timeout_ms: Some(0),
+        watchdog_limit_ms: None,
+    };
     for _ in 0..30 {
         sender.send(&report).await.expect("the executor listens");
         if std::env::var_os(LIVES_VARIABLE).is_none() {

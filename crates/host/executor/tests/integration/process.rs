@@ -6,7 +6,9 @@ use std::io::Write;
 
 use crate::common::{Host, short, until};
 use hafen_executor::client::ClientError;
-use hafen_executor::wire::{ExecutorEvent, FenceOperation, KnownOperation, PROTOCOL_VERSION, ExecutorRequest};
+use hafen_executor::wire::{
+    ExecutorEvent, ExecutorRequest, FenceOperation, KnownOperation, PROTOCOL_VERSION,
+};
 use hafen_sys::{Signal, process_status};
 use std::collections::BTreeMap;
 
@@ -57,13 +59,16 @@ async fn a_daemon_that_comes_back_gets_what_it_missed() {
     host.behaviour("monitor", "rc=7");
     let mut daemon = host.connect().await;
     let mut reported = Vec::new();
-    while !reported.contains(&"vm1 monitor 7 0".to_owned()) || !reported.contains(&"vm2 start 0 0".to_owned()) {
+    while !reported.contains(&"vm1 monitor 7 0".to_owned()) || !reported.contains(&"vm2 start 0 0".to_owned())
+    {
         let result = daemon.result().await;
         reported.push(short(&result));
         daemon.acknowledge(result.sequence).await;
     }
     daemon.send(ExecutorRequest::List).await;
-    let ExecutorEvent::Snapshot { operations, last: true } = daemon.event().await else { panic!("no snapshot") };
+    let ExecutorEvent::Snapshot { operations, last: true } = daemon.event().await else {
+        panic!("no snapshot")
+    };
     let recurs = |known: &KnownOperation| {
         matches!(known,
         KnownOperation::Recurring { operation, .. } | KnownOperation::Running { operation, .. } if operation.resource == "vm1")
@@ -301,7 +306,9 @@ async fn on_sigterm_it_awaits_its_agents_and_reaps_orphans() {
     loop {
         daemon.execute("vm2", "monitor", 0).await;
         match daemon.event().await {
-            ExecutorEvent::Refused { reason, .. } => break assert!(reason.contains("about to end"), "{reason}"),
+            ExecutorEvent::Refused { reason, .. } => {
+                break assert!(reason.contains("about to end"), "{reason}");
+            }
             other => assert!(matches!(other, ExecutorEvent::Result(_)), "{other:?}"),
         }
     }

@@ -187,7 +187,9 @@ async fn one_that_resets_too_late_is_fed_and_nothing_starts_until_the_others_wai
         watchdog_limit_ms: Some(limit_ms),
     };
     daemon.send(report(9_000)).await;
-    let ExecutorEvent::Starts { refused: Some(reason) } = daemon.event().await else { panic!("nothing is refused") };
+    let ExecutorEvent::Starts { refused: Some(reason) } = daemon.event().await else {
+        panic!("nothing is refused")
+    };
     assert!(reason.contains("only 30 s"), "{reason}");
     daemon.execute("r", "start", 0).await;
     assert_eq!(daemon.result().await.end.exit_reason, Some(reason));

@@ -8,7 +8,9 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Document;
-use hafen_vm_definition::{BASELINE_NAMESPACE, Disk, UpdatedDefinition, VmDefinition as Definition, Hardware, ChangeScope};
+use hafen_vm_definition::{
+    BASELINE_NAMESPACE, ChangeScope, Disk, Hardware, UpdatedDefinition, VmDefinition as Definition,
+};
 
 use super::client::{Client, Domain, XML_LIVE, XML_SECURE};
 use super::identity::{DomainIdentity, STATE_DIR};

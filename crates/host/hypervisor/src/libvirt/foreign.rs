@@ -8,7 +8,7 @@ use hafen_vm_config::{DomainId, PauseReason};
 
 use super::client::Client;
 use super::identity::{DomainIdentity, Uuid};
-use super::state::{MigrationMark, DomainState};
+use super::state::{DomainState, MigrationMark};
 use super::{LibvirtDriver, qemu};
 
 pub fn domain_id(name: String, uuid: Option<Uuid>) -> DomainId {

@@ -10,7 +10,7 @@ use hafen_sys::{Deadline, PidFd, Signal};
 
 use super::client::NAMESPACE;
 use super::identity::{DomainIdentity, Uuid};
-use super::state::{MigrationMark, DomainState};
+use super::state::{DomainState, MigrationMark};
 use crate::qmp::Qmp;
 
 pub(crate) const STATUS_DIR: &str = "/run/libvirt/qemu";
@@ -135,8 +135,9 @@ pub fn probe(identity: &DomainIdentity) -> io::Result<(DomainState, Option<Migra
     if processes(identity)?.is_empty() {
         return Ok((DomainState::Off, None));
     }
-    Ok(Status::of(identity)
-        .map_or((DomainState::Running, None), |status| (DomainState::recorded(status.0.root()), status.mark())))
+    Ok(Status::of(identity).map_or((DomainState::Running, None), |status| {
+        (DomainState::recorded(status.0.root()), status.mark())
+    }))
 }
 
 /// Presses the power button, and returns whether the guest has shut down. Returns `None` if QEMU's monitor cannot be reached: it

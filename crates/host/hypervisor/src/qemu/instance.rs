@@ -280,7 +280,9 @@ impl Instance {
         match (answer, last) {
             (Some(answer), _) => answer,
             (None, Some((process, error))) => Ok(InstanceStatus::Unreachable(process, error)),
-            (None, None) => Err(AgentError::generic(format!("{}: no time left to check its state", self.name))),
+            (None, None) => {
+                Err(AgentError::generic(format!("{}: no time left to check its state", self.name)))
+            }
         }
     }
 

@@ -19,7 +19,8 @@ pub fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy, Option<Pause
     if is_no_xen_host() {
         return Ok(Vec::new());
     }
-    let living = Xl { deadline }.guests()?.into_iter().filter(|domain| CopyState::of(domain) != CopyState::Ended);
+    let living =
+        Xl { deadline }.guests()?.into_iter().filter(|domain| CopyState::of(domain) != CopyState::Ended);
     let listed = living.map(|domain| {
         let name = base_name(&domain.name).to_owned();
         let copy = VmCopy {
@@ -28,7 +29,8 @@ pub fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy, Option<Pause
             is_migrating: name != domain.name,
             started: None,
         };
-        let is_paused = CopyState::of(&domain) == CopyState::Running && domain.is_paused() && !copy.is_migrating;
+        let is_paused =
+            CopyState::of(&domain) == CopyState::Running && domain.is_paused() && !copy.is_migrating;
         (DomainId { name, uuid: None }, copy, is_paused.then_some(PauseReason::Other))
     });
     Ok(listed.collect())

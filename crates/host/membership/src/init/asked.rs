@@ -5,7 +5,7 @@ use hafen_system::network::{self, InterfaceAddress};
 use hafen_system::services::Service;
 use hafen_system::{Host, HostError};
 
-use super::{InitOptions, ClusterSpec, wanted};
+use super::{ClusterSpec, InitOptions, wanted};
 use crate::pending::Pending;
 use crate::{change, running, timing};
 

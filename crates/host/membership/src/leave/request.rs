@@ -17,7 +17,11 @@ use hafen_system::{Code, Host, HostError};
 use super::{ASK_TIMEOUT, FORGET_TIMEOUT, POLL_INTERVAL, TIMEOUT, is_unknown_there, staying};
 
 /// Asks the other hosts in turn to remove this one. Returns false if none of them accepts its certificate.
-pub(super) fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result<bool, HostError> {
+pub(super) fn ask_to_be_removed(
+    host: &Host,
+    conf: &CorosyncConf,
+    off: &BTreeSet<String>,
+) -> Result<bool, HostError> {
     let credentials = host.credentials()?;
     let request = PeerRequest::RemoveHost { host: host.name.clone() };
     let mut first = None;
@@ -43,7 +47,9 @@ pub(super) fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet
 
 /// Whether any of these hosts still accepts this one as a member.
 fn is_listed(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> bool {
-    hafen_peer::ask_all(host, credentials, others, &PeerRequest::Hello, ASK_TIMEOUT).values().any(Result::is_ok)
+    hafen_peer::ask_all(host, credentials, others, &PeerRequest::Hello, ASK_TIMEOUT)
+        .values()
+        .any(Result::is_ok)
 }
 
 /// Waits until no other host is still in the process of removing this one.

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use hafen_membership::files::{self, PushOutcome, PushOptions, SyncStatus};
+use hafen_membership::files::{self, PushOptions, PushOutcome, SyncStatus};
 use hafen_membership::{change, init, leave, measure, timing, tune};
 use hafen_peer::pki::{self, HostKey};
 use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerRequest};
 use hafen_peer::{Credentials, PeerAccess};
 use hafen_system::corosync_conf::CorosyncConf;
-use hafen_system::{HostError, FailureClass, disk};
+use hafen_system::{FailureClass, HostError, disk};
 
-use crate::stage::{CONF, TIMEOUT, Stage, address, ask, conf, joiner, welcomed};
+use crate::stage::{CONF, Stage, TIMEOUT, address, ask, conf, joiner, welcomed};
 
 fn token_ms(conf: &mut CorosyncConf) -> Result<(), HostError> {
     conf.top("totem").set("token", "1234");

@@ -11,7 +11,7 @@ use hafen_peer::{PeerAccess, PeerClient};
 use hafen_system::{HostError, disk};
 
 use crate::stage;
-use crate::stage::{CONF, TIMEOUT, Stage, ask, conf, joiner, welcomed};
+use crate::stage::{CONF, Stage, TIMEOUT, ask, conf, joiner, welcomed};
 
 const HOST_KEY: &str = "/etc/hafen/pki/host-key.pem";
 

@@ -12,7 +12,7 @@ use hafen_libvirt_setup::LibvirtSurvey;
 use hafen_membership::renewal;
 use hafen_peer::Handler;
 use hafen_peer::request::vm::{Leases, LibvirtFacts, LibvirtOptions, VmFacts};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerRefusal, PeerReply, PeerRequest};
 use hafen_system::FailureClass;
 
 const CONF: &str = "/etc/libvirt/libvirtd.conf";

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_membership::files::{self, PushOutcome, PushOptions};
+use hafen_membership::files::{self, PushOptions, PushOutcome};
 use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::{change, init, leave, link, renewal, synced_files};
 use hafen_peer::pki::HostKey;
@@ -417,7 +417,10 @@ fn a_file_that_is_agreed_on_is_known_everywhere_at_once() {
     stage.write(1, file, "/srv\n");
     stage.close(3);
     let (new, results) = files::add(stage.host(1), file).unwrap();
-    assert!(new && results.iter().any(|one| one.host == "host2" && one.outcome == PushOutcome::Written), "{results:?}");
+    assert!(
+        new && results.iter().any(|one| one.host == "host2" && one.outcome == PushOutcome::Written),
+        "{results:?}"
+    );
     assert!(files::diff(stage.host(1), file, "host2").unwrap().contains("-/srv"));
     // A host that missed the new pattern gets it before it gets the file.
     stage.open(3);

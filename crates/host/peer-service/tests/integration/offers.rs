@@ -7,7 +7,7 @@ use hafen_api::{HostReport, StatusReport};
 use hafen_membership::offer::{self, Outdated, Sender};
 use hafen_membership::rejoin::{self, MembershipStatus};
 use hafen_membership::{renewal, synced_files};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerRefusal, PeerReply, PeerRequest};
 use hafen_peer::{Handler, NonMemberStatus};
 use hafen_peer_service::PeerHandler;
 use hafen_system::corosync_conf::CorosyncConf;
@@ -62,7 +62,11 @@ fn ring(stage: &Stage, host: u32, ids: &str) {
 /// Checks the host list of a daemon without quorum that counts these hosts.
 fn outdated(stage: &Stage, host: u32, counted: &[u32]) -> Option<Outdated> {
     let hosts = counted.iter().map(|&id| HostReport { id, ..HostReport::default() }).collect();
-    offer::outdated(&stage.host(host).paths, MembershipStatus::Alone, &StatusReport { hosts, ..StatusReport::default() })
+    offer::outdated(
+        &stage.host(host).paths,
+        MembershipStatus::Alone,
+        &StatusReport { hosts, ..StatusReport::default() },
+    )
 }
 
 #[test]
@@ -180,7 +184,12 @@ impl Handler for RefusesAll {
 
     fn peer(&self, from: u32, _: PeerRequest) -> PeerReply {
         let what = format!("host {from} is not in this cluster's nodelist, as its hosts agreed");
-        PeerReply::Refused(PeerRefusal { kind: hafen_system::FailureClass::State, code: None, what, hint: String::new() })
+        PeerReply::Refused(PeerRefusal {
+            kind: hafen_system::FailureClass::State,
+            code: None,
+            what,
+            hint: String::new(),
+        })
     }
 
     fn join(&self, _: JoinRequest) -> JoinReply {

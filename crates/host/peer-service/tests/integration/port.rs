@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_peer::pki::{self, Authority, HostKey};
-use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, PeerRefusal};
+use hafen_peer::request::{JoinReply, JoinRequest, Joiner, PeerRefusal, PeerReply, PeerRequest};
 use hafen_peer::token::Token;
-use hafen_peer::{PeerAddress, Credentials, Handler, PeerClient, PeerPort, StreamConnector};
+use hafen_peer::{Credentials, Handler, PeerAddress, PeerClient, PeerPort, StreamConnector};
 use hafen_system::{FailureClass, disk};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use hafen_membership::renewal::renew;
 use hafen_membership::{change, files, init, join};
 use hafen_peer::pki::{self, Authority, HostKey};
-use hafen_peer::request::{JoinReply, JoinRequest, PeerReply, PeerRequest, PeerRefusal, RenewalStep};
+use hafen_peer::request::{JoinReply, JoinRequest, PeerRefusal, PeerReply, PeerRequest, RenewalStep};
 use hafen_peer::{Credentials, Handler, PeerAccess, PeerClient};
 use hafen_peer_service::PeerHandler;
-use hafen_system::{HostError, FailureClass, disk};
+use hafen_system::{FailureClass, HostError, disk};
 
 use crate::stage;
-use crate::stage::{TIMEOUT, Stage, address, ask, conf, joiner, welcomed};
+use crate::stage::{Stage, TIMEOUT, address, ask, conf, joiner, welcomed};
 
 /// Whether each of these hosts gets a reply from each other one.
 fn know_each_other(stage: &Stage, hosts: &[u32]) -> bool {

@@ -1,6 +1,6 @@
 //! The requests and replies about networks and storage.
 
-use hafen_site_config::{SiteFacts, Secrets, Stage};
+use hafen_site_config::{Secrets, SiteFacts, Stage};
 use serde::{Deserialize, Serialize};
 
 /// A request between hosts about networks or storage.

@@ -37,7 +37,8 @@ pub enum LibvirtRequest {
     /// Report the host's [`VmFacts`].
     Facts {
         /// The VMs to inspect.
-        #[serde(rename = "guests")] vms: Vec<ManagedVm>,
+        #[serde(rename = "guests")]
+        vms: Vec<ManagedVm>,
         /// The hosts to which the migration channel is tested.
         targets: Vec<String>,
     },

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::identity::{Definition, DomainIdentity};
-use hafen_hypervisor::libvirt::state::{Presence, DomainState};
+use hafen_hypervisor::libvirt::state::{DomainState, Presence};
 use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu, xen};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_sys::Deadline;
 
-use super::vm::{VmContext, VmStatus};
 use super::naming;
 use super::settle::settle_disks;
+use super::vm::{VmContext, VmStatus};
 use crate::operation::stored_definition;
 use crate::{cluster, image_locks, monitor_scripts, shared_disks};
 
@@ -39,12 +39,14 @@ pub(super) fn start(vm: &mut VmContext) -> Result<(), AgentError> {
         Some(text) => {
             Definition::parse(text.into_bytes()).map_err(|why| AgentError::generic(why.to_string()))?
         }
-        None => Definition::read(&vm.parameters.config)
-            .inspect_err(|_| naming::mark_reported(&vm.parameters))?,
+        None => {
+            Definition::read(&vm.parameters.config).inspect_err(|_| naming::mark_reported(&vm.parameters))?
+        }
     };
     vm.identity = definition.identity;
     let mut status = vm.probe()?;
-    let is_there = status.state == DomainState::Running || vm.is_noted && status.presence() == Presence::Owned;
+    let is_there =
+        status.state == DomainState::Running || vm.is_noted && status.presence() == Presence::Owned;
     if !is_there {
         // A paused copy here may be older than its disks.
         vm.destroy(&mut status)?;
@@ -60,9 +62,8 @@ pub(super) fn start(vm: &mut VmContext) -> Result<(), AgentError> {
         }
         // Create it paused: a hung libvirtd may complete the call after the cluster has started the VM elsewhere.
         let xml = hafen_vm_definition::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
-        let domain = image_locks::when_unlocked(&vm.operation, vm.deadline, || {
-            create_paused(vm, &mut client, &xml)
-        })?;
+        let domain =
+            image_locks::when_unlocked(&vm.operation, vm.deadline, || create_paused(vm, &mut client, &xml))?;
         if let Err(why) = disks::begin_baseline(&mut client, &domain) {
             eprintln!("WARNING: cannot note the hardware of {}: {why}", domain.name);
         }
@@ -125,7 +126,9 @@ fn shut_down(vm: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadline)
             // libvirt refuses the call while the guest is shutting down.
             let _ = client.until(shutdown_deadline).shut_down(domain);
             let ended = round.poll(|| match client.until(vm.soon()).state(domain) {
-                Ok(state) => state.is_none_or(|state| DomainState::of(state) == DomainState::Off).then_some(Ok(())),
+                Ok(state) => {
+                    state.is_none_or(|state| DomainState::of(state) == DomainState::Off).then_some(Ok(()))
+                }
                 Err(error) => Some(Err(error)),
             });
             match ended {
@@ -169,8 +172,7 @@ fn is_rebooting(vm: &VmContext) -> bool {
 pub(super) fn monitor(vm: &VmContext, is_probe: bool) -> Result<OcfCode, AgentError> {
     let degraded = |reason: String| AgentError::new(OcfCode::Degraded, reason);
     // A VM that ran here counts as running until the opposite is known.
-    let mut status =
-        vm.probe().map_err(|error| if vm.is_noted { degraded(error.reason) } else { error })?;
+    let mut status = vm.probe().map_err(|error| if vm.is_noted { degraded(error.reason) } else { error })?;
     let is_in_doubt = status.state == DomainState::Off || status.libvirt.is_err();
     if is_in_doubt && vm.is_noted && vm.parameters.driver == LibvirtDriver::Xen && is_rebooting(vm) {
         return Ok(OcfCode::Success);

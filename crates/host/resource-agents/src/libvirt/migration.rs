@@ -11,20 +11,20 @@ use std::time::Duration;
 
 use hafen_hypervisor::libvirt::client::{self, Client, Domain, Route, XML_LIVE};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
-use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
+use hafen_hypervisor::libvirt::state::{DomainState, MigrationMark, Presence};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{LibvirtDriver, qemu};
 use hafen_hypervisor::outcome::AgentError;
-use hafen_protocol::handover::{VmCopyState, RecoveryStep};
+use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_vm_definition::{Disk, Requirement};
 
 use super::daemon;
-use super::vm::{VmContext, VmStatus};
 use super::parameters::Parameters;
 use super::settle::settle_disks;
 use super::transfer::{self, TransferEnd};
+use super::vm::{VmContext, VmStatus};
 use crate::cluster;
 
 /// The default number of connections for the memory. A single one is limited by the CPU core that encrypts it.

@@ -1,7 +1,6 @@
 //! The agent `ocf:hafen:libvirt`.
 
 mod daemon;
-mod vm;
 mod lifecycle;
 mod migration;
 mod naming;
@@ -9,6 +8,7 @@ pub(crate) mod parameters;
 pub(crate) mod quick;
 mod settle;
 mod transfer;
+mod vm;
 
 use hafen_hypervisor::identify;
 use hafen_hypervisor::libvirt::foreign;
@@ -17,8 +17,8 @@ use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_protocol::handover::RecoveryStep;
 
 use crate::operation::OperationMeta;
-use vm::VmContext;
 use parameters::Parameters;
+use vm::VmContext;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
@@ -27,7 +27,9 @@ pub(crate) fn main(action: &str) -> i32 {
         "usage" | "help" => {
             println!("usage: libvirt {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}")
         }
-        _ => return crate::volumes::with_volumes(action, "config", act).unwrap_or_else(|error| error.report()),
+        _ => {
+            return crate::volumes::with_volumes(action, "config", act).unwrap_or_else(|error| error.report());
+        }
     }
     OcfCode::Success.exit_status()
 }
@@ -40,8 +42,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
     if !matches!(action, "start" | "reload-agent" | "validate-all")
         && let Err(error) = vm.identify()
     {
-        return naming::unidentified(&vm.parameters, action, error)
-            .map(|()| OcfCode::Success.exit_status());
+        return naming::unidentified(&vm.parameters, action, error).map(|()| OcfCode::Success.exit_status());
     }
     if let Some(step) = RecoveryStep::named(action) {
         return migration::step(&vm, step).map(|found| found as i32);

@@ -17,17 +17,15 @@ pub(super) fn settle_disks(vm: &VmContext) {
         return;
     };
     for job in running.running_jobs() {
-        let cancelled =
-            vm.connect(vm.soon()).and_then(|mut client| match client.find(&vm.identity)? {
-                Some(domain) => client.abort_block_job(&domain, &job.target),
-                None => Ok(()),
-            });
+        let cancelled = vm.connect(vm.soon()).and_then(|mut client| match client.find(&vm.identity)? {
+            Some(domain) => client.abort_block_job(&domain, &job.target),
+            None => Ok(()),
+        });
         if let Err(error) = cancelled {
             eprintln!("WARNING: cannot cancel the block job of {}: {error}", job.target);
         }
     }
-    let is_stored = || {
-        recorded_domain(&vm.identity).is_none_or(|running| running.has_unrecorded_disks() != Some(true))
-    };
+    let is_stored =
+        || recorded_domain(&vm.identity).is_none_or(|running| running.has_unrecorded_disks() != Some(true));
     vm.deadline.at_most(RECORD_WAIT).poll(|| is_stored().then_some(()));
 }

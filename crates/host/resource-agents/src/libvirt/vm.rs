@@ -9,7 +9,7 @@ use hafen_cib::Document;
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
-use hafen_hypervisor::libvirt::state::{MigrationMark, Presence, DomainState};
+use hafen_hypervisor::libvirt::state::{DomainState, MigrationMark, Presence};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{LibvirtDriver, qemu, xen};
 use hafen_hypervisor::outcome::AgentError;
@@ -61,7 +61,8 @@ impl VmContext {
         let deadline = Deadline::after(operation.own_limit());
         let noted = DomainIdentity::noted(&parameters.resource);
         let is_noted = noted.is_some();
-        let identity = noted.unwrap_or_else(|| DomainIdentity { name: parameters.resource.clone(), uuid: None });
+        let identity =
+            noted.unwrap_or_else(|| DomainIdentity { name: parameters.resource.clone(), uuid: None });
         Self { parameters, operation, deadline, identity, is_noted }
     }
 

@@ -81,7 +81,11 @@ fn act(action: &str, parameters: &Parameters, operation: &OperationMeta) -> Resu
     }
 }
 
-fn start(parameters: &Parameters, operation: &OperationMeta, deadline: Deadline) -> Result<OcfCode, AgentError> {
+fn start(
+    parameters: &Parameters,
+    operation: &OperationMeta,
+    deadline: Deadline,
+) -> Result<OcfCode, AgentError> {
     let state = &parameters.state;
     let written = match state.parent() {
         Some(folder) => fs::create_dir_all(folder).and_then(|()| fs::write(state, "started\n")),
@@ -111,7 +115,11 @@ fn stop(parameters: &Parameters, deadline: Deadline) -> Result<OcfCode, AgentErr
 }
 
 /// Pings, and sets the attribute.
-fn update(parameters: &Parameters, operation: &OperationMeta, deadline: Deadline) -> Result<OcfCode, AgentError> {
+fn update(
+    parameters: &Parameters,
+    operation: &OperationMeta,
+    deadline: Deadline,
+) -> Result<OcfCode, AgentError> {
     let limits = RetryLimits {
         attempts: parameters.attempts,
         timeout: parameters.timeout,

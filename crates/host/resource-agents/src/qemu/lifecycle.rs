@@ -5,7 +5,7 @@ use std::process::Child;
 use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_hypervisor::qemu::instance::{Instance, StateFile, InstanceStatus, has_ended};
+use hafen_hypervisor::qemu::instance::{Instance, InstanceStatus, StateFile, has_ended};
 use hafen_hypervisor::qmp::{Qmp, QmpError};
 use hafen_sys::{Deadline, ProcessIdentity};
 use hafen_vm_config::PauseReason;
@@ -75,35 +75,37 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &OperationMeta) -> Res
     match instance.probe(&instance.monitor_socket(), deadline)? {
         InstanceStatus::Absent => Ok(OcfCode::NotRunning),
         InstanceStatus::Unreachable(process, error) => Err(unreachable(process, &error)),
-        InstanceStatus::Seen(_, run_state, mut qmp) => match vm_state(&run_state, instance.must_not_run(&run_state)) {
-            // A restart would lose the unwritten data, and the storage would still be full. So resume the VM: QEMU pauses it
-            // again until there is space.
-            VmState::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
-                note_pause(&instance, PauseReason::IoError);
-                let _ = qmp.execute("cont", Value::Null, deadline);
-                Err(AgentError::new(
-                    OcfCode::Degraded,
-                    "the VM is paused because its storage is full. It continues when there is space",
-                ))
+        InstanceStatus::Seen(_, run_state, mut qmp) => {
+            match vm_state(&run_state, instance.must_not_run(&run_state)) {
+                // A restart would lose the unwritten data, and the storage would still be full. So resume the VM: QEMU pauses it
+                // again until there is space.
+                VmState::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
+                    note_pause(&instance, PauseReason::IoError);
+                    let _ = qmp.execute("cont", Value::Null, deadline);
+                    Err(AgentError::new(
+                        OcfCode::Degraded,
+                        "the VM is paused because its storage is full. It continues when there is space",
+                    ))
+                }
+                VmState::Broken(_) if run_state == "paused" => {
+                    note_pause(&instance, PauseReason::User);
+                    Ok(OcfCode::Success)
+                }
+                VmState::Running => {
+                    instance.remove_note(StateFile::Pause)?;
+                    // A foreign copy that runs again is adopted.
+                    instance.remove_note(StateFile::Foreign).map(|()| OcfCode::Success)
+                }
+                VmState::NotHere(why) => {
+                    eprintln!("INFO: {}: {why}", parameters.name);
+                    Ok(OcfCode::NotRunning)
+                }
+                VmState::SentAway => settle_sent_away(parameters, &instance, deadline),
+                VmState::Broken(why) => {
+                    Err(AgentError::generic(format!("the guest is {why} (QEMU calls it '{run_state}')")))
+                }
             }
-            VmState::Broken(_) if run_state == "paused" => {
-                note_pause(&instance, PauseReason::User);
-                Ok(OcfCode::Success)
-            }
-            VmState::Running => {
-                instance.remove_note(StateFile::Pause)?;
-                // A foreign copy that runs again is adopted.
-                instance.remove_note(StateFile::Foreign).map(|()| OcfCode::Success)
-            }
-            VmState::NotHere(why) => {
-                eprintln!("INFO: {}: {why}", parameters.name);
-                Ok(OcfCode::NotRunning)
-            }
-            VmState::SentAway => settle_sent_away(parameters, &instance, deadline),
-            VmState::Broken(why) => {
-                Err(AgentError::generic(format!("the guest is {why} (QEMU calls it '{run_state}')")))
-            }
-        },
+        }
     }
 }
 
@@ -206,10 +208,7 @@ fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> R
     let mut last = String::from("no reply yet");
     let running = deadline.poll(|| {
         if let Ok(Some(status)) = child.try_wait() {
-            return Some(Err(AgentError::generic(format!(
-                "QEMU ended ({status}): {}",
-                instance.log_tail()
-            ))));
+            return Some(Err(AgentError::generic(format!("QEMU ended ({status}): {}", instance.log_tail()))));
         }
         match Qmp::connect(&instance.control_socket(), deadline).and_then(|mut qmp| qmp.run_state(deadline)) {
             Ok(run_state) if run_state == "running" => Some(Ok(())),

@@ -13,7 +13,9 @@ use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_hypervisor::qemu::instance::{Arriving, ArrivalState, Instance, StateFile, Outgoing, InstanceStatus, has_ended};
+use hafen_hypervisor::qemu::instance::{
+    ArrivalState, Arriving, Instance, InstanceStatus, Outgoing, StateFile, has_ended,
+};
 use hafen_hypervisor::qmp::{Qmp, QmpError, connect};
 use hafen_sys::{Deadline, ProcessIdentity};
 use serde::{Deserialize, Serialize};
@@ -114,7 +116,9 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &OperationMeta) -> 
         InstanceStatus::Seen(_, run_state, _) => {
             return Err(AgentError::generic(format!("nothing to migrate: the guest is '{run_state}'")));
         }
-        InstanceStatus::Absent => return Err(AgentError::new(OcfCode::NotRunning, "nothing to migrate: not running")),
+        InstanceStatus::Absent => {
+            return Err(AgentError::new(OcfCode::NotRunning, "nothing to migrate: not running"));
+        }
         InstanceStatus::Unreachable(process, error) => {
             let pid = process.pid;
             return Err(AgentError::generic(format!("QEMU (process {pid}) does not answer: {error}")));
@@ -128,8 +132,11 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &OperationMeta) -> 
     instance.write_note(StateFile::Outgoing, &outgoing)?;
     let transfer_limit = deadline.at_most(deadline.left().mul_f64(TRANSFER_SHARE));
     let failure = match transfer(&mut qmp, &uri, parameters, transfer_limit) {
-        Ok(()) => match json_lines::exchange(&mut stream, &ReceiverRequest::Commit, deadline.at_most(RECEIVER_LIMIT))
-        {
+        Ok(()) => match json_lines::exchange(
+            &mut stream,
+            &ReceiverRequest::Commit,
+            deadline.at_most(RECEIVER_LIMIT),
+        ) {
             Ok(ReceiverReply::Running) => {
                 leave(&instance, process, &mut qmp, deadline)?;
                 return Ok(OcfCode::Success);
@@ -328,7 +335,10 @@ fn ask(receiver: &Path, request: &ReceiverRequest, deadline: Deadline) -> io::Re
 }
 
 /// Confirms on the target that the VM has arrived and runs.
-pub(crate) fn migrate_from(parameters: &Parameters, operation: &OperationMeta) -> Result<OcfCode, AgentError> {
+pub(crate) fn migrate_from(
+    parameters: &Parameters,
+    operation: &OperationMeta,
+) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let instance = parameters.instance();
     let source = operation.migrate_source.as_deref().unwrap_or("another node");

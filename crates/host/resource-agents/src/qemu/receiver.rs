@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::qemu::STATE_DIR;
-use hafen_hypervisor::qemu::instance::{Arriving, ArrivalState, Instance, StateFile, InstanceStatus};
+use hafen_hypervisor::qemu::instance::{ArrivalState, Arriving, Instance, InstanceStatus, StateFile};
 use hafen_hypervisor::qmp::{Qmp, QmpError};
 use hafen_sys::Deadline;
 use rustix::fs::FlockOperation;
@@ -197,7 +197,8 @@ impl Receiver {
                 return Err(AgentError::generic(format!("a QEMU (process {pid}) of it is here: {error}")));
             }
         }
-        instance.write_note(StateFile::Arrival, &Arriving { token: token.into(), fate: ArrivalState::Waiting })?;
+        instance
+            .write_note(StateFile::Arrival, &Arriving { token: token.into(), fate: ArrivalState::Waiting })?;
         let mut child = launch.start(instance, StartMode::Migration)?;
         // QEMU outlives this thread, and possibly this process. Reap it if it exits first.
         thread::spawn(move || child.wait());
@@ -222,7 +223,9 @@ impl Receiver {
             InstanceStatus::Absent => {
                 return Err(AgentError::generic(format!("QEMU ended: {}", instance.log_tail())));
             }
-            InstanceStatus::Unreachable(_, error) => return Err(AgentError::generic(format!("QEMU: {error}"))),
+            InstanceStatus::Unreachable(_, error) => {
+                return Err(AgentError::generic(format!("QEMU: {error}")));
+            }
         };
         let uri = format!("unix:{}", self.incoming_socket(token).display());
         let capability = json!({ "capabilities": [{ "capability": "return-path", "state": true }] });
@@ -250,7 +253,10 @@ impl Receiver {
         let Err(error) = ran else { return Ok(ReceiverReply::Running) };
         drop_process(instance)?;
         // The commit was recorded or about to be, but loading or resuming failed, and QEMU is gone.
-        instance.write_note(StateFile::Arrival, &Arriving { token: token.into(), fate: ArrivalState::Abandoned })?;
+        instance.write_note(
+            StateFile::Arrival,
+            &Arriving { token: token.into(), fate: ArrivalState::Abandoned },
+        )?;
         Ok(ReceiverReply::Absent { detail: error.reason })
     }
 
@@ -267,7 +273,9 @@ impl Receiver {
                 drop_process(instance)?;
                 Ok(ReceiverReply::Absent { detail: "the guest was dropped".into() })
             }
-            Some(ArrivalState::Abandoned) => Ok(ReceiverReply::Absent { detail: "the guest had been dropped".into() }),
+            Some(ArrivalState::Abandoned) => {
+                Ok(ReceiverReply::Absent { detail: "the guest had been dropped".into() })
+            }
             Some(ArrivalState::Arrived) => {
                 resume_committed(instance);
                 Ok(ReceiverReply::Running)
@@ -326,7 +334,8 @@ fn run_guest(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
 /// Resumes a committed VM that is still paused. A receiver may have been killed between recording the commit and resuming the VM.
 fn resume_committed(instance: &Instance) {
     let deadline = Deadline::after(SERVICE_LIMIT);
-    if let Ok(InstanceStatus::Seen(_, run_state, mut qmp)) = instance.probe(&instance.control_socket(), deadline)
+    if let Ok(InstanceStatus::Seen(_, run_state, mut qmp)) =
+        instance.probe(&instance.control_socket(), deadline)
         && run_state == "paused"
         && let Err(error) = qmp.execute("cont", Value::Null, deadline)
     {

@@ -11,9 +11,9 @@ use hafen_hypervisor::xen::xl::{self, Domain, Xl};
 use hafen_sys::Deadline;
 
 use super::config::Config;
-use super::vm::{VmContext, pause};
 use super::parameters::Parameters;
 use super::transfer::Transfer;
+use super::vm::{VmContext, pause};
 use super::{sessions, sizing};
 use crate::operation::OperationMeta;
 use crate::{cluster, monitor_scripts, shared_disks};
@@ -57,19 +57,12 @@ pub(super) fn start(vm: &VmContext<'_>, config: &Config, stored: Option<String>)
             // `is_stored` is false below: only libvirt's definitions can record the user's choice between two files of a disk.
             defined.map_or(Ok(()), |defined| {
                 shared_disks::refuse_disks_in_use(&defined.disks, vm.xl.deadline)?;
-                cluster::refuse_stale_disks(
-                    &vm.parameters.resource,
-                    &defined.disks,
-                    &defined.disk_log,
-                    false,
-                )
+                cluster::refuse_stale_disks(&vm.parameters.resource, &defined.disks, &defined.disk_log, false)
             })?;
             create(vm, config)?;
         }
     }
-    while let Err(error) =
-        monitor_scripts::run_for_start(&vm.parameters.monitor_scripts, vm.xl.deadline)
-    {
+    while let Err(error) = monitor_scripts::run_for_start(&vm.parameters.monitor_scripts, vm.xl.deadline) {
         pause(vm.xl.deadline);
         if vm.xl.deadline.has_passed() {
             return Err(error);

@@ -18,11 +18,11 @@ use hafen_hypervisor::program;
 use hafen_hypervisor::xen::notes::Note;
 use hafen_hypervisor::xen::state::CopyState;
 use hafen_hypervisor::xen::xl::Domain;
-use hafen_protocol::handover::{VmCopyState, RecoveryStep};
+use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_sys::Deadline;
 
-use super::vm::VmContext;
 use super::transfer::Transfer;
+use super::vm::VmContext;
 use super::{sessions, sizing, target};
 use crate::cluster;
 use crate::operation::OperationMeta;
@@ -34,10 +34,8 @@ pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and can
 const FAILING_RECEIVER: &str = "xl migrate-receive </dev/null 2>/dev/null; exec head -c 1048576 >/dev/null";
 
 pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &OperationMeta) -> Result<(), AgentError> {
-    let node = operation
-        .migrate_target
-        .as_deref()
-        .ok_or_else(|| vm.error("cannot migrate: no target is given"))?;
+    let node =
+        operation.migrate_target.as_deref().ok_or_else(|| vm.error("cannot migrate: no target is given"))?;
     Transfer::abort(vm)?;
     let Some((CopyState::Running, domain)) = vm.probe()? else {
         return Err(vm.error("cannot migrate: it does not run here"));
@@ -98,8 +96,7 @@ pub(super) fn settle(vm: &VmContext<'_>, step: RecoveryStep) -> Result<VmCopySta
         return on_target(vm, step);
     }
     Transfer::abort(vm)?;
-    let is_ours =
-        |domain: &Domain| Transfer::noted(vm.notes).is_some_and(|ours| ours.domain_id == domain.id);
+    let is_ours = |domain: &Domain| Transfer::noted(vm.notes).is_some_and(|ours| ours.domain_id == domain.id);
     match (vm.probe_past_reboot()?, step) {
         (Some((CopyState::Running, _)), _) => vm.notes.forget_migration().map(|()| VmCopyState::Running),
         (Some((CopyState::Suspended, domain)), _) if !is_ours(&domain) => {
@@ -143,8 +140,7 @@ fn resume(vm: &VmContext<'_>, domain: &Domain) -> Result<VmCopyState, AgentError
     match vm.probe()? {
         Some((CopyState::Running, _)) => vm.notes.forget_migration().map(|()| VmCopyState::Running),
         _ => {
-            Err(vm
-                .error(&format!("could not be resumed: {}", outcome.unwrap_or_else(|error| error.reason))))
+            Err(vm.error(&format!("could not be resumed: {}", outcome.unwrap_or_else(|error| error.reason))))
         }
     }
 }

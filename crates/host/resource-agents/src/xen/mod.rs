@@ -1,7 +1,6 @@
 //! The agent `ocf:hafen:xen`, which runs a VM with Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
 
 mod config;
-mod vm;
 mod lifecycle;
 pub(crate) mod metadata;
 mod migration;
@@ -11,6 +10,7 @@ mod sessions;
 mod sizing;
 mod target;
 mod transfer;
+mod vm;
 
 use hafen_hypervisor::files::definition;
 use hafen_hypervisor::identify;
@@ -21,8 +21,8 @@ use hafen_protocol::handover::RecoveryStep;
 use hafen_sys::Deadline;
 
 use crate::operation::{OperationMeta, stored_definition};
-use vm::VmContext;
 use parameters::Parameters;
+use vm::VmContext;
 
 /// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
@@ -31,7 +31,9 @@ pub(crate) fn main(action: &str) -> i32 {
         "usage" | "help" => {
             println!("usage: xen {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}");
         }
-        _ => return crate::volumes::with_volumes(action, "xmfile", act).unwrap_or_else(|error| error.report()),
+        _ => {
+            return crate::volumes::with_volumes(action, "xmfile", act).unwrap_or_else(|error| error.report());
+        }
     }
     OcfCode::Success.exit_status()
 }

@@ -13,8 +13,8 @@ use hafen_hypervisor::xen::watchers;
 use hafen_hypervisor::xen::xl::Domain;
 use hafen_sys::{Deadline, ProcessIdentity, Signal};
 
-use super::vm::VmContext;
 use super::target::Login;
+use super::vm::VmContext;
 
 /// The shell script around `xl`. It waits until the agent has recorded the process, and records a success even if the agent is
 /// gone by then.

@@ -65,7 +65,8 @@ impl VmContext<'_> {
         let retry_deadline = Deadline::after(self.xl.deadline.left() / 2);
         loop {
             let found = self.probe()?;
-            let is_steady = matches!(found, Some((CopyState::Running | CopyState::Suspended | CopyState::Incoming, _)));
+            let is_steady =
+                matches!(found, Some((CopyState::Running | CopyState::Suspended | CopyState::Incoming, _)));
             if is_steady || self.watchers()?.is_empty() {
                 return Ok(found);
             }

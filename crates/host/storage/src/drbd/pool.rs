@@ -264,8 +264,10 @@ impl Volume {
         let taken = run(&["sh-minor", "all"]).unwrap_or_default();
         let free = (FIRST_VOLUME_MINOR..u16::MAX / 2)
             .find(|minor| taken.split_whitespace().all(|one| one.parse() != Ok(*minor)));
-        let act =
-            DrbdAction::Create(mib, free.ok_or_else(|| HostError::state("DRBD has no free minor number", ""))?);
+        let act = DrbdAction::Create(
+            mib,
+            free.ok_or_else(|| HostError::state("DRBD has no free minor number", ""))?,
+        );
         // A host with an older release rejects the secret. The volume then has none.
         let secret = DrbdAction::Authenticate(super::new_secret()?);
         match order(&host, peer, &name, secret.clone()) {
@@ -315,7 +317,9 @@ impl Volume {
         let (host, name) = (this_host()?, self.resource());
         let peer = peer(&host, &name)?;
         self.release()?;
-        [&peer, &host.name].into_iter().try_for_each(|to| order(&host, to, &name, DrbdAction::Remove).map(drop))?;
+        [&peer, &host.name]
+            .into_iter()
+            .try_for_each(|to| order(&host, to, &name, DrbdAction::Remove).map(drop))?;
         outdated::erase(&host, &name, &peer)
     }
 }

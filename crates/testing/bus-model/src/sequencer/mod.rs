@@ -17,7 +17,7 @@ mod settings;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hafen_protocol::state_machine::{StateMachine, Now};
+use hafen_protocol::state_machine::{Now, StateMachine};
 use hafen_protocol::view::{Delivery, HostId, Incarnation, MemberId, RingId, Transmission};
 
 use process::Process;

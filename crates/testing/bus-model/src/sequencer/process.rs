@@ -283,7 +283,14 @@ impl Sequencer {
     }
 
     /// Schedules a process's quorum notification, either at once or after `view_due`.
-    pub(super) fn notify_quorum(&mut self, now: u64, to: MemberId, ring: RingId, quorate: bool, view_due: u64) {
+    pub(super) fn notify_quorum(
+        &mut self,
+        now: u64,
+        to: MemberId,
+        ring: RingId,
+        quorate: bool,
+        view_due: u64,
+    ) {
         let first = self.rng.chance(self.settings.quorum_first);
         let start = if first { now } else { view_due + self.rng.span(self.settings.quorum_delay) };
         let flap = quorate && self.rng.chance(self.settings.quorum_flap);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_bus_model::Sequencer;
 use hafen_bus_model::conformance::{Cluster, HOSTS, SCRIPTS, storm};
 use hafen_bus_model::sequencer::{Input, Output, PerMille, Settings};
-use hafen_protocol::{Delivery, HostId, StateMachine, MemberId, Now, Transmission};
+use hafen_protocol::{Delivery, HostId, MemberId, Now, StateMachine, Transmission};
 
 struct Simulated {
     sequencer: Sequencer,

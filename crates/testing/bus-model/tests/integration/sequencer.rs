@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_bus_model::Sequencer;
 use hafen_bus_model::sequencer::{Input, Output, Settings};
-use hafen_protocol::{Delivery, HostId, Incarnation, StateMachine, MemberId, Now, Transmission};
+use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Now, StateMachine, Transmission};
 
 fn hosts(count: u32) -> BTreeSet<HostId> {
     (1..=count).map(HostId).collect()

@@ -124,7 +124,8 @@ impl World {
         if let Some((_, members)) = self.tags.iter().find(|(tag, _)| tag == id) {
             return members.iter().flat_map(|member| self.homes(member)).collect();
         }
-        let is_home = |top: &TopResource| top.id == id || top.members.iter().any(|at| self.primitives[*at].id == id);
+        let is_home =
+            |top: &TopResource| top.id == id || top.members.iter().any(|at| self.primitives[*at].id == id);
         self.tops.iter().position(is_home).into_iter().collect()
     }
 

@@ -1,7 +1,7 @@
 //! Generates the status section: node states, operation history, transient attributes and tickets.
 
-use super::past::{Entry, State};
 use super::history_writer::{HistoryWriter, Result, Stale, UNKNOWN, one_off, write_with};
+use super::past::{Entry, State};
 use super::{MembershipState, NOW, Node, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
@@ -41,7 +41,9 @@ impl World {
         let off = |word: &str| if stamps { "0".to_owned() } else { word.to_owned() };
         let (member, daemon) = match known.fate {
             MembershipState::Online => (on("true"), on("online")),
-            MembershipState::Off | MembershipState::Lost | MembershipState::Unseen => (off("false"), off("offline")),
+            MembershipState::Off | MembershipState::Lost | MembershipState::Unseen => {
+                (off("false"), off("offline"))
+            }
             MembershipState::Dead | MembershipState::Pending => (on("true"), off("offline")),
         };
         let mut tree = Tree::new("node_state").with("id", &known.id).with("uname", &known.name);
@@ -313,7 +315,9 @@ impl World {
                 self.count_failure(entry, "migrate_to", 0, writer.time);
             }
             State::Arriving(from) => {
-                write_with(writer, &ends(name(from), own), |writer, extra| writer.busy("migrate_from", extra));
+                write_with(writer, &ends(name(from), own), |writer, extra| {
+                    writer.busy("migrate_from", extra)
+                });
             }
             State::Arrived(from) => {
                 write_with(writer, &ends(name(from), own), |writer, extra| {

@@ -4,8 +4,8 @@
 mod cluster;
 mod constraints;
 mod history;
-mod past;
 mod history_writer;
+mod past;
 mod remote;
 mod resources;
 mod rules;
@@ -193,7 +193,8 @@ impl World {
         configuration.children.extend(self.make_defaults());
         let status = self.make_status();
         let schema = if self.rng.chance(100) { "pacemaker-3.10" } else { "pacemaker-4.0" };
-        let coordinator = self.nodes.iter().find(|node| node.fate == MembershipState::Online && node.link.is_none());
+        let coordinator =
+            self.nodes.iter().find(|node| node.fate == MembershipState::Online && node.link.is_none());
         let coordinator = coordinator.map_or_else(String::new, |node| node.id.clone());
         Tree::new("cib")
             .with("crm_feature_set", "3.20.0")

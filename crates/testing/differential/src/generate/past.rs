@@ -1,6 +1,6 @@
 //! Chooses the state of each resource on each host, from which the operation history is written.
 
-use super::{MembershipState, Link, TopResource, World};
+use super::{Link, MembershipState, TopResource, World};
 use crate::themes::Theme;
 
 /// The state of a resource on a host.

@@ -1,11 +1,16 @@
 //! Generates remote nodes, guest nodes and bundles, with the history of their connections and containers.
 
 use super::past::{Entry, State};
-use super::{MembershipState, Link, NOW, Node, Primitive, Recurring, TopResource, World};
+use super::{Link, MembershipState, NOW, Node, Primitive, Recurring, TopResource, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
-const FATES: [(MembershipState, usize); 4] = [(MembershipState::Online, 70), (MembershipState::Lost, 12), (MembershipState::Off, 10), (MembershipState::Unseen, 8)];
+const FATES: [(MembershipState, usize); 4] = [
+    (MembershipState::Online, 70),
+    (MembershipState::Lost, 12),
+    (MembershipState::Off, 10),
+    (MembershipState::Unseen, 8),
+];
 const CONTROL_PORT: &str = "3121";
 
 /// Primitives that run together on a cluster node, and the node that the last of them connects to.
@@ -235,7 +240,8 @@ impl World {
         let tree =
             Tree::new("node_state").with("id", &node.id).with("uname", &node.name).with("remote_node", true);
         let fenced = node.fate != MembershipState::Online && self.rng.chance(300);
-        tree.with("in_ccm", node.fate == MembershipState::Online).with("node_fenced", if fenced { NOW - 50 } else { 0 })
+        tree.with("in_ccm", node.fate == MembershipState::Online)
+            .with("node_fenced", if fenced { NOW - 50 } else { 0 })
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_bus_model::Sequencer;
 use hafen_bus_model::sequencer::{Input, Output, Span};
-use hafen_protocol::{HostId, StateMachine, MemberId, Now, Transmission};
+use hafen_protocol::{HostId, MemberId, Now, StateMachine, Transmission};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 

@@ -86,7 +86,10 @@ fn up(layout: &Layout, options: &LabUp) -> anyhow::Result<()> {
     let executable = super::product()?;
     let spec = spec(&options.options, options.vms)?;
     crate::up_detached(layout, spec, &executable)?;
-    outln!("{} hosts are on. Check the cluster with `hafen status`, end it with `hafen lab down`.", options.options.hosts);
+    outln!(
+        "{} hosts are on. Check the cluster with `hafen status`, end it with `hafen lab down`.",
+        options.options.hosts
+    );
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::wire::{PowerReply, HostPower, LINE_BYTES_LIMIT, Request};
+use super::wire::{HostPower, LINE_BYTES_LIMIT, PowerReply, Request};
 use crate::LabError;
 
 /// Timeout for `status`, `list` and `set`.

@@ -12,4 +12,4 @@ pub use client::PowerSwitch;
 pub use host::PidNamespace;
 pub use journal::{PowerEvent, power_events};
 pub use server::run;
-pub use wire::{PowerReply, HostPower, Request};
+pub use wire::{HostPower, PowerReply, Request};

@@ -18,7 +18,7 @@ use hafen_sys::{CommandHooks, Signal};
 use super::host::RunningHost;
 use super::journal::Journal;
 use super::watchdog::Watchdogs;
-use super::wire::{PowerReply, HostPower, LINE_BYTES_LIMIT, Request};
+use super::wire::{HostPower, LINE_BYTES_LIMIT, PowerReply, Request};
 use crate::{LabError, LabSpec, Layout};
 
 /// Limit of concurrent connections. Further ones are refused.
@@ -223,9 +223,9 @@ impl Switch {
                     _ => PowerReply::of(self.watchdog(request, name, socket)),
                 }
             }
-            other => {
-                PowerReply::error(format!("'{other}' is none of status, on, off, reboot, list, set, watchdog-*"))
-            }
+            other => PowerReply::error(format!(
+                "'{other}' is none of status, on, off, reboot, list, set, watchdog-*"
+            )),
         }
     }
 

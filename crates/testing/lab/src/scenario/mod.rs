@@ -51,9 +51,9 @@
 //!
 //! At the end of each scenario it is proved that no VM ever ran twice at once, and the story is compared.
 
+mod fixture;
 mod net;
 mod play;
-mod fixture;
 mod story;
 pub(crate) mod world;
 
@@ -63,8 +63,8 @@ use std::path::{Path, PathBuf};
 
 use crate::LabError;
 
-pub use play::{Report, play};
 pub use fixture::Fixture;
+pub use play::{Report, play};
 
 /// An embedded scenario directory: its name, and the name and content of each file.
 type BuiltIn = (&'static str, &'static [(&'static str, &'static str)]);

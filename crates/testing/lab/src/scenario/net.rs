@@ -130,7 +130,11 @@ impl Player<'_> {
         Ok((output.status.success(), printed.join("\n").trim().to_owned()))
     }
 
-    fn wait(&self, failure_message: &str, holds: impl Fn(&Self) -> Result<bool, String>) -> Result<(), String> {
+    fn wait(
+        &self,
+        failure_message: &str,
+        holds: impl Fn(&Self) -> Result<bool, String>,
+    ) -> Result<(), String> {
         let deadline = Instant::now() + WAIT_LIMIT;
         loop {
             let answer = holds(self);

@@ -84,7 +84,9 @@ fn serve(stream: UnixStream, manner: Behaviour, is_on: &Mutex<bool>, requests: &
         let answer = |result: &str| PowerReply { result: result.into(), ..PowerReply::default() };
         let answer = match (manner, request.request.as_str()) {
             (Behaviour::Babbles, _) => answer("perhaps"),
-            (Behaviour::Refuses, _) => PowerReply { detail: Some("the fuse has blown".into()), ..answer("error") },
+            (Behaviour::Refuses, _) => {
+                PowerReply { detail: Some("the fuse has blown".into()), ..answer("error") }
+            }
             (_, "list") => PowerReply { hosts: vec!["host1".into(), "host2".into()], ..answer("ok") },
             _ if request.host.as_deref() != Some("host2") => {
                 PowerReply { detail: Some("no such host".into()), ..answer("error") }

@@ -83,7 +83,9 @@ impl Causes {
 /// Checks a successful fencing. Returns a description if it had no cause of its own.
 pub fn no_fencing_storm(causes: &Causes, host: HostId, asked: &FenceRequestRecord) -> Option<String> {
     let covers = |before: &FenceRequestRecord| !asked.unseen && (before.names_a_run || !asked.names_a_run);
-    let known = |before: &&FenceRequestRecord| covers(before) && before.us <= asked.us && asked.known.contains(&before.id);
+    let known = |before: &&FenceRequestRecord| {
+        covers(before) && before.us <= asked.us && asked.known.contains(&before.id)
+    };
     let before = causes.successes.get(&host).and_then(|all| all.iter().rev().find(known));
     let is_over = |before: &FenceRequestRecord| causes.ended_us(&before.id).is_some_and(|us| us < asked.us);
     let earlier = || causes.successes.get(&host).into_iter().flatten().filter(known);

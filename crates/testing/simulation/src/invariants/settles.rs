@@ -9,8 +9,8 @@ use hafen_api::{ResourceReport, ResourceState, StatusReport};
 use hafen_cib::Cib;
 use hafen_node::Node;
 use hafen_node::membership::Phase;
-use hafen_protocol::HostId;
 use hafen_operation_name::OperationName;
+use hafen_protocol::HostId;
 
 use crate::agents::Agents;
 use crate::configuration::uname;

@@ -65,7 +65,10 @@ impl World {
         if let Some(pending) = self.clients.answered(from, request, outcome, now_us) {
             let (key, value) = (&pending.key, describe_value(&pending.value));
             let at = from.host;
-            self.narrate_about(key, format_args!("host{at} answers who wanted {key} to be {value}: {summary}"));
+            self.narrate_about(
+                key,
+                format_args!("host{at} answers who wanted {key} to be {value}: {summary}"),
+            );
             let waited_ms = (now_us - pending.asked_us) / 1_000;
             self.note(
                 Some(from.host),

@@ -6,13 +6,13 @@ use hafen_api::{ErrorCode, Event, EventKind, Reply};
 use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
-use hafen_protocol::{HostId, Incarnation, StateMachine, MemberId, Transmission};
+use hafen_protocol::{HostId, Incarnation, MemberId, StateMachine, Transmission};
 
 use super::{ScheduledEvent, World};
-use crate::rng::bounds;
 use crate::host::Daemon;
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
+use crate::rng::bounds;
 use crate::seed::Kind;
 use crate::situations::Situation;
 

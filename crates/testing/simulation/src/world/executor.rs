@@ -3,7 +3,7 @@
 use hafen_dispatch::{LinkEvent, Session};
 use hafen_executor_core::AgentClass;
 use hafen_executor_core::engine::{Input, Now, Output};
-use hafen_executor_core::state::{JournalRecord, AgentRun};
+use hafen_executor_core::state::{AgentRun, JournalRecord};
 use hafen_executor_core::wire::{ExecutorEvent, ExecutorRequest};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 

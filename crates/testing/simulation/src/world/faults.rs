@@ -10,9 +10,9 @@ use hafen_protocol::{HostId, MemberId};
 use super::{ScheduledEvent, World, requests};
 use crate::agents::AgentFaultRates;
 use crate::device::DeviceFaultRates;
-use crate::rng::{SeededRng, bounds};
-use crate::fault::{TRIGGER_TIMEOUT_MS, FaultTrigger, Fault, FaultKind};
+use crate::fault::{Fault, FaultKind, FaultTrigger, TRIGGER_TIMEOUT_MS};
 use crate::host::DiskCondition;
+use crate::rng::{SeededRng, bounds};
 use crate::situations::Situation;
 use crate::story;
 
@@ -263,7 +263,12 @@ impl World {
     }
 
     /// Sets the fault rates of the agents on the victim or, half of the time, on all hosts.
-    fn set_conduct(&mut self, victim: HostId, rng: &mut SeededRng, change: impl FnOnce(&mut AgentFaultRates, &mut SeededRng)) {
+    fn set_conduct(
+        &mut self,
+        victim: HostId,
+        rng: &mut SeededRng,
+        change: impl FnOnce(&mut AgentFaultRates, &mut SeededRng),
+    ) {
         let all = rng.chance(500);
         let mut fault_rates = AgentFaultRates::default();
         change(&mut fault_rates, rng);

@@ -8,9 +8,9 @@ use hafen_vm_config::{DomainListing, VmCopy};
 
 use super::{ScheduledEvent, World};
 use crate::agents::{RC_NOT_RUNNING, RC_OK, RC_PROMOTED, promoted};
-use crate::rng::{Bounds, bounds};
 use crate::fault::FaultKind;
 use crate::invariants::Invariant;
+use crate::rng::{Bounds, bounds};
 
 /// How long a check takes until it has read the state, and again until its result arrives, in milliseconds.
 const CHECK_MS: Bounds = bounds(1, 1_500);

@@ -5,16 +5,18 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::HostId;
-use hafen_protocol::handover::{self, VmCopyState, RecoveryStep};
-use hafen_protocol::message::Execute;
 use hafen_operation_name::OperationName;
+use hafen_protocol::HostId;
+use hafen_protocol::handover::{self, RecoveryStep, VmCopyState};
+use hafen_protocol::message::Execute;
 
 use super::{ScheduledEvent, World};
-use crate::agents::{Agents, ResultKind, AgentFaultRates, OperationCourse, RC_ERROR, RC_OK, STATUS_DONE, migration_target};
-use crate::rng::{Bounds, bounds};
+use crate::agents::{
+    AgentFaultRates, Agents, OperationCourse, RC_ERROR, RC_OK, ResultKind, STATUS_DONE, migration_target,
+};
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
+use crate::rng::{Bounds, bounds};
 
 /// Share of migrations that break until all faults end, in per mille.
 const BREAKS: u64 = 500;
@@ -128,8 +130,9 @@ impl World {
                 self.vm_leaves(here, migration_target(order).unwrap_or_default(), answer)
             }
             (OperationName::MigrateFrom, _, Some(LeftoverCopy::Arrived)) => {
-                let is_source =
-                    |place: &&CopyKey| place.1 == here.1 && self.copies.at(place) == Some(LeftoverCopy::Outgoing);
+                let is_source = |place: &&CopyKey| {
+                    place.1 == here.1 && self.copies.at(place) == Some(LeftoverCopy::Outgoing)
+                };
                 if let Some((source, resource)) = self.copies.remains.keys().find(is_source).cloned() {
                     self.endangered(format!(
                         "{resource} is resumed before its copy on host{source} is destroyed"
@@ -139,13 +142,20 @@ impl World {
             }
             (_, Some(RecoveryStep::Resume), Some(LeftoverCopy::Outgoing)) => self.run_vm(&here),
             (_, Some(RecoveryStep::Release), Some(LeftoverCopy::Outgoing)) => self.vm_has_left(here),
-            (_, Some(RecoveryStep::Discard), Some(LeftoverCopy::Arrived)) => drop(self.copies.remains.remove(&here)),
+            (_, Some(RecoveryStep::Discard), Some(LeftoverCopy::Arrived)) => {
+                drop(self.copies.remains.remove(&here))
+            }
             _ => {}
         }
     }
 
     fn vm_leaves(&mut self, here: CopyKey, target: &str, answer: ResultKind) {
-        let ways = [MigrationFault::AgentDiesLate, MigrationFault::AgentDiesEarly, MigrationFault::TargetHangs, MigrationFault::SourceDaemonDies];
+        let ways = [
+            MigrationFault::AgentDiesLate,
+            MigrationFault::AgentDiesEarly,
+            MigrationFault::TargetHangs,
+            MigrationFault::SourceDaemonDies,
+        ];
         let way = if answer == ResultKind::Truth { None } else { self.agent_rng.pick(&ways).copied() };
         let job = match way {
             Some(MigrationFault::AgentDiesEarly) => Job::Transfers(target.to_owned()),
@@ -187,7 +197,8 @@ impl World {
         let (host, resource) = here;
         self.agents.run(*host, resource, self.now_ms());
         self.check_active(resource);
-        if let Some((LeftoverCopy::Outgoing | LeftoverCopy::Arrived, true)) = self.copies.remains.remove(here) {
+        if let Some((LeftoverCopy::Outgoing | LeftoverCopy::Arrived, true)) = self.copies.remains.remove(here)
+        {
             self.endangered(format!("{resource} is resumed on host{host} from an outdated copy"));
         }
         for (_, (_, is_outdated)) in
@@ -220,7 +231,8 @@ impl World {
         let remains = self.copies.at(&(order.host, order.resource.clone()));
         let rc = match (&order.task, remains) {
             _ if course.answer != ResultKind::Truth => return self.agents.end(order, course),
-            (OperationName::MigrateTo, Some(LeftoverCopy::Left)) | (OperationName::Monitor, Some(LeftoverCopy::Outgoing)) => RC_OK,
+            (OperationName::MigrateTo, Some(LeftoverCopy::Left))
+            | (OperationName::Monitor, Some(LeftoverCopy::Outgoing)) => RC_OK,
             (OperationName::MigrateTo, _) | (OperationName::Monitor, Some(LeftoverCopy::Arrived)) => RC_ERROR,
             (task, _) if RecoveryStep::of(task).is_none() => return self.agents.end(order, course),
             (_, Some(LeftoverCopy::Left)) => VmCopyState::Left as i32,

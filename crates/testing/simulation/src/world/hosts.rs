@@ -9,8 +9,8 @@ use hafen_protocol::{Delivery, HostId, MemberId};
 use super::{ScheduledEvent, World, requests};
 use crate::configuration::fencing::Fencing;
 use crate::configuration::uname;
-use crate::rng::{Bounds, bounds};
 use crate::host::Host;
+use crate::rng::{Bounds, bounds};
 use crate::situations::Situation;
 
 /// How long a reload of the node list takes to reach a host, in milliseconds.

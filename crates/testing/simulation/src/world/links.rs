@@ -4,8 +4,8 @@ use hafen_bus_model::sequencer::Input as NetworkInput;
 use hafen_protocol::HostId;
 
 use super::{ScheduledEvent, World};
-use crate::rng::{Bounds, SeededRng, bounds};
 use crate::fault::FaultKind;
+use crate::rng::{Bounds, SeededRng, bounds};
 use crate::situations::Situation;
 
 /// Interval at which a ring re-forms while it receives packets from a host that cannot join it.

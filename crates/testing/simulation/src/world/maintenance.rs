@@ -7,9 +7,9 @@ use hafen_protocol::{HostId, MemberId};
 
 use super::{ScheduledEvent, World, requests};
 use crate::configuration::uname;
-use crate::rng::{SeededRng, bounds};
 use crate::fault::FaultKind;
 use crate::host::Host;
+use crate::rng::{SeededRng, bounds};
 
 /// Interval at which the request to end maintenance mode is repeated until it takes effect.
 const ASK_EVERY_MS: u64 = 5_000;

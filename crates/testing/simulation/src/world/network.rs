@@ -7,14 +7,14 @@ use hafen_bus_model::sequencer::{
 };
 use hafen_node::Input;
 use hafen_node::membership::Phase;
-use hafen_protocol::{Delivery, HostId, Incarnation, StateMachine, MemberId, Now, View};
+use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Now, StateMachine, View};
 
 use super::{ScheduledEvent, World};
 use crate::configuration::uname;
-use crate::rng::{Bounds, bounds};
 use crate::invariants::same_order_same_state::Delivered;
 use crate::mutant::Mutant;
 use crate::options::Options;
+use crate::rng::{Bounds, bounds};
 use crate::situations::Situation;
 
 /// Time that a daemon needs to reconnect after it has lost the bus.

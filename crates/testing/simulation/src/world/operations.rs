@@ -6,9 +6,9 @@ use std::sync::Arc;
 use hafen_executor_core::engine::Input;
 use hafen_executor_core::wire::End;
 use hafen_executor_core::{OcfExitCode, OpStatus};
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_operation_name::OperationName;
 
 use super::handover::is_for_vm;
 use super::remote::called;

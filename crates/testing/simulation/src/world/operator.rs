@@ -14,10 +14,10 @@ use hafen_protocol::{HostId, MemberId, Transmission};
 use super::{ScheduledEvent, World, requests};
 use crate::configuration::uname;
 use crate::device::PowerScope;
-use crate::rng::{Bounds, bounds};
 use crate::fault::FaultKind;
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
+use crate::rng::{Bounds, bounds};
 use crate::situations::Situation;
 
 use hafen_node::Input;
@@ -207,7 +207,8 @@ impl World {
             let fault_rates = self.devices.fault_rates;
             let reach = PowerScope::of(&check.device.agent, &check.device.parameters);
             let behaves = fault_rates.boards_only && reach != Some(PowerScope::Board);
-            let silent = !behaves && self.operator_rng.chance((fault_rates.fails + fault_rates.hangs).min(999));
+            let silent =
+                !behaves && self.operator_rng.chance((fault_rates.fails + fault_rates.hangs).min(999));
             let power = reach.filter(|_| !silent).and_then(|reach| self.has_power(reach, id));
             checks.push(FenceCheck {
                 device: check.device.id,

@@ -8,9 +8,9 @@ use hafen_protocol::{Delivery, HostId, MemberId};
 
 use super::{ScheduledEvent, World};
 use crate::configuration::fencing::Fencing;
-use crate::rng::{Bounds, bounds};
 use crate::invariants::Invariant;
 use crate::invariants::stops_in_time::{RESET_MARGIN_MS, STOPS_WITHIN_MS, stops_in_time};
+use crate::rng::{Bounds, bounds};
 use crate::situations::Situation;
 use crate::story;
 
@@ -138,7 +138,8 @@ impl World {
         // A host that was stopped in maintenance mode arms its watchdog again when it returns.
         let armed_due_us = host.armed_us + STOPS_WITHIN_MS * 1_000;
         if watched && armed_due_us > self.now_us {
-            return self.after_us(armed_due_us - self.now_us, ScheduledEvent::MustHaveStopped(id, boot, lost_us));
+            return self
+                .after_us(armed_due_us - self.now_us, ScheduledEvent::MustHaveStopped(id, boot, lost_us));
         }
         if !watched {
             if matches!(configuration.policy, "freeze" | "ignore")

@@ -2,15 +2,15 @@
 
 use hafen_node::Node;
 use hafen_node::replica::HostState;
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::Execute;
 use hafen_protocol::{HostId, MemberId, ViewId};
 use hafen_scheduler::ActionKind;
-use hafen_operation_name::OperationName;
 
 use super::{ScheduledEvent, World};
-use crate::agents::{ResultKind, OperationCourse};
-use crate::rng::{Bounds, bounds};
+use crate::agents::{OperationCourse, ResultKind};
 use crate::invariants::Invariant;
+use crate::rng::{Bounds, bounds};
 use crate::seed::Kind;
 
 /// How long a slow stop or migration takes, in milliseconds.
@@ -39,7 +39,9 @@ fn is_independent(node: &Node, resource: &str) -> bool {
 fn planned_starts(node: &Node, now: u64) -> Vec<String> {
     let actions = hafen_scheduler::schedule(&node.planning_cib(), now).actions.into_iter();
     let starts = actions.filter_map(|action| match action.kind {
-        ActionKind::Resource { resource, task, .. } if task == OperationName::Start => Some(resource.id.clone()),
+        ActionKind::Resource { resource, task, .. } if task == OperationName::Start => {
+            Some(resource.id.clone())
+        }
         _ => None,
     });
     starts.collect()

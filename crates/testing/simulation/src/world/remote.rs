@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{NodeState, StatusReport};
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
-use hafen_operation_name::OperationName;
 
 use super::{ScheduledEvent, World};
-use crate::agents::{ResultKind, OperationCourse, RC_ERROR, RC_NOT_RUNNING, RC_OK, STATUS_DONE};
+use crate::agents::{OperationCourse, RC_ERROR, RC_NOT_RUNNING, RC_OK, ResultKind, STATUS_DONE};
 use crate::configuration::remote::{BUNDLED, is_bundled, nodes_of};
 use crate::configuration::uname;
-use crate::rng::{Bounds, bounds};
 use crate::options::{BOOT_MS, OPERATOR_MS};
+use crate::rng::{Bounds, bounds};
 use crate::seed::Kind;
 
 /// Interval between two faults of these nodes. `FAULT_MS` is the duration of one.
@@ -90,15 +90,25 @@ impl World {
     }
 
     /// Returns the course of a call, which is retried until the node replies or the timeout expires.
-    pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: OperationCourse) -> OperationCourse {
+    pub(super) fn call_course(
+        &mut self,
+        node: HostId,
+        order: &Execute,
+        course: OperationCourse,
+    ) -> OperationCourse {
         let limit_ms =
             order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
-        let is_local = order.session().is_none() || order.remote_node.is_none() && order.task == OperationName::MigrateTo;
+        let is_local = order.session().is_none()
+            || order.remote_node.is_none() && order.task == OperationName::MigrateTo;
         let waits_ms =
             self.reached_from_ms(node, order.host).map_or(limit_ms, |ms| ms.saturating_sub(self.now_ms()));
         let waits_ms = if is_local { 0 } else { waits_ms.min(limit_ms) };
         let call_ms = self.remote_rng.within(CALL_MS);
-        let own = OperationCourse { holds_after_ms: Some(call_ms), ends_after_ms: call_ms + 1, answer: ResultKind::Truth };
+        let own = OperationCourse {
+            holds_after_ms: Some(call_ms),
+            ends_after_ms: call_ms + 1,
+            answer: ResultKind::Truth,
+        };
         let course = if order.remote_node.is_some() { course } else { own };
         let holds_after_ms = course.holds_after_ms.map(|ms| ms + waits_ms);
         OperationCourse { holds_after_ms, ends_after_ms: course.ends_after_ms + waits_ms, ..course }
@@ -118,7 +128,12 @@ impl World {
     }
 
     /// Ends a call, and returns its exit code and op-status.
-    pub(super) fn call_answers(&mut self, node: HostId, order: &Execute, course: &OperationCourse) -> (i32, i32) {
+    pub(super) fn call_answers(
+        &mut self,
+        node: HostId,
+        order: &Execute,
+        course: &OperationCourse,
+    ) -> (i32, i32) {
         let obeys = self.obeys(node, order);
         let rc = match &order.task {
             _ if order.remote_node.is_some() && obeys => {
@@ -171,8 +186,7 @@ impl World {
         self.after_ms(ms, ScheduledEvent::RemoteFault);
         let (nodes, hosts): (Vec<HostId>, Vec<HostId>) =
             (self.remotes.keys().copied().collect(), self.hosts.keys().copied().collect());
-        let (Some(&node), Some(&host)) = (self.remote_rng.pick(&nodes), self.remote_rng.pick(&hosts))
-        else {
+        let (Some(&node), Some(&host)) = (self.remote_rng.pick(&nodes), self.remote_rng.pick(&hosts)) else {
             return;
         };
         let lasts_ms = self.remote_rng.within(FAULT_MS);

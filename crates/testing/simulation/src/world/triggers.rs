@@ -29,15 +29,21 @@ impl World {
             FaultTrigger::JoiningHost => phase == Some(Phase::AwaitingHellos),
             FaultTrigger::ReceiverOfCopy => phase == Some(Phase::Copying),
             FaultTrigger::FencingCoordinator => coordinates && self.fencings_in_flight().next().is_some(),
-            FaultTrigger::Fencer => self.fencings_in_flight().any(|request| Some(request.by) == host.member()),
+            FaultTrigger::Fencer => {
+                self.fencings_in_flight().any(|request| Some(request.by) == host.member())
+            }
             FaultTrigger::MigrationSource => self.migrates(host.id) && host.daemon.is_some(),
             FaultTrigger::ElectedOfNewTerm => {
                 let opening = membership.is_some_and(|one| one.term.is_some() && !one.term_open);
                 coordinates && opening
             }
             FaultTrigger::BusyHost => host.executor.running().any(|order| order.interval_ms == 0),
-            FaultTrigger::ChangingHost => self.clients.pending().any(|(member, _)| Some(member) == host.member()),
-            FaultTrigger::WritingHost => host.daemon.as_ref().is_some_and(|daemon| !daemon.effects.is_empty()),
+            FaultTrigger::ChangingHost => {
+                self.clients.pending().any(|(member, _)| Some(member) == host.member())
+            }
+            FaultTrigger::WritingHost => {
+                host.daemon.as_ref().is_some_and(|daemon| !daemon.effects.is_empty())
+            }
         }
     }
 

@@ -1,12 +1,12 @@
 //! Watchdog devices, which the executor's real rules arm, feed and disarm.
 
 use hafen_executor_core::engine::Input;
-use hafen_executor_core::watchdog::{WatchdogOutcome, WatchdogCommand};
+use hafen_executor_core::watchdog::{WatchdogCommand, WatchdogOutcome};
 use hafen_protocol::HostId;
 
 use super::{ScheduledEvent, World};
-use crate::rng::{Bounds, bounds};
 use crate::mutant::Mutant;
+use crate::rng::{Bounds, bounds};
 use crate::situations::Situation;
 
 /// Time from a watchdog reset to the next power-on.

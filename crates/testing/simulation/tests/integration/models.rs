@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
-use hafen_simulation::agents::{Agents, ResultKind, AgentFaultRates, OperationCourse};
-use hafen_simulation::rng::{SeededRng, bounds};
+use hafen_simulation::agents::{AgentFaultRates, Agents, OperationCourse, ResultKind};
 use hafen_simulation::invariants::at_most_one_active::at_most_one_active;
-use hafen_simulation::invariants::no_fencing_storm::{FenceRequestRecord, Causes, no_fencing_storm};
+use hafen_simulation::invariants::no_fencing_storm::{Causes, FenceRequestRecord, no_fencing_storm};
+use hafen_simulation::rng::{SeededRng, bounds};
 
 fn order(host: u32, task: &str, interval_ms: u64, key: &str) -> Execute {
     Execute {
@@ -28,7 +28,8 @@ fn order(host: u32, task: &str, interval_ms: u64, key: &str) -> Execute {
     }
 }
 
-const HONEST: OperationCourse = OperationCourse { holds_after_ms: Some(1), ends_after_ms: 2, answer: ResultKind::Truth };
+const HONEST: OperationCourse =
+    OperationCourse { holds_after_ms: Some(1), ends_after_ms: 2, answer: ResultKind::Truth };
 
 #[test]
 fn a_migration_moves_what_runs_and_nothing_where_the_target_is_out_of_reach() {

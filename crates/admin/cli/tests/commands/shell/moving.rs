@@ -80,7 +80,10 @@ fn a_move_says_which_constraint_it_leaves() {
 fn a_move_without_effect_says_so_and_why() {
     let never = location("never", "d", "node2", "-INFINITY");
     let output = running(&never).done("resource move d node2");
-    assert!(output.contains("The move has no effect now: d was not moved and still runs on node1"), "{output}");
+    assert!(
+        output.contains("The move has no effect now: d was not moved and still runs on node1"),
+        "{output}"
+    );
     assert!(output.contains("location constraint never"), "{output}");
     assert!(!running("").done("resource move d node2").contains("no effect"));
 }
@@ -130,7 +133,10 @@ fn once_is_refused_where_the_policy_moves_it_back() {
     // A group's stickiness is the sum of its members'.
     let home = location("home", "g", "node1", "300");
     let refusal = refused(&running(&home), "resource move g node2 --once");
-    assert!(refusal.contains("g was not moved and still runs on node1") && refusal.contains("home"), "{refusal}");
+    assert!(
+        refusal.contains("g was not moved and still runs on node1") && refusal.contains("home"),
+        "{refusal}"
+    );
 }
 
 #[test]

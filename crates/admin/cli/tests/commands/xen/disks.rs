@@ -29,7 +29,8 @@ fn accept_keeps_the_disk_edits_of_an_xl_definition_or_names_them() {
         let disks: Vec<_> = names.chars().map(|name| format!("'/{name},,xvd{name}'")).collect();
         VmDefinition::parse(&format!("name='web'\ndisk=[{}]", disks.join(", "))).expect("read")
     };
-    let compare = |names: &str| ask(&host, &HypervisorRequest::Differences(vec![defined(names)])).expect("compared");
+    let compare =
+        |names: &str| ask(&host, &HypervisorRequest::Differences(vec![defined(names)])).expect("compared");
     let accept = |names: &str| {
         ask(&host, &HypervisorRequest::Live(defined(names))).map(|answer| {
             let new: VmDefinition = serde_json::from_value(answer).expect("a definition");

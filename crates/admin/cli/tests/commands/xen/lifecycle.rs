@@ -126,7 +126,11 @@ fn a_guest_is_found_after_its_file_has_changed_or_gone() {
     let [a, _] = hosts();
     a.gives("start", 0).write("guest.cfg", "name='other'");
     a.gives("monitor", 0).remove("guest.cfg");
-    a.gives("monitor", 0).gives("stop", 0).gives("monitor", 7).expect_stderr("start", 5, "cannot read xmfile");
+    a.gives("monitor", 0).gives("stop", 0).gives("monitor", 7).expect_stderr(
+        "start",
+        5,
+        "cannot read xmfile",
+    );
     assert_eq!(a.domains(), "");
 }
 
@@ -139,7 +143,10 @@ fn without_a_file_an_unexplained_domain_may_be_the_guest() {
     b.gives("stop", 0).gives("monitor", 7);
     a.remove("guest.cfg");
     a.write("domains/1", "-b---- 3.0 web\n");
-    a.gives("stop", 6).expect_stderr("monitor", 6, "may be the domain web").gives("stop", 0).gives("monitor", 6);
+    a.gives("stop", 6)
+        .expect_stderr("monitor", 6, "may be the domain web")
+        .gives("stop", 0)
+        .gives("monitor", 6);
     a.with("name", "web").gives("monitor", 0);
 }
 
@@ -157,7 +164,11 @@ fn wrong_parameters_fail_a_start_but_no_stop() {
         let wrong = a.with(name, value);
         // Only an invalid parameter that identifies the VM prevents the start.
         let status = if ["xmfile", "name"].contains(&name) { 6 } else { 0 };
-        wrong.expect_stderr("start", status, name).gives("validate-all", 6).gives("stop", 0).gives("monitor", 7);
+        wrong
+            .expect_stderr("start", status, name)
+            .gives("validate-all", 6)
+            .gives("stop", 0)
+            .gives("monitor", 7);
         a.gives("start", 0);
         assert_eq!(wrong.gives("monitor", 0).gives("stop", 0).domains(), "");
     }
@@ -178,7 +189,11 @@ fn the_optional_parameters_have_their_effect() {
     let [a, _] = hosts();
     a.write("domains/1", "-b---- 3.0 mail\n");
     let a = a.with("allow_mem_management", "1").with("shutdown_acpi", "yes");
-    a.gives("start", 0).with("monitor_scripts", "/bin/true /bin/false").expect_stderr("monitor", 1, "/bin/false");
+    a.gives("start", 0).with("monitor_scripts", "/bin/true /bin/false").expect_stderr(
+        "monitor",
+        1,
+        "/bin/false",
+    );
     a.with("autoset_utilization_cpu", "true")
         .with("autoset_utilization_hv_memory", "true")
         .gives("monitor", 0);

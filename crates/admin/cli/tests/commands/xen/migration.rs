@@ -68,7 +68,11 @@ fn the_target_is_checked_first() {
     }
     let [a, _] = hosts();
     for target in ["b; true", "-v"] {
-        a.gives("start", 0).with("CRM_meta_migrate_target", target).expect_stderr("migrate_to", 1, "no host name");
+        a.gives("start", 0).with("CRM_meta_migrate_target", target).expect_stderr(
+            "migrate_to",
+            1,
+            "no host name",
+        );
     }
 }
 

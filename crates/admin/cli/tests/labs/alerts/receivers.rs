@@ -102,7 +102,12 @@ pub(crate) fn smtp(lab: &Lab, host: &str, folder: &Path) -> Arc<Mutex<String>> {
 }
 
 /// Speaks SMTP until STARTTLS, or until the client hangs up, which is an error.
-fn converse(stream: impl Read + Write, sends_banner: bool, offer: &str, heard: &Mutex<String>) -> io::Result<()> {
+fn converse(
+    stream: impl Read + Write,
+    sends_banner: bool,
+    offer: &str,
+    heard: &Mutex<String>,
+) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     let mut answer = if sends_banner { "220 mock\r\n".to_owned() } else { String::new() };
     loop {

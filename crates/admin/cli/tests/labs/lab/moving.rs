@@ -113,7 +113,10 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
          kill -INT $p; wait $p; echo \"[$?]\"; cat /run/printed"
     );
     let output = shell(&lab, "host1", &script);
-    assert!(output.starts_with("[130]") && output.contains("interrupted: d goes on moving to host3"), "{output}");
+    assert!(
+        output.starts_with("[130]") && output.contains("interrupted: d goes on moving to host3"),
+        "{output}"
+    );
     assert!(output.contains("cli-prefer-d stays: `hafen crm resource clear d` removes it"), "{output}");
     assert!(crm("configure show").contains("cli-prefer-d"));
     shell(&lab, "host3", "rm /run/slow");

@@ -152,7 +152,10 @@ fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     assert!(sh("cat /run/trouble/host1/analysis.txt").contains("ERROR: password=******"));
     // If the other host is unreachable, the report still covers this host and names the missing one.
     let output = hafen("crm_report -f 0:00 -d -e /bin/false /run/alone");
-    assert!(output.contains(&format!("ERROR: cannot connect to {other}")) && output.ends_with("[0]"), "{output}");
+    assert!(
+        output.contains(&format!("ERROR: cannot connect to {other}")) && output.ends_with("[0]"),
+        "{output}"
+    );
     assert!(
         sh("cat /run/alone/report.summary").contains(&format!(
             "No data from these nodes (see the file ERROR in their directories): {other}"

@@ -216,7 +216,8 @@ fn the_screen_shows_a_cluster_and_moves_what_runs_in_it() {
     assert!(killed.expect("hafen runs").success());
     terminal.press("\u{1b}ff");
     let word = format!("fencing of {to} (reboot) succeeded");
-    terminal.until("the loss is reported", |_, seen| seen.contains("Fencing history") && seen.contains(&word));
+    terminal
+        .until("the loss is reported", |_, seen| seen.contains("Fencing history") && seen.contains(&word));
     terminal.press("f");
     // The screen may be connected to another host than the coordinator, which alone logs plans. All hosts log results.
     terminal.until("events are shown", |_, seen| {

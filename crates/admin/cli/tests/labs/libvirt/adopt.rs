@@ -92,7 +92,8 @@ pub(crate) fn from_a_template_in_a_group_killed_again_and_again() -> Option<()> 
 
 pub(crate) fn a_guest_that_the_new_agent_misses_is_not_started_again() -> Option<()> {
     // Without a monitor, the old agent does not notice that the definition changes.
-    let fixture = fixture("primitive vm1 ocf:heartbeat:VirtualDomain params config=CONFIG op start timeout=90s")?;
+    let fixture =
+        fixture("primitive vm1 ocf:heartbeat:VirtualDomain params config=CONFIG op start timeout=90s")?;
     let (running, config) = (others(&fixture), fixture.lab.layout().shared().join("vm1.xml"));
     let right = std::fs::read(&config).expect("read");
     std::fs::copy(fixture.define(2, |xml| xml), &config).expect("copied");

@@ -66,7 +66,9 @@ pub(crate) fn follows_a_removal_and_a_renewal() -> Option<()> {
     fixture.runs_on("host1", 1);
     let kept = keep_certificate(&fixture, "host2");
     fixture.run("host3", "for name in hafen corosync; do $(cat /etc/hafen/service-command) stop $name; done");
-    until("host3 is removed", || fixture.try_run("host1", "hafen remove host3 --keep-keys").ends_with("exit 0"));
+    until("host3 is removed", || {
+        fixture.try_run("host1", "hafen remove host3 --keep-keys").ends_with("exit 0")
+    });
     assert!(gets_in(&fixture, "host2", kept) && !gets_in(&fixture, "host3", ""));
     fixture.run("host1", "hafen pki renew");
     assert!(gets_in(&fixture, "host2", "") && !gets_in(&fixture, "host2", kept));

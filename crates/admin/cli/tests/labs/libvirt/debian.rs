@@ -24,7 +24,9 @@ fn reports(fixture: &Fixture) -> Vec<String> {
 
 #[track_caller]
 fn await_agent(fixture: &Fixture, host: &str) {
-    until("the guest agent responds", || fixture.try_run(host, "virsh guestinfo vm1 --os").contains("Debian"));
+    until("the guest agent responds", || {
+        fixture.try_run(host, "virsh guestinfo vm1 --os").contains("Debian")
+    });
 }
 
 pub(crate) fn from_import_to_shutdown() -> Option<()> {

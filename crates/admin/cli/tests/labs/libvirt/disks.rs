@@ -81,7 +81,8 @@ pub(crate) fn storage_that_was_left_is_released() -> Option<()> {
     let tools =
         "for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
     for host in fixture.hosts() {
-        fixture.run(host, &format!("mkdir -p {shared}/old {shared}/new /var/lib/old /var/lib/new && {tools}"));
+        fixture
+            .run(host, &format!("mkdir -p {shared}/old {shared}/new /var/lib/old /var/lib/new && {tools}"));
     }
     for pool in ["old", "new"] {
         let mount = format!(
@@ -193,12 +194,17 @@ pub(crate) fn a_drain_cancels_what_hinders_a_migration() -> Option<()> {
     }
     // A move that is not part of a drain does not cancel the job.
     fixture.run("host1", "hafen node online host2 && hafen crm_resource --wait");
-    fixture.try_run("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
+    fixture.try_run(
+        "host1",
+        "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait",
+    );
     fixture.expect_output("host1", "LC_ALL=C virsh domjobinfo vm2", "Backup");
     fixture.run("host1", "hafen crm_resource --clear --resource vm2 && hafen crm_resource --wait");
 
     fixture.signal("host1", &["hafen", "daemon"], Signal::TERM);
-    until("all have moved", || fixture.run("host2", "virsh list --name --state-running").lines().count() == 4);
+    until("all have moved", || {
+        fixture.run("host2", "virsh list --name --state-running").lines().count() == 4
+    });
     let migrated = fixture.run("host2", "cd /var/log/libvirt/qemu && grep -l -e -incoming vm?.log | xargs");
     assert_eq!(migrated, "vm1.log vm2.log vm3.log vm4.log");
     assert_eq!(fixture.run("host2", "cat /var/log/libvirt/qemu/vm?.log | grep -c 'starting up'"), "4");

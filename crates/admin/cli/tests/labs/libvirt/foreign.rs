@@ -23,7 +23,9 @@ pub(super) fn is_found_and_paused() -> Option<()> {
     fixture.run("host2", &format!("virsh create {config}"));
     until("the second copy is paused", || fixture.state("host2").starts_with("paused"));
     println!("paused after {:.1} s", began.elapsed().as_secs_f32());
-    until("the alarm has its end", || fixture.status("host1").alarms.iter().any(|alarm| alarm.until.is_some()));
+    until("the alarm has its end", || {
+        fixture.status("host1").alarms.iter().any(|alarm| alarm.until.is_some())
+    });
     let alarms = fixture.status("host1").alarms;
     assert!(alarms.len() == 1 && !alarms[0].beginning_unknown && alarms[0].hosts.len() == 2, "{alarms:?}");
     assert!(fixture.state("host1").starts_with("running"));
@@ -34,7 +36,10 @@ pub(super) fn is_found_and_paused() -> Option<()> {
     assert_eq!(fixture.processes("host1", &["qemu-system"]), rightful);
     assert!(fixture.state("host1").starts_with("running") && fixture.state("host2").starts_with("paused"));
 
-    fixture.run("host2", &format!("virsh destroy vm1 && virsh create --paused {}", fixture.define(2, |xml| xml)));
+    fixture.run(
+        "host2",
+        &format!("virsh destroy vm1 && virsh create --paused {}", fixture.define(2, |xml| xml)),
+    );
     until("the status names only the unprotected VM", || {
         let text = fixture.status("host1").warnings.concat();
         text.contains("does not protect: vm2") && !text.contains("paused copy")

@@ -65,7 +65,11 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
     let create = format!(
         "hafen vm create vm1 --memory 160M --max-memory 192M --disk 2M --folder {shared} --bridge br0 {boots}"
     );
-    fixture.expect_output("host2", &format!("{create} --dry-run && test ! -e {shared}/vm1-disk1.img"), "Make the disk");
+    fixture.expect_output(
+        "host2",
+        &format!("{create} --dry-run && test ! -e {shared}/vm1-disk1.img"),
+        "Make the disk",
+    );
     fixture.run("host2", &create);
     let first = fixture.host_of("host1", "vm1");
     let (first, second) = (first.as_str(), if first == "host1" { "host2" } else { "host1" });
@@ -92,9 +96,13 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
     fixture.expect_output(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "52:54:00:00:77:77");
     until("the report is gone", || !fixture.try_run(second, "hafen status").contains("hafen vm accept vm1"));
     fixture.run(second, "EDITOR='sed -i s/quiet/quiet\\ edited/' hafen vm edit vm1");
-    fixture.run(first, "hafen crm resource param vm1 set migration_downtime 2000 && hafen crm_resource --wait");
+    fixture
+        .run(first, "hafen crm resource param vm1 set migration_downtime 2000 && hafen crm_resource --wait");
     fixture.run(first, &format!("hafen vm migrate vm1 {second}"));
-    assert_eq!((fixture.host_of(first, "vm1").as_str(), fixture.status(first).failures), (second, Vec::new()));
+    assert_eq!(
+        (fixture.host_of(first, "vm1").as_str(), fixture.status(first).failures),
+        (second, Vec::new())
+    );
 
     fixture.run(first, "hafen vm migrate vm1 --clear");
     fixture.lab.power().off(second).expect("off");
@@ -229,7 +237,8 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
             && output.ends_with("exit 65"),
         "{output}"
     );
-    fixture.run("host1", "virsh change-media vm4 hdc --eject --force --live --config && hafen vm import --all");
+    fixture
+        .run("host1", "virsh change-media vm4 hdc --eject --force --live --config && hafen vm import --all");
     fixture.run("host1", "hafen crm configure show vm3 | sed 's/stop timeout=180s/stop timeout=20s/; s/op stop interval=0s timeout=180s/op stop timeout=20s/' | hafen crm configure load update -");
     assert_eq!(running.map(|vm| fixture.host_of("host2", vm)), ["host1"; 4]);
     assert_eq!(
@@ -237,7 +246,11 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
         Default::default()
     );
     fixture.expect_output("host1", "cat /etc/libvirt/qemu/vm5.xml.before-hafen", "<name>vm5</name>");
-    fixture.expect_output("host2", "hafen capacity && hafen balance --apply", "All virtual machines can run after");
+    fixture.expect_output(
+        "host2",
+        "hafen capacity && hafen balance --apply",
+        "All virtual machines can run after",
+    );
     assert_eq!(all_lives(), [(1, 0); 4]);
 
     for host in ["host1", "host2", "host3"] {

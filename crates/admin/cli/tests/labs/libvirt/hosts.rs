@@ -20,7 +20,11 @@ pub(crate) fn a_pause_is_shown_and_stops_fit_a_battery() -> Option<()> {
     fixture.run(first, "virsh resume vm1");
     fixture.wait_for_output("hafen vm list", "paused", false);
     // The VM ignores the power button, and its stop timeout is three minutes.
-    fixture.expect_output(first, "timeout 100 hafen shutdown --all --yes --keep-on --within 10s", "Each guest gets 5 s");
+    fixture.expect_output(
+        first,
+        "timeout 100 hafen shutdown --all --yes --keep-on --within 10s",
+        "Each guest gets 5 s",
+    );
     assert!(fixture.processes(first, &["guest=vm1,"]).is_empty());
     Some(())
 }
@@ -74,7 +78,8 @@ pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
     );
     fixture.expect_output("host1", "hafen node standby host1 --yes", "sse2");
     fixture.runs_on("host2", 2);
-    fixture.run("host1", "hafen node online host1 && hafen crm_resource --wait && hafen vm migrate vm1 host1");
+    fixture
+        .run("host1", "hafen node online host1 && hafen crm_resource --wait && hafen vm migrate vm1 host1");
     fixture.runs_on("host1", 2);
     Some(())
 }
@@ -89,7 +94,8 @@ pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<
     fixture.hosts().zip(1..).for_each(|(host, n)| drop(fixture.run(host, &files(n))));
     let site =
         r#"[hosts]\nhost1 = 1\nhost2 = 2\n[card.eth1]\naddress = "10.77.1.{n}/24"\nmigration = true\n"#;
-    fixture.run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
+    fixture
+        .run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
     fixture.run("host1", "hafen crm -F resource move vm1 host2");
     // Expect three connections to QEMU's first migration port: one is for control.
     until("two streams run", || {
@@ -111,13 +117,15 @@ pub(crate) fn a_drain_of_25_guests_over_a_slow_link_restarts_none() -> Option<()
     fixture.run("host1", &format!("{define}; hafen vm import --all && hafen crm_resource --wait"));
     fixture.run("host1", "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 200ms");
     // Use the action limit of a host with 16 threads.
-    fixture.run("host1", "hafen crm configure property node-action-limit=32 && hafen node standby host1 --yes");
+    fixture
+        .run("host1", "hafen crm configure property node-action-limit=32 && hafen node standby host1 --yes");
     let count = || fixture.run("host2", "virsh list --name --state-running").lines().count();
     for arrived in (5..=25).step_by(5) {
         until("more guests arrive", || count() >= arrived);
     }
     fixture.run("host2", "hafen crm_resource --wait");
-    let reasons = fixture.run("host2", "for n in $(seq 25); do LC_ALL=C virsh -q domstate --reason vm$n; done");
+    let reasons =
+        fixture.run("host2", "for n in $(seq 25); do LC_ALL=C virsh -q domstate --reason vm$n; done");
     assert!(!reasons.contains("booted"), "{reasons}");
     assert_eq!(fixture.run("host2", "grep -l -e -incoming /var/log/libvirt/qemu/vm*.log | wc -l"), "25");
     assert_eq!(fixture.run("host2", "cat /var/log/libvirt/qemu/vm*.log | grep -c 'starting up'"), "25");
@@ -155,7 +163,11 @@ pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
     );
     fixture.hosts().for_each(|host| drop(fixture.run(host, &state)));
     let sealed = import("sealed", "", "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>");
-    fixture.expect_output("host1", &format!("{sealed} --dry-run"), "swtpm before 0.8 cannot hand over its TPM");
+    fixture.expect_output(
+        "host1",
+        &format!("{sealed} --dry-run"),
+        "swtpm before 0.8 cannot hand over its TPM",
+    );
     Some(())
 }
 
@@ -210,6 +222,10 @@ pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
         .hosts()
         .for_each(|host| drop(fixture.run(host, "virsh pool-create-as vms dir --target /var/lib/vms")));
     fixture.run("host1", &import("", &disk("volume", "pool='vms' volume='web.qcow2'")));
-    fixture.expect_output("host1", "hafen cibadmin -Q -o constraints | grep rsc_order | grep 'then=.web'", "mounts");
+    fixture.expect_output(
+        "host1",
+        "hafen cibadmin -Q -o constraints | grep rsc_order | grep 'then=.web'",
+        "mounts",
+    );
     Some(())
 }

@@ -75,8 +75,10 @@ pub(crate) fn on_a_block_device_of_a_host_that_joined_later() -> Option<()> {
             .replace("<disk type='file'", "<disk type='block'")
             .replace("file='DISK'", "dev='/dev/san'")
     });
-    let made =
-        Command::new("losetup").args(["--find", "--show"]).arg(fixture.lab.layout().guest_disk("vm1")).output();
+    let made = Command::new("losetup")
+        .args(["--find", "--show"])
+        .arg(fixture.lab.layout().guest_disk("vm1"))
+        .output();
     let Some(made) = made.ok().filter(|made| made.status.success()) else {
         hafen_test_support::skip("this machine has no loop devices");
         return None;

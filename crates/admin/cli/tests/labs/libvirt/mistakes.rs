@@ -59,7 +59,11 @@ pub(crate) fn a_vm_that_cannot_fail_over_or_migrate_is_named() -> Option<()> {
     fixture.run(first, "truncate -s 1M /tmp/local.img && virsh attach-disk vm1 /tmp/local.img vdb");
     fixture.wait_for_output("hafen status", "vm1 cannot fail over", true);
     fixture.expect_output(first, "hafen vm hosts vm1 | xargs", "/tmp/local.img is missing");
-    fixture.expect_output(first, &format!("hafen node standby {first} --dry-run"), "These resources would not run");
+    fixture.expect_output(
+        first,
+        &format!("hafen node standby {first} --dry-run"),
+        "These resources would not run",
+    );
     fixture.expect_output(first, "hafen vm delete vm1 --dry-run", "vm1-disk1.img");
     assert_eq!(fixture.host_of(first, "vm1"), first);
 

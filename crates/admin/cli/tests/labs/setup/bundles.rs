@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use hafen_lab::Lab;
 
-use super::{bare, does, join_line, refuses, output_of, set_up, until};
+use super::{bare, does, join_line, output_of, refuses, set_up, until};
 use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 /// Agent of a promotable web server. Like the Galera and Redis agents, it stores node attributes and cluster options.
@@ -178,7 +178,8 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
 
     // A bundle that is deleted while it runs leaves nothing behind.
     does(&lab, at, "hafen cibadmin -D --xml-text '<bundle id=\"box\"/>'");
-    fixture.until(at, "hafen crm_resource --wait -T 5s; hafen status --json", |status| !status.contains("box"));
+    fixture
+        .until(at, "hafen crm_resource --wait -T 5s; hafen status --json", |status| !status.contains("box"));
     for host in ["host1", "host2", "host3"].into_iter().filter(|host| *host != third) {
         assert_eq!(fixture.containers(host), "");
         assert!(!shell(&lab, host, "ip address").contains("10.77.0.10"));
@@ -232,7 +233,8 @@ fn containers_run_on_a_remote_node_and_without_a_primitive() {
     );
     refuses(&lab, "host1", "hafen crm resource param box set replicas 1", &["configure set box.replicas 1"]);
     does(&lab, "host1", "hafen crm configure set box.replicas 1");
-    fixture.until("host1", "hafen crm_resource --wait -T 5s; hafen status", |status| !status.contains("box-1"));
+    fixture
+        .until("host1", "hafen crm_resource --wait -T 5s; hafen status", |status| !status.contains("box-1"));
     does(&lab, "host1", "hafen crm resource stop box");
     fixture.until("host3", "podman ps -aq", str::is_empty);
     does(&lab, "host2", "rm -f /usr/sbin/docker /usr/bin/docker /usr/local/bin/docker");

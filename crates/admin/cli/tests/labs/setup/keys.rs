@@ -2,7 +2,7 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, kill_and_complete, refuses, output_of, set_up, settled, settled_on, until};
+use super::{bare, does, kill_and_complete, output_of, refuses, set_up, settled, settled_on, until};
 use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 const STOP: &str = "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync";

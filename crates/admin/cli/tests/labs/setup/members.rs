@@ -3,7 +3,7 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, invited, join_line, refuses, output_of, set_up, settled, settled_on, until};
+use super::{bare, does, invited, join_line, output_of, refuses, set_up, settled, settled_on, until};
 use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 /// Returns the host names in the nodelist of the Corosync that runs on `host`.

@@ -3,7 +3,7 @@
 use hafen_lab::Lab;
 use serde_json::Value;
 
-use super::{bare, does, join_line, refuses, output_of, set_up, until};
+use super::{bare, does, join_line, output_of, refuses, set_up, until};
 use crate::support::{LabFolder, can_hold_a_lab, shell, up};
 
 /// Agent of a service that logs each start in the lab's folder. Its state is lost when the node loses power.

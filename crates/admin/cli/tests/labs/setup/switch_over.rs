@@ -2,7 +2,7 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, refuses, output_of, until};
+use super::{bare, does, output_of, refuses, until};
 use crate::support::{LabFolder, can_hold_a_lab, up};
 
 const HOSTS: [&str; 2] = ["host1", "host2"];
@@ -19,7 +19,9 @@ fn start_pacemaker(lab: &Lab) {
             output_of(lab, host, "crm_attribute -n dc-deadtime -v 2s").ends_with("exit 0")
         });
     }
-    until("both hosts are online", || output_of(lab, "host1", "crm_mon -1").contains("Online: [ host1 host2 ]"));
+    until("both hosts are online", || {
+        output_of(lab, "host1", "crm_mon -1").contains("Online: [ host1 host2 ]")
+    });
     let configuration = format!(
         r#"<configuration>
              <resources><primitive id="a" class="ocf" provider="lab" type="recorder">

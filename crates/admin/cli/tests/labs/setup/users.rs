@@ -2,7 +2,7 @@
 
 use hafen_lab::Lab;
 
-use super::{bare, does, refuses, output_of, set_up, settled, until};
+use super::{bare, does, output_of, refuses, set_up, settled, until};
 use crate::support::{LabFolder, can_hold_a_lab, up};
 
 /// Adds accounts to a lab host. Fails unless `/etc` is an overlay, so that the test machine's own accounts are never changed.

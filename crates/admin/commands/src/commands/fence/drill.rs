@@ -3,13 +3,13 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hafen_analysis::{ForecastOutcome, Forecast, ResourceForecast, forecast};
+use hafen_analysis::{Forecast, ForecastOutcome, ResourceForecast, forecast};
 use hafen_api::FenceCheck;
 use hafen_cib::Cib;
 use hafen_operations::DrillResult;
 
 use super::super::text::{confirm_to, span, wrapped};
-use super::{FENCING_TIMEOUT, cluster_of, check_host, connect_for_fencing, tell_end};
+use super::{FENCING_TIMEOUT, check_host, cluster_of, connect_for_fencing, tell_end};
 use crate::arguments::{ConnectionOptions, HostConfirmation};
 use crate::commands::table::Column::Left;
 
@@ -117,7 +117,9 @@ fn fate(one: &ResourceForecast) -> String {
     let what = match &one.fate {
         ForecastOutcome::Starts { host } if one.lost => format!("dies, and starts again on {host}"),
         ForecastOutcome::Starts { host } => format!("moves from {} to {host}, to make room", one.from),
-        ForecastOutcome::Waits { host, reason } => format!("dies; would start on {host}, but waits: {reason}"),
+        ForecastOutcome::Waits { host, reason } => {
+            format!("dies; would start on {host}, but waits: {reason}")
+        }
         ForecastOutcome::GoesOnWithout { hosts } if hosts.is_empty() => "loses its instance here".to_owned(),
         ForecastOutcome::GoesOnWithout { hosts } => {
             format!("loses its instance here, and goes on on {}", hosts.join(", "))

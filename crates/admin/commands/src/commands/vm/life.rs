@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context;
-use hafen_operations::{Cluster, DiskSpec, Failure, Import, VmSpec, PreparedChange, Storage, VmKind};
+use hafen_operations::{Cluster, DiskSpec, Failure, Import, PreparedChange, Storage, VmKind, VmSpec};
 use hafen_terminal::guard::{self, ask_yes_no, at_terminal};
-use hafen_vm_definition::{VmDefinition, Hypervisor, DefinitionSpec, Sizes};
+use hafen_vm_definition::{DefinitionSpec, Hypervisor, Sizes, VmDefinition};
 
 use super::cluster_of;
 use crate::arguments::{ConnectionOptions, NewDisks, PreviewOptions, VmCreate};
@@ -57,7 +57,12 @@ pub(super) fn change(
     carry_out(&mut cluster, change, how)
 }
 
-pub(super) fn resolve(vm: &str, keep: &str, how: &PreviewOptions, connection: &ConnectionOptions) -> anyhow::Result<()> {
+pub(super) fn resolve(
+    vm: &str,
+    keep: &str,
+    how: &PreviewOptions,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<()> {
     let keep = if Path::new(keep).exists() { absolute(keep)? } else { keep.to_owned() };
     let mut cluster = cluster_of(vm, connection, &format!("vm resolve {vm}"))?;
     let change = cluster.prepare_resolve(vm, &keep, how.restrict)?;
@@ -90,9 +95,7 @@ fn spec(options: &VmCreate) -> anyhow::Result<VmSpec> {
         None => VmKind::Detected,
     };
     let disk = |spec: &DiskSpec| match spec {
-        DiskSpec::Existing(path, format) => {
-            absolute(path).map(|path| DiskSpec::Existing(path, *format))
-        }
+        DiskSpec::Existing(path, format) => absolute(path).map(|path| DiskSpec::Existing(path, *format)),
         new => Ok(new.clone()),
     };
     let max_memory_mib = options.max_memory.unwrap_or(options.memory);
@@ -120,9 +123,7 @@ pub(super) fn create(options: &VmCreate, connection: &ConnectionOptions) -> anyh
     let (spec, name) = (spec(options)?, options.name.as_str());
     spec.check()?;
     if spec.is_plain() && options.how.dry_run {
-        outln!(
-            "Create {name} as a plain QEMU VM without a network. For libvirt or Xen, add --kvm or --xen."
-        );
+        outln!("Create {name} as a plain QEMU VM without a network. For libvirt or Xen, add --kvm or --xen.");
         return Ok(());
     }
     let what = format!("vm create {name}");
@@ -135,9 +136,7 @@ pub(super) fn create(options: &VmCreate, connection: &ConnectionOptions) -> anyh
     editing::print_note(&mut cluster);
     outln!("{name} is part of the cluster; the cluster starts it: see `hafen status`");
     if options.template.is_none() {
-        eprintln!(
-            "It is a plain QEMU VM without a network. For libvirt or Xen, use --kvm or --xen."
-        );
+        eprintln!("It is a plain QEMU VM without a network. For libvirt or Xen, use --kvm or --xen.");
     }
     Ok(())
 }
@@ -162,7 +161,11 @@ fn read(file: &str) -> anyhow::Result<VmDefinition> {
 }
 
 /// Imports the VMs that `words` names, by domain name or file. Imports all if `words` is empty.
-pub(super) fn import(words: &[String], how: &PreviewOptions, connection: &ConnectionOptions) -> anyhow::Result<()> {
+pub(super) fn import(
+    words: &[String],
+    how: &PreviewOptions,
+    connection: &ConnectionOptions,
+) -> anyhow::Result<()> {
     // A disk or folder here may have the VM's name, so a bare name never counts as a file.
     let is_file = |word: &str| {
         word == "-"
@@ -306,9 +309,12 @@ mod tests {
     fn the_paths_of_a_plain_vm_become_absolute() {
         let line = "create vm1 --memory 32 --disk ./disk --kernel kernel --initrd initrd --serial /log/serial --migrate-dir shared";
         let spec = spec(&CommandLine::parse_from(line.split(' ')).options).expect("a spec");
-        let here = |name: &str| Some(std::env::current_dir().expect("a folder").join(name).display().to_string());
+        let here =
+            |name: &str| Some(std::env::current_dir().expect("a folder").join(name).display().to_string());
         assert!(matches!(&spec.kind, VmKind::PlainQemu { migrate_dir } if *migrate_dir == here("shared")));
-        assert!(matches!(&spec.disks[..], [DiskSpec::Existing(path, None)] if Some(path) == here("disk").as_ref()));
+        assert!(
+            matches!(&spec.disks[..], [DiskSpec::Existing(path, None)] if Some(path) == here("disk").as_ref())
+        );
         assert_eq!((spec.recipe.kernel, spec.recipe.initrd), (here("kernel"), here("initrd")));
         assert_eq!(spec.recipe.serial.as_deref(), Some("/log/serial"));
     }

@@ -98,8 +98,8 @@ fn a_lost_node_is_one_row_with_what_is_down() {
 
 #[test]
 fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
-    let mut scene =
-        Scene { remote_state: "doubted", ..Scene::new("unclean", "no host is connected to it") }.failed("start");
+    let mut scene = Scene { remote_state: "doubted", ..Scene::new("unclean", "no host is connected to it") }
+        .failed("start");
     let web = ResourceReport {
         id: "web".into(),
         state: "unknown".into(),
@@ -115,8 +115,7 @@ fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
         remedy: None,
         host: Some("far".into()),
     });
-    let text =
-        "the remote node far is lost: no host is connected to it. Affected: web. Fix its fence device";
+    let text = "the remote node far is lost: no host is connected to it. Affected: web. Fix its fence device";
     assert_eq!(scene.rows(), [(Urgency::Human, text.to_owned())]);
 }
 

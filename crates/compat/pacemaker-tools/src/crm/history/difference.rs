@@ -96,7 +96,8 @@ fn attributes(cib: &Cib) -> BTreeMap<String, String> {
 /// Returns the hosts of each running primitive. The instances of an anonymous clone share one entry.
 fn places(cib: &Cib, now: u64) -> BTreeMap<String, String> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for one in resource_statuses(cib, now).into_iter().filter(|one| one.is_primitive && !one.hosts.is_empty()) {
+    for one in resource_statuses(cib, now).into_iter().filter(|one| one.is_primitive && !one.hosts.is_empty())
+    {
         let name = if one.is_unique { one.id } else { one.name };
         let mark = if one.promoted { " (promoted)" } else { "" };
         found.entry(name).or_default().extend(one.hosts.into_iter().map(|host| host + mark));

@@ -1,6 +1,6 @@
 //! Finds the hosts of a resource, and explains why a move would have no effect.
 
-use hafen_analysis::{MoveRequest, MoveOutcome, settle};
+use hafen_analysis::{MoveOutcome, MoveRequest, settle};
 use hafen_cib::Cib;
 use hafen_scheduler::resource_statuses;
 

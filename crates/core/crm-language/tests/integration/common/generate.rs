@@ -103,9 +103,8 @@ impl Generator {
         let mut text = String::new();
         for words in std::mem::take(&mut self.statements) {
             if self.rng.chance(5) {
-                text += self
-                    .rng
-                    .pick(&["# a comment: primitive x y\n", "#primitive x Dummy \\\n\tparams y=1\n"]);
+                text +=
+                    self.rng.pick(&["# a comment: primitive x y\n", "#primitive x Dummy \\\n\tparams y=1\n"]);
             }
             if self.rng.chance(5) {
                 text += "\n";

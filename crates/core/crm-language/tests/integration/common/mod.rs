@@ -1,11 +1,11 @@
 //! Helpers shared by the tests of the crm language.
 #![allow(unreachable_pub, reason = "a test binary")]
 
-pub mod rng;
 pub mod generate;
 pub mod objects;
 pub mod oracle;
 pub mod relations;
+pub mod rng;
 pub mod shape;
 
 use hafen_cib::{Cib, Element};

@@ -4,8 +4,8 @@ use hafen_api::FenceCheck;
 use hafen_node::fence_devices::{CheckKind, DeviceCheck, DeviceKnowledge};
 
 use super::*;
-use crate::fencing::drill::{Drills, DeviceAction, failures};
 use crate::fencing::device_check::CheckProgress;
+use crate::fencing::drill::{DeviceAction, Drills, failures};
 
 fn check(kind: CheckKind, targets: &[(&str, &str)]) -> DeviceCheck {
     let targets = targets.iter().map(|(uname, port)| ((*uname).to_owned(), (*port).to_owned())).collect();
@@ -144,7 +144,8 @@ fn a_lost_executor_ends_all_drills() {
 #[test]
 fn a_check_ends_if_an_agent_has_no_metadata() {
     let here = check(CheckKind::Default, &[("host1", "1")]);
-    let (running_check, progress) = device_check::RunningCheck::begin(1, here, None, "host1", device_check::Purpose::Learn);
+    let (running_check, progress) =
+        device_check::RunningCheck::begin(1, here, None, "host1", device_check::Purpose::Learn);
     let CheckProgress::Run(operation) = progress else { panic!("it asks for the list") };
     assert_eq!((operation.action.as_str(), operation.id == running_check.operation_id()), ("list", true));
 }

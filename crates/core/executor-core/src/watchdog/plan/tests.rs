@@ -88,7 +88,11 @@ fn what_a_lost_executor_left_running_is_opened_first_and_fed_as_the_daemon_allow
     assert_eq!(plan.next(1200, true), Some(WatchdogCommand::Feed), "it need not be armed again");
     let mut plan = WatchdogPlan::left_running(spec(5000), false);
     plan.want(TimeoutSpec::NONE);
-    assert_eq!(plan.next(0, false), Some(WatchdogCommand::Arm(spec(5000))), "only who holds it can disarm it");
+    assert_eq!(
+        plan.next(0, false),
+        Some(WatchdogCommand::Arm(spec(5000))),
+        "only who holds it can disarm it"
+    );
     plan.done(WatchdogCommand::Arm(spec(5000)), armed(5000), 0);
     assert_eq!(plan.next(0, false), Some(WatchdogCommand::Disarm));
 }
@@ -102,8 +106,13 @@ fn one_that_cannot_be_disarmed_is_fed_for_ever_and_counted_on_only_after_it_was_
     plan.done(WatchdogCommand::Disarm, Ok(WatchdogOutcome::GoesOn(Some(60_000))), 1);
     assert!(plan.is_idle());
     assert_eq!(plan.next(2, false), Some(WatchdogCommand::Feed), "without anyone's leave");
-    assert_eq!(plan.next(5_000, false), Some(WatchdogCommand::Feed), "and it is not disarmed again and again");
-    let mut next = plan.to_remember().map(|(spec, idle)| WatchdogPlan::left_running(spec, idle)).expect("it runs");
+    assert_eq!(
+        plan.next(5_000, false),
+        Some(WatchdogCommand::Feed),
+        "and it is not disarmed again and again"
+    );
+    let mut next =
+        plan.to_remember().map(|(spec, idle)| WatchdogPlan::left_running(spec, idle)).expect("it runs");
     next.done(WatchdogCommand::Arm(TimeoutSpec::IDLE), armed(60_000), 0);
     assert_eq!(next.next(0, false), Some(WatchdogCommand::Feed), "by a next executor, too");
     plan.want(spec(5000));

@@ -8,7 +8,7 @@ use hafen_cib::acl::{self, Access, Permissions, Rights, User};
 use hafen_cib::views::Resource;
 use hafen_cib::{Cib, Element};
 
-use hafen_protocol::message::{Requester, ChangeSpec};
+use hafen_protocol::message::{ChangeSpec, Requester};
 
 use crate::node::Node;
 use crate::status_xml;

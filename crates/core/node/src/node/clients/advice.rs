@@ -35,7 +35,9 @@ impl Node {
         let names = absent.iter().map(|(_, uname)| uname.as_str()).collect::<Vec<_>>().join(", ");
         let situation = if absent.len() + 1 == configured.len() {
             let network_hint = advice_list.add(Advice::LookAtNetwork);
-            format!("{network_hint} Nothing starts here until a majority of the hosts is back ({names} are missing).")
+            format!(
+                "{network_hint} Nothing starts here until a majority of the hosts is back ({names} are missing)."
+            )
         } else {
             format!("{names} must come back, so that a majority of the hosts is here.")
         };

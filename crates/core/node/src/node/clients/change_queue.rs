@@ -10,7 +10,7 @@ use hafen_cib::acl::{self, User};
 use hafen_cib::merge;
 use hafen_cib::{Cib, Patchset, Version};
 use hafen_protocol::MemberId;
-use hafen_protocol::message::{Change, ForwardedChange, Lineage, Message, Requester, ChangeSpec};
+use hafen_protocol::message::{Change, ChangeSpec, ForwardedChange, Lineage, Message, Requester};
 
 use super::changes::no_quorum;
 use crate::edits;

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use hafen_api::{ErrorCode, Failure, Reply};
-use hafen_protocol::message::{ForwardedChange, Message, ChangeSpec};
+use hafen_protocol::message::{ChangeSpec, ForwardedChange, Message};
 
 use super::requests::REQUESTS_MAXIMUM;
 use crate::membership::Phase;

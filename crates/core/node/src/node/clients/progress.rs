@@ -1,8 +1,8 @@
 //! Reports the progress of the current transition, and the failed operations, for the status.
 
 use hafen_api::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
-use hafen_scheduler::{Action, ActionKind, TransitionKey};
 use hafen_operation_name::OperationName;
+use hafen_scheduler::{Action, ActionKind, TransitionKey};
 
 use crate::driver::{Driver, WaitingFor};
 use crate::history;

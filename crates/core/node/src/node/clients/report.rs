@@ -1,15 +1,15 @@
 //! Builds the status report for clients.
 
-use hafen_analysis::{GapSeverity, Gap, protection};
+use hafen_analysis::{Gap, GapSeverity, protection};
 use hafen_api::{
     Absence, Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, NodeState, ProofLevel,
     ProtectionGap, ResourceReport, ResourceState, StatusReport,
 };
 use hafen_cib::{Cib, Element};
-use hafen_protocol::HostId;
-use hafen_protocol::message::{VmUsage, PROTOCOL_VERSION};
-use hafen_scheduler::{left_alone, leftovers};
 use hafen_operation_name::OperationName;
+use hafen_protocol::HostId;
+use hafen_protocol::message::{PROTOCOL_VERSION, VmUsage};
+use hafen_scheduler::{left_alone, leftovers};
 use hafen_vm_config::VmAgent;
 
 use super::advice::AdviceList;
@@ -264,8 +264,10 @@ impl Node {
         let mut doing = None;
         let mut failed = None;
         let mut blocked = false;
-        for entry in
-            self.replica.node_entries().filter(|entry| entry.id == entry.host || !self.is_state_unknown(entry.name))
+        for entry in self
+            .replica
+            .node_entries()
+            .filter(|entry| entry.id == entry.host || !self.is_state_unknown(entry.name))
         {
             let histories = entry.status.resources.iter();
             let its = histories.filter(|(name, _)| {
@@ -273,7 +275,8 @@ impl Node {
             });
             for (_, history) in its {
                 // Nobody knows how an operation on a lost host has ended.
-                let may_have_started = || history.pending.values().any(|order| order.task != OperationName::Monitor);
+                let may_have_started =
+                    || history.pending.values().any(|order| order.task != OperationName::Monitor);
                 if history::is_active(history) || may_have_started() && self.is_lost(entry.name) {
                     hosts.push(entry.name.to_owned());
                 }

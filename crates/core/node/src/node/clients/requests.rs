@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_api::{ErrorCode, Failure, FailuresOf, Reply, Request};
-use hafen_protocol::message::{AttributeUpdate, Message, OperatorRequest, ChangeSpec};
+use hafen_protocol::message::{AttributeUpdate, ChangeSpec, Message, OperatorRequest};
 use hafen_protocol::{HostId, MemberId};
 
 use super::change_queue::ChangeQueue;
@@ -127,7 +127,8 @@ impl Node {
             Request::Fence { .. } if !self.quorate() && !self.local.may_fence() => {
                 let message =
                     format!("{} has had no quorum since it booted: it may fence nobody", self.identity.uname);
-                let hint = "If this host sees no other host, check its own network. The others may be healthy";
+                let hint =
+                    "If this host sees no other host, check its own network. The others may be healthy";
                 self.refuse(request, ErrorCode::NoQuorum, message, hint);
             }
             Request::Fence { host, action, origin } => match self.replica.node_by_name(&host) {

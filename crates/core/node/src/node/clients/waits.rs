@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_scheduler::readable;
-use hafen_operation_name::OperationName;
 
 use super::progress::words;
 use crate::dependencies::Dependencies;
@@ -39,8 +39,8 @@ impl Node {
         for order in orders {
             let unit = dependencies.unit(&order.resource);
             // One instance of a clone blocks only its own host, unless a role changes.
-            let holds_all =
-                !dependencies.has_instances(unit) || matches!(order.task, OperationName::Promote | OperationName::Demote);
+            let holds_all = !dependencies.has_instances(unit)
+                || matches!(order.task, OperationName::Promote | OperationName::Demote);
             if busy.insert(unit, order).is_none() && holds_all {
                 for dependent in dependencies.dependents(unit) {
                     busy.entry(dependent).or_insert(order);

@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceReason, Message};
 use hafen_protocol::remote::STATUS_NOT_CONNECTED;
-use hafen_operation_name::OperationName;
 
 use crate::history;
 use crate::node::Node;
@@ -86,8 +86,7 @@ impl Node {
         let mut found = Vec::new();
         for node in self.replica.node_entries().filter(|node| *node.state == HostState::Member) {
             // A host records each failure in an attribute, and has far fewer attributes than histories to search.
-            if node.id == node.host && !node.status.attributes.keys().any(|name| name.ends_with("#stop_0"))
-            {
+            if node.id == node.host && !node.status.attributes.keys().any(|name| name.ends_with("#stop_0")) {
                 continue;
             }
             for (name, history) in &node.status.resources {

@@ -14,7 +14,7 @@ use super::fencing_report::{is_of_stop, words_of};
 use crate::api::Output;
 use crate::driver::ActionOutcome;
 use crate::events;
-use crate::fence_devices::{self, FencingChoice, DeviceCheck, FencingInputs};
+use crate::fence_devices::{self, DeviceCheck, FencingChoice, FencingInputs};
 use crate::node::Node;
 use crate::node::log::Cause;
 use crate::node::planning::planner::REPEAT_PAUSE_MAXIMUM_MS;

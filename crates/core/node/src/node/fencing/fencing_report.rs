@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use hafen_api::{Advice, FailedOperation, GapExtent, ProtectionGap, failed_devices};
 use hafen_fix::Fix;
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_scheduler::date::Fields;
-use hafen_operation_name::OperationName;
 
 use crate::node::Node;
 use crate::node::clients::advice::AdviceList;
@@ -130,7 +130,8 @@ impl Node {
             )
         });
         let mut seen_targets = BTreeSet::new();
-        let ended = self.replica.fence_history.iter().rev().filter(|entry| seen_targets.insert(entry.start.target));
+        let ended =
+            self.replica.fence_history.iter().rev().filter(|entry| seen_targets.insert(entry.start.target));
         let lines = ended.filter_map(|entry| self.fencing_line(entry)).take(HOSTS_SHOWN);
         under_way.chain(lines).collect()
     }

@@ -130,7 +130,10 @@ impl Node {
         let outcome = Ok(ProofLevel::Human);
         let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
         self.replica.change(in_order).keep_fencing(FenceEntry { start, result });
-        self.request_replan(position, Cause::of_event(format!("an operator has confirmed that {name} is off"), event));
+        self.request_replan(
+            position,
+            Cause::of_event(format!("an operator has confirmed that {name} is off"), event),
+        );
         self.planner.hurry();
         self.local.mark_dirty();
         true

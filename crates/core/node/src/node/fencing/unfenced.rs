@@ -32,7 +32,11 @@ impl BlockedResources<'_> {
 
 impl Node {
     /// The resources that a host or remote node blocks. `None` means all.
-    pub(crate) fn reach_of<'a>(&'a self, site: HostId, dependencies: &Dependencies<'a>) -> Option<BlockedResources<'a>> {
+    pub(crate) fn reach_of<'a>(
+        &'a self,
+        site: HostId,
+        dependencies: &Dependencies<'a>,
+    ) -> Option<BlockedResources<'a>> {
         let claims = match self.replica.hosts.get(&site) {
             Some(record) if *record.state() == HostState::Member => {
                 self.all_have_ledger().then_some(&record.status.claims)
@@ -55,7 +59,8 @@ impl Node {
     }
 
     pub(crate) fn complete_claims_of_remote(&self, name: &str) -> Option<&Claims> {
-        let (RemoteState::Connected(_, _, last) | RemoteState::Unknown(Some(last))) = self.replica.remote_state(name)
+        let (RemoteState::Connected(_, _, last) | RemoteState::Unknown(Some(last))) =
+            self.replica.remote_state(name)
         else {
             return None;
         };

@@ -12,12 +12,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hafen_ownership::{OperationKind, Admitted, Claim, Obstacle, LedgerOperation, Rule};
+use hafen_operation_name::OperationName;
+use hafen_ownership::{Admitted, Claim, LedgerOperation, Obstacle, OperationKind, Rule};
 use hafen_protocol::handover::RecoveryStep;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_operation_name::OperationName;
 
 use crate::membership::{Membership, Phase};
 use crate::node::Node;
@@ -89,8 +89,11 @@ impl Node {
     pub(crate) fn execute_delivered(&mut self, in_order: InOrder, position: u64, order: Execute) {
         let is_enforced = self.all_have_ledger() && !makes!(self, NoLedger);
         let rule = if is_enforced { self.replica.rule_for(&order) } else { Rule::UNLIMITED };
-        let needs_acknowledgement =
-            rule.limit.is_some() && matches!(order.act(), Some(OperationKind::Start | OperationKind::Promote | OperationKind::Send));
+        let needs_acknowledgement = rule.limit.is_some()
+            && matches!(
+                order.act(),
+                Some(OperationKind::Start | OperationKind::Promote | OperationKind::Send)
+            );
         let permit = match self.replica.admit(order.clone(), &rule) {
             Ok(permit) => permit,
             Err(refused) => {
@@ -190,10 +193,13 @@ impl Node {
         let is_same = |id: &str| id == order.resource || id.split(':').next() == Some(&order.resource);
         let remotes = &self.replica.properties().remotes;
         if !self.may_hand_over() {
-            let restarts = plans(&|id, task| is_same(id) && matches!(task, OperationName::Stop | OperationName::Demote));
+            let restarts =
+                plans(&|id, task| is_same(id) && matches!(task, OperationName::Stop | OperationName::Demote));
             if restarts { Waiver::Restart } else { Waiver::NoQuorum }.write(order);
         } else if !remotes.is_empty()
-            && plans(&|id, task| *task == OperationName::Start && remotes.contains_key(id) && self.is_state_unknown(id))
+            && plans(&|id, task| {
+                *task == OperationName::Start && remotes.contains_key(id) && self.is_state_unknown(id)
+            })
         {
             Waiver::BeforeConnection.write(order);
         } else if self.lost_hosts_are_known() {
@@ -252,7 +258,8 @@ impl Node {
 
     /// Probes a site whose claim the history does not explain. No plan would probe it, and the order would be refused for ever.
     fn probe_for_evidence(&mut self, refused: &Execute, obstacle: &Obstacle<HostId>) {
-        let Some(site) = self.replica.node_entry(obstacle.site).filter(|site| self.can_be_probed(site.id)) else {
+        let Some(site) = self.replica.node_entry(obstacle.site).filter(|site| self.can_be_probed(site.id))
+        else {
             return;
         };
         let resource = &refused.resource;
@@ -335,7 +342,8 @@ impl Node {
         let unconfirmed = sites.filter(|site| {
             let mut records =
                 site.status.resources.get(resource).into_iter().flat_map(|one| one.operations.values());
-            !records.any(|record| record.rc == history::RC_NOT_RUNNING || record.task != OperationName::Monitor)
+            !records
+                .any(|record| record.rc == history::RC_NOT_RUNNING || record.task != OperationName::Monitor)
         });
         unconfirmed.map(|site| site.name).collect()
     }

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use hafen_cib::values::{parse_boolean, parse_timeout_ms};
 use hafen_cib::views::Pairs;
 use hafen_cib::{Cib, Element};
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceResult, FenceStart, OperationResult};
 use hafen_scheduler::{execution_status, exit_status, rule_holds_at};
-use hafen_operation_name::OperationName;
 
 use crate::api::{AlertCall, Output};
 use crate::node::Node;
@@ -66,7 +66,8 @@ fn calls(cib: &Cib, kind: Kind<'_>, facts: &Facts, wall_ms: u64) -> Vec<AlertCal
         match recipients.as_slice() {
             [] => calls.extend(call(alert, None, kind, facts, wall_ms)),
             some => {
-                let alert_calls = some.iter().filter_map(|some| call(alert, Some(*some), kind, facts, wall_ms));
+                let alert_calls =
+                    some.iter().filter_map(|some| call(alert, Some(*some), kind, facts, wall_ms));
                 calls.extend(alert_calls);
             }
         }

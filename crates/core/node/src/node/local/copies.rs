@@ -22,7 +22,9 @@ use crate::events;
 use crate::membership::Phase;
 use crate::node::Node;
 use crate::node::state::replicated::InOrder;
-use crate::replica::copies::{COPIES_ATTRIBUTE, Confirmation, CopyReport, ExpectedState, ForeignCopy, ActiveSince};
+use crate::replica::copies::{
+    ActiveSince, COPIES_ATTRIBUTE, Confirmation, CopyReport, ExpectedState, ForeignCopy,
+};
 use crate::replica::{HostState, Replica};
 
 /// The time between two listings.
@@ -151,8 +153,8 @@ impl Node {
             self.replica.hosts.get(&host).into_iter().flat_map(|record| record.status.resources.keys());
         let is_disputed =
             |resource: &String| reports.values().any(|report| report.foreign.contains_key(resource));
-        let skip =
-            resources.filter(|id| self.replica.expected(host, id) == ExpectedState::Active && !is_disputed(id));
+        let skip = resources
+            .filter(|id| self.replica.expected(host, id) == ExpectedState::Active && !is_disputed(id));
         self.outputs.push_back(Output::Copies(CopyCommand::List(skip.cloned().collect())));
         self.local.copies.listing = Some(reports);
         self.local.copies.listing_at = self.now.monotonic_ms + LISTING_INTERVAL_MS;
@@ -253,7 +255,9 @@ impl Node {
             ExpectedState::Undecided => false,
             ExpectedState::Inactive if copy.is_running => !self.replica.is_recovering_to(host, resource),
             // A migration leaves a paused copy for a moment, and a refresh leaves no history.
-            ExpectedState::Inactive | ExpectedState::Unprobed => is_repeated && !self.replica.is_migrating(resource),
+            ExpectedState::Inactive | ExpectedState::Unprobed => {
+                is_repeated && !self.replica.is_migrating(resource)
+            }
         });
         self.update_foreign_copy(resource, copy.filter(|_| is_foreign), since, reports);
         let challenge_of = |(other, report): (&HostId, &CopyReport)| {
@@ -276,7 +280,13 @@ impl Node {
             .insert(resource.to_owned(), Confirmation { challenges, since, is_migrating: copy.is_migrating });
     }
 
-    fn update_foreign_copy(&mut self, resource: &str, copy: Option<VmCopy>, since: ActiveSince, reports: &Reports) {
+    fn update_foreign_copy(
+        &mut self,
+        resource: &str,
+        copy: Option<VmCopy>,
+        since: ActiveSince,
+        reports: &Reports,
+    ) {
         let old = self.local.copies.report.foreign.remove(resource);
         let had_overlap = old.as_ref().is_some_and(|old| !old.overlap.is_empty());
         let new = copy.map(|copy| {

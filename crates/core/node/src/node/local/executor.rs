@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use hafen_operation_name::OperationName;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, Message, OperationResult};
-use hafen_operation_name::OperationName;
 
 use crate::api::Output;
 use crate::events;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hafen_api::LEFT_RUNNING;
+use hafen_operation_name::OperationName;
 use hafen_ownership::Admitted;
 use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, OperationResult};
 use hafen_protocol::{CopyOnChange, HostId};
-use hafen_operation_name::OperationName;
 use serde::{Deserialize, Serialize};
 
 use super::admission::Admission;
@@ -31,14 +31,16 @@ pub struct Checkpoint {
     pub recurring: Vec<CopyOnChange<Execute>>,
     /// Whether the cluster had planned since its start.
     #[serde(default)]
-    #[serde(rename = "seasoned")] pub startup_complete: bool,
+    #[serde(rename = "seasoned")]
+    pub startup_complete: bool,
     /// Whether this host may fence: since it booted, it has been in a quorate ring with another host, or an operator has
     /// confirmed that a host is off.
     #[serde(default)]
     pub seen_quorum: bool,
     /// Whether this host is being fenced by its own watchdog.
     #[serde(default)]
-    #[serde(rename = "doomed")] pub self_fencing: bool,
+    #[serde(rename = "doomed")]
+    pub self_fencing: bool,
     /// The other hosts that were off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts_off: Option<HostsOff>,
@@ -226,7 +228,10 @@ impl Local {
             self.runs.push_back(order);
             return None;
         }
-        if matches!(order.task, OperationName::Stop | OperationName::Demote | OperationName::Promote | OperationName::MigrateTo) {
+        if matches!(
+            order.task,
+            OperationName::Stop | OperationName::Demote | OperationName::Promote | OperationName::MigrateTo
+        ) {
             self.cancel_recurring(&order.executor_name(), outputs);
         }
         if order.interval_ms > 0 {

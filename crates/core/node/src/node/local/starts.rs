@@ -76,7 +76,8 @@ impl Node {
             return;
         }
         let values = BTreeMap::from([(ATTRIBUTE.to_owned(), refused.clone())]);
-        self.local.starts.is_sent = self.multicast(&Message::Attributes { host, values, transition_key: None });
+        self.local.starts.is_sent =
+            self.multicast(&Message::Attributes { host, values, transition_key: None });
     }
 
     /// Returns a status warning for each host that refuses starts.

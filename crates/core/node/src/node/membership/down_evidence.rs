@@ -112,7 +112,8 @@ impl Node {
     }
 
     pub(super) fn unknown_hosts(&self) -> impl Iterator<Item = (HostId, &str)> {
-        let unknown = self.down_evidence.unknown.iter().filter(|(host, _)| !self.replica.hosts.contains_key(host));
+        let unknown =
+            self.down_evidence.unknown.iter().filter(|(host, _)| !self.replica.hosts.contains_key(host));
         unknown.map(|(&host, uname)| (host, uname.as_str()))
     }
 

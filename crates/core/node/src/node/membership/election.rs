@@ -81,7 +81,11 @@ impl Node {
             }
         }
         let knows = self.membership.synchronised.contains(&self.me().host);
-        self.replica.change(in_order).apply_hellos(&self.membership.hellos, &self.membership.synchronised, knows);
+        self.replica.change(in_order).apply_hellos(
+            &self.membership.hellos,
+            &self.membership.synchronised,
+            knows,
+        );
         self.replica.change(in_order).take_alarms(&self.membership.hellos);
         self.replica.change(in_order).take_closed(&self.membership.hellos);
         self.local.begin_view(&present);

@@ -7,9 +7,9 @@ use hafen_protocol::message::Hello;
 use hafen_protocol::transport::StateCopy;
 use hafen_protocol::{HostId, MemberId, View};
 
-use super::hello::HelloWait;
 use super::heartbeat::Heartbeat;
-use crate::membership::{Membership, Phase, DeferredMessage};
+use super::hello::HelloWait;
+use crate::membership::{DeferredMessage, Membership, Phase};
 use crate::replica::HostRecord;
 
 /// Timeout for the executor's answer, which a member needs for its hello, in milliseconds. The member then leaves, because it
@@ -56,7 +56,8 @@ impl Group {
 
     /// Counts a delivered message, and returns its position.
     pub(super) fn deliver(&mut self, is_own_order: bool) -> u64 {
-        self.current.undelivered_commands = self.undelivered_commands.saturating_sub(usize::from(is_own_order));
+        self.current.undelivered_commands =
+            self.undelivered_commands.saturating_sub(usize::from(is_own_order));
         self.current.position += 1;
         self.position
     }
@@ -100,7 +101,11 @@ impl Group {
     }
 
     pub(super) fn hello_delivered(&mut self, from: MemberId, hello: Hello) {
-        debug_assert_eq!(self.phase, Phase::AwaitingHellos, "the election's inputs are fixed once it is over");
+        debug_assert_eq!(
+            self.phase,
+            Phase::AwaitingHellos,
+            "the election's inputs are fixed once it is over"
+        );
         self.other_protocols.remove(&from.host);
         self.current.hellos.insert(from, hello);
     }

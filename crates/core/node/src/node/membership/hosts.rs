@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use hafen_api::Advice;
 use hafen_cib::{Patchset, Version};
-use hafen_ownership::{OperationKind, LedgerOperation};
+use hafen_ownership::{LedgerOperation, OperationKind};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Change, Execute, HostChange, Lineage, Message};
 

@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 
 use hafen_api::LEFT_RUNNING;
+use hafen_operation_name::OperationName;
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_operation_name::OperationName;
 
 use crate::api::Output;
 use crate::driver::probe_of;

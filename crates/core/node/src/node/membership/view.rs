@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::Output;
 use crate::events;
 use crate::history;
-use crate::membership::{Phase, DeferredMessage};
+use crate::membership::{DeferredMessage, Phase};
 use crate::node::Node;
 use crate::node::clients::advice::AdviceList;
 use crate::node::log::Cause;
@@ -191,7 +191,9 @@ impl Node {
                 self.membership.queue(DeferredMessage { position, from, message });
             }
             _ if self.membership.silent.contains(&from.host) => self.silent_speaks(from),
-            (Phase::AwaitingHellos, Message::GoWithout { members }) => self.go_without(in_order, from, &members),
+            (Phase::AwaitingHellos, Message::GoWithout { members }) => {
+                self.go_without(in_order, from, &members)
+            }
             (Phase::AwaitingHellos, Message::LastSeen { host, record }) => {
                 self.last_seen(in_order, from, host, &record)
             }

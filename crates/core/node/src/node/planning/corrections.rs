@@ -17,12 +17,18 @@ impl Node {
     /// Returns the corrections that plans apply to the scheduler's input.
     pub(crate) fn corrections(&self) -> Vec<Correction> {
         let each = |effect, text: &'static str| move |id: &str| Correction::new(id, effect, text);
-        let paused = each(CorrectionEffect::Stopped, "could not connect, and counts as stopped until its next try");
-        let blocked = each(CorrectionEffect::BlockStop, "keeps failing to stop, so no more hosts are fenced for it");
-        let kept_off = each(CorrectionEffect::Stopped, "stays off, because its failed stops have caused two fencings");
-        let overdue = each(CorrectionEffect::NoMigration, "does not migrate, because drain-timeout has passed");
-        let failing =
-            each(CorrectionEffect::NoInfluence, "has a retry-pause, so it is tried again even without a cleanup");
+        let paused =
+            each(CorrectionEffect::Stopped, "could not connect, and counts as stopped until its next try");
+        let blocked =
+            each(CorrectionEffect::BlockStop, "keeps failing to stop, so no more hosts are fenced for it");
+        let kept_off =
+            each(CorrectionEffect::Stopped, "stays off, because its failed stops have caused two fencings");
+        let overdue =
+            each(CorrectionEffect::NoMigration, "does not migrate, because drain-timeout has passed");
+        let failing = each(
+            CorrectionEffect::NoInfluence,
+            "has a retry-pause, so it is tried again even without a cleanup",
+        );
         (self.paused_connections().map(paused))
             .chain(self.failing_everywhere().into_iter().map(blocked))
             .chain(self.guests_kept_off().into_iter().map(kept_off))
@@ -51,7 +57,9 @@ impl Node {
                 "has a copy on {} that the cluster did not start. See `hafen status`",
                 self.replica.uname(host)
             );
-            found.extend(report.foreign.keys().map(|id| Correction::new(id, CorrectionEffect::Uncertain, &text)));
+            found.extend(
+                report.foreign.keys().map(|id| Correction::new(id, CorrectionEffect::Uncertain, &text)),
+            );
         }
         found
     }
@@ -84,11 +92,15 @@ impl Node {
     pub(crate) fn client_cib(&self) -> Cib {
         let (mut cib, mut all) = (self.live_cib(), self.corrections());
         let waits = self.waits(LONG_OPERATION_SECONDS).into_iter();
-        all.extend(waits.map(|(id, what)| Correction::new(id, CorrectionEffect::Wait, format!("waits for {what}"))));
+        all.extend(
+            waits.map(|(id, what)| Correction::new(id, CorrectionEffect::Wait, format!("waits for {what}"))),
+        );
         all.extend(self.paused_migrations());
         let text = "returns to a host where it has failed if no other is left";
         all.extend(
-            self.failed_elsewhere().into_keys().map(|id| Correction::new(id, CorrectionEffect::LastResort, text)),
+            self.failed_elsewhere()
+                .into_keys()
+                .map(|id| Correction::new(id, CorrectionEffect::LastResort, text)),
         );
         all.extend(self.uncertain_resources());
         corrections::write(&mut cib, &all);

@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 
 use hafen_api::FailedOperation;
 use hafen_cib::Cib;
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
-use hafen_protocol::handover::{BrokenMigration, VmCopyState, RecoveryStep, is_kept_by};
+use hafen_protocol::handover::{BrokenMigration, RecoveryStep, VmCopyState, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::corrections::{Correction, CorrectionEffect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
-use hafen_operation_name::OperationName;
 
 use crate::events;
 use crate::node::Node;
@@ -252,7 +252,8 @@ impl Node {
                 let is_allowed = order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "restart");
                 let is_stuck = broken.next.is_none() || broken.trouble.is_some();
                 let restarts = (leaves || is_allowed) && is_stuck;
-                if restarts { CorrectionEffect::NoMigration } else { CorrectionEffect::Unmanaged }.apply(cib, &order.resource);
+                if restarts { CorrectionEffect::NoMigration } else { CorrectionEffect::Unmanaged }
+                    .apply(cib, &order.resource);
                 let seconds = broken.next.is_none().then(|| self.retry_in_ms(broken).div_ceil(1000));
                 retry_seconds = seconds.into_iter().chain(retry_seconds).min();
             }

@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::ResourceHistory;
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{Action, ActionKind, Plan};
-use hafen_operation_name::OperationName;
 
 use super::graph::{Graph, with_inputs};
 use super::in_flight::Operation;
@@ -20,7 +20,14 @@ use crate::replica::HostState;
 
 /// Whether a task brings a resource up somewhere. The end of a migration never waits, because the VM is paused until then.
 fn brings_up(task: &OperationName) -> bool {
-    matches!(task, OperationName::Start | OperationName::Promote | OperationName::MigrateTo | OperationName::Reload | OperationName::ReloadAgent)
+    matches!(
+        task,
+        OperationName::Start
+            | OperationName::Promote
+            | OperationName::MigrateTo
+            | OperationName::Reload
+            | OperationName::ReloadAgent
+    )
 }
 
 fn takes_down(task: &OperationName) -> bool {
@@ -90,7 +97,8 @@ impl Node {
         busy: &[Busy<'_>],
         dependencies: &Dependencies<'_>,
     ) -> BTreeSet<&'a str> {
-        let fenced = operations.iter().filter(|one| one.task == OperationName::Fence).map(|one| one.subject.as_str());
+        let fenced =
+            operations.iter().filter(|one| one.task == OperationName::Fence).map(|one| one.subject.as_str());
         let is_busy = |name: &&String| busy.iter().any(|one| one.unit == dependencies.unit(name));
         fenced.chain(self.replica.properties().remotes.keys().filter(is_busy).map(String::as_str)).collect()
     }
@@ -193,8 +201,12 @@ impl Node {
     ) -> BTreeSet<u32> {
         let graph = Graph::of(plan);
         let unit = |action| subject(action).map(|(resource, _)| dependencies.unit(resource));
-        let notifying: BTreeSet<_> =
-            plan.actions.iter().filter(|action| *action.task() == OperationName::Notify).filter_map(unit).collect();
+        let notifying: BTreeSet<_> = plan
+            .actions
+            .iter()
+            .filter(|action| *action.task() == OperationName::Notify)
+            .filter_map(unit)
+            .collect();
         let mut held = graph.with_followers(waiting);
         loop {
             let blocked = graph.with_followers(held.iter().chain(stuck).copied());
@@ -220,7 +232,10 @@ impl Node {
             .filter_map(|action| {
                 let (resource, instance) = subject(action)?;
                 // Any instance may be the one to be promoted instead.
-                Some((action.task(), if *action.task() == OperationName::Promote { resource } else { instance }))
+                Some((
+                    action.task(),
+                    if *action.task() == OperationName::Promote { resource } else { instance },
+                ))
             })
             .collect();
         let is_early = |action: &Action| {
@@ -228,7 +243,9 @@ impl Node {
             let has = |task, name| returns.contains(&(task, name));
             let is_late = match action.task() {
                 OperationName::Stop => has(&OperationName::Start, instance),
-                OperationName::Demote => has(&OperationName::Start, instance) || has(&OperationName::Promote, resource),
+                OperationName::Demote => {
+                    has(&OperationName::Start, instance) || has(&OperationName::Promote, resource)
+                }
                 OperationName::MigrateTo => has(&OperationName::MigrateFrom, instance),
                 _ => false,
             };

@@ -7,10 +7,10 @@
 use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::ActionKind;
-use hafen_operation_name::OperationName;
 
 use crate::driver::{Driver, EarlierOperations};
 use crate::history;
@@ -82,8 +82,18 @@ impl Node {
             subject: order.resource.clone(),
             task: order.task.clone(),
             host: order.host,
-            nodes: order.remote_node.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
-            target: order.meta.get("migrate_target").filter(|_| order.task == OperationName::MigrateTo).cloned(),
+            nodes: order
+                .remote_node
+                .iter()
+                .cloned()
+                .chain([self.replica.uname(order.host)])
+                .chain(ends)
+                .collect(),
+            target: order
+                .meta
+                .get("migrate_target")
+                .filter(|_| order.task == OperationName::MigrateTo)
+                .cloned(),
         }
     }
 
@@ -105,7 +115,10 @@ impl Node {
         let mut pins = Vec::new();
         for order in self.replica.awaited_orders(self.quorate()) {
             pins.extend(history::migration_of(order).map(|(_, target)| (&order.resource, target)));
-            if matches!(order.task, OperationName::Start | OperationName::Promote | OperationName::MigrateFrom) {
+            if matches!(
+                order.task,
+                OperationName::Start | OperationName::Promote | OperationName::MigrateFrom
+            ) {
                 continue;
             }
             if let Some(record) = before.hosts.get_mut(&order.host) {

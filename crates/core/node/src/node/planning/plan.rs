@@ -5,10 +5,10 @@
 //! and hands it to a driver.
 
 use hafen_cib::Cib;
+use hafen_operation_name::OperationName;
 use hafen_protocol::handover;
 use hafen_protocol::message::Message;
 use hafen_scheduler::Plan;
-use hafen_operation_name::OperationName;
 
 use super::in_flight::Operation;
 use crate::api::Output;
@@ -74,7 +74,8 @@ impl Node {
             return Some(format!("{} is not promoted without quorum", order.resource));
         }
         // A host that ran nothing has kept feeding its watchdog, so it would be reset only after the other hosts' wait has ended.
-        let runs_on_host = order.remote_node.is_none() && order.class != "stonith" && !order.is_of_connection();
+        let runs_on_host =
+            order.remote_node.is_none() && order.class != "stonith" && !order.is_of_connection();
         if runs_on_host && properties.watchdog_device_timeout_ms > 0 {
             return Some(format!(
                 "{} does not start without quorum, since the other hosts rely on watchdogs",
@@ -129,7 +130,8 @@ impl Node {
         self.sabotage_plan(&mut plan);
         #[cfg(feature = "mutants")]
         if makes!(self, WaitForAll) && !operations.is_empty() {
-            plan.actions.retain(|action| matches!(action.task(), OperationName::Fence) && action.inputs.is_empty());
+            plan.actions
+                .retain(|action| matches!(action.task(), OperationName::Fence) && action.inputs.is_empty());
             self.planner.note_held_back(true);
         }
         (cib, absences, plan)

@@ -10,7 +10,7 @@ use hafen_protocol::message::OperationResult;
 use hafen_scheduler::{Action, Plan};
 
 use super::in_flight::{Operation, load_of};
-use crate::driver::{Driver, CompletionMatch, ActionOutcome};
+use crate::driver::{ActionOutcome, CompletionMatch, Driver};
 use crate::node::log::Cause;
 
 /// Base of the pause after a plan that repeats the previous one, in milliseconds. It doubles with each repetition.
@@ -339,7 +339,8 @@ impl Planner {
 
     /// Passes the outcome of an action that is no operation to the drivers. Returns whether one of them planned it that way.
     pub(crate) fn step_ended(&mut self, transition_key: &str, outcome: ActionOutcome) -> bool {
-        self.drivers().any(|driver| driver.completed(transition_key, outcome.clone()) == CompletionMatch::AsPlanned)
+        self.drivers()
+            .any(|driver| driver.completed(transition_key, outcome.clone()) == CompletionMatch::AsPlanned)
     }
 
     /// The configuration problems that the last plan found.

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use hafen_scheduler::{Action, ActionKind, Plan};
 use hafen_operation_name::OperationName;
+use hafen_scheduler::{Action, ActionKind, Plan};
 
 use crate::driver::probe_of;
 use crate::history;
@@ -31,7 +31,9 @@ impl Node {
             !self.planner.refreshing().any(|(_, name)| name == id) && !histories.any(history::is_healthy)
         };
         let recovers = |action: &Action| match &action.kind {
-            ActionKind::Resource { resource, task, .. } => *task == OperationName::Start && is_down(&resource.id),
+            ActionKind::Resource { resource, task, .. } => {
+                *task == OperationName::Start && is_down(&resource.id)
+            }
             _ => false,
         };
         if plan.actions.iter().any(recovers) {
@@ -40,7 +42,9 @@ impl Node {
         }
         let can_be_asked = |action: &Action| {
             let remote = action.node.as_ref().filter(|_| action.router.is_some());
-            remote.is_none_or(|node| matches!(self.replica.remote_state(&node.uname), RemoteState::Connected(..)))
+            remote.is_none_or(|node| {
+                matches!(self.replica.remote_state(&node.uname), RemoteState::Connected(..))
+            })
         };
         plan.actions.retain(|action| probe_of(action).is_some() && can_be_asked(action));
         let kept: BTreeSet<u32> = plan.actions.iter().map(|action| action.id).collect();

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_operation_name::OperationName;
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
@@ -13,7 +14,6 @@ use hafen_protocol::remote::{
     BUNDLE_NODE, CONNECT_LIMIT, LEAVES_EMPTY, Link, PORT_DEFAULT, STATUS_NOT_CONNECTED,
 };
 use hafen_scheduler::{Action, ActionKind, FenceAction, Plan};
-use hafen_operation_name::OperationName;
 
 use super::graph::with_inputs;
 use crate::driver::probe_of;
@@ -72,7 +72,9 @@ impl Node {
                 last_ms.into_iter().chain([self.age_ms(HostId::of_remote(name), wall_ms)]).min()
             }
             RemoteState::Empty(..) => last_ms,
-            RemoteState::Unknown(_) => last_ms.filter(|_| failed.len() >= HOSTS_THAT_TRY.min(members().count())),
+            RemoteState::Unknown(_) => {
+                last_ms.filter(|_| failed.len() >= HOSTS_THAT_TRY.min(members().count()))
+            }
         }?;
         let pause_ms = if connection.reconnect_ms > 0 { connection.reconnect_ms } else { RECONNECT_PAUSE_MS };
         pause_ms.checked_sub(age_ms).filter(|left_ms| *left_ms > 0)
@@ -96,7 +98,8 @@ impl Node {
         let fencings: Vec<(String, u32)> =
             plan.actions.iter().filter_map(|action| Some((fenced(action)?.to_owned(), action.id))).collect();
         for action in &mut plan.actions {
-            let started = operation(action).filter(|(_, task)| **task == OperationName::Start).map(|(name, _)| name);
+            let started =
+                operation(action).filter(|(_, task)| **task == OperationName::Start).map(|(name, _)| name);
             let before = fencings
                 .iter()
                 .find(|(name, _)| Some(name.as_str()) == started && managed.contains(name.as_str()));
@@ -173,7 +176,9 @@ impl Node {
             .collect();
         for action in &mut plan.actions {
             let ActionKind::Resource { resource, task, .. } = &action.kind else { continue };
-            action.inputs.retain(|input| *task != OperationName::Stop || closings.get(input) != Some(&resource.id));
+            action
+                .inputs
+                .retain(|input| *task != OperationName::Stop || closings.get(input) != Some(&resource.id));
         }
     }
 
@@ -321,7 +326,9 @@ impl Node {
                 self.replica.change(in_order).remote_is_off(&order.resource, None, result.ended_wall_ms);
             }
             self.local.mark_dirty();
-        } else if let Some(name) = order.remote_node.as_ref().filter(|_| result.op_status == STATUS_NOT_CONNECTED) {
+        } else if let Some(name) =
+            order.remote_node.as_ref().filter(|_| result.op_status == STATUS_NOT_CONNECTED)
+        {
             self.note_connected(name);
             // The connection counts as failed too, so the node is fenced, or its VM or container is restarted.
             if let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) {

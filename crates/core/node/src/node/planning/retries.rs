@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_scheduler::{ActionKind, Plan};
-use hafen_operation_name::OperationName;
 
 use crate::membership::Phase;
 use crate::node::Node;
@@ -141,7 +141,8 @@ impl Node {
         });
         for (id, state, sites) in due {
             // A start that is only queued must not be sent back to the first host.
-            let is_planned = self.planner.driver().is_some_and(|driver| driver.has_open(&OperationName::Start, &id));
+            let is_planned =
+                self.planner.driver().is_some_and(|driver| driver.has_open(&OperationName::Start, &id));
             if self.is_coordinator() && self.may_hand_over() && !is_planned {
                 let why = if state == State::Down {
                     "so that it is started again"
@@ -160,8 +161,9 @@ impl Node {
     pub(super) fn failed_elsewhere(&self) -> BTreeMap<&str, Vec<HostId>> {
         let mut counts = fail_counts(&self.replica);
         counts.retain(|id, sites| {
-            sites
-                .retain(|site| self.replica.node_entry(*site).is_some_and(|site| !site.status.claims.may_run(id)));
+            sites.retain(|site| {
+                self.replica.node_entry(*site).is_some_and(|site| !site.status.claims.may_run(id))
+            });
             state_of(&self.replica, id, true) == State::Healthy && !sites.is_empty()
         });
         counts
@@ -178,10 +180,11 @@ impl Node {
                 matches!(&action.kind, ActionKind::Resource { resource, task, .. } if resource.id == id && task == wanted)
             })
         };
-        let stopped = self
-            .failed_elsewhere()
-            .into_iter()
-            .filter(|(id, _)| has(id, &OperationName::Stop) && !has(id, &OperationName::Start) && !has(id, &OperationName::MigrateTo));
+        let stopped = self.failed_elsewhere().into_iter().filter(|(id, _)| {
+            has(id, &OperationName::Stop)
+                && !has(id, &OperationName::Start)
+                && !has(id, &OperationName::MigrateTo)
+        });
         let stopped: Vec<_> = stopped.map(|(id, sites)| (id.to_owned(), sites)).collect();
         let mut has_cleared = false;
         for (id, sites) in stopped {

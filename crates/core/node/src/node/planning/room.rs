@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_scheduler::{ActionKind, Plan};
 use hafen_operation_name::OperationName;
+use hafen_scheduler::{ActionKind, Plan};
 
 use crate::node::Node;
 

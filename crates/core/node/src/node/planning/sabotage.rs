@@ -1,7 +1,7 @@
 //! Corrupts plans and history, to test that the ownership ledger makes this harmless. Only built with the feature `mutants`.
 
-use hafen_scheduler::{ActionKind, Plan};
 use hafen_operation_name::OperationName;
+use hafen_scheduler::{ActionKind, Plan};
 
 use crate::fence_devices::random_of;
 use crate::node::Node;
@@ -36,8 +36,10 @@ impl Node {
                 return None;
             };
             let is_cloned = !self.replica.runs_once(&resource.id);
-            (*task, *interval_ms) =
-                (if is_cloned && random(2) % 2 == 0 { OperationName::Promote } else { OperationName::Start }, 0);
+            (*task, *interval_ms) = (
+                if is_cloned && random(2) % 2 == 0 { OperationName::Promote } else { OperationName::Start },
+                0,
+            );
             plan.actions.push(added);
         }
         Some(())

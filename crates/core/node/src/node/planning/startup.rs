@@ -73,8 +73,9 @@ impl Node {
     /// Returns the end of the wait, on the monotonic clock.
     pub(super) fn startup_timeout(&self) -> Option<u64> {
         let wait = &self.duties.startup;
-        let since =
-            wait.since.filter(|_| !wait.is_end_sent && !self.replica.startup_complete && !self.awaits_unreported_host())?;
+        let since = wait.since.filter(|_| {
+            !wait.is_end_sent && !self.replica.startup_complete && !self.awaits_unreported_host()
+        })?;
         Some(since.saturating_add(self.startup_wait_ms()))
     }
 

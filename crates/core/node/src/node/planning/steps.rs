@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::Message;
 use hafen_scheduler::{Action, ActionKind, FenceAction};
-use hafen_operation_name::OperationName;
 
-use crate::driver::{Command, Driver, ActionOutcome};
+use crate::driver::{ActionOutcome, Command, Driver};
 use crate::node::Node;
 use crate::replica::{HostState, RemoteState};
 use crate::{events, history};
@@ -82,7 +82,9 @@ impl Node {
             (ActionKind::Resource { .. }, Some(node)) if action.router.is_some() => {
                 self.replica.connection_has_failed(&node.uname)
             }
-            (ActionKind::Resource { resource, task, .. }, _) if *task == OperationName::Stop && !self.quorate() => {
+            (ActionKind::Resource { resource, task, .. }, _)
+                if *task == OperationName::Stop && !self.quorate() =>
+            {
                 self.replica.properties().remotes.contains_key(&resource.id)
                     && self.replica.connection_has_failed(&resource.id)
             }
@@ -120,8 +122,10 @@ impl Node {
             Command::Execute(order)
                 if order.task == OperationName::MigrateTo && self.drain_left_ms(order.host) == Some(0) =>
             {
-                driver
-                    .completed(&order.transition_key, ActionOutcome::Failed("drain-timeout has passed".to_owned()));
+                driver.completed(
+                    &order.transition_key,
+                    ActionOutcome::Failed("drain-timeout has passed".to_owned()),
+                );
                 true
             }
             Command::Execute(mut order) => {

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::{Cib, Element};
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, SHUTDOWN_STOP_LIMIT, score};
-use hafen_operation_name::OperationName;
 use hafen_vm_config::{DEFINITION, SHUTDOWN_LIMIT, virtual_machine};
 
 use super::handovers::planned_target;
@@ -28,7 +28,9 @@ const VM_MIGRATION_LIMIT: usize = 2;
 /// Returns, for each resource that a plan migrates, the resources that a colocation of `-INFINITY` keeps apart from it.
 fn kept_apart(cib: &Cib, plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
     let migrating = plan.actions.iter().filter_map(|action| match &action.kind {
-        ActionKind::Resource { resource, task, .. } if *task == OperationName::MigrateTo => Some(resource.id.as_str()),
+        ActionKind::Resource { resource, task, .. } if *task == OperationName::MigrateTo => {
+            Some(resource.id.as_str())
+        }
         _ => None,
     });
     let (migrating, mut apart): (BTreeSet<&str>, BTreeMap<String, BTreeSet<String>>) =
@@ -67,7 +69,8 @@ impl Node {
     /// Returns the action that `hafen shutdown --all` requests of this host, once nothing is left to stop anywhere. Until then
     /// the other hosts need its vote.
     pub fn shutdown_due(&self) -> Option<&str> {
-        let requested_action = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
+        let requested_action =
+            self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
         let is_idle = self.present_hosts().all(|record| !record.status.claims.may_run_something());
         (is_idle || self.is_settled()).then_some(requested_action)
     }
@@ -77,7 +80,9 @@ impl Node {
         let priority =
             |id: &str| cib.resource(id).and_then(|one| one.meta("priority")).and_then(score::parse);
         let planned = plan.actions.iter().filter_map(|action| match &action.kind {
-            ActionKind::Resource { resource, task, .. } if *task != OperationName::Monitor => Some(&resource.id),
+            ActionKind::Resource { resource, task, .. } if *task != OperationName::Monitor => {
+                Some(&resource.id)
+            }
             _ => None,
         });
         let ids: BTreeSet<&String> = planned

@@ -125,7 +125,10 @@ impl Node {
         let cause = format!("acknowledged by {origin}");
         let wall_ms = self.now.wall_ms;
         let acknowledged = Some(Box::new(Acknowledgement { alarms, fencings, origin, wall_ms }));
-        self.broadcast_request(request, ClusterRequest::Operator(OperatorRequest::Replan { cause, acknowledged }));
+        self.broadcast_request(
+            request,
+            ClusterRequest::Operator(OperatorRequest::Replan { cause, acknowledged }),
+        );
     }
 
     /// Applies an operator's acknowledgement on every member.

@@ -5,22 +5,22 @@
 
 use std::sync::Arc;
 
+use hafen_operation_name::OperationName;
 use hafen_protocol::handover::RecoveryStep;
 use hafen_protocol::message::{Change, Execute, Message, OperationResult, OperatorRequest};
 use hafen_protocol::remote::executor_name;
 use hafen_protocol::{HostId, Incarnation, MemberId};
-use hafen_operation_name::OperationName;
 
 use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};
 use crate::claims;
-use crate::driver::{CompletionMatch, ActionOutcome};
+use crate::driver::{ActionOutcome, CompletionMatch};
 use crate::events::{self, Loss};
 use crate::history;
 use crate::node::Node;
 use crate::node::fencing::operator::OffConfirmation;
 use crate::node::log::Cause;
-use crate::replica::{HostEvent, HostState, ChangeRefusal};
+use crate::replica::{ChangeRefusal, HostEvent, HostState};
 
 impl Node {
     /// Applies one message of the total order.
@@ -260,7 +260,9 @@ impl Node {
         }
         let Some(consequence) = consequence else { return };
         let order = &result.order;
-        if matches!(order.task, OperationName::Start | OperationName::Stop) && (result.rc, result.op_status) == (0, 0) {
+        if matches!(order.task, OperationName::Start | OperationName::Stop)
+            && (result.rc, result.op_status) == (0, 0)
+        {
             let stopped_on = (order.task == OperationName::Stop).then_some(uname.as_str());
             for record in self.replica.change(in_order).hosts.values_mut() {
                 history::forget_departure(&mut record.status, &order.resource, stopped_on);
@@ -412,7 +414,13 @@ impl Node {
                 self.fencer.operator_asks(host, action, origin, self.now.monotonic_ms);
             }
             OperatorRequest::ConfirmOff { host, origin, wall_ms, run } => {
-                self.confirmed_as_off(in_order, from, host, &OffConfirmation { origin, wall_ms, run }, position);
+                self.confirmed_as_off(
+                    in_order,
+                    from,
+                    host,
+                    &OffConfirmation { origin, wall_ms, run },
+                    position,
+                );
             }
             OperatorRequest::ProceedWithout { host, origin, wall_ms, run } => {
                 self.proceed_without_delivered(

@@ -18,7 +18,7 @@ use hafen_scheduler::FAILED_AT;
 
 use crate::membership::Phase;
 use crate::node::Node;
-use crate::replica::{HostRecord, HostState, Replica, RemoteState};
+use crate::replica::{HostRecord, HostState, RemoteState, Replica};
 use crate::status_xml;
 
 /// The scheduler gets a failure's recorded time if that is this close to the true one, in seconds.

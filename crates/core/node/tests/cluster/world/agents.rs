@@ -113,7 +113,8 @@ impl World {
             self.agents.fails.get(&failure_key).copied().or(self.agents.is_unanswered(&order).then_some(1));
         let Some(state) = self.hosts.get_mut(&host) else { return };
         let resource = &order.executor_name();
-        let active = if order.remote_node.is_some() { &mut self.agents.on_remotes } else { &mut state.active };
+        let active =
+            if order.remote_node.is_some() { &mut self.agents.on_remotes } else { &mut state.active };
         let rc = failure.unwrap_or_else(|| match order.task.as_str() {
             "monitor" if order.is_of_connection() && order.session().is_none() => 7,
             "monitor" if !active.contains(resource) => 7,

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hafen_protocol::{Delivery, HostId, MemberId, Now, RingId, View};
 
-use super::packet::{Hello, Install, KnownRing, PROTOCOL_VERSION, Packet, PacketError, OrderPosition, Token};
+use super::packet::{Hello, Install, KnownRing, OrderPosition, PROTOCOL_VERSION, Packet, PacketError, Token};
 
 use data::Partial;
 use passage::{ViewTransition, compose, passage};

@@ -204,7 +204,8 @@ fn the_node_list_and_its_changes_are_reported() {
     let two_hosts: BTreeMap<HostId, String> = names(2);
     assert_eq!(observed.hosts.get(&one), Some(&two_hosts));
     let first = observed.history.of(one).iter().position(|delivery| matches!(delivery, Delivery::View(_)));
-    let hosts_index = observed.history.of(one).iter().position(|delivery| matches!(delivery, Delivery::Hosts(_)));
+    let hosts_index =
+        observed.history.of(one).iter().position(|delivery| matches!(delivery, Delivery::Hosts(_)));
     assert!(hosts_index < first, "before the first view");
     // A third host joins by a reload.
     observed.peers.net.write_configuration(1..=3);

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::*;
-use crate::watchdog::{WatchdogOutcome, WatchdogCommand};
+use crate::watchdog::{WatchdogCommand, WatchdogOutcome};
 use hafen_executor_core::watchdog::WatchdogPlan;
 
 const UNSUPPORTED: i32 = 95;
@@ -165,7 +165,12 @@ fn drivers() -> Vec<(&'static str, Habits, Option<u64>, bool)> {
         ("refuses all", with(|_| Err(INVALID)), Some(30), false),
         ("knows only its own", with(|_| Err(UNSUPPORTED)), Some(30), false),
         ("says nothing", Habits { reports_timeout: false, ..with(|_| Err(NO_IOCTL)) }, None, false),
-        ("tells only what it has set", Habits { reports_timeout: false, ..with(|s| Ok(s + 1)) }, Some(3), true),
+        (
+            "tells only what it has set",
+            Habits { reports_timeout: false, ..with(|s| Ok(s + 1)) },
+            Some(3),
+            true,
+        ),
     ]
 }
 

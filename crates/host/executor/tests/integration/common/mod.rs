@@ -8,9 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use hafen_agent_runner::{AgentPaths, Agents};
-use hafen_executor::client::{ClientError, EventReceiver, RequestSender, ExecutorWelcome, connect};
+use hafen_executor::client::{ClientError, EventReceiver, ExecutorWelcome, RequestSender, connect};
 use hafen_executor::watchdog::WatchdogConfig;
-use hafen_executor::wire::{AgentResult, ExecutorEvent, Operation, ExecutorRequest};
+use hafen_executor::wire::{AgentResult, ExecutorEvent, ExecutorRequest, Operation};
 use hafen_executor::{ExecutorConfig, run};
 use hafen_sys::{ProcessIdentity, Signal};
 use tempfile::TempDir;
@@ -242,8 +242,7 @@ impl Daemon {
     /// Waits for the connection to end, and discards the events before that.
     pub(crate) async fn end(&mut self) -> ClientError {
         loop {
-            match tokio::time::timeout(TIMEOUT, self.receiver.receive()).await.expect("the connection ends")
-            {
+            match tokio::time::timeout(TIMEOUT, self.receiver.receive()).await.expect("the connection ends") {
                 Ok(_) => {}
                 Err(error) => return error,
             }

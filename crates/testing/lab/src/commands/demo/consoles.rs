@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hafen_commands::target;
 use hafen_system::disk;
-use hafen_web_console::{PORT, Server, ConsoleSettings};
+use hafen_web_console::{ConsoleSettings, PORT, Server};
 
 use crate::commands::daemons::LabDaemons;
 use crate::{Lab, Layout};

@@ -12,7 +12,7 @@ use hafen_vm_config::VmCopy;
 use super::{CopyCommand, Node, Reports};
 use crate::api::Output;
 use crate::replica::HostState;
-use crate::replica::copies::{ExpectedState, ActiveSince, is_promoted};
+use crate::replica::copies::{ActiveSince, ExpectedState, is_promoted};
 use crate::{driver, history, properties, status_xml};
 
 /// The bounds of the time between two probes of a round.
@@ -140,8 +140,8 @@ impl Node {
         status_xml::write(&mut cib, snapshots);
         let plan = hafen_scheduler::schedule(&cib, self.now.epoch_seconds());
         let orders = plan.actions.iter().filter_map(|action| driver::probe_order(action, self.now));
-        let local =
-            orders.filter(|order| order.host == host && order.remote_node.is_none() && !order.is_of_connection());
+        let local = orders
+            .filter(|order| order.host == host && order.remote_node.is_none() && !order.is_of_connection());
         self.local.copies.probes.orders = local.map(|order| (order.resource.clone(), order)).collect();
         self.local.copies.probes.planned = Some((self.replica.digest().to_owned(), now_ms));
         true
