@@ -6,6 +6,7 @@
 
 mod digest;
 mod failures;
+mod queries;
 mod remote;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,8 @@ use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationRes
 
 pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};
+pub(crate) use queries::{failed_operation, is_healthy};
+pub use queries::{is_active, last_failure, reported_failure, runs_since};
 pub(crate) use remote::{inherited, went_unanswered};
 
 /// Pacemaker's `op-status` values that matter here.
@@ -225,98 +228,6 @@ pub fn attribute_deleted(status: &mut HostStatus, name: &str) {
         }
     }
     forget_if_empty(status, resource);
-}
-
-/// Whether the history shows the resource as active. This is for display. What a host may be running is in its claims.
-#[must_use]
-pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
-    let mut records: Vec<&OperationRecord> = history.operations.values().collect();
-    records.sort_by_key(|record| (record.call_id, record.last_rc_change));
-    let mut active = false;
-    for record in records {
-        active = match (&record.task, record.op_status, record.rc) {
-            (_, STATUS_DONE, RC_NOT_RUNNING) => false,
-            (OperationName::Stop | OperationName::MigrateTo, STATUS_DONE, 0) => false,
-            (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
-            // A failed start, stop, migration, promote or demote may have left the resource active.
-            (
-                OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote,
-                ..,
-            ) => true,
-            (OperationName::MigrateTo | OperationName::MigrateFrom, ..) => true,
-            _ => active,
-        };
-    }
-    active
-}
-
-/// Whether the resource is active, and has not failed since it was last started.
-pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
-    let has_recovered = |failure: &OperationRecord| {
-        history.operations.values().any(|record| {
-            let is_up = matches!(
-                record.task,
-                OperationName::Start | OperationName::Promote | OperationName::MigrateFrom
-            );
-            is_up && (record.rc, record.op_status) == (0, STATUS_DONE) && record.call_id > failure.call_id
-        })
-    };
-    is_active(history) && reported_failure(history).is_none_or(has_recovered)
-}
-
-/// Returns since when the resource has run on the host, in seconds since the Unix epoch. `None` unless an agent has reported it
-/// running and no one-time operation is pending. Unlike `is_active`, this needs positive evidence.
-#[must_use]
-pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
-    if history.pending.values().any(|order| order.interval_ms == 0) {
-        return None;
-    }
-    let mut records: Vec<&OperationRecord> = history.operations.values().collect();
-    records.sort_by_key(|record| (record.call_id, record.last_rc_change));
-    let mut since = None;
-    for record in records {
-        since = match (&record.task, record.op_status, record.rc) {
-            (_, STATUS_DONE, RC_NOT_RUNNING) => None,
-            (
-                OperationName::Monitor | OperationName::Start | OperationName::MigrateFrom,
-                STATUS_DONE,
-                0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED,
-            ) => since.or(Some(record.last_rc_change)),
-            (
-                OperationName::Monitor
-                | OperationName::Promote
-                | OperationName::Demote
-                | OperationName::ReportedFailure,
-                ..,
-            ) => since,
-            _ => None,
-        };
-    }
-    since
-}
-
-/// The failure on record, if any.
-#[must_use]
-pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
-    history.operations.iter().find(|(id, _)| id.ends_with("_last_failure_0")).map(|(_, record)| record)
-}
-
-/// Returns the recorded failure that users see. A probe that found an unexpected but valid state is not shown.
-#[must_use]
-pub fn reported_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
-    last_failure(history).filter(|record| {
-        let is_probe = record.task == OperationName::Monitor && record.interval_ms == 0;
-        let found =
-            matches!(record.rc, 0 | RC_NOT_RUNNING | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED);
-        !(is_probe && record.op_status == STATUS_DONE && found)
-    })
-}
-
-/// Whether a failure is on record: of one operation (`TASK_MS`), or of any.
-pub(crate) fn failed_operation(history: &CopyOnChange<ResourceHistory>, operation: Option<&str>) -> bool {
-    reported_failure(history).is_some_and(|record| {
-        operation.is_none_or(|operation| operation == format!("{}_{}", record.task, record.interval_ms))
-    })
 }
 
 /// Returns the ID of the record for an operation that did not fail.

@@ -28,7 +28,8 @@ pub(crate) fn main(action: &str) -> i32 {
             println!("usage: libvirt {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}")
         }
         _ => {
-            return crate::volumes::with_volumes(action, "config", act).unwrap_or_else(|error| error.report());
+            return crate::volumes::with_volumes(action, "config", act)
+                .unwrap_or_else(|error| error.report());
         }
     }
     OcfCode::Success.exit_status()

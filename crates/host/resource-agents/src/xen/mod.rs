@@ -32,7 +32,8 @@ pub(crate) fn main(action: &str) -> i32 {
             println!("usage: xen {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}");
         }
         _ => {
-            return crate::volumes::with_volumes(action, "xmfile", act).unwrap_or_else(|error| error.report());
+            return crate::volumes::with_volumes(action, "xmfile", act)
+                .unwrap_or_else(|error| error.report());
         }
     }
     OcfCode::Success.exit_status()

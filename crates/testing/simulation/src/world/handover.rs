@@ -143,7 +143,7 @@ impl World {
             (_, Some(RecoveryStep::Resume), Some(LeftoverCopy::Outgoing)) => self.run_vm(&here),
             (_, Some(RecoveryStep::Release), Some(LeftoverCopy::Outgoing)) => self.vm_has_left(here),
             (_, Some(RecoveryStep::Discard), Some(LeftoverCopy::Arrived)) => {
-                drop(self.copies.remains.remove(&here))
+                self.copies.remains.remove(&here);
             }
             _ => {}
         }

@@ -39,9 +39,7 @@ fn is_independent(node: &Node, resource: &str) -> bool {
 fn planned_starts(node: &Node, now: u64) -> Vec<String> {
     let actions = hafen_scheduler::schedule(&node.planning_cib(), now).actions.into_iter();
     let starts = actions.filter_map(|action| match action.kind {
-        ActionKind::Resource { resource, task, .. } if task == OperationName::Start => {
-            Some(resource.id.clone())
-        }
+        ActionKind::Resource { resource, task: OperationName::Start, .. } => Some(resource.id.clone()),
         _ => None,
     });
     starts.collect()

@@ -25,11 +25,11 @@ impl Node {
         let cib = self.replica.cib();
         let claims = &self.replica.node_entry(self.replica.node_by_name(host)?)?.status.claims;
         let arriving = plan.actions.iter().filter_map(|action| match &action.kind {
-            ActionKind::Resource { resource, task, .. }
-                if matches!(task, OperationName::Start | OperationName::MigrateFrom) =>
-            {
-                (action.node.as_ref()?.uname == host).then_some(resource.id.as_str())
-            }
+            ActionKind::Resource {
+                resource,
+                task: OperationName::Start | OperationName::MigrateFrom,
+                ..
+            } => (action.node.as_ref()?.uname == host).then_some(resource.id.as_str()),
             _ => None,
         });
         let mut needs: BTreeMap<&str, i64> = BTreeMap::new();
