@@ -1,4 +1,6 @@
 //! Checks which of several resources reach a host if all move there at once, with one plan for all the moves.
+//!
+//! Checking every host takes one plan each, which is seconds in a large cluster.
 
 use hafen_analysis::explain::turned_away;
 

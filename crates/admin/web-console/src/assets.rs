@@ -1,5 +1,8 @@
 //! Serves the static files of the web UI. They are built from `ui/` and embedded in the executable.
 //! The output of `./dev pages` is committed, so that `cargo build` needs no Node.js.
+//!
+//! `ui/` is Svelte with strict TypeScript. In `ui/src`, `model/` has the logic, which is tested without a browser, `*.svelte.ts` holds
+//! state, and `parts/`, `forms/` and `pages/` render. `schema.d.ts` is generated from `openapi.json`, and that from this crate.
 
 use axum::http::header::{CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};

@@ -1,5 +1,5 @@
 //! Adapts the containers of bundles that have a primitive. Their parameters are made for Pacemaker's remote daemon, and are
-//! rewritten to run `hafen` instead.
+//! rewritten to run `hafen` instead. That happens only at the start: plans and digests use Pacemaker's parameters.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,5 +1,5 @@
 //! The fast path of a recurring monitor. It checks for the usual result, "running", inside the executor and on a persistent
-//! connection.
+//! connection, because starting a process costs several times more than the query. For any other result, the agent is run.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
