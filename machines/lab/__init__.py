@@ -1,1 +1,1 @@
-"""A lab of emulated Debian machines with their own kernels. See docs/machines.md."""
+"""A lab of emulated Debian machines with their own kernels. See docs/tasks/labs.md."""

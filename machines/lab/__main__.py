@@ -14,7 +14,7 @@ from .common import CACHE, NETWORKS, PROJECT, LabError, say
 
 
 def parser() -> argparse.ArgumentParser:
-    top = argparse.ArgumentParser(prog="./dev machines", description="Emulated Debian machines: docs/machines.md")
+    top = argparse.ArgumentParser(prog="./dev machines", description="Emulated Debian machines: docs/tasks/labs.md")
     verbs = top.add_subparsers(dest="verb", required=True)
     built = argparse.ArgumentParser(add_help=False)
     built.add_argument("--debian", choices=images.SUITES, default="13")

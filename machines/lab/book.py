@@ -1,4 +1,4 @@
-"""The table in docs/book.md, with the results of a run."""
+"""The table in docs/reference/book.md, with the results of a run."""
 
 import re
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ class Row:
 
 
 def rows() -> list[Row]:
-    text = re.sub(r"\[([^]]+)\]\([^)]+\)", r"\1", (PROJECT / "docs/book.md").read_text())
+    text = re.sub(r"\[([^]]+)\]\([^)]+\)", r"\1", (PROJECT / "docs/reference/book.md").read_text())
     cells = [line.strip("| ").split(" | ") for line in text.splitlines() if line.startswith("| ")][1:]
     return [Row(row[0], row[1], row[2], re.findall(r"`([\w-]+)`", row[3])) for row in cells]
 

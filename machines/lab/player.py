@@ -99,7 +99,7 @@ class Player:
             case ["measure", *what]:
                 self.measured.append((" ".join(what), time.monotonic() - self.mark))
             case _:
-                raise LabError("unknown step: see docs/machines.md")
+                raise LabError("unknown step: see docs/tasks/labs.md")
 
     def command(self, hosts: list[str], command: str, step: Step, *, repeats: bool) -> None:
         if TOKEN in command:

@@ -1,4 +1,4 @@
-"""Reading a scenario. docs/machines.md describes the language."""
+"""Reading a scenario. docs/tasks/labs.md describes the language."""
 
 import re
 from dataclasses import dataclass, field

@@ -14,19 +14,19 @@ from lab.images import Build
 from lab.job import Outcome
 
 GUIDE = [
-    "install",
-    "fencing",
-    "pacemaker",
-    "upgrade",
-    "failures",
-    "xen",
-    "migration-setup",
-    "hosts",
-    "site",
-    "storage",
-    "replication",
-    "placement",
-    "backup",
+    "tasks/install",
+    "tasks/fencing",
+    "tasks/pacemaker",
+    "tasks/upgrade",
+    "tasks/failures",
+    "reference/xen",
+    "tasks/migration-setup",
+    "tasks/hosts",
+    "tasks/site",
+    "tasks/storage",
+    "tasks/replication",
+    "tasks/placement",
+    "tasks/backup",
 ]
 
 

@@ -1,4 +1,4 @@
-// The report of `./dev bench console`. docs/console.md describes the method.
+// The report of `./dev bench console`. docs/tasks/console.md describes the method.
 import assert from 'node:assert/strict';
 import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';

@@ -1,4 +1,4 @@
-// The tasks of the chapters 3 to 8 of the book, each within a limit of steps. docs/console.md says how steps are counted.
+// The tasks of the chapters 3 to 8 of the book, each within a limit of steps. docs/tasks/console.md says how steps are counted.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

@@ -1,4 +1,4 @@
-//! What programs read is documented: each field of an event, a status and a problem stands in `JSON.md`.
+//! What programs read is documented: each field of an event, a status and a problem stands in `docs/reference/json.md`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -40,7 +40,7 @@ fn the_console_knows_every_fix() {
 #[test]
 fn every_field_that_programs_read_is_documented() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("a workspace");
-    let manual = std::fs::read_to_string(root.join("JSON.md")).expect("the manual");
+    let manual = std::fs::read_to_string(root.join("docs/reference/json.md")).expect("the manual");
     for file in [
         "crates/core/api/src/event.rs",
         "crates/core/api/src/report.rs",
@@ -49,7 +49,10 @@ fn every_field_that_programs_read_is_documented() {
         let fields = fields(&root.join(file));
         assert!(fields.len() > 10, "{file} has moved");
         for field in fields.iter().filter(|field| *field != "status") {
-            assert!(manual.contains(&format!("`{field}`")), "{field} of {file} is missing in JSON.md");
+            assert!(
+                manual.contains(&format!("`{field}`")),
+                "{field} of {file} is missing in docs/reference/json.md"
+            );
         }
     }
 }

@@ -5,7 +5,7 @@
 //! operation that can bring up a copy is [admitted](admit) only if the other sites are known not to have one. Its claim counts
 //! from then on, and only [`Evidence`] clears it.
 //!
-//! An executor takes only an [`Admitted`] operation, which only this crate can make. `docs/safety.md` has the whole argument.
+//! An executor takes only an [`Admitted`] operation, which only this crate can make. `docs/concepts/safety.md` has the whole argument.
 
 mod admission;
 mod claims;

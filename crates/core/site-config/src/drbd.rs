@@ -232,7 +232,7 @@ impl DrbdState {
             }
             "Diskless" | "Failed" => (
                 format!("on {host}, the disk under {name} has failed"),
-                "Replace it: docs/replication.md says how".to_owned(),
+                "Replace it: docs/tasks/replication.md says how".to_owned(),
             ),
             _ if self.is_catching_up() => (
                 format!("on {host}, {name} is being synchronized, and has one good copy until then"),

@@ -211,7 +211,8 @@ pub fn new_groups(
             Some(Content::Empty) => None,
             Some(Content::Replica) => Some("a copy of DRBD".to_owned()),
             Some(Content::Group(found, false)) if found == group && !erase.contains(lun) => {
-                let fix = "Deactivate its volumes on all hosts, and convert it: docs/storage.md says how";
+                let fix =
+                    "Deactivate its volumes on all hosts, and convert it: docs/tasks/storage.md says how";
                 findings.error(line, host, format!("the volume group {group} is not locked by the DLM"), fix);
                 continue;
             }

@@ -1,4 +1,4 @@
-//! The messages that targets receive. docs/alerts.md documents the fields.
+//! The messages that targets receive. docs/tasks/alerts.md documents the fields.
 
 use std::cmp::Reverse;
 

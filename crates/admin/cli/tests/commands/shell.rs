@@ -1,4 +1,4 @@
-//! The `crm` shell on a CIB file: commands from the Xen book (`docs/book.md`), concurrent changes and bad input.
+//! The `crm` shell on a CIB file: commands from the Xen book (`docs/reference/book.md`), concurrent changes and bad input.
 
 mod history;
 mod moving;

@@ -192,7 +192,7 @@ fn add_webhook(cluster: &Cluster) {
     let (head, message) = cluster.http.accepted().remove(0);
     assert!(head.starts_with("POST /hush?a=[1] ") && head.contains("X-Key: hush \"\\n\r\n"), "{head}");
     assert_eq!(message["status"], "test");
-    let manual = include_str!("../../../../../docs/alerts.md");
+    let manual = include_str!("../../../../../docs/tasks/alerts.md");
     for field in
         [&message, &message["alerts"][0]].iter().flat_map(|one| one.as_object().expect("an object").keys())
     {
