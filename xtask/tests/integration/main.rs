@@ -5,6 +5,7 @@ mod architecture;
 mod common;
 mod hygiene;
 mod json;
+mod links;
 mod packages;
 mod scripts;
 mod units;
