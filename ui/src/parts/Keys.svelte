@@ -11,6 +11,7 @@
 
 <Modal label="Keys" class="keys">
   <h2>Keys</h2>
+  <p>For everything else, <a href="/manual/" target="_blank">open the manual</a>.</p>
   <dl>
     {#each KEYS as [key, text] (key)}
       <dt><kbd>{key}</kbd></dt>

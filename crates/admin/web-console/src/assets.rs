@@ -6,7 +6,7 @@
 
 use axum::http::header::{CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 
 use crate::server::{CONTENT_SECURITY_POLICY, file};
 
@@ -33,11 +33,17 @@ const ASSETS: &[Asset] = assets! {
 /// The separate document that shows a VM's serial port or screen.
 const CONSOLE: &str = "/console.html";
 
-/// Serves a static file. Other paths outside `/api/` and `/assets/` get `index.html`, which does the routing in the browser.
+/// Serves a static file. Other paths outside `/api/`, `/assets/` and `/manual/` get `index.html`, which does the routing in the browser.
 pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Response {
     let path = uri.path();
     if !matches!(method, Method::GET | Method::HEAD) || path.starts_with("/api/") {
         return StatusCode::NOT_FOUND.into_response();
+    }
+    if path == "/manual" {
+        return Redirect::temporary("/manual/").into_response();
+    }
+    if let Some(name) = path.strip_prefix("/manual/") {
+        return crate::manual::serve(name).await;
     }
     let found = ASSETS.iter().find(|(own, ..)| *own == path);
     if found.is_none() && path.starts_with("/assets/") {

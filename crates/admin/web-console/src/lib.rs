@@ -18,6 +18,7 @@ mod guard;
 mod jobs;
 mod live;
 mod logins;
+mod manual;
 mod metrics;
 mod moves;
 mod openapi;
