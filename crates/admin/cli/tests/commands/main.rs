@@ -12,6 +12,7 @@ mod hand_over;
 mod operations;
 mod own_agents;
 mod passwords;
+mod reference;
 mod restart;
 mod shell;
 mod shell_daemon;
