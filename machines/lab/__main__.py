@@ -8,7 +8,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from . import book, control, images, report, scenario
+from . import book, control, images, report, samples, scenario
 from .client import ask
 from .common import CACHE, NETWORKS, PROJECT, LabError, say
 
@@ -42,6 +42,8 @@ def parser() -> argparse.ArgumentParser:
     labs.add_argument("--keep", action="store_true", help="stop at the first failure, and leave its machines up")
     labs.add_argument("--jobs", type=int, choices=range(1, 17), default=1, metavar="N", help="run N scenarios at once")
     run.add_argument("--resume", action="store_true", help="skip those that have passed with this program")
+    sample = verbs.add_parser("samples", help="copy the output of a scenario's last run into its tutorial")
+    sample.add_argument("scenario")
     return top
 
 
@@ -91,6 +93,8 @@ def main(given: argparse.Namespace) -> int:
             scenarios = [scenario.find(name) for name in names]
             passed = report.run_all(build, scenarios, keep=given.keep, resume=given.resume, jobs=given.jobs)
             return 0 if passed else 1
+        case "samples":
+            say(f"{samples.update(given.scenario)} has the output of the last run.")
     return 0
 
 

@@ -19,6 +19,8 @@ SUITES = {"12": "bookworm", "13": "trixie"}
 KINDS = {
     "libvirt": ["hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients"],
     "bare": [],
+    # No Hafen yet. Installing libvirt under emulation would take minutes.
+    "hypervisor": ["libvirt-daemon-system", "libvirt-clients", "ifupdown", "bridge-utils"],
     "hafen": ["hafen", "hafen-pacemaker"],
     "libvirt-xen": [
         "hafen",

@@ -8,7 +8,7 @@ import time
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from . import control
+from . import control, samples
 from .common import REPORT, SOURCES, LabError, say
 from .images import Build
 from .player import Player
@@ -44,6 +44,7 @@ def play(build: Build, folder: Path, *, keep: bool, quiet: bool) -> Outcome:
             say(f"FAILED: {error}")
             print(f"FAILED: {error}", file=log, flush=True)
             player.diagnose()
+    samples.recording(folder.name).write_text(json.dumps(player.recorded, indent=1))
     seconds = time.monotonic() - player.began
     (REPORT / f"{folder.name}.events").write_text(player.events())
     if not (failure and keep):

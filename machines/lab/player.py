@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,11 +12,10 @@ from . import control, images, releases, scenario
 from .client import ask
 from .common import SOURCES, STATE, LabError, digest, say
 from .heartbeats import PLACES, Heartbeats
-from .scenario import Step
+from .samples import Recorded
+from .scenario import TOKEN, TOKEN_PATTERN, Step
 
 STEP_LIMIT_S = float(os.environ.get("HAFEN_STEP_SECONDS", "1800"))
-# How the guide writes a token.
-TOKEN = "hafen1-..."
 DIAGNOSIS = "hafen --timeout 5 status; hafen --timeout 5 events -n 50; journalctl -n 80 -o short-monotonic"
 
 
@@ -39,6 +37,7 @@ class Player:
         self.began = self.mark = time.monotonic()
         self.measured: list[tuple[str, float]] = []
         self.tokens: list[str] = []
+        self.recorded: list[Recorded] = []
         self.expected_fencings: list[str] = []
 
     def play(self, file: Path) -> None:
@@ -59,7 +58,8 @@ class Player:
     def carry_out(self, step: Step) -> None:
         if found := scenario.COMMAND.fullmatch(step.text):
             hosts = ask("hosts").split() if found["host"] == "all" else [found["host"]]
-            self.command(hosts, found["command"], step, repeats=bool(found["until"]))
+            outputs = self.command(hosts, found["command"], step, repeats=bool(found["until"]))
+            self.recorded.append((step.text.removeprefix("until "), outputs[hosts[0]]))
             return
         match step.text.split():
             case ["machines", "1" | "2" | "3" as count, kind, *rest] if kind in images.KINDS and rest in ([], ["xen"]):
@@ -101,7 +101,9 @@ class Player:
             case _:
                 raise LabError("unknown step: see docs/tasks/labs.md")
 
-    def command(self, hosts: list[str], command: str, step: Step, *, repeats: bool) -> None:
+    def command(self, hosts: list[str], command: str, step: Step, *, repeats: bool) -> dict[str, str]:
+        """Runs a command on all these hosts at once. Returns the output with which it passed on each."""
+        outputs = {}
         if TOKEN in command:
             if not self.tokens:
                 raise LabError("no command has printed a token")
@@ -111,13 +113,15 @@ class Player:
             status, output = control.execute(host, command, STEP_LIMIT_S, step.stdin.encode())
             step.check(status, output)
             print(output, end="", file=self.log, flush=True)
-            self.tokens = re.findall(r"hafen1-\S{20,}", output) or self.tokens
+            outputs[host] = output
+            self.tokens = TOKEN_PATTERN.findall(output) or self.tokens
 
         def repeated(host: str) -> None:
             control.retry(lambda: once(host), STEP_LIMIT_S)
 
         threads = ThreadPoolExecutor()
         list(threads.map(repeated if repeats else once, hosts))
+        return outputs
 
     def resume(self, stand: Path) -> None:
         """A stand is played once, and then loaded from its snapshot."""

@@ -10,6 +10,9 @@ from .common import SOURCES, LabError
 SCENARIOS = SOURCES / "scenarios"
 STANDS = SOURCES / "stands"
 COMMAND = re.compile(r"(?P<until>until )?(?P<host>host\d|all)# (?P<command>.+)")
+# How the guide writes a token, and a real one.
+TOKEN = "hafen1-..."
+TOKEN_PATTERN = re.compile(r"hafen1-\S{20,}")
 
 
 @dataclass

@@ -1,5 +1,6 @@
 """The parts of the lab that judge, and that the guide says what the scenarios do."""
 
+import io
 import re
 import tempfile
 import threading
@@ -7,13 +8,14 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from lab import book, report, scenario
+from lab import book, player, report, samples, scenario
 from lab.common import PROJECT, SOURCES, LabError
 from lab.heartbeats import Heartbeats
 from lab.images import Build
 from lab.job import Outcome
 
 GUIDE = [
+    "tutorial/first-cluster",
     "tasks/install",
     "tasks/fencing",
     "tasks/pacemaker",
@@ -123,6 +125,46 @@ class Report(unittest.TestCase):
         self.assertCountEqual(self.played(jobs=2), ["good", "bad"])
         self.assertEqual(len({call.args[2] for call in self.job.call_args_list}), 2)
         self.assertRegex(self.text, r"\| good .*\n\| bad ")
+
+
+class Samples(unittest.TestCase):
+    def shown(self, command, output, comment=""):
+        head = f"    {command}\n\n{comment}```text\n"
+        page = samples.filled(f"{head}old\n\nlines\n```\n", [(command, output)])
+        self.assertEqual(samples.filled(page, [(command, output)]), page)
+        return page.removeprefix(head).removesuffix("```\n").splitlines()
+
+    def test_a_repeated_command_gets_the_output_of_its_own_turn(self):
+        page = "    host1# a\n    host1# b\n\nText.\n\n    host1# a\n\n```text\n{}```\n\n```text\ndiagram\n```\n"
+        recorded = [("host1# a", "1"), ("host1# a", "2"), ("host1# b", ""), ("host2# a", "3"), ("host1# a", r"\4")]
+        self.assertEqual(samples.filled(page.format(""), recorded), page.format("\\4\n"))
+        with self.assertRaisesRegex(LabError, "did not pass 'host1# a'"):
+            samples.filled(page.format(""), recorded[:-1])
+
+    def test_tokens_are_masked(self):
+        self.assertEqual(self.shown("host1# hafen token", f"echo hafen1-{'x' * 40} | a \n"), ["echo hafen1-... | a"])
+
+    def test_apt_is_shortened(self):
+        output = "Reading...\nUnpacking hafen\nSetting up hafen (1) ...\nProcessing\n\nN: a note\n"
+        self.assertEqual(self.shown("all# apt install a", output), ["[...]", "Setting up hafen (1) ...", "[...]"])
+
+    def test_a_comment_chooses_the_first_line(self):
+        self.assertEqual(self.shown("host1# a", "1\n2\n3\n4\n", "<!-- from: ^3 -->\n"), ["[...]", "3", "4"])
+        with self.assertRaisesRegex(LabError, "no line"):
+            self.shown("host1# a", "1\n", "<!-- from: ^3 -->\n")
+
+    def test_a_run_records_the_attempt_that_passed(self):
+        playing = player.Player(Build("13", Path("hafen")), io.StringIO(), stays=False, quiet=True)
+        self.enterContext(mock.patch.object(player.control, "execute", side_effect=[(0, "not yet"), (0, "done")]))
+        self.enterContext(mock.patch("time.sleep"))
+        playing.carry_out(*scenario.parse("until host1# a\n= done"))
+        self.assertEqual(playing.recorded, [("host1# a", "done")])
+
+    def test_each_tutorial_has_the_order_of_its_scenario(self):
+        for page in samples.TUTORIALS.glob("*.md"):
+            steps = scenario.read(scenario.find(page.stem) / "steps")
+            text = re.sub(r"<!-- from: .+\n", "", page.read_text())
+            samples.filled(text, [(step.text.removeprefix("until "), "") for step in steps])
 
 
 class Guide(unittest.TestCase):
