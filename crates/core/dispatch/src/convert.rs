@@ -33,13 +33,13 @@ fn op_status(order: &Execute, end: &wire::End) -> i32 {
 }
 
 /// Converts an order into the executor's operation. The order is embedded in it, and comes back with the result. An invalid agent
-/// name is replaced by a placeholder that is not installed.
+/// name is replaced by a placeholder that is not installed, and so is the agent of an order that is too large for the executor.
 pub fn to_operation(order: &Execute) -> Result<wire::Operation, String> {
     let operation = convert(order)?;
     if fits(&operation) {
         return Ok(operation);
     }
-    // The executor would drop the connection, and the host would be fenced for an operation that never ends.
+    // The operation is too large. The executor would drop the connection, and the host would be fenced because it never ends.
     // It fails like an agent that is not installed instead.
     let mut short = Execute { parameters: BTreeMap::new(), ..order.clone() };
     short.meta.retain(|_, value| value.len() <= SHORT_VALUE_BYTES_MAXIMUM);

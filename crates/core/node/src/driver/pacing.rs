@@ -28,7 +28,7 @@ pub struct Pacing {
     pub apart: BTreeMap<String, BTreeSet<String>>,
     /// The hosts that are shutting down.
     pub draining: BTreeSet<HostId>,
-    /// Whether everything is being stopped. The lowest priority then stops first.
+    /// Whether `hafen shutdown --all` is stopping everything. The lowest priority then stops first.
     pub stops_all: bool,
 }
 

@@ -1,6 +1,7 @@
 //! Alarms for resources that were found running on several hosts at once.
 //!
-//! An alarm is raised as soon as the hosts' reports show the overlap, and stays until an operator acknowledges it. Alarms are not
+//! An alarm is raised when the hosts' reports show the overlap. Reports that may be stale are first checked by a probe, where
+//! possible. The alarm stays until an operator acknowledges it. Alarms are not
 //! part of a state copy. Every member takes the same ones from the hellos of a view, whatever the coordinator's release.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -242,7 +243,8 @@ impl Replica {
         self.promoted_max(resource).map_or((BTreeMap::new(), 1), promoted)
     }
 
-    /// Returns the hosts and remote nodes for whose history `since` returns a time.
+    /// Returns where a resource is running or promoted, as `since` selects, and since when. Leaves out copies that are arriving or
+    /// may be paused by a broken migration, connections to remote nodes, and remote nodes whose connection has failed.
     fn recorded_copies(
         &self,
         resource: &str,

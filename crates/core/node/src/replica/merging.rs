@@ -121,7 +121,7 @@ impl Replica {
     }
 
     /// Adopts a host's record from the member that saw it last, since resources may have started there after the partitions
-    /// split. `silent` means that the host's daemon is in the view, but hangs.
+    /// split. Does nothing if that same incarnation is proven off. `silent` means that the host's daemon is in the view, but hangs.
     pub fn take_last_seen(&mut self, host: HostId, seen: HostRecord, silent: bool) {
         let record = self.hosts.entry(host).or_insert_with(|| seen.clone());
         let is_off = matches!(record.state(), HostState::Down { proof: Some(_) });

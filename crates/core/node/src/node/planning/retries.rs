@@ -37,7 +37,7 @@ enum State {
 #[derive(Debug, Default)]
 struct Retry {
     state: State,
-    /// When that state began, on the monotonic clock.
+    /// When `state` was entered, on the monotonic clock.
     since_ms: u64,
     not_before_ms: u64,
     /// The current or next pause.
