@@ -248,7 +248,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Failure::Outdated`] if the configuration has changed since the preview, because the effects might differ.
-    pub fn carry_out(
+    pub fn apply_proposals(
         &mut self,
         proposals: &[Proposal],
         change_preview: &ChangePreview,
@@ -370,9 +370,9 @@ mod tests {
             "0.7.0",
             "nothing is made yet"
         );
-        let made = cluster.carry_out(&all, &change_preview).expect("nobody is in the way");
+        let made = cluster.apply_proposals(&all, &change_preview).expect("nobody is in the way");
         assert!(made.left.is_empty());
-        let again = cluster.carry_out(&all, &change_preview);
+        let again = cluster.apply_proposals(&all, &change_preview);
         assert!(
             matches!(again, Err(Failure::Outdated)),
             "it was considered with another configuration: {again:?}"

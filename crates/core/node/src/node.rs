@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `membership` | `Link` to the bus, the `Group` with its election, `Quorum`, and the `DownEvidence` of absent hosts |
 //! | `state` | The `Replicated` state, its `Storage`, and the `Stopwatches` for its age |
-//! | `planning` | The `Planner`, the coordinator's other `Duties`, and `Retries` |
+//! | `planning` | The `Planner`, the coordinator's other `Duties`, and `ResourceRetries` |
 //! | `fencing` | The `Fencer` |
 //! | `local` | `Local`: this host's orders, results, checkpoint and watchdog |
 //! | `clients` | `Requests`, and the status |
@@ -54,7 +54,7 @@ use self::membership::link::Link;
 use self::membership::quorum::Quorum;
 use self::planning::duties::Duties;
 use self::planning::planner::Planner;
-use self::planning::retries::Retries;
+use self::planning::retries::ResourceRetries;
 use self::state::replicated::Replicated;
 use self::state::stopwatches::Stopwatches;
 use self::state::storage::Storage;
@@ -85,7 +85,7 @@ pub struct Node {
 
     planner: Planner,
     duties: Duties,
-    retries: Retries,
+    retries: ResourceRetries,
 
     fencer: Fencer,
     local: Local,
@@ -137,7 +137,7 @@ impl Node {
             stopwatches: Stopwatches::default(),
             planner: Planner::default(),
             duties: Duties::default(),
-            retries: Retries::default(),
+            retries: ResourceRetries::default(),
             fencer: Fencer::default(),
             local,
             requests: Requests::default(),

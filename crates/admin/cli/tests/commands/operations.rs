@@ -33,7 +33,7 @@ const OF_THE_CONFIGURATION: [(&str, Operation); 18] = [
         let stop = Proposal::Stop { resource: "vm1".to_owned() };
         let all = [stop, Proposal::Maintenance { host: "host2".to_owned() }];
         let change_preview = cluster.preview_changes(&all, None, &[]).expect("both can be made");
-        cluster.carry_out(&all, &change_preview).map(drop)
+        cluster.apply_proposals(&all, &change_preview).map(drop)
     }),
     ("create a machine", |cluster| {
         let mut machine = PlainVmDefinition::new("vm2", 512);

@@ -2,7 +2,7 @@
 
 pub(super) mod adopt;
 mod consoles;
-mod life;
+mod lifecycle;
 mod setup;
 
 use std::process::ExitCode;
@@ -26,30 +26,30 @@ use crate::target;
 
 pub(super) fn run(command: VmCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
-        VmCommand::Create(options) => life::create(&options, connection)?,
-        VmCommand::Import { guests, how, .. } => life::import(&guests, &how, connection)?,
-        VmCommand::Show { vm, history } => life::show(&vm, history, connection)?,
-        VmCommand::Edit { vm, file, how } => life::edit(&vm, file.as_deref(), &how, connection)?,
+        VmCommand::Create(options) => lifecycle::create(&options, connection)?,
+        VmCommand::Import { guests, how, .. } => lifecycle::import(&guests, &how, connection)?,
+        VmCommand::Show { vm, history } => lifecycle::show(&vm, history, connection)?,
+        VmCommand::Edit { vm, file, how } => lifecycle::edit(&vm, file.as_deref(), &how, connection)?,
         VmCommand::Resize { vm, disk: Some((name, mib)), how, .. } => {
-            life::change(&vm, "resize", &how, connection, |cluster| {
+            lifecycle::change(&vm, "resize", &how, connection, |cluster| {
                 cluster.prepare_growth(&vm, name.as_deref(), mib)
             })?;
         }
         VmCommand::Resize { vm, memory, max_memory, cpus, how, .. } => {
             let sizes = Resize { memory_mib: memory, max_memory_mib: max_memory, cpus };
-            life::change(&vm, "resize", &how, connection, |cluster| {
+            lifecycle::change(&vm, "resize", &how, connection, |cluster| {
                 cluster.prepare_resize(&vm, sizes, how.restrict)
             })?;
         }
         VmCommand::Accept { vm, how } => {
-            life::change(&vm, "accept", &how, connection, |cluster| {
+            lifecycle::change(&vm, "accept", &how, connection, |cluster| {
                 cluster.prepare_accept(&vm, how.restrict)
             })?;
         }
-        VmCommand::Resolve { vm, keep, how } => life::resolve(&vm, &keep, &how, connection)?,
-        VmCommand::Clone { vm, name, storage, how } => life::clone(&vm, &name, &storage, &how, connection)?,
+        VmCommand::Resolve { vm, keep, how } => lifecycle::resolve(&vm, &keep, &how, connection)?,
+        VmCommand::Clone { vm, name, storage, how } => lifecycle::clone(&vm, &name, &storage, &how, connection)?,
         VmCommand::Delete { vm, delete_disks, keep_disks, dry_run, assume_yes } => {
-            life::delete(
+            lifecycle::delete(
                 &vm,
                 (delete_disks || keep_disks).then_some(delete_disks),
                 assume_yes.yes,

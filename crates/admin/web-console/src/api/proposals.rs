@@ -212,7 +212,7 @@ pub(crate) async fn apply(
                 let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
                 return Err(ApiError::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, text));
             }
-            let made = match cluster.carry_out(&proposed.proposals, &change_preview) {
+            let made = match cluster.apply_proposals(&proposed.proposals, &change_preview) {
                 // Another change came first. Retry, and check that the outcome is still the confirmed one.
                 Err(Failure::Outdated) => continue,
                 made => made.map_err(|failure| match (ApiError::from(failure), outcome.denied.clone()) {
@@ -223,7 +223,7 @@ pub(crate) async fn apply(
             // The change is applied. Log it and follow it up, even if the browser has stopped waiting.
             let words: Vec<String> = proposed.proposals.iter().map(Proposal::words).collect();
             who.note(format_args!("applied: {}", words.join("; ")));
-            own.see_through(&who, change_preview.passing);
+            own.remove_constraints_when_done(&who, change_preview.passing);
             return Ok(ApplyResponse {
                 version: made.version,
                 outcome,

@@ -29,7 +29,7 @@ pub struct Pacing {
     /// The hosts that are shutting down.
     pub draining: BTreeSet<HostId>,
     /// Whether `hafen shutdown --all` is stopping everything. The lowest priority then stops first.
-    pub stops_all: bool,
+    pub is_cluster_shutdown: bool,
 }
 
 impl Pacing {
@@ -45,7 +45,7 @@ impl Pacing {
 
     /// Returns the rank of each action: that of the most urgent VM that waits for it.
     pub(super) fn ranks(&self, plan: &Plan) -> BTreeMap<u32, i32> {
-        let (task, sign) = if self.stops_all { (OperationName::Stop, -1) } else { (OperationName::Start, 1) };
+        let (task, sign) = if self.is_cluster_shutdown { (OperationName::Stop, -1) } else { (OperationName::Start, 1) };
         let own =
             |action: &Action| Some((sign * self.priorities.get(self.subject(action, &task)?)?, action.id));
         let mut open: Vec<(i32, u32)> = plan.actions.iter().filter_map(own).collect();
@@ -61,7 +61,7 @@ impl Pacing {
             // A start must not wait for the slow stop, migration or fencing of something else.
             let counts = match &action.kind {
                 ActionKind::Resource { task, .. } => {
-                    self.stops_all
+                    self.is_cluster_shutdown
                         || matches!(
                             task,
                             OperationName::Start

@@ -66,11 +66,11 @@ impl Replica {
             }
         }
         let probes = self.probes_always();
-        twice.into_iter().filter_map(|resource| self.doubt_double(resource, probes, None)).collect()
+        twice.into_iter().filter_map(|resource| self.suspect_double_run(resource, probes, None)).collect()
     }
 
     /// Records an overlap in the histories as a suspicion if probes can resolve it. Otherwise it raises the alarm at once.
-    fn doubt_double(&mut self, resource: String, probes: bool, at: Option<u64>) -> Option<Alarm> {
+    fn suspect_double_run(&mut self, resource: String, probes: bool, at: Option<u64>) -> Option<Alarm> {
         let (since, allowed) = self.limited_copies(&resource, false);
         let is_reported = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
         if !probes || is_reported || since.keys().any(|host| self.has_failed(*host, &resource)) {
@@ -116,7 +116,7 @@ impl Replica {
                 None
             }
             (None, Some(_)) if running.len() > allowed => {
-                self.doubt_double(resource.to_owned(), self.probes_always(), Some(at))
+                self.suspect_double_run(resource.to_owned(), self.probes_always(), Some(at))
             }
             _ => self.find_double(resource, Some(at)),
         }
@@ -222,7 +222,7 @@ impl Replica {
     }
 
     /// Records that a host's history of a resource was erased, so its next result is current.
-    pub fn asked_again(&mut self, host: HostId, resource: &str) {
+    pub fn history_erased(&mut self, host: HostId, resource: &str) {
         if let Some(doubt) = self.possible_doubles.get_mut(resource) {
             doubt.unasked.remove(&host);
         }
@@ -399,7 +399,7 @@ mod tests {
 
     /// Simulates probes that find the resource running on both hosts.
     fn probed_again(replica: &mut Replica, resource: &str) -> Vec<Alarm> {
-        (1..=2).for_each(|host| replica.asked_again(HostId(host), resource));
+        (1..=2).for_each(|host| replica.history_erased(HostId(host), resource));
         replica.hosts.values_mut().for_each(|record| record.status = started(resource, 120));
         replica.find_double(resource, Some(120)).into_iter().collect()
     }

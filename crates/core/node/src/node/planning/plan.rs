@@ -96,7 +96,7 @@ impl Node {
             return None;
         }
         // The shutdown of all hosts follows priorities, which apply only within one plan.
-        let may_overlap = self.planner.may_overlap(now_ms) && !(self.stops_all() && self.quorate());
+        let may_overlap = self.planner.may_overlap(now_ms) && !(self.is_cluster_shutdown() && self.quorate());
         if self.planner.driver().is_some() && !may_overlap {
             return None;
         }
@@ -119,7 +119,7 @@ impl Node {
         };
         self.hide_history_of_lost_hosts(&mut cib);
         self.stop_if_suicide_fails(&mut cib);
-        let mut plan = self.plan_around_failed_migrations(&mut cib, self.now.epoch_seconds());
+        let mut plan = self.run_scheduler(&mut cib, self.now.epoch_seconds());
         self.ask_remotes_first(&mut plan);
         self.skip_waits_for_room(&mut plan);
         self.probe_before_leaving(&mut plan);

@@ -69,9 +69,9 @@ impl Retry {
 
 /// The resources with `retry-pause` that have failed lately.
 #[derive(Debug, Default)]
-pub(crate) struct Retries(BTreeMap<String, Retry>);
+pub(crate) struct ResourceRetries(BTreeMap<String, Retry>);
 
-impl Retries {
+impl ResourceRetries {
     /// The resources that have not recovered. Their failures must not move others from host to host, again with each retry.
     pub(super) fn failing(&self) -> impl Iterator<Item = &str> {
         let failing =
@@ -172,7 +172,7 @@ impl Node {
     /// Clears the old failures of each healthy resource for which a plan finds no host. A retry would do that too, but only after
     /// the stop. Returns whether any were cleared. The delivery of that update then triggers the next plan.
     pub(super) fn clear_failures_that_stop(&mut self, plan: &Plan) -> bool {
-        if !self.may_hand_over() || self.stops_all() {
+        if !self.may_hand_over() || self.is_cluster_shutdown() {
             return false;
         }
         let has = |id: &str, wanted: &OperationName| {

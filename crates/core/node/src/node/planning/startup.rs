@@ -133,7 +133,7 @@ impl Node {
         if self.membership.phase != Phase::Synchronised || !self.replica.startup_complete || !is_member {
             return;
         }
-        let is_leaving = self.drain_age_ms(me).is_some() || self.stops_all();
+        let is_leaving = self.drain_age_ms(me).is_some() || self.is_cluster_shutdown();
         let clean = self.replica.hosts.iter().filter(|(host, record)| match *record.state() {
             HostState::Down { proof } => proof.is_none(),
             HostState::Member => is_leaving && **host != me,

@@ -62,7 +62,7 @@ impl Node {
         self.replica.hosts.values().filter(|record| *record.state() == HostState::Member)
     }
 
-    pub(super) fn stops_all(&self) -> bool {
+    pub(super) fn is_cluster_shutdown(&self) -> bool {
         self.present_hosts().any(|record| record.status.attributes.contains_key(SHUTDOWN_ALL))
     }
 
@@ -110,7 +110,7 @@ impl Node {
                 .copied()
                 .filter(|host| self.drain_left_ms(*host).is_some())
                 .collect(),
-            stops_all: self.stops_all(),
+            is_cluster_shutdown: self.is_cluster_shutdown(),
         }
     }
 
@@ -151,7 +151,7 @@ impl Node {
                 order.timeout_ms = order.timeout_ms.min(left_ms.max(LAST_MIGRATION_MS));
                 Some(("timeout", order.timeout_ms.to_string()))
             }
-            (OperationName::Stop, _) if self.stops_all() => {
+            (OperationName::Stop, _) if self.is_cluster_shutdown() => {
                 let limit_ms =
                     self.present_hosts().find_map(|record| record.status.attributes.get(SHUTDOWN_STOP_LIMIT));
                 limit_ms.map(|limit_ms| (SHUTDOWN_LIMIT, limit_ms.clone()))
