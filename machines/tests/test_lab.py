@@ -182,9 +182,18 @@ class Guide(unittest.TestCase):
     def test_every_command_is_a_step_of_a_scenario(self):
         files = [*SOURCES.glob("scenarios/*/steps"), *SOURCES.glob("stands/*")]
         # A reader is asked for the host's name instead.
-        steps = {re.sub(r"^until | --yes-host \w+", "", step.text) for file in files for step in scenario.read(file)}
+        steps = {
+            re.sub(r"^until | --yes-host \w+|(?<=# )hafen (?=crm )", "", step.text)
+            for file in files
+            for step in scenario.read(file)
+        }
         for page in GUIDE:
             lines = (PROJECT / f"docs/{page}.md").read_text().splitlines()
-            commands = [line.strip() for line in lines if scenario.COMMAND.fullmatch(line.strip())]
+            # Scenarios call `hafen crm` by its other name.
+            commands = [
+                line.strip().replace("# hafen crm ", "# crm ")
+                for line in lines
+                if scenario.COMMAND.fullmatch(line.strip())
+            ]
             self.assertGreater(len(commands), 1, page)
             self.assertEqual([command for command in commands if command not in steps], [], page)

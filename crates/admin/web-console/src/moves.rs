@@ -34,7 +34,11 @@ impl Moves {
 
 impl Console {
     /// Registers temporary constraints. A background thread removes them when their moves or stops have ended.
-    pub(crate) fn remove_constraints_when_done(self: &Arc<Self>, user: &User, passing: Vec<TemporaryConstraint>) {
+    pub(crate) fn remove_constraints_when_done(
+        self: &Arc<Self>,
+        user: &User,
+        passing: Vec<TemporaryConstraint>,
+    ) {
         if passing.is_empty() {
             return;
         }

@@ -210,7 +210,7 @@ pub const CLUSTER: &[OptionMetadata] = &[
         "stonith-watchdog-timeout",
         Timeout,
         Some("0"),
-        "The time until a lost host counts as reset by its watchdog; 0 for never, negative for twice the watchdog's timeout",
+        "The time until a lost host counts as reset by its watchdog; 0 or less for never",
     ).of(Controld),
     described(
         "stonith-max-attempts",

@@ -216,7 +216,7 @@ mod tests {
         assert!(
             metadata("external/x", &answers(["", "", "", "", "", ""]))
                 .expect_err("nothing")
-                .contains("nothing")
+                .contains("metadata is empty")
         );
         assert!(metadata("external/x", &answers(["id", "", "", "", "garbage", "a"])).is_err());
         assert!(metadata("external/x", "garbage").is_err());

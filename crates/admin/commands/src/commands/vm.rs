@@ -47,7 +47,9 @@ pub(super) fn run(command: VmCommand, connection: &ConnectionOptions) -> anyhow:
             })?;
         }
         VmCommand::Resolve { vm, keep, how } => lifecycle::resolve(&vm, &keep, &how, connection)?,
-        VmCommand::Clone { vm, name, storage, how } => lifecycle::clone(&vm, &name, &storage, &how, connection)?,
+        VmCommand::Clone { vm, name, storage, how } => {
+            lifecycle::clone(&vm, &name, &storage, &how, connection)?
+        }
         VmCommand::Delete { vm, delete_disks, keep_disks, dry_run, assume_yes } => {
             lifecycle::delete(
                 &vm,

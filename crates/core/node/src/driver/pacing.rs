@@ -45,7 +45,8 @@ impl Pacing {
 
     /// Returns the rank of each action: that of the most urgent VM that waits for it.
     pub(super) fn ranks(&self, plan: &Plan) -> BTreeMap<u32, i32> {
-        let (task, sign) = if self.is_cluster_shutdown { (OperationName::Stop, -1) } else { (OperationName::Start, 1) };
+        let (task, sign) =
+            if self.is_cluster_shutdown { (OperationName::Stop, -1) } else { (OperationName::Start, 1) };
         let own =
             |action: &Action| Some((sign * self.priorities.get(self.subject(action, &task)?)?, action.id));
         let mut open: Vec<(i32, u32)> = plan.actions.iter().filter_map(own).collect();
