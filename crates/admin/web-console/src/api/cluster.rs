@@ -30,7 +30,7 @@ pub(crate) struct ResumeQuery {
 }
 
 /// Returns a snapshot of the cluster.
-#[utoipa::path(get, path = "/api/v1/cluster", responses((status = 200, body = View), (status = 503, body = ApiError)))]
+#[utoipa::path(get, path = "/api/v1/cluster", operation_id = "picture", responses((status = 200, body = View), (status = 503, body = ApiError)))]
 pub(crate) async fn snapshot(State(console): State<Arc<Console>>, user: User) -> Result<Response, ApiError> {
     let feed = console.live().of(&user.name);
     let _listens = feed.join(None);
