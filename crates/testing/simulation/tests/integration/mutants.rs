@@ -60,7 +60,7 @@ fn applying_out_of_order_is_caught_by_same_order_same_state() {
 fn forgetting_to_plan_again_is_caught_by_settles_or_stops_in_time() {
     // The skipped plan may be the one that stops resources in a partition without quorum.
     let by = [Invariant::Settles, Invariant::StopsInTime];
-    is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 104);
+    is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 38);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn losing_results_with_their_daemon_is_caught_by_no_fencing_storm_or_at_most_one
 
 #[test]
 fn waiting_for_daemons_that_hang_is_caught_by_settles() {
-    is_caught(Mutant::Node(Mistake::WaitForTheHanging), &[Invariant::Settles], 2);
+    is_caught(Mutant::Node(Mistake::WaitForTheHanging), &[Invariant::Settles], 10);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn starting_resources_without_an_armed_watchdog_is_caught() {
 
 #[test]
 fn trusting_a_remote_node_without_a_connection_is_caught_by_remote_runs_once() {
-    let first = Seed { kind: Kind::Remote, number: 5 };
+    let first = Seed { kind: Kind::Remote, number: 28 };
     is_caught(Mutant::Node(Mistake::TrustClosedConnections), &[Invariant::RemoteRunsOnce], first);
 }
 
