@@ -11,7 +11,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What to know before a log-in. */
+        /** Returns the information that is available without a log-in. */
         get: operations["about"];
         put?: never;
         post?: never;
@@ -132,7 +132,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** What a fix that changes the hosts would do. Nothing is changed. */
+        /** Previews a fix that changes the hosts. Nothing is changed. */
         post: operations["consider_fix"];
         delete?: never;
         options?: never;
@@ -164,7 +164,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The picture as it is. */
+        /** Returns a snapshot of the cluster. */
         get: operations["picture"];
         put?: never;
         post?: never;
@@ -182,7 +182,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * The picture as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by
+         * Streams the cluster's state as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by
          *     one, `null` for what is gone), and each second a `pulse`. `Last-Event-ID` or `after` goes on after a change.
          */
         get: operations["live"];
@@ -254,7 +254,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Begins to carry a wish out, if it still leads to what was `seen`. */
+        /** Starts a job that applies a change of VMs, if its preview still matches `seen`. */
         post: operations["apply_guest"];
         delete?: never;
         options?: never;
@@ -271,7 +271,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks all hosts about a wish. Nothing is changed. */
+        /** Checks a change of VMs on all hosts. Nothing is changed. */
         post: operations["consider_guest"];
         delete?: never;
         options?: never;
@@ -320,7 +320,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What the cluster knows of a host, and what happens once it is known to be off. */
+        /** Returns the evidence about a host's state, and the recovery that follows once it is known to be off. */
         get: operations["evidence"];
         put?: never;
         post?: never;
@@ -526,7 +526,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** What changes would lead to together. */
+        /** Previews several changes together. */
         post: operations["consider"];
         delete?: never;
         options?: never;
@@ -543,7 +543,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** What the next failure of a host would mean, now and with the changes. */
+        /** Returns the effects of the next host failure, with and without the changes. */
         post: operations["next_failure"];
         delete?: never;
         options?: never;
@@ -593,8 +593,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * A machine's serial port (`serial`: bytes as they come) or screen (`screen`: RFB, the protocol of VNC). When the WebSocket ends with code 4000,
-         *     its reason tells why.
+         * A VM's serial port (`serial`: bytes as they come) or screen (`screen`: RFB, the protocol of VNC). When the WebSocket ends with code 4000,
+         *     its reason gives the cause.
          */
         get: operations["console"];
         put?: never;
@@ -612,7 +612,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The definition that the cluster keeps of a machine. */
+        /** Returns the stored definition of a VM. */
         get: operations["definition"];
         put?: never;
         post?: never;
@@ -629,7 +629,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Asks a host for the size of a machine's disk. */
+        /** Asks a host for the size of a VM's disk. */
         get: operations["disk"];
         put?: never;
         post?: never;
@@ -663,7 +663,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What the move of a resource to a host would lead to. */
+        /** The preview of moving a resource to a host. */
         get: operations["host"];
         put?: never;
         post?: never;
@@ -751,7 +751,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** What a site file would change, or its mistakes. */
+        /** Returns the changes that a site file would make, or its errors. */
         post: operations["plan_site"];
         delete?: never;
         options?: never;
@@ -784,21 +784,21 @@ export interface components {
         About: {
             cluster: string;
             coordinator?: string | null;
-            /** @description Whether the machines run, in a sentence. */
+            /** @description Whether the VMs run, in a sentence. */
             headline?: string | null;
             /** @description The host that answers. */
             host: string;
-            /** @description What becomes of those that do not. */
+            /** @description The outlook for the VMs that do not run. */
             outlook?: string | null;
-            /** @description The same for a sentence that goes on about machines that are stopped on purpose. */
+            /** @description The same, for a sentence that continues with VMs that are stopped on purpose. */
             partial_headline?: string | null;
             quorate: boolean;
             /** @description The version of the configuration. */
             version: string;
-            /** @description What the cluster is about to do, if anything. */
+            /** @description The cluster's next actions, if any. */
             waiting_for?: string | null;
         };
-        /** @description What everybody may know who can reach the console. */
+        /** @description Public information about the console. */
         AboutConsole: {
             /** @description The beginning of the certificate's SHA-256. */
             certificate?: string | null;
@@ -820,27 +820,27 @@ export interface components {
             /** Format: int64 */
             timeout_ms?: number | null;
         };
-        /** @description What an agent says about itself. */
+        /** @description The metadata of an agent. */
         Agent: {
             about: string;
             actions: components["schemas"]["ActionView"][];
             help: string;
             parameters: components["schemas"]["Field"][];
         };
-        /** @description What was made. */
+        /** @description The result of applying changes. */
         Applied: {
-            /** @description What could not be done beside the change of the configuration. */
+            /** @description Errors of the steps that accompany the change of the configuration. */
             left?: string | null;
             outcome: components["schemas"]["Outcome"];
             /** @description The version of the configuration that it led to, to undo it; nothing where that did not change. */
             version?: string | null;
         };
-        /** @description A word, and what it means. */
+        /** @description A completion and its description. */
         Candidate: {
             about: string;
             text: string;
         };
-        /** @description Whether all machines have a place after the loss of hosts. */
+        /** @description Whether all VMs can still run after the loss of hosts. */
         CapacityView: {
             findings: components["schemas"]["Finding"][];
             hosts: components["schemas"]["LoadView"][];
@@ -848,9 +848,9 @@ export interface components {
         };
         /** @description A change that was made. */
         ChangeView: {
-            /** @description What it touched: `new primitive vm1`, `changed primitive vm1 (memory)`. */
+            /** @description The affected objects: `new primitive vm1`, `changed primitive vm1 (memory)`. */
             objects: string[];
-            /** @description Who made it, and with what. */
+            /** @description The user and the tool that made the change. */
             origin: string;
             /** @description The version of the change that undid it. */
             undone_by?: string | null;
@@ -865,9 +865,9 @@ export interface components {
             command?: string | null;
             words: string;
         };
-        /** @description What can stand at the cursor. */
+        /** @description The completions at the cursor. */
         Completion: {
-            /** @description The end of the text that a word takes the place of. */
+            /** @description The end of the text, which a candidate replaces. */
             begun: string;
             words: components["schemas"]["Candidate"][];
         };
@@ -877,7 +877,7 @@ export interface components {
             text: string;
             version: string;
         };
-        /** @description An object that two have changed. */
+        /** @description An object with conflicting changes. */
         ConflictView: {
             /** @description Its element. */
             element: string;
@@ -886,10 +886,10 @@ export interface components {
             ours?: string | null;
             /** @description The places of the changes that touch it. */
             proposals: number[];
-            /** @description As somebody else has made it, in the crm language; nothing: it is gone. */
+            /** @description The other user's version, in the crm language. `null` if it was deleted. */
             theirs?: string | null;
         };
-        /** @description What a machine starts from. */
+        /** @description The definition that a VM starts from. */
         Definition: {
             /** Format: int64 */
             cpus: number;
@@ -904,7 +904,7 @@ export interface components {
             networks: string[];
             text: string;
         };
-        /** @description What a fence device answered. */
+        /** @description The reply of a fence device. */
         DeviceAnswer: {
             answer: string;
             by: string;
@@ -917,9 +917,9 @@ export interface components {
             /** @description Some devices cannot be asked from this host. */
             was_tried: boolean;
         };
-        /** @description What a change did. */
+        /** @description The diff of a change. */
         Difference: {
-            /** @description A unified diff of the configuration in the crm language, of the site file, and of the machines' definitions. */
+            /** @description A unified diff of the configuration in the crm language, of the site file, and of the VMs' definitions. */
             diff: string;
         };
         /** @description How large a disk is. */
@@ -927,22 +927,22 @@ export interface components {
             /** Format: int64 */
             mib: number;
         };
-        /** @description A disk of a machine. */
+        /** @description A disk of a VM. */
         DiskView: {
             name: string;
             path: string;
         };
-        /** @description What the cluster knows of a host. */
+        /** @description The evidence about a host's state. */
         Evidence: {
-            /** @description Whether the cluster waits for somebody's word: `confirm-off`, or `proceed-without` where it has to go on without the host's vote. */
+            /** @description The confirmation that the cluster waits for: `confirm-off`, or `proceed-without` where it has to go on without the host's vote. */
             asks?: string | null;
-            /** @description What becomes of what it runs once it is known to be off. */
+            /** @description The recovery of the host's resources once it is known to be off. */
             fate: components["schemas"]["FateView"][];
             /** @description The last fencings, the newest first. */
             fencings: components["schemas"]["FencingView"][];
             host: string;
             links: components["schemas"]["LinkView"][];
-            /** @description Where it stands: its attribute `location`. */
+            /** @description The host's physical location, from its attribute `location`. */
             location?: string | null;
             reason: string;
             state: string;
@@ -951,19 +951,19 @@ export interface components {
         Explained: {
             /** @description Its definition, in the crm language. */
             definition: string;
-            /** @description What holds for the whole cluster and matters here. */
+            /** @description Cluster-wide conditions that affect the resource. */
             notes: string[];
             /** @description The resource itself, or its members and instances. */
             parts: components["schemas"]["PartView"][];
             resource: string;
             /** @description The constraints about it, in the crm language. */
             rules: components["schemas"]["Rule"][];
-            /** @description What would change it. Each was tried out on a copy. */
+            /** @description Conditions that would change the placement. Each was simulated. */
             would: components["schemas"]["Would"][];
         };
-        /** @description What becomes of a resource. */
+        /** @description The recovery of a resource. */
         FateView: {
-            /** @description Where it starts; nothing: nowhere. */
+            /** @description The host on which the resource starts. `null` if there is none. */
             host?: string | null;
             /** @description Why not. */
             reasons: string[];
@@ -985,12 +985,12 @@ export interface components {
             succeeded: boolean;
             text: string;
         };
-        /** @description A fencing, or a person's word. */
+        /** @description A fencing, or a manual confirmation. */
         FencingView: {
             /** Format: int64 */
             began_ms: number;
             text: string;
-            /** @description What the devices answered. */
+            /** @description The replies of the fence devices. */
             tried: string[];
         };
         /** @description A parameter or an option. */
@@ -1018,7 +1018,7 @@ export interface components {
             topic: string;
             what: string;
         };
-        /** @description What a fix would do. */
+        /** @description The plan of a fix. */
         FixPlan: {
             /** @description The same on the command line. */
             command: string;
@@ -1039,7 +1039,7 @@ export interface components {
             /** @description The step of `message`, as data: `do` names it, and the other fields are its arguments. */
             remedy?: Record<string, never> | null;
         };
-        /** @description What a wish leads to. */
+        /** @description The preview of a change of VMs. */
         GuestPreview: {
             /** @description The guests that it is about. */
             names: string[];
@@ -1052,7 +1052,7 @@ export interface components {
             /** @description The same with the fields of a form in place of options. */
             refused_in_form: string[];
             seen: string;
-            /** @description What will be done; empty if there is nothing to do. */
+            /** @description The planned steps. Empty if there is nothing to do. */
             steps: string[];
         };
         /** @description An event, and what it belongs to. */
@@ -1077,7 +1077,7 @@ export interface components {
             cpu_percent?: number | null;
             /** Format: int32 */
             id: number;
-            /** @description Where it stands: its attribute `location`. */
+            /** @description The host's physical location, from its attribute `location`. */
             location?: string | null;
             /** Format: int64 */
             memory_mib?: number | null;
@@ -1110,7 +1110,7 @@ export interface components {
             succeeded?: boolean | null;
         };
         /**
-         * @description What happens, in the order in which it is told.
+         * @description The kind of a consequence, in display order.
          * @enum {string}
          */
         Kind: "fenced" | "nowhere" | "stays" | "stops" | "restarts" | "moves-live" | "starts" | "changes" | "left-alone" | "unprotected" | "warning";
@@ -1137,7 +1137,7 @@ export interface components {
             /** Format: int32 */
             link: number;
         };
-        /** @description What the machines of a host are given, and what it has. */
+        /** @description The capacity of a host, and the part that is allocated to its VMs. */
         LoadView: {
             /** Format: int64 */
             cpus: number;
@@ -1174,19 +1174,19 @@ export interface components {
             cpu_percent?: number | null;
             /** Format: int32 */
             cpus?: number | null;
-            /** @description Where it runs, or may run. */
+            /** @description The host on which the VM runs or may be running. */
             hosts: string[];
             /** @description It is left out where it is false. */
             in_maintenance?: boolean | null;
             live_migration: boolean;
             /**
              * Format: int64
-             * @description What it has, in MiB.
+             * @description Configured memory, in MiB.
              */
             memory_mib?: number | null;
             /** Format: int64 */
             move_took_ms?: number | null;
-            /** @description Where it will start. */
+            /** @description The host on which the VM will start. */
             next_host?: string | null;
             /** @description Why it is so, if there is something to say. */
             reason: string;
@@ -1198,7 +1198,7 @@ export interface components {
             state: string;
             /**
              * Format: int64
-             * @description What it uses.
+             * @description Used memory, in MiB.
              */
             used_mib?: number | null;
         };
@@ -1208,7 +1208,7 @@ export interface components {
             pool?: string | null;
             size?: string | null;
         };
-        /** @description A new machine. */
+        /** @description The spec of a new VM. */
         NewMachine: {
             append?: string | null;
             bridges: string[];
@@ -1227,7 +1227,7 @@ export interface components {
             /** Format: int32 */
             priority?: number | null;
         };
-        /** @description What the next failure would mean. */
+        /** @description The effects of the next host failure. */
         NextFailure: {
             now: components["schemas"]["StrandedView"][];
             /** @description With the changes. */
@@ -1238,19 +1238,19 @@ export interface components {
             host: string;
             url: string;
         };
-        /** @description What changes lead to. */
+        /** @description The preview of changes. */
         Outcome: {
             /** @description The changes, in their order. */
             changes: components["schemas"]["ChangeWords"][];
             /** @description Why the access lists will refuse it. */
             denied?: string | null;
-            /** @description What the crm shell would refuse to commit without force. */
+            /** @description Findings that the crm shell would refuse to commit without force. */
             errors: string[];
             /** @description Whether an edit brings in old names of agents or options, for which `translate` is offered. */
             has_old_names: boolean;
             /** @description Whether something that runs is interrupted. */
             interrupts: boolean;
-            /** @description What interrupts comes first. */
+            /** @description The consequences, with interruptions first. */
             lines: components["schemas"]["Line"][];
             /** @description Names this outcome: to apply the changes, say which one was seen. */
             seen: string;
@@ -1281,7 +1281,7 @@ export interface components {
         PastPlan: {
             /** @description The configuration then, in the crm language. */
             configuration: string;
-            /** @description What would have become of the resources if the host `lost` had failed then. */
+            /** @description The recovery of the resources if the host `lost` had failed then. */
             fate: components["schemas"]["FateView"][];
             /** @description Whether more than half of the hosts would have been left. */
             keeps_majority: boolean;
@@ -1310,7 +1310,7 @@ export interface components {
         /** @description A host, and whether a resource could go there. */
         Place: {
             host: string;
-            /** @description What keeps it from there; empty: nothing. */
+            /** @description The reasons why the resource cannot run there. Empty if it can. */
             obstacles: string[];
             runs_here: boolean;
         };
@@ -1330,7 +1330,7 @@ export interface components {
             /** Format: int64 */
             free_mib?: number | null;
             kind: string;
-            /** @description The machines with disks in it. */
+            /** @description The VMs with disks in the pool. */
             machines: string[];
             name: string;
             path: string;
@@ -1339,9 +1339,9 @@ export interface components {
         };
         /** @description Something that is wrong. */
         ProblemView: {
-            /** @description What only takes note of it: `alarms` of a resource, or `fencings` of a host. */
+            /** @description The records to acknowledge: `alarms` of a resource, or `fencings` of a host. */
             acknowledges?: string | null;
-            /** @description The host of which somebody should find out whether it is off. */
+            /** @description The host whose power state an operator should check. */
             asks_about?: string | null;
             cause: string;
             condition: components["schemas"]["State"];
@@ -1350,7 +1350,7 @@ export interface components {
             holds_up: string[];
             host?: string | null;
             kind: string;
-            /** @description What takes it away, for the list of changes. */
+            /** @description A change that resolves the problem, for the list of changes. */
             proposal?: Record<string, never> | null;
             /** @description The step of `fix`, as data: `do` names it, and the other fields are its arguments. */
             remedy?: Record<string, never> | null;
@@ -1361,7 +1361,7 @@ export interface components {
             urgency: string;
             why: string;
         };
-        /** @description Changes to look at or to make. */
+        /** @description Changes to preview or apply. */
         Proposed: {
             /** @description Apply them although the outcome has `errors`. */
             force?: boolean;
@@ -1373,36 +1373,36 @@ export interface components {
             proposals: Record<string, never>[];
             /** @description The outcome that was seen. It is needed to apply them. */
             seen?: string | null;
-            /** @description The ids of objects that somebody else has changed, too, and for which these changes count. */
+            /** @description The ids of objects with concurrent changes, which these changes override. */
             settled?: string[];
             /** @description The version of the configuration that they were thought of with. */
             since?: string | null;
             /** @description How many resources will be stopped, in the words of who applies it; needed where it is more than one. */
             stops?: number | null;
         };
-        /** @description What the move of a resource to a host would lead to. */
+        /** @description The preview of moving a resource to a host. */
         ProspectView: {
             /** @description `here`, `no`, `live`, `restart`, `start` or `after-fencing`. */
             answer: string;
             /** @description Why it would go back by itself if it is not held there. */
             leaves: string[];
-            /** @description What happens to others. */
+            /** @description The effects on other resources. */
             others: components["schemas"]["Line"][];
             /** @description The host that has to be known to be off before. */
             waits_for?: string | null;
             /** @description Why not. */
             why: string[];
         };
-        /** @description What follows the loss of a host. */
+        /** @description The recovery after the loss of a host. */
         Recovery: {
-            /** @description What would shorten the largest part. */
+            /** @description Advice on how to shorten the largest part. */
             advice?: string | null;
             /** @description The other hosts would have no quorum. */
             ends_quorum: boolean;
             /** Format: int64 */
             expected_ms: number;
             fenced?: null | components["schemas"]["Fenced"];
-            /** @description What is not counted. */
+            /** @description Delays that are not included. */
             gaps: string[];
             host: string;
             /** @description The resource that runs again last; none if nothing starts elsewhere. */
@@ -1413,17 +1413,17 @@ export interface components {
             /** Format: int64 */
             worst_ms: number;
         };
-        /** @description Why something was not done. */
+        /** @description An error reply. */
         Refused: {
-            /** @description What somebody else has changed, too. */
+            /** @description Objects that a concurrent change has also modified. */
             conflicts?: components["schemas"]["ConflictView"][];
             form?: null | components["schemas"]["FormHelp"];
-            /** @description A stable word for programs. */
+            /** @description A stable code for programs. */
             kind: string;
-            /** @description What is wrong, in a sentence. */
+            /** @description The cause, in one sentence. */
             message: string;
             outcome?: null | components["schemas"]["Outcome"];
-            /** @description The place in the list of the change that cannot be made. */
+            /** @description The index of the change that cannot be made. */
             proposal?: number | null;
             /**
              * Format: int64
@@ -1434,7 +1434,7 @@ export interface components {
         /** @description A change that made a failure worse. */
         RegretView: {
             origin: string;
-            /** @description What stayed down because of it. */
+            /** @description The resources that stayed down because of the change. */
             resources: string[];
             version: string;
         };
@@ -1461,9 +1461,9 @@ export interface components {
             in_maintenance?: boolean | null;
             /** @description `primitive`, `group`, `clone` or `bundle`. */
             kind: string;
-            /** @description What contains it. */
+            /** @description The parent resource. */
             parent?: string | null;
-            /** @description Its place in the configuration: what is contained follows what contains it. */
+            /** @description The position in the configuration. Members follow their parent. */
             place: number;
             state: string;
         };
@@ -1472,7 +1472,7 @@ export interface components {
             id: string;
             text: string;
         };
-        /** @description What came of it. */
+        /** @description The result, as a message. */
         Said: {
             text: string;
         };
@@ -1482,10 +1482,10 @@ export interface components {
             reason: string;
             /** @description The constraint, property or attribute. */
             source: string;
-            /** @description What is added, or with `=` what it is set to. */
+            /** @description The amount that is added, or with `=` the new score. */
             value: string;
         };
-        /** @description Who is logged in. */
+        /** @description The logged-in user. */
         SessionView: {
             user: string;
         };
@@ -1515,7 +1515,7 @@ export interface components {
             luns: components["schemas"]["LunView"][];
             name: string;
         };
-        /** @description What `hafen site plan` or `apply` prints. */
+        /** @description The output of `hafen site plan` or `apply`. */
         SiteOutput: {
             seen: string;
             /** @description None while it runs. */
@@ -1524,7 +1524,7 @@ export interface components {
             summary?: Record<string, never> | null;
             text: string;
         };
-        /** @description What the hosts have. */
+        /** @description The networks and storage of the hosts. */
         SiteView: {
             /** @description Drift from the stored site file, and risks. */
             findings: components["schemas"]["Finding"][];
@@ -1540,29 +1540,29 @@ export interface components {
             seen?: string | null;
             text: string;
         };
-        /** @description How it stands on a host. */
+        /** @description The score of a resource on a host. */
         StandingView: {
             chosen: boolean;
             host: string;
             runs_here: boolean;
             /** @description Nothing: in an opt-in cluster nothing allows it there. */
             score?: string | null;
-            /** @description What the score is made of, in order. */
+            /** @description The components of the score, in order. */
             steps: components["schemas"]["ScoreStep"][];
             /** @description Why the host can run nothing now, if so. */
             unavailable?: string | null;
         };
         /**
-         * @description How a host or a resource is. `wrong` needs somebody, `busy` is being done, `idle` is off on purpose.
+         * @description The health of a host or resource. `wrong` needs an operator, `busy` is in transition, `idle` is off on purpose.
          * @enum {string}
          */
         State: "plain" | "idle" | "good" | "busy" | "warn" | "wrong";
-        /** @description What the loss of a host would leave without a place. */
+        /** @description The resources that could run nowhere after the loss of a host. */
         StrandedView: {
             host: string;
             resources: string[];
         };
-        /** @description What a new machine can have. */
+        /** @description The choices for a new VM. */
         Supplies: {
             /** @description Those of the site file. */
             bridges: string[];
@@ -1580,7 +1580,7 @@ export interface components {
         Typed: {
             text: string;
         };
-        /** @description The whole picture. */
+        /** @description A snapshot of the cluster. */
         View: {
             about: components["schemas"]["About"];
             /** @description By name. */
@@ -1591,9 +1591,9 @@ export interface components {
             machines: {
                 [key: string]: components["schemas"]["MachineView"];
             };
-            /** @description What happened last, the newest first. */
+            /** @description Recent events, the newest first. */
             past: components["schemas"]["PastView"][];
-            /** @description What is wrong, the most urgent first. */
+            /** @description Problems, the most urgent first. */
             problems: components["schemas"]["ProblemView"][];
             /** @description The remote nodes and guest nodes that have joined. */
             remote_nodes?: components["schemas"]["RemoteView"][];
@@ -1609,7 +1609,7 @@ export interface components {
             /** @description The meta attributes of a resource. */
             resource: components["schemas"]["Field"][];
         };
-        /** @description What is to be done. Sizes are texts such as `4G`; a number alone is in MiB. */
+        /** @description A change of VMs. Sizes are texts such as `4G`; a number alone is in MiB. */
         Wish: (components["schemas"]["NewMachine"] & {
             /** @enum {string} */
             change: "create";
@@ -1653,19 +1653,19 @@ export interface components {
             vm: string;
             with_disks: boolean;
         };
-        /** @description A wish to look at or to carry out. */
+        /** @description A request to preview or apply a change of VMs. */
         Wished: {
-            /** @description Keep the machine off the hosts that lack something for it. */
+            /** @description Ban the VM from hosts that lack something it needs. */
             restrict?: boolean;
-            /** @description That of the preview. It is needed to carry the wish out. */
+            /** @description The value from the preview. Required to apply the change. */
             seen?: string | null;
-            /** @description The machine's name, typed. It is needed to delete it. */
+            /** @description The VM's name, typed as a confirmation. Required to delete the VM. */
             typed?: string | null;
             wish: components["schemas"]["Wish"];
         };
-        /** @description A person's word. */
+        /** @description A manual confirmation that a host is off. */
         Word: {
-            /** @description What they were asked for: `asks` of what was known of the host. Where the cluster asks for something else now, nothing is done. */
+            /** @description The value of `asks` that the user saw. If the cluster now needs another confirmation, nothing is done. */
             asks?: string | null;
             /** @description How they know: for the record. */
             how?: string;

@@ -466,7 +466,7 @@ fn what_is_asked_for_is_used_or_named() {
         &lab,
         "host3",
         &line.replace("join host1", "join hots1"),
-        &["'hots1' does not resolve", "spelled"],
+        &["'hots1' does not resolve", "Check the spelling"],
     );
     assert!(does(&lab, "host2", "hafen link add 10.77.1.0/24").contains("host1 10.77.1.1, host2 10.77.1.2"));
     until("both links are connected", || {
