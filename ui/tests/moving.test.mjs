@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { faults, isUsable, open, password, url } from './pages.mjs';
+import { faults, isUsable, open, password, url, shoot } from './pages.mjs';
 
 const page = await open();
 const hostOf = (name) => page.locator('.host', { has: page.locator(`.vm:not(.coming)[data-name=${name}]`) });
@@ -24,6 +24,7 @@ test('a wrong password is refused, and nothing tells what was wrong', async () =
 test('a machine is dragged to another host, and runs on', async () => {
   await page.getByRole('link', { name: 'Board', exact: true }).click();
   await page.getByRole('heading', { name: 'All 3 VMs run' }).waitFor();
+  await shoot(page, 'board');
   await isUsable(page);
   const from = await hostOf('vm1').getAttribute('data-host');
   const to = from === 'host3' ? 'host1' : 'host3';

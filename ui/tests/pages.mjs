@@ -79,7 +79,7 @@ export async function enter(where) {
 export async function logIn(where) {
   await where.goto(`${url}/`);
   await enter(where);
-  await where.getByRole('heading', { level: 1, name: /machine/ }).waitFor();
+  await where.getByRole('heading', { level: 1, name: /VM|virtual machine/ }).waitFor();
 }
 
 /** Whether everybody can use what is shown, and nothing makes the page wider than the screen. */
