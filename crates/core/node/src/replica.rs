@@ -53,7 +53,8 @@ pub struct SharedState {
     pub configured: BTreeMap<HostId, String>,
     /// The records of the hosts that have sent no hello in this view.
     pub absent: BTreeMap<HostId, HostRecord>,
-    /// The resources that may have migrated to hosts that have sent a hello.
+    /// For each host that has sent a hello, the resources that a migration may have brought there. They count as running there
+    /// until it is probed.
     #[serde(default)]
     pub arriving: Arrivals,
     /// Fencings in flight.

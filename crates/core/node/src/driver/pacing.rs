@@ -84,7 +84,7 @@ impl Pacing {
 pub(super) struct Traffic {
     top_rank: Option<i32>,
     booting: usize,
-    /// Hosts that are shutting down and still have VMs to migrate.
+    /// Hosts that are shutting down and still have VMs to migrate. Stops on them wait for those migrations.
     migrating: BTreeSet<HostId>,
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct ActiveSince {
     pub is_exact: bool,
 }
 
-/// A host's findings outside its operation history.
+/// What a host reports about VMs apart from its operation history: foreign copies, and unprotected and paused VMs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct CopyReport {
