@@ -174,7 +174,7 @@ pub(crate) struct DiskView {
 }
 
 /// A prepared request: a change of VMs, or the deletion of a VM (its name, and the files to delete with it).
-enum PreparedRequest {
+enum PreparedAction {
     Change(Box<PreparedChange>),
     Deletion(String, Vec<String>),
 }
@@ -231,7 +231,7 @@ impl NewVm {
 fn prepare(
     cluster: &mut Cluster,
     VmChangeRequest { vm_change, restrict, .. }: &VmChangeRequest,
-) -> Result<PreparedRequest, Failure> {
+) -> Result<PreparedAction, Failure> {
     let (restrict, parsed) = (*restrict, |text: &String| VmDefinition::parse(text).map_err(Failure::Machine));
     let change = match vm_change {
         VmChange::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
@@ -265,26 +265,26 @@ fn prepare(
         VmChange::Delete { vm, with_disks } => {
             hafen_vm_config::virtual_machine(&cluster.cib(false)?, vm)
                 .ok_or_else(|| Failure::NoSuchResource(vm.clone()))?;
-            return Ok(PreparedRequest::Deletion(
+            return Ok(PreparedAction::Deletion(
                 vm.clone(),
                 if *with_disks { cluster.deletable_files(vm)? } else { Vec::new() },
             ));
         }
     };
-    change.map(Box::new).map(PreparedRequest::Change)
+    change.map(Box::new).map(PreparedAction::Change)
 }
 
-fn preview(ready: &PreparedRequest) -> VmChangePreview {
+fn preview(ready: &PreparedAction) -> VmChangePreview {
     let mut preview = match ready {
-        PreparedRequest::Change(change) if change.is_empty() => VmChangePreview::default(),
-        PreparedRequest::Change(change) => VmChangePreview {
+        PreparedAction::Change(change) if change.is_empty() => VmChangePreview::default(),
+        PreparedAction::Change(change) => VmChangePreview {
             steps: change.lines.clone(),
             names: change.names(),
 
             outcome: Some(Outcome::of(&change.change_preview(), &[])),
             ..VmChangePreview::default()
         },
-        PreparedRequest::Deletion(vm, files) => {
+        PreparedAction::Deletion(vm, files) => {
             let first = format!(
                 "Shut {vm} down, and delete it with its constraints.{}",
                 if files.is_empty() { " Its disks are kept." } else { "" }
@@ -296,7 +296,7 @@ fn preview(ready: &PreparedRequest) -> VmChangePreview {
             }
         }
     };
-    if let PreparedRequest::Change(change) = ready {
+    if let PreparedAction::Change(change) = ready {
         (preview.refused, preview.refused_in_form) =
             change.refused.iter().map(|why| (why.text.clone(), why.in_form.clone())).unzip();
         preview.offers_restrict = change.refused.iter().any(|why| why.remedy == Some(Fix::Restrict));
@@ -316,7 +316,7 @@ pub(crate) async fn consider(
     let found = console.work(&user, move |cluster| {
         let ready = prepare(cluster, &request)?;
         let next_failure = match &ready {
-            PreparedRequest::Change(change)
+            PreparedAction::Change(change)
                 if change.change_preview().before != change.change_preview().after =>
             {
                 Some(NextFailure::of(change.change_preview())?)
@@ -351,8 +351,8 @@ pub(crate) async fn apply(
         own.jobs().begin(&who.name.clone(), move || {
             who.note(format_args!("begins: {}", steps.join(" ")));
             let done = match ready {
-                PreparedRequest::Change(change) => cluster.apply_prepared(*change),
-                PreparedRequest::Deletion(vm, files) => cluster.delete_vm(&vm, &files).map(|()| Vec::new()),
+                PreparedAction::Change(change) => cluster.apply_prepared(*change),
+                PreparedAction::Deletion(vm, files) => cluster.delete_vm(&vm, &files).map(|()| Vec::new()),
             };
             done.map_err(|failure| failure.to_string())
                 .inspect_err(|why| who.note(format_args!("failed: {why}")))

@@ -175,7 +175,8 @@ pub(crate) async fn file(
 }
 
 /// Returns the changes that a site file would make, or its errors.
-#[utoipa::path(post, path = "/api/v1/site/plan", operation_id = "plan_site", request_body = SiteFileRequest, responses((status = 200, body = SiteOutput), (status = 403, body = ApiError)))]
+#[utoipa::path(post, path = "/api/v1/site/plan", operation_id = "plan_site", request_body = SiteFileRequest,
+    responses((status = 200, body = SiteOutput), (status = 403, body = ApiError)))]
 pub(crate) async fn plan(
     State(console): State<Arc<Console>>,
     user: User,
