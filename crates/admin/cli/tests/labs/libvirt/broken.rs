@@ -13,7 +13,9 @@ fn in_transfer() -> Option<Fixture> {
     let fixture = Fixture::with_guest("migration_speed=1")?;
     // Extend the keepalive, so that even under load the migration reaches the hand-over before the source gives up on the target.
     fixture.run("host1", "sed -i 's/^keepalive_count.*/keepalive_count = 9/' /etc/libvirt/qemu.conf");
-    fixture.run("host1", "lab-service restart libvirtd && virsh list && rm -f /run/hafen/libvirt/restarted");
+    fixture.run("host1", "lab-service restart libvirtd");
+    until("libvirtd answers", || fixture.try_run("host1", "virsh list").contains("exit 0"));
+    fixture.run("host1", "rm -f /run/hafen/libvirt/restarted");
     fixture.run("host1", "hafen vm migrate vm1 host2");
     until("memory is sent", || {
         fixture.try_run("host1", "LC_ALL=C virsh domjobinfo vm1").contains("Memory processed")
