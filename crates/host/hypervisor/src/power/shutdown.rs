@@ -27,6 +27,9 @@ const QEMU_GUEST_SHUTDOWN: &str = " reason=6";
 /// How long libvirtd gets to log the end of a domain.
 const LOG_WAIT: Duration = Duration::from_secs(1);
 const LIBVIRT_PID_FILES: [&str; 2] = ["/run/libvirtd.pid", "/run/virtqemud.pid"];
+const LOGGER_PID_FILE: &str = "/run/virtlogd.pid";
+/// With less free space, a line of the log may have been lost.
+const LOG_ROOM_BYTES: u64 = 1 << 20;
 const XEN_LOG_DIR: &str = "/var/log/xen";
 /// The services that shut all guests down when they stop.
 const GUEST_SERVICES: [&str; 2] = ["libvirt-guests.service", "xendomains.service"];
@@ -41,6 +44,15 @@ fn modified(path: &Path) -> Option<SystemTime> {
 /// Whether a log was written after the agent's note of the run. On a full disk, its end may describe an earlier run.
 fn is_current(log: &Path, note: &Path) -> bool {
     modified(log).zip(modified(note)).is_some_and(|(log, note)| log >= note)
+}
+
+/// Whether a missing line in a domain's log is evidence. QEMU's lines are lost on a full disk, and after a restart of virtlogd,
+/// which had the other end of its pipe. libvirtd's own lines arrive again after both.
+fn is_complete(log: &Path, note: &Path, logger_pid_file: &Path) -> bool {
+    let has_room = rustix::fs::statvfs(log)
+        .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >= LOG_ROOM_BYTES);
+    has_room
+        && modified(logger_pid_file).is_none_or(|started| modified(note).is_some_and(|note| started <= note))
 }
 
 /// Whether libvirt ends this domain when its guest reboots.
@@ -72,10 +84,12 @@ pub fn of_libvirt(resource: &str, deadline: Deadline) -> bool {
     let log = || qemu::log_end(&identity, 0).unwrap_or_default();
     let verdict = || libvirt_verdict(&log(), &pids);
     // QEMU logs no signal if libvirtd's arrives while it still handles the guest's shutdown. It logs any signal that comes first.
-    let is_unsignalled = || end_reason(&log()) == Some("shutdown");
+    let (file, note) = (qemu::log_file(&identity), identity::note_path(resource));
+    let is_unsignalled =
+        || end_reason(&log()) == Some("shutdown") && is_complete(&file, &note, Path::new(LOGGER_PID_FILE));
     PowerNote::Ambiguous.read(resource).is_none()
         && deadline.at_most(LOG_WAIT).poll(verdict).unwrap_or_else(is_unsignalled)
-        && is_current(&qemu::log_file(&identity), &identity::note_path(resource))
+        && is_current(&file, &note)
 }
 
 fn last_run(log: &str) -> &str {
@@ -184,6 +198,22 @@ mod tests {
                 "{rest}"
             );
         }
+    }
+
+    #[test]
+    fn a_log_is_incomplete_if_virtlogd_has_started_after_the_domain() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let written_at = |name: &str, seconds: u64| {
+            let path = folder.path().join(name);
+            let file = fs::File::create(&path).expect("created");
+            file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)).expect("dated");
+            path
+        };
+        let (log, note) = (written_at("log", 300), written_at("note", 200));
+        assert!(is_complete(&log, &note, &written_at("pid", 100)));
+        assert!(!is_complete(&log, &note, &written_at("pid", 250)));
+        assert!(is_complete(&log, &note, &folder.path().join("no virtlogd")));
+        assert!(!is_complete(&folder.path().join("no log"), &note, &written_at("pid", 100)));
     }
 
     #[test]
