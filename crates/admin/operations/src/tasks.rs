@@ -60,6 +60,11 @@ pub trait Procedure: Serialize + DeserializeOwned + Send + 'static {
         true
     }
 
+    /// Whether the client has made the first change. A cancel then leads to [`Self::undo`] even while the task is queued.
+    fn has_begun(&self) -> bool {
+        false
+    }
+
     /// Decides on a user who lacks the role that the kind needs. It applies to submitting, cancelling and resuming.
     fn admission(&self, _cib: &Cib, _user: &User) -> Admission {
         Admission::ByKind

@@ -73,6 +73,9 @@ pub struct Submission {
     pub as_root: bool,
     /// Whether the task can be cancelled before its first step has ended.
     pub can_cancel: bool,
+    /// Whether the client has made the first change, which a cancel must undo even if the task has not run yet.
+    #[serde(default)]
+    pub has_begun: bool,
     /// The name of the sender's host.
     pub host: String,
     pub on_conflict: OnConflict,

@@ -36,6 +36,7 @@ pub struct Record {
     /// The procedure's state as JSON. `None` before the first change.
     state: Option<String>,
     as_root: bool,
+    has_begun: bool,
     /// `None` if no daemon can be in the middle of a step.
     pub(crate) runner: Option<DaemonId>,
     /// Increases whenever the runner changes.
@@ -98,6 +99,7 @@ impl Record {
             procedure: submission.procedure,
             request: submission.request,
             as_root: submission.as_root,
+            has_begun: submission.has_begun,
             runner: Some(runner),
             touched_ms: wall_ms,
             ..Self::default()
@@ -282,6 +284,8 @@ impl Record {
         self.cancelled_by = clipped(user.to_owned(), LABEL_BYTES_MAXIMUM);
         self.note(wall_ms, format!("{} requested a cancel", self.cancelled_by));
         match self.task.state {
+            // The undo needs the subjects, so it waits for its turn.
+            TaskState::Queued if self.has_begun => {}
             TaskState::Queued => self.end_unsuccessfully(self.cancellation(), wall_ms),
             TaskState::Halted if self.would_be_abandoned() => {
                 let halt = self.task.result.take().unwrap_or_default();

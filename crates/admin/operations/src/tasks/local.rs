@@ -62,6 +62,7 @@ impl Cluster {
             origin: self.origin().to_owned(),
             as_root: false,
             can_cancel: described.can_cancel,
+            has_begun: described.has_begun,
             host: host.clone(),
             on_conflict: OnConflict::Refuse,
         })))?;

@@ -250,7 +250,7 @@ impl Migrate {
         }
         let has_advanced = run.states.iter().zip(&steps).any(|(state, (next, _))| state.phase != next.phase);
         for (at, (next, _)) in steps.into_iter().enumerate() {
-            run.take_on(at, next, moves[at].0, &observation, context);
+            run.take_on(at, next, moves[at], &observation, context);
         }
         if run.states.iter().all(|state| state.phase != MovePhase::Planned) {
             context.mark_committed();
@@ -359,7 +359,7 @@ impl MigrateRun {
         &mut self,
         at: usize,
         next: MoveState,
-        order: &MoveOrder,
+        (order, origin): (&MoveOrder, &Origin),
         observation: &Observation,
         context: &mut TaskContext,
     ) {
@@ -374,7 +374,15 @@ impl MigrateRun {
             (MovePhase::Releasing(_), _) | (_, MovePhase::Releasing(MoveEnd::Arrived)) => {}
             (_, MovePhase::Releasing(end) | MovePhase::Ended(end)) => {
                 let is_listed = !end.is_success() && self.failures.len() < FAILURES_MAXIMUM;
-                let text = observation.describe(order, end, is_listed);
+                let text = match (end, origin.hosts.as_slice()) {
+                    (MoveEnd::Arrived, [source]) if origin.is_live => {
+                        format!("{resource} runs on {host}, after a live migration from {source}")
+                    }
+                    (MoveEnd::Arrived, [source]) if source != host => {
+                        format!("{resource} runs on {host}, and has left {source}")
+                    }
+                    _ => observation.describe(order, end, is_listed),
+                };
                 self.failures.extend(is_listed.then(|| text.clone()));
                 if end == MoveEnd::TooLate { context.warn(text) } else { context.log(text) }
             }
@@ -437,6 +445,10 @@ impl Procedure for Migrate {
 
     fn subjects(&self) -> BTreeSet<Subject> {
         self.moves.iter().map(|order| Subject::Resource(order.resource.clone())).collect()
+    }
+
+    fn has_begun(&self) -> bool {
+        self.origins.is_some()
     }
 
     fn step(&self, run: &mut MigrateRun, context: &mut TaskContext) -> Result<Flow, Failure> {

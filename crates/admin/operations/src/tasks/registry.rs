@@ -53,6 +53,7 @@ pub struct Description {
     pub title: String,
     pub subjects: BTreeSet<Subject>,
     pub can_cancel: bool,
+    pub has_begun: bool,
     /// Whether the steps run with root's rights.
     pub as_root: bool,
 }
@@ -101,6 +102,7 @@ pub(super) fn description<P: Procedure>(procedure: &P) -> Description {
         title: procedure.title(),
         subjects: procedure.subjects(),
         can_cancel,
+        has_begun: procedure.has_begun(),
         as_root: false,
     }
 }

@@ -20,6 +20,7 @@ fn submission(id: u32, subject: Subject, on_conflict: OnConflict) -> Submission 
         origin: "ann: hafen vm create".to_owned(),
         as_root: false,
         can_cancel: true,
+        has_begun: false,
         host: "host1".to_owned(),
         on_conflict,
     }

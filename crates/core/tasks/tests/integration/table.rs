@@ -65,6 +65,19 @@ fn line(text: String) -> Report {
 }
 
 #[test]
+fn a_cancelled_task_whose_client_has_begun_is_undone_in_its_turn() {
+    let mut it = Fixture::default();
+    let begun = Submission { has_begun: true, ..submission(2, Subject::Resource("web".to_owned()), Queue) };
+    it.accept([submit(1, "web", Refuse), Command::Submit(Box::new(begun)), submit(3, "web", Queue)]);
+    it.accept([cancel(2), cancel(3)]);
+    assert_eq!(it.states([1, 2, 3]), [Running, Queued, Cancelled]);
+    it.end(1, true, done());
+    assert!(it.table.get(TaskId(2)).expect("a task").is_cancel_due());
+    it.end(2, true, Outcome::Cancelled);
+    assert_eq!(it.states([2]), [Undoing]);
+}
+
+#[test]
 fn a_second_task_on_a_subject_is_refused_waits_or_cancels_the_first() {
     let mut it = Fixture::default();
     it.accept([submit(1, "web", Refuse), submit(1, "web", Refuse), submit(9, "db", Refuse)]);

@@ -135,6 +135,7 @@ impl Shell {
             origin,
             as_root: described.as_root,
             can_cancel: described.can_cancel,
+            has_begun: described.has_begun,
             host: self.host.clone(),
             on_conflict,
         })
