@@ -124,7 +124,7 @@ impl fmt::Display for Consequence {
             (Some(host), None) | (None, Some(host)) => write!(f, " on {host}")?,
             (None, None) => {}
         }
-        if let Some(reason) = &self.reason {
+        if let Some(reason) = self.specific_reason() {
             write!(f, ", due to {reason}")?;
         }
         if self.is_blocked { f.write_str(" (not possible now)") } else { Ok(()) }

@@ -30,7 +30,7 @@ fn what_stops_or_moves_interrupts() {
     assert_eq!(consequence_lines(&moved), ["Move vm1 from host1 to host2"]);
     assert!(moved.interrupts());
     let deleted = preview(&before, &cluster(&dummy("vm2"), "", "", &RUNNING), NOW);
-    assert_eq!(consequence_lines(&deleted), ["Stop vm1 on host1, due to node availability"]);
+    assert_eq!(consequence_lines(&deleted), ["Stop vm1 on host1"]);
     assert!(deleted.interrupts() && deleted.idle.is_empty(), "it is wanted nowhere: {deleted:?}");
 }
 
