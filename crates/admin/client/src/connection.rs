@@ -249,6 +249,11 @@ impl Client {
         self.second()?.into_stream(Request::Rpc { host: host.to_owned() })
     }
 
+    /// Like [`Self::rpc`], for one call that only reads. Waits at most `timeout` for the session.
+    pub fn read_rpc(&self, host: &str, timeout: Duration) -> Result<UnixStream, ClientError> {
+        Self { timeout, ..self.second()? }.into_stream(Request::ReadRpc { host: host.to_owned() })
+    }
+
     /// Like [`Self::rpc`], with the protocol of the previous release.
     pub fn hypervisor(&self, host: &str) -> Result<UnixStream, ClientError> {
         self.second()?.into_stream(Request::Hypervisor { host: host.to_owned() })

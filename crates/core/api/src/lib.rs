@@ -181,6 +181,9 @@ pub enum Request {
     /// Opens a session with a host's service. The daemon's shell replies with `Reply::Done`. From then on the connection
     /// carries the frames of `hafen_rpc`, beginning with the host's welcome. Fails with `ErrorCode::Version` if that host has no RPC.
     Rpc { host: String },
+    /// Like `Rpc`, for a user who may only read. The session carries one call, which changes nothing and shows no secret.
+    /// Fails with `ErrorCode::Busy` while too many such sessions are open.
+    ReadRpc { host: String },
     /// Like `Rpc`, with the lines of the previous release (`hafen_operations::hypervisor::released`).
     Hypervisor { host: String },
     /// Submits, gets, cancels or resumes tasks. The daemon's shell replies with `Reply::Tasks`.

@@ -76,7 +76,7 @@ impl Request {
             Self::Settled | Self::CheckToken { .. } => (UserRight::Filtered, Denied),
             Self::TokenUses => (UserRight::ReadAll, Denied),
             Self::BriefStatus => (UserRight::Filtered, Read),
-            Self::Metrics => (UserRight::ReadAll, Denied),
+            Self::Metrics | Self::ReadRpc { .. } => (UserRight::ReadAll, Denied),
             Self::FenceHistory { .. } => (UserRight::ReadStatus, Read),
             Self::FenceDrill { real: false, .. } => (UserRight::ReadStatus, Denied),
             Self::TransitionInput { .. } | Self::Events { .. } | Self::Changes => {

@@ -62,6 +62,8 @@ pub enum Caller {
     Host,
     /// A client whose rights the calling daemon has checked. It may call the host service, and open consoles.
     Client,
+    /// A client that may only read the cluster. It may make one call, of a method that changes nothing and shows no secret.
+    Reader,
 }
 
 /// The first frame of the client.

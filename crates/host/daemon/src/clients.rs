@@ -260,7 +260,10 @@ async fn converse(
                 return follower.send(after, &mut incoming, &mut write).await;
             }
             Ok((
-                body @ (Request::Console { .. } | Request::Rpc { .. } | Request::Hypervisor { .. }),
+                body @ (Request::Console { .. }
+                | Request::Rpc { .. }
+                | Request::ReadRpc { .. }
+                | Request::Hypervisor { .. }),
                 user,
             )) => match surroundings.consoles.open(body.clone()).await {
                 Ok(console) => {

@@ -7,6 +7,7 @@
 //! Agents offer consoles as sockets in a folder (`hafen_resource_agents::consoles`).
 
 pub(crate) mod helper;
+mod readers;
 mod released;
 mod server;
 #[cfg(test)]
@@ -27,10 +28,13 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::timeout;
 
+use self::readers::OpenReads;
 use self::released::TunnelRequest;
 pub(crate) use self::server::SessionServer;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for a reader, because a page is waiting.
+const READER_CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A side that accepts no data for this long is disconnected, because the VM blocks on its serial port meanwhile.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Size of the buffers between a client and what it is connected to.
@@ -47,6 +51,8 @@ pub(crate) struct Consoles {
     folder: PathBuf,
     /// The folder of the sockets between hosts, if they do not use the peer port.
     shared: Option<PathBuf>,
+    server: SessionServer,
+    reads: OpenReads,
 }
 
 /// A new connection to another daemon, by the protocol that it has selected.
@@ -58,8 +64,8 @@ enum Connection {
 impl Consoles {
     /// Sets up console access. With a shared folder, also starts listening there for other hosts.
     pub(crate) fn open_to_others(host: &str, folder: PathBuf, shared: Option<PathBuf>) -> Self {
-        let consoles = Self { host: host.to_owned(), folder, shared };
-        let server = SessionServer::new(consoles.folder.clone());
+        let (server, reads) = (SessionServer::new(folder.clone()), OpenReads::default());
+        let consoles = Self { host: host.to_owned(), folder, shared, server: server.clone(), reads };
         let listen = |protocol: &str, serve: fn(&SessionServer, UnixStream)| {
             let Some(socket) = consoles.shared_socket(protocol, host) else { return };
             let _ = std::fs::remove_file(&socket);
@@ -82,24 +88,43 @@ impl Consoles {
         match request {
             Request::Console { resource, host, kind } => match host.filter(|host| *host != self.host) {
                 None => console_here(&self.folder, &resource, kind).await.map_err(not_found),
-                Some(host) => in_time(&host, self.console_there(&host, OpenConsole { resource, kind })).await,
+                Some(host) => {
+                    within(CONNECT_TIMEOUT, &host, self.console_there(&host, OpenConsole { resource, kind }))
+                        .await
+                }
             },
             Request::Rpc { host } if host == self.host => {
                 let ((client, session), folder) = (tokio::io::duplex(BUFFER_BYTES), self.folder.clone());
                 tokio::spawn(async move { server::serve(session, &folder).await });
                 Ok(Box::new(client))
             }
-            Request::Rpc { host } => in_time(&host, self.session_there(&host)).await,
+            Request::Rpc { host } => {
+                within(CONNECT_TIMEOUT, &host, self.session_there(&host, Caller::Client)).await
+            }
+            Request::ReadRpc { host } => self.reader_session(&host).await,
             Request::Hypervisor { host } if host == self.host => released::hypervisor(),
-            Request::Hypervisor { host } => in_time(&host, self.released_session_there(&host)).await,
+            Request::Hypervisor { host } => {
+                within(CONNECT_TIMEOUT, &host, self.released_session_there(&host)).await
+            }
             _ => Err(unreachable(&self.host, "the request names no console")),
         }
+    }
+
+    async fn reader_session(&self, host: &str) -> Result<BoxStream, Failure> {
+        let slot = self.reads.reserve(host)?;
+        if host != self.host {
+            let opening = self.session_there(host, Caller::Reader);
+            return Ok(slot.carry(within(READER_CONNECT_TIMEOUT, host, opening).await?));
+        }
+        let (client, session) = tokio::io::duplex(BUFFER_BYTES);
+        self.server.serve_reader(session);
+        Ok(slot.carry(Box::new(client)))
     }
 
     async fn console_there(&self, host: &str, call: OpenConsole) -> io::Result<Result<BoxStream, Failure>> {
         match self.connect(host, true).await? {
             Connection::Rpc(mut stream) => {
-                handshake(&mut stream).await?;
+                handshake(&mut stream, Caller::Client).await?;
                 let request = wire::encode(&hafen_rpc::Request::of(&call).map_err(io::Error::other)?)?;
                 wire::send(&mut stream, &request).await?;
                 let response: Response<()> = wire::receive_as(&mut stream, HANDSHAKE_BYTES_MAXIMUM).await?;
@@ -112,14 +137,14 @@ impl Consoles {
         }
     }
 
-    async fn session_there(&self, host: &str) -> io::Result<Result<BoxStream, Failure>> {
+    async fn session_there(&self, host: &str, caller: Caller) -> io::Result<Result<BoxStream, Failure>> {
         let Connection::Rpc(mut stream) = self.connect(host, true).await? else {
             let (message, hint) =
                 (format!("{host} has an earlier release of Hafen"), "Upgrade it".to_owned());
             return Ok(Err(Failure { kind: ErrorCode::Version, message, hint }));
         };
         // The welcome proves that the host answers. The client gets it as the session's first bytes.
-        let welcome = wire::encode(&Response::Ok(handshake(&mut stream).await?))?;
+        let welcome = wire::encode(&Response::Ok(handshake(&mut stream, caller).await?))?;
         let (read, write) = tokio::io::split(stream);
         Ok(Ok(Box::new(tokio::io::join(AsyncReadExt::chain(Cursor::new(welcome), read), write))))
     }
@@ -146,19 +171,20 @@ impl Consoles {
 }
 
 /// Opens a client's session on a new connection, and returns the other host's methods.
-async fn handshake(stream: &mut BoxStream) -> io::Result<Welcome> {
-    let open = wire::encode(&Open { caller: Caller::Client })?;
+async fn handshake(stream: &mut BoxStream, caller: Caller) -> io::Result<Welcome> {
+    let open = wire::encode(&Open { caller })?;
     wire::send(stream, &open).await?;
     let welcome: Response<Welcome> = wire::receive_as(stream, HANDSHAKE_BYTES_MAXIMUM).await?;
     welcome.map_err(|error| io::Error::other(error.message))
 }
 
 /// Limits the time for opening a session on another host, and reports an I/O error as that host being unreachable.
-async fn in_time(
+async fn within(
+    limit: Duration,
     host: &str,
     opening: impl Future<Output = io::Result<Result<BoxStream, Failure>>>,
 ) -> Result<BoxStream, Failure> {
-    match timeout(CONNECT_TIMEOUT, opening).await {
+    match timeout(limit, opening).await {
         Ok(Ok(opened)) => opened,
         Ok(Err(error)) => Err(unreachable(host, &error.to_string())),
         Err(_) => Err(unreachable(host, "it does not answer")),

@@ -82,6 +82,10 @@ async fn host(
                 session_server.serve(stream);
                 continue;
             }
+            Some((_, stream)) = port.readers.recv() => {
+                session_server.serve_reader(stream);
+                continue;
+            }
             Some((_, stream)) = port.consoles.recv() => {
                 session_server.serve_released(stream);
                 continue;

@@ -89,6 +89,8 @@ pub struct PeerPort {
     pub streams: mpsc::Receiver<AcceptedStream>,
     /// Sessions of other hosts' clients, whose first frame has been read.
     pub sessions: mpsc::Receiver<AcceptedStream>,
+    /// The same for clients that may only read.
+    pub readers: mpsc::Receiver<AcceptedStream>,
     /// Consoles and hypervisor sessions in the format of the previous release.
     pub consoles: mpsc::Receiver<AcceptedStream>,
     /// The bound addresses.
@@ -128,11 +130,13 @@ impl PeerPort {
         let (sender, streams) = mpsc::channel(STREAMS_MAXIMUM);
         let (console_sender, consoles) = mpsc::channel(STREAMS_MAXIMUM);
         let (session_sender, sessions) = mpsc::channel(STREAMS_MAXIMUM);
+        let (reader_sender, readers) = mpsc::channel(STREAMS_MAXIMUM);
         let shared = Arc::new(Shared {
             identity: Identity::new(credentials, !handler.methods().methods.is_empty())?,
             handler,
             streams: sender,
             sessions: session_sender,
+            readers: reader_sender,
             consoles: console_sender,
             hello_timeout,
             hosts: ConnectionSlots::new(HOST_LIMITS),
@@ -140,7 +144,8 @@ impl PeerPort {
             connections: Mutex::default(),
             addresses: Mutex::default(),
         });
-        let mut port = Self { streams, sessions, consoles, addresses: Vec::new(), tasks: Vec::new() };
+        let mut port =
+            Self { streams, sessions, readers, consoles, addresses: Vec::new(), tasks: Vec::new() };
         for address in addresses {
             let refused = HostError::system("listen at", PathBuf::from(address.to_string()));
             let listener = TcpListener::bind(address).await.map_err(refused)?;
@@ -156,6 +161,7 @@ struct Shared {
     handler: Arc<dyn Handler>,
     streams: mpsc::Sender<AcceptedStream>,
     sessions: mpsc::Sender<AcceptedStream>,
+    readers: mpsc::Sender<AcceptedStream>,
     consoles: mpsc::Sender<AcceptedStream>,
     hello_timeout: Duration,
     hosts: Arc<ConnectionSlots>,
@@ -267,6 +273,7 @@ async fn serve(socket: TcpStream, slot: ConnectionSlot, shared: Arc<Shared>) -> 
             Some(Caller::Host) => rpc::serve_member(&mut stream, hello_deadline, &member, &shared).await?,
             // A session can last for hours. It has the daemon's limit instead, so that it cannot hold up changes of membership.
             Some(Caller::Client) => drop(shared.sessions.send((from, TlsStream::Server(stream))).await),
+            Some(Caller::Reader) => drop(shared.readers.send((from, TlsStream::Server(stream))).await),
             None => {}
         }
     }

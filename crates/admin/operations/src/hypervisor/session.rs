@@ -30,18 +30,21 @@ enum Protocol {
 
 impl Session {
     pub(crate) fn open(client: &Client, host: &str) -> Result<Self, Failure> {
-        let (stream, protocol) = match client.rpc(host) {
-            Ok(mut stream) => {
-                let welcome = set_timeouts(&stream, ANSWER_TIMEOUT)
-                    .and_then(|()| frame::read(&mut stream, HANDSHAKE_BYTES_MAXIMUM));
-                let welcome = typed(host, welcome.map_err(|_| silent(host))?)?;
-                (stream, Protocol::Rpc(welcome))
-            }
+        match client.rpc(host) {
+            Ok(stream) => Self::welcomed(stream, host, ANSWER_TIMEOUT),
             Err(error) if error.kind() == ErrorCode::Version => {
-                (client.hypervisor(host)?, Protocol::Released(released::Adapter::default()))
+                let protocol = Protocol::Released(released::Adapter::default());
+                Ok(Self { host: host.to_owned(), stream: BufReader::new(client.hypervisor(host)?), protocol })
             }
-            Err(error) => return Err(error.into()),
-        };
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Begins a session by reading the host's welcome from a new stream.
+    pub(crate) fn welcomed(mut stream: UnixStream, host: &str, timeout: Duration) -> Result<Self, Failure> {
+        let welcome =
+            set_timeouts(&stream, timeout).and_then(|()| frame::read(&mut stream, HANDSHAKE_BYTES_MAXIMUM));
+        let protocol = Protocol::Rpc(typed(host, welcome.map_err(|_| silent(host))?)?);
         Ok(Self { host: host.to_owned(), stream: BufReader::new(stream), protocol })
     }
 
@@ -54,9 +57,14 @@ impl Session {
     }
 
     pub(crate) fn ask<C: Call>(&mut self, call: &C) -> Result<C::Reply, Failure> {
+        self.ask_within(call, C::TIMEOUT)
+    }
+
+    /// Like [`Self::ask`], but waits at most `limit` for the reply.
+    pub(crate) fn ask_within<C: Call>(&mut self, call: &C, limit: Duration) -> Result<C::Reply, Failure> {
         let unsupported = || Failure::Unsupported { host: self.host.clone(), method: C::METHOD };
         let request = typed(&self.host, Request::of(call))?;
-        let ready = set_timeouts(self.stream.get_ref(), C::TIMEOUT);
+        let ready = set_timeouts(self.stream.get_ref(), C::TIMEOUT.min(limit));
         let response: io::Result<Response<C::Reply>> = match &mut self.protocol {
             Protocol::Rpc(welcome) if !welcome.offers::<C>() => return Err(unsupported()),
             Protocol::Rpc(_) => ready

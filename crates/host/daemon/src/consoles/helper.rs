@@ -8,19 +8,24 @@ use hafen_peer::wire;
 use hafen_rpc::frame::{self, CLIENT_BYTES_MAXIMUM};
 use hafen_rpc::{Call, Request, Response};
 use tokio::net::UnixStream;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 /// Starts the helper process for a session. It exits when the stream is closed.
 pub(crate) fn start() -> io::Result<UnixStream> {
+    let (stream, mut child) = spawn()?;
+    tokio::spawn(async move { child.wait().await });
+    Ok(stream)
+}
+
+/// Like [`start`], for a caller that waits for the process itself.
+pub(super) fn spawn() -> io::Result<(UnixStream, Child)> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
     // Even after an upgrade, this path is the daemon's own release.
     let mut command = Command::new("/proc/self/exe");
     command.arg0("hafen").arg("hypervisor").env("PATH", hafen_agent_runner::TOOL_PATH).stderr(Stdio::null());
-    let mut child =
-        command.stdin(OwnedFd::from(theirs.try_clone()?)).stdout(OwnedFd::from(theirs)).spawn()?;
-    tokio::spawn(async move { child.wait().await });
+    let child = command.stdin(OwnedFd::from(theirs.try_clone()?)).stdout(OwnedFd::from(theirs)).spawn()?;
     ours.set_nonblocking(true)?;
-    UnixStream::from_std(ours)
+    Ok((UnixStream::from_std(ours)?, child))
 }
 
 /// Makes a call, and reads nothing beyond its reply.

@@ -19,23 +19,31 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::readers::ReadServer;
 use super::{CONNECT_TIMEOUT, STALL_TIMEOUT, carry, console_here, helper, released};
 
 /// Limit of concurrent sessions and consoles from other hosts.
 const SESSIONS_MAXIMUM: usize = 64;
 /// Size limit of a call that the daemon reads itself. A larger one goes to the helper unread.
-const ROUTED_BYTES_MAXIMUM: usize = 16 << 10;
+pub(super) const ROUTED_BYTES_MAXIMUM: usize = 16 << 10;
 
 /// Serves other hosts' clients.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct SessionServer {
     folder: Arc<Path>,
     slots: Arc<Semaphore>,
+    readers: ReadServer,
 }
 
 impl SessionServer {
     pub(crate) fn new(folder: PathBuf) -> Self {
-        Self { folder: folder.into(), slots: Arc::new(Semaphore::new(SESSIONS_MAXIMUM)) }
+        let readers = ReadServer::new(hafen_host_service::readable(), helper::spawn);
+        Self { folder: folder.into(), slots: Arc::new(Semaphore::new(SESSIONS_MAXIMUM)), readers }
+    }
+
+    /// Serves a reader's session whose first frame has been read. It does not count against [`SESSIONS_MAXIMUM`].
+    pub(crate) fn serve_reader(&self, stream: impl ByteStream + 'static) {
+        self.readers.serve(stream);
     }
 
     /// Serves a session whose first frame has been read.
@@ -46,12 +54,16 @@ impl SessionServer {
 
     /// Serves a session on a socket that stands in for the peer port.
     pub(super) fn serve_socket(&self, mut stream: UnixStream) {
-        let folder = Arc::clone(&self.folder);
+        let (folder, readers) = (Arc::clone(&self.folder), self.readers.clone());
         self.spawn(async move {
             let open: Open =
                 timeout(CONNECT_TIMEOUT, wire::receive_as(&mut stream, HANDSHAKE_BYTES_MAXIMUM)).await??;
             match open.caller {
                 Caller::Client => serve(stream, &folder).await,
+                Caller::Reader => {
+                    readers.serve(stream);
+                    Ok(())
+                }
                 Caller::Host => {
                     respond(&mut stream, Err(RpcError::not_understood("there is no peer service"))).await
                 }
@@ -145,7 +157,7 @@ async fn continue_in_helper(mut stream: impl ByteStream, received: &[u8]) -> io:
     }
 }
 
-async fn respond(stream: &mut impl ByteStream, response: Response) -> io::Result<()> {
+pub(super) async fn respond(stream: &mut impl ByteStream, response: Response) -> io::Result<()> {
     let frame = frame::encode_response(&response, HANDSHAKE_BYTES_MAXIMUM)?;
     timeout(STALL_TIMEOUT, wire::send(stream, &frame)).await?
 }

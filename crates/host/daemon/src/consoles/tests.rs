@@ -55,6 +55,43 @@ async fn a_session_offers_only_the_host_service_and_survives_garbage() {
 }
 
 #[tokio::test]
+async fn a_reader_reaches_no_other_method() {
+    let shared = tempfile::tempdir().expect("a folder");
+    let (first, _second) = (host("host1", shared.path()), host("host2", shared.path()));
+    let (all, readable) = (hafen_host_service::welcome(), hafen_host_service::readable());
+    let others: Vec<&String> = all.methods.difference(&readable.methods).collect();
+    assert!(readable.offers::<hafen_operations::ListEvents>());
+    assert!(
+        ["console.open", "file.remove", "fix.apply"]
+            .iter()
+            .all(|one| others.iter().any(|other| other == one))
+    );
+    for name in ["host1", "host2"] {
+        for method in &others {
+            let mut session =
+                first.open(Request::ReadRpc { host: name.to_owned() }).await.expect("a session");
+            let welcome: Response<Welcome> =
+                wire::receive_as(&mut session, HANDSHAKE_BYTES_MAXIMUM).await.expect("a welcome");
+            assert_eq!(welcome.as_ref(), Ok(&readable));
+            let call = format!(r#"{{"method":"{method}","parameters":{{}}}}"#);
+            let error = exchange(&mut session, call.as_bytes()).await.expect_err("a refusal");
+            assert_eq!(error, hafen_rpc::Request::parse(call.as_bytes()).expect("a request").unknown());
+            assert_eq!(rest(session).await, "");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_reader_cannot_use_the_tunnel_of_a_released_daemon() {
+    let shared = tempfile::tempdir().expect("a folder");
+    let listener = UnixListener::bind(shared.path().join("consoles-host2.sock")).expect("a socket");
+    let first = host("host1", shared.path());
+    let refusal = first.open(Request::ReadRpc { host: "host2".to_owned() }).await.err().expect("no RPC");
+    assert_eq!(refusal.kind, ErrorCode::Version);
+    assert_eq!(rest(listener.accept().await.expect("a connection").0).await, "");
+}
+
+#[tokio::test]
 async fn an_oversize_frame_ends_the_session_with_an_error() {
     let shared = tempfile::tempdir().expect("a folder");
     let (first, _second) = (host("host1", shared.path()), host("host2", shared.path()));

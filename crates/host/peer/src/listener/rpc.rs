@@ -62,7 +62,7 @@ pub(super) async fn serve_outsider<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> io::Result<()> {
     match opened(stream, deadline).await? {
         Some(Caller::Host) => {}
-        Some(Caller::Client) => return respond(stream, &Err(refusal)).await,
+        Some(Caller::Client | Caller::Reader) => return respond(stream, &Err(refusal)).await,
         None => return Ok(()),
     }
     let welcome = Welcome { methods: [OfferConfiguration::METHOD.to_owned()].into() };

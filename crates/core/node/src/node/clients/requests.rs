@@ -193,6 +193,7 @@ impl Node {
             | Request::TokenUses
             | Request::Metrics
             | Request::Rpc { .. }
+            | Request::ReadRpc { .. }
             | Request::Hypervisor { .. }
             | Request::Console { .. } => {
                 let text = "events, inputs and consoles are kept by the shell of the daemon".to_string();
