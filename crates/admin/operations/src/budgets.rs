@@ -1,7 +1,7 @@
 //! Failover budgets: how long it takes until all resources of a lost host run again.
 
 use hafen_analysis::budget::{Budget, RecoveryStep, RecoveryStepKind, Timings, budget};
-use hafen_api::{FenceOutcome, ProofLevel};
+use hafen_api::{FenceOutcome, FenceRecord, ProofLevel};
 use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::{ResourceStatus, resource_statuses};
@@ -36,38 +36,48 @@ impl Cluster {
         detection: Result<DetectionTimes, String>,
     ) -> Result<Vec<Budget>, Failure> {
         let cib = self.cib(true)?;
-        let mut timings = detection.as_ref().map_or_else(
-            |_| Timings::default(),
-            |&DetectionTimes { token_ms, consensus_ms, quorum_known_ms }| Timings {
-                token_ms,
-                consensus_ms,
-                quorum_known_ms,
-                ..Timings::default()
-            },
-        );
-        // A manually confirmed fencing does not show how long a device takes.
-        let records = self.running()?.fence_history(None)?.into_iter();
-        let by_device = records
-            .filter(|one| one.outcome == FenceOutcome::Succeeded && one.proof != Some(ProofLevel::Human));
-        timings.fencing_seen_ms = by_device
-            .filter_map(|one| Some((one.target, one.ended_ms?.saturating_sub(one.began_ms))))
-            .collect();
-        let mut budgets: Vec<Budget> =
-            hosts.iter().filter_map(|host| budget(&cib, now(), host, &timings)).collect();
-        let resources = resource_statuses(&cib, now());
-        for budget in &mut budgets {
-            let is_host = cib.configured_node(&budget.host).is_some_and(|node| node.node_type() != "remote");
-            budget.gaps.extend(detection.clone().err().filter(|_| is_host));
-            if is_host && ends_quorum(&cib, &budget.host) {
-                budget.ends_quorum = true;
-                budget.recoveries.clear();
-                budget.gaps.push(ENDS_QUORUM.to_owned());
-            } else {
-                budget.gaps.extend(stays_down(&resources, budget));
-            }
-        }
-        Ok(budgets)
+        Ok(budgets_of(&cib, hosts, &detection, &self.running()?.fence_history(None)?))
     }
+}
+
+/// Like [`Cluster::budgets`], for a CIB with its status and the recorded fencings.
+pub(crate) fn budgets_of(
+    cib: &Cib,
+    hosts: &[&str],
+    detection: &Result<DetectionTimes, String>,
+    fencings: &[FenceRecord],
+) -> Vec<Budget> {
+    let mut timings = detection.as_ref().map_or_else(
+        |_| Timings::default(),
+        |&DetectionTimes { token_ms, consensus_ms, quorum_known_ms }| Timings {
+            token_ms,
+            consensus_ms,
+            quorum_known_ms,
+            ..Timings::default()
+        },
+    );
+    // A manually confirmed fencing does not show how long a device takes.
+    let by_device = fencings
+        .iter()
+        .filter(|one| one.outcome == FenceOutcome::Succeeded && one.proof != Some(ProofLevel::Human));
+    timings.fencing_seen_ms = by_device
+        .filter_map(|one| Some((one.target.clone(), one.ended_ms?.saturating_sub(one.began_ms))))
+        .collect();
+    let mut budgets: Vec<Budget> =
+        hosts.iter().filter_map(|host| budget(cib, now(), host, &timings)).collect();
+    let resources = resource_statuses(cib, now());
+    for budget in &mut budgets {
+        let is_host = cib.configured_node(&budget.host).is_some_and(|node| node.node_type() != "remote");
+        budget.gaps.extend(detection.clone().err().filter(|_| is_host));
+        if is_host && ends_quorum(cib, &budget.host) {
+            budget.ends_quorum = true;
+            budget.recoveries.clear();
+            budget.gaps.push(ENDS_QUORUM.to_owned());
+        } else {
+            budget.gaps.extend(stays_down(&resources, budget));
+        }
+    }
+    budgets
 }
 
 /// Returns a note on the resources that run only on the lost host and would start nowhere else.

@@ -9,8 +9,8 @@ use hafen_analysis::capacity::{CASES_MAXIMUM, CPU, Capacity, HostLoad, MEMORY, S
 use hafen_cib::{Cib, Element};
 use hafen_client::{Client, Waiting};
 use hafen_fix::Hint;
-use hafen_vm_config::{free_id, virtual_machines};
-use hafen_vm_definition::VmDefinition;
+use hafen_vm_config::{DEFINITION, VirtualMachine, free_id, virtual_machines};
+use hafen_vm_definition::{Sizes, VmDefinition};
 
 use crate::cluster::now;
 use crate::hypervisor::GetFacts;
@@ -48,6 +48,26 @@ impl CapacityReport {
     pub fn holds(&self) -> bool {
         self.shortfalls.is_empty() && self.unsized_vms.is_empty() && self.keeps_quorum()
     }
+}
+
+/// Returns a VM's memory in MiB and its CPUs. A stored definition is slow to unpack, so the utilization comes first.
+#[must_use]
+pub fn vm_sizes(cib: &Cib, vm: &VirtualMachine) -> (Option<u64>, Option<u32>) {
+    if let Some(plain) = &vm.definition {
+        return (Some(plain.memory_mib), Some(plain.cpus));
+    }
+    let (memory_mib, cpus) = (needed(cib, &vm.id, &["memory", MEMORY]), needed(cib, &vm.id, &[CPU]));
+    let packed = cib.resource(&vm.id).filter(|_| memory_mib.is_none()).and_then(|one| one.meta(DEFINITION));
+    match packed.and_then(Sizes::unpack) {
+        Some(stored) => (Some(stored.memory_mib), u32::try_from(stored.cpus).ok()),
+        None => (memory_mib, cpus),
+    }
+}
+
+/// Returns the value of the resource's first utilization attribute that has one of these names.
+fn needed<T: std::str::FromStr>(cib: &Cib, resource: &str, names: &[&str]) -> Option<T> {
+    let needs = cib.resource(resource)?.utilization();
+    needs.into_iter().find(|(name, _)| names.contains(name))?.1.parse().ok()
 }
 
 /// Sets a value of a resource or a host.

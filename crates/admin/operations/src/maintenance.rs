@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hafen_procedures::maintenance::{self as steps, Effect, Phase, State, Step};
 pub use hafen_procedures::maintenance::{
-    Finding, Goal, HostFacts, IfBlocked, Job, RebootPolicy, RunState, Schedule, Votes,
+    Finding, Goal, HostFacts, IfBlocked, Job, JobProgress, RebootPolicy, RunState, Schedule, Votes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -176,10 +176,15 @@ impl Procedure for Update {
 impl Cluster {
     /// Checks a drain, a reboot or an update as its task will, and changes nothing. A refusal is an error.
     pub fn check_maintenance(&mut self, job: &Job) -> Result<Schedule, Failure> {
+        let schedule = self.schedule_maintenance(job)?;
+        schedule.refusal().map_or(Ok(schedule), |message| Err(refusal(message)))
+    }
+
+    /// Like [`Self::check_maintenance`], but returns the refusals in the schedule.
+    pub fn schedule_maintenance(&mut self, job: &Job) -> Result<Schedule, Failure> {
         let cib = self.cib(false)?;
         job.hosts.iter().try_for_each(|host| crate::known_host(&cib, host))?;
-        let schedule = steps::schedule(job, &mut ClusterObserver::new(self, String::new()))?;
-        schedule.refusal().map_or(Ok(schedule), |message| Err(refusal(message)))
+        steps::schedule(job, &mut ClusterObserver::new(self, String::new()))
     }
 }
 
@@ -206,6 +211,9 @@ fn advance(job: &Job, state: &mut State, context: &mut TaskContext, is_undo: boo
     };
     if next.activity() != state.activity() {
         context.log(next.activity());
+    }
+    if state.phase == Phase::Plan || next.progress(job) != state.progress(job) {
+        context.set_output(&next.progress(job));
     }
     let (done, total) = next.counts().unzip();
     context.progress(Progress { step: next.activity(), done, total, ..Progress::default() });

@@ -17,7 +17,11 @@ hafen_rpc::calls! {
     "migration.read" => ReadTransfer { vm: WatchedVm } -> TransferReport, timeout = CALL_TIMEOUT;
     /// Aborts a VM's transfer from this host. Does nothing if there is none.
     "migration.abort" => AbortTransfer { vm: WatchedVm } -> (), timeout = CALL_TIMEOUT;
+    /// Reads the transfers of libvirt's VMs from this host, each with its resource.
+    "migration.list" => ListTransfers {} -> Vec<(String, TransferReport)>;
 }
+
+impl crate::ReadCall for ListTransfers {}
 
 /// The state of a transfer on its source.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +44,7 @@ pub struct Migration {
     pub source: String,
     pub target: String,
     /// `None` if the resource is no VM of Hafen's agents, or has several instances, or runs on a remote node.
-    vm: Option<WatchedVm>,
+    pub vm: Option<WatchedVm>,
 }
 
 /// Returns the operation records of all nodes, each with its node's state and its resource's name.

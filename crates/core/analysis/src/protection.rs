@@ -65,6 +65,12 @@ pub fn protection(cib: &Cib, now: u64) -> Vec<Gap> {
 }
 
 impl Gap {
+    /// Whether the gap is that a host cannot be fenced.
+    #[must_use]
+    pub fn prevents_fencing(&self, host: &str) -> bool {
+        self.about.contains(&fencing_of(host))
+    }
+
     /// Whether the gap is that all online hosts are in standby.
     pub(crate) fn is_standby(&self) -> bool {
         self.about == [STANDBY]

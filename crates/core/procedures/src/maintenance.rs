@@ -173,6 +173,21 @@ pub struct State {
     stranded: Vec<String>,
 }
 
+/// How far a job is, as its task's output.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobProgress {
+    /// The hosts of the request. Empty means all.
+    pub hosts: Vec<String>,
+    /// The host whose turn it is.
+    pub current: Option<String>,
+    pub waiting: Vec<String>,
+    pub finished: Vec<String>,
+    pub skipped: Vec<String>,
+    /// The VMs that a drain or a reboot takes off its host. A reboot drops each when it has moved it back.
+    pub vms: Vec<String>,
+}
+
 /// A change of the cluster or of a host. Each is safe to repeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
@@ -226,6 +241,18 @@ impl State {
             Phase::Move | Phase::Arrive if self.turn.is_some() => format!("Migrating {} to {host}", vms()),
             Phase::Watch => format!("Watching {} on {host}", vms()),
             Phase::Move | Phase::Arrive | Phase::Return => "Moving the VMs back".to_owned(),
+        }
+    }
+
+    #[must_use]
+    pub fn progress(&self, job: &Job) -> JobProgress {
+        JobProgress {
+            hosts: job.hosts.clone(),
+            current: self.turn.as_ref().map(|turn| turn.host.clone()).or_else(|| self.unchecked.clone()),
+            waiting: self.waiting.clone(),
+            finished: self.finished.clone(),
+            skipped: self.skipped.clone(),
+            vms: self.homes.keys().filter(|_| job.goal != Goal::Update).cloned().collect(),
         }
     }
 

@@ -109,7 +109,7 @@ fn card(device: &str) -> String {
     }
 }
 
-fn watchdog(host: &Host) -> WatchdogFacts {
+pub(crate) fn watchdog(host: &Host) -> WatchdogFacts {
     let config = fs::read(host.paths.daemon_json()).ok();
     let config = config.and_then(|bytes| serde_json::from_slice::<serde_json::Value>(&bytes).ok());
     let named = config.as_ref().and_then(|config| {

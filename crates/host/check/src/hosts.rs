@@ -13,9 +13,9 @@ use hafen_system::corosync_conf::CorosyncConf;
 use crate::{CheckInput, CheckResults, HostResponse, Topic};
 
 /// Clock skew that makes events hard to compare, in milliseconds.
-const CLOCK_WARNING_MS: u64 = 1_000;
+pub(crate) const CLOCK_WARNING_MS: u64 = 1_000;
 /// Clock skew that breaks certificates and date rules, in milliseconds.
-const CLOCK_ERROR_MS: u64 = 60_000;
+pub(crate) const CLOCK_ERROR_MS: u64 = 60_000;
 const TIME_SERVICE: &str = "Run a time service on all hosts: chrony or systemd-timesyncd";
 
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
@@ -152,7 +152,7 @@ fn clocks(situation: &CheckInput, lines: &mut CheckResults) {
     }
 }
 
-fn span(ms: u64) -> String {
+pub(crate) fn span(ms: u64) -> String {
     match ms {
         0..=9_999 => format!("{}.{} s", ms / 1000, ms % 1000 / 100),
         10_000..=599_999 => format!("{} s", ms / 1000),

@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod collect;
+pub mod details;
 pub mod detection;
 mod facts;
 mod fencing;

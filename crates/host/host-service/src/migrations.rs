@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use hafen_cib::Cib;
 use hafen_hypervisor::libvirt::LibvirtDriver;
 use hafen_hypervisor::libvirt::client::{Client, Domain, Job};
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
@@ -12,13 +13,26 @@ use hafen_hypervisor::qemu;
 use hafen_hypervisor::qmp::{Qmp, QmpError};
 use hafen_hypervisor::xen::notes::Notes;
 use hafen_hypervisor::xen::transfer::Transfer;
-use hafen_operations::migrations::{AbortTransfer, ReadTransfer, TransferReport};
+use hafen_operations::migrations::{AbortTransfer, ListTransfers, ReadTransfer, TransferReport, migrations};
 use hafen_sys::Deadline;
 use hafen_vm_config::{VmAgent, WatchedVm};
 use serde_json::Value;
 
 /// Timeout of the hypervisor.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Limit of the transfers in a list.
+const LISTED_MAXIMUM: usize = 8;
+
+/// Leaves out a plain QEMU. Its monitor socket takes one client at a time, so readers could keep its agent waiting.
+pub(crate) fn list(_: ListTransfers) -> Result<Vec<(String, TransferReport)>, String> {
+    let mut daemon = crate::host_requests::daemon()?;
+    let host = daemon.brief_status().map_err(|error| error.to_string())?.host;
+    let cib = daemon.cib(true).map_err(|error| error.to_string())?;
+    let all = migrations(&Cib::parse(&cib).map_err(|error| error.to_string())?);
+    let own = all.into_iter().filter(|one| one.source == host).filter_map(|one| one.vm);
+    let own = own.filter(|vm| matches!(VmAgent::named(&vm.agent), Some(VmAgent::HafenLibvirt)));
+    own.take(LISTED_MAXIMUM).map(|vm| Ok((vm.id.clone(), read(ReadTransfer { vm })?))).collect()
+}
 
 pub(crate) fn read(ReadTransfer { vm }: ReadTransfer) -> Result<TransferReport, String> {
     let abortable = TransferReport { can_abort: true, ..TransferReport::default() };

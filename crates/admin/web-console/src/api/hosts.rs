@@ -7,7 +7,10 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_analysis::{ForecastOutcome, ResourceForecast, forecast};
-use hafen_api::{Advice, FenceCheck, LinkReport, Reply, Request};
+use hafen_api::{
+    Advice, FenceCheck, FenceOutcome, FenceRecord, LinkReport, NodeState, Reply, Request, StatusReport,
+};
+use hafen_cib::Cib;
 use hafen_operations::{Cluster, DrillResult, Failure, Fence, fencing_words};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -35,6 +38,12 @@ pub(crate) struct Evidence {
     asks: Option<&'static str>,
     /// The recovery of the host's resources once it is known to be off.
     fate: Vec<FateView>,
+    /// The fence devices that can fence the host.
+    devices: Vec<String>,
+    /// The number of failed fencings on record since the last one that succeeded.
+    failed_fencings: usize,
+    /// Whether the cluster has failed to fence the lost host, and may try again now.
+    can_retry: bool,
 }
 
 /// A link to a host.
@@ -42,7 +51,7 @@ pub(crate) struct Evidence {
 pub(crate) struct LinkView {
     link: u8,
     connected: bool,
-    /// When it was last heard on it; nothing: never since this daemon started.
+    /// The last contact on this link. `null` if there was none since this daemon started.
     heard_ms: Option<u64>,
 }
 
@@ -51,6 +60,11 @@ pub(crate) struct LinkView {
 pub(crate) struct FencingView {
     text: String,
     began_ms: u64,
+    /// `pending`, `succeeded`, `too-weak`, `failed` or `unknown`.
+    #[schema(value_type = String)]
+    outcome: FenceOutcome,
+    /// The operator who confirmed that the host is off.
+    confirmed_by: Option<String>,
     /// The replies of the fence devices.
     tried: Vec<String>,
 }
@@ -61,7 +75,7 @@ pub(crate) struct FateView {
     resource: String,
     /// The host on which the resource starts. `null` if there is none.
     host: Option<String>,
-    /// Why not.
+    /// The reason, if that is not possible.
     reasons: Vec<String>,
 }
 
@@ -70,7 +84,7 @@ pub(crate) struct FateView {
 pub(crate) struct DeviceAnswer {
     device: String,
     by: String,
-    /// The host that it was asked about.
+    /// The host that the device was queried for.
     target: Option<String>,
     /// Some devices cannot be asked from this host.
     was_tried: bool,
@@ -85,7 +99,7 @@ pub(crate) struct DeviceAnswer {
 pub(crate) struct ConfirmOffRequest {
     /// The host's name, typed.
     typed: String,
-    /// How they know: for the record.
+    /// How the user knows that the host is off. It is logged.
     #[serde(default)]
     how: String,
     /// The value of `asks` that the user saw. If the cluster now needs another confirmation, nothing is done.
@@ -93,16 +107,16 @@ pub(crate) struct ConfirmOffRequest {
     asks: Option<String>,
 }
 
-/// Cutting a host's power.
+/// A request to fence a host.
 #[derive(Debug, Deserialize, ToSchema)]
 #[schema(as = FenceOrder)]
 pub(crate) struct FenceHostRequest {
     /// The host's name, typed.
     typed: String,
-    /// It stays off.
+    /// Whether the host stays off.
     #[serde(default)]
     off: bool,
-    /// It is a drill: the devices are asked first, and nothing is switched unless they all answer.
+    /// Whether this is a drill. The host is then fenced only if all devices respond.
     #[serde(default)]
     drill: bool,
 }
@@ -133,6 +147,7 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, ApiError> {
     let fencings = snapshot.fencings.iter().rev().filter(|record| record.target == name).take(5);
     let mut lost = forecast(&cib, now_ms() / 1_000, &[name.to_owned()]).resources;
     lost.retain(|one| one.from == name);
+    let devices = cib.fencing_devices().filter(|device| device.is_enabled() && device.may_target(name));
     Ok(Evidence {
         host: name.to_owned(),
         state: host.state.to_string(),
@@ -143,12 +158,40 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, ApiError> {
             .map(|record| FencingView {
                 text: fencing_words(record).1,
                 began_ms: record.began_ms,
+                outcome: record.outcome,
+                confirmed_by: record
+                    .origin
+                    .clone()
+                    .filter(|_| record.proof == Some(hafen_api::ProofLevel::Human)),
                 tried: record.tried.iter().map(|one| format!("{}: {}", one.device, one.answer)).collect(),
             })
             .collect(),
         asks,
         fate: fates(lost),
+        devices: devices.map(|device| device.id().to_owned()).collect(),
+        failed_fencings: failed_fencings(&snapshot.fencings, name).count(),
+        can_retry: retried_action(&snapshot.status, &cib, &snapshot.fencings, name).is_some(),
     })
+}
+
+/// Returns a host's failed fencings since the last one that succeeded, newest first.
+fn failed_fencings<'a>(all: &'a [FenceRecord], host: &'a str) -> impl Iterator<Item = &'a FenceRecord> {
+    let own =
+        all.iter().rev().filter(move |record| record.target == host && record.action != Fence::On.as_str());
+    own.take_while(|record| record.outcome != FenceOutcome::Succeeded)
+        .filter(|record| record.outcome != FenceOutcome::Pending)
+}
+
+/// Returns the action of a failed fencing that the cluster still needs. A host that has come back must not be fenced, nor may a
+/// minority fence, nor a cluster in maintenance mode, whose lost hosts may be healthy.
+fn retried_action(status: &StatusReport, cib: &Cib, fencings: &[FenceRecord], host: &str) -> Option<Fence> {
+    let is_lost = status.hosts.iter().any(|one| one.name == host && one.state == NodeState::Unclean);
+    let is_awaited = asks_for(&status.advice, host) == Some(CONFIRM_OFF);
+    let may_fence = status.quorate
+        && cib.property_boolean("stonith-enabled")
+        && !cib.property_boolean("maintenance-mode");
+    let last = failed_fencings(fencings, host).next().filter(|_| is_lost && is_awaited && may_fence)?;
+    Some(if last.action == Fence::Off.as_str() { Fence::Off } else { Fence::Reboot })
 }
 
 /// Converts a forecast for the API, without fence devices. Resources that cannot start anywhere come first.
@@ -174,12 +217,13 @@ pub(crate) fn fates(mut fates: Vec<ResourceForecast>) -> Vec<FateView> {
         .collect()
 }
 
+const CONFIRM_OFF: &str = "confirm-off";
 const PROCEED: &str = "proceed-without";
 
 /// Returns the kind of manual confirmation that the cluster is waiting for about this host, if any.
 fn asks_for(advice: &[Advice], name: &str) -> Option<&'static str> {
     advice.iter().find_map(|advice| match advice {
-        Advice::ConfirmOff { host } if host == name => Some("confirm-off"),
+        Advice::ConfirmOff { host } if host == name => Some(CONFIRM_OFF),
         Advice::ProceedWithout { host } if host == name => Some(PROCEED),
         _ => None,
     })
@@ -189,7 +233,7 @@ fn link(report: &LinkReport) -> LinkView {
     LinkView { link: report.link, connected: report.connected, heard_ms: report.heard_ms }
 }
 
-/// Asks the fence devices of a host whether it has power, without harm.
+/// Queries a host's power state from its fence devices. Changes nothing.
 #[utoipa::path(post, path = "/api/v1/hosts/{host}/ask-devices", params(("host" = String, Path)),
     responses((status = 200, body = [DeviceAnswer])))]
 pub(crate) async fn ask_devices(
@@ -224,7 +268,7 @@ pub(crate) fn typed(host: &str, typed: &str) -> Result<(), ApiError> {
     }
 }
 
-/// A person says that a host is off. Where the cluster waits for its vote, it goes on without it.
+/// Confirms that a host is off. If the cluster waits for that host's vote, it continues without it.
 #[utoipa::path(post, path = "/api/v1/hosts/{host}/confirm-off", params(("host" = String, Path)), request_body = ConfirmOffRequest,
     responses((status = 200, body = ResultMessage), (status = 422, body = ApiError)))]
 pub(crate) async fn confirm_off(
@@ -284,7 +328,31 @@ pub(crate) async fn fence(
     Ok(Json(ResultMessage { text: message.await? }))
 }
 
-/// Takes the ended fencings of a host from the list of problems.
+/// Repeats the failed fencing of a lost host at once. It is refused if the cluster no longer needs that fencing.
+#[utoipa::path(post, path = "/api/v1/hosts/{host}/retry-fencing", params(("host" = String, Path)),
+    responses((status = 200, body = ResultMessage), (status = 409, body = ApiError)))]
+pub(crate) async fn retry_fencing(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(host): Path<String>,
+) -> Result<Json<ResultMessage>, ApiError> {
+    let message = console.audited(&user, format!("retry the fencing of {host}"), move |cluster| {
+        let fencings = cluster.running()?.fence_history(None).map_err(Failure::from)?;
+        let cib = cluster.cib(false)?;
+        // The status comes last, so that it is as recent as possible.
+        let how =
+            retried_action(&cluster.check_administrator()?, &cib, &fencings, &host).ok_or_else(|| {
+                let text =
+                    format!("The cluster is not waiting for a failed fencing of {host}. Nothing was changed");
+                ApiError::new(StatusCode::CONFLICT, RefusalCode::Changed, text)
+            })?;
+        let record = cluster.fence(&host, how, FENCING_SHOWN_WITHIN)?;
+        Ok(record.map_or_else(|| format!("{host} is being fenced"), |record| fencing_words(&record).1))
+    });
+    Ok(Json(ResultMessage { text: message.await? }))
+}
+
+/// Removes the finished fencings of a host from the list of problems.
 #[utoipa::path(post, path = "/api/v1/hosts/{host}/forget-fencings", params(("host" = String, Path)),
     responses((status = 204)))]
 pub(crate) async fn forget_fencings(
@@ -297,7 +365,7 @@ pub(crate) async fn forget_fencings(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Takes note that a resource ran on several hosts at once.
+/// Acknowledges that a resource ran on several hosts at once.
 #[utoipa::path(post, path = "/api/v1/resources/{id}/acknowledge", params(("id" = String, Path)),
     responses((status = 204)))]
 pub(crate) async fn acknowledge_alarms(
@@ -308,4 +376,46 @@ pub(crate) async fn acknowledge_alarms(
     let what = format!("acknowledge the alarms of {id}");
     console.audited(&user, what, move |cluster| Ok(cluster.acknowledge_alarms(&id)?)).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_api::HostReport;
+
+    use super::*;
+
+    #[test]
+    fn only_a_failed_fencing_that_the_cluster_still_needs_is_retried() {
+        let record = |outcome| FenceRecord {
+            id: String::new(),
+            target: "host3".to_owned(),
+            action: "off".to_owned(),
+            origin: None,
+            cause: String::new(),
+            by: None,
+            tried: Vec::new(),
+            proof: None,
+            began_ms: 0,
+            ended_ms: None,
+            outcome,
+            error: None,
+        };
+        let status = |state, quorate| StatusReport {
+            hosts: vec![HostReport { name: "host3".to_owned(), state, ..HostReport::default() }],
+            advice: vec![Advice::ConfirmOff { host: "host3".to_owned() }],
+            quorate,
+            ..StatusReport::default()
+        };
+        let (lost, mut cib) = (status(NodeState::Unclean, true), Cib::new());
+        let failed = [FenceOutcome::Failed, FenceOutcome::Pending].map(record);
+        let fenced = [FenceOutcome::Failed, FenceOutcome::Succeeded].map(record);
+        assert_eq!(retried_action(&lost, &cib, &failed, "host3"), Some(Fence::Off));
+        assert_eq!(retried_action(&lost, &cib, &fenced, "host3"), None);
+        let unasked = StatusReport { advice: Vec::new(), ..lost.clone() };
+        for other in [status(NodeState::Online, true), status(NodeState::Unclean, false), unasked] {
+            assert_eq!(retried_action(&other, &cib, &failed, "host3"), None, "{other:?}");
+        }
+        cib.set_property("maintenance-mode", "true");
+        assert_eq!(retried_action(&lost, &cib, &failed, "host3"), None);
+    }
 }
