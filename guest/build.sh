@@ -1,13 +1,15 @@
 #!/bin/sh
-# Puts the lab guest's `kernel` and `initrd` into a directory:  guest/build.sh OUTDIR
+# Puts the lab guest's `kernel` and `initrd`, and the demo's `demo-initrd`, into a directory:  guest/build.sh OUTDIR
 #
 # The kernel comes out of the package that linux-image-cloud-amd64 depends on; nothing is installed, root is not needed.
-# A finished OUTDIR is kept until this script, `init`, or busybox changes; delete it to build anew.
+# A finished OUTDIR is kept until this script, `init`, `demo/` or busybox changes; delete it to build anew.
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)
 modules="virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk virtio_balloon evdev button"
 applets="sh mount insmod cat stty poweroff dd head sleep sync acpid chmod mkdir"
+demo_modules="failover net_failover virtio_net virtio_console"
+demo_applets="arping httpd ip setsid timeout"
 
 fail() {
     echo "guest/build.sh: $*" >&2
@@ -37,29 +39,57 @@ fetch_kernel() {
     rm -f "$work/$package"_*.deb
 }
 
+add_modules() {
+    for module; do
+        file=$(find "$work/package" -name "$module.ko" -o -name "$module.ko.*" | head -n 1)
+        [ -z "$file" ] || module_bytes "$file" >"$root/modules/$module.ko"
+    done
+}
+
+need_applet() {
+    "$busybox" --list | grep -qx "$1" || fail "$busybox has no applet '$1': install busybox-static"
+}
+
+pack() {
+    (cd "$root" && find . | LC_ALL=C sort | cpio -o -H newc -R 0:0 --quiet --reproducible) | gzip -1n >"$work/$1"
+}
+
 build_initrd() {
     root=$work/root
     mkdir -p "$root/bin" "$root/modules" "$root/proc" "$root/sys" "$root/dev" "$root/etc/acpi/PWRF"
     cp "$busybox" "$root/bin/busybox"
     for applet in $applets; do
-        "$busybox" --list | grep -qx "$applet" || fail "$busybox has no applet '$applet': install busybox-static"
+        need_applet "$applet"
         ln -s busybox "$root/bin/$applet"
     done
     ln -s bin "$root/sbin"
-    for module in $modules; do
-        file=$(find "$work/package" -name "$module.ko" -o -name "$module.ko.*" | head -n 1)
-        [ -z "$file" ] || module_bytes "$file" >"$root/modules/$module.ko"
-    done
+    # shellcheck disable=SC2086
+    add_modules $modules
     cp "$here/init" "$root/init"
     chmod 755 "$root/init"
-    (cd "$root" && find . | LC_ALL=C sort | cpio -o -H newc -R 0:0 --quiet --reproducible) | gzip -1n >"$work/initrd"
+    pack initrd
+}
+
+# Extends the tree of build_initrd.
+build_demo_initrd() {
+    for applet in $demo_applets; do need_applet "$applet"; done
+    for applet in $("$busybox" --list); do
+        [ -e "$root/bin/$applet" ] || ln -s busybox "$root/bin/$applet"
+    done
+    # shellcheck disable=SC2086
+    add_modules $demo_modules
+    install -m 755 "$here/demo/init" "$root/init"
+    install -m 755 "$here/demo/agent" "$here/demo/work" "$root/bin"
+    install -D -m 644 "$here/demo/index.html" "$root/www/index.html"
+    install -D -m 755 "$here/demo/status" "$root/www/cgi-bin/status"
+    pack demo-initrd
 }
 
 [ $# -eq 1 ] || { echo "usage: guest/build.sh OUTDIR" >&2; exit 2; }
 out=$1
 busybox=$(command -v busybox) || fail "busybox is missing: run guest/install-qemu.sh"
-stamp=$(cat "$here/build.sh" "$here/init" "$busybox" | sha256sum | cut -d' ' -f1)
-if [ -s "$out/kernel" ] && [ -s "$out/initrd" ] && [ "$(cat "$out/stamp" 2>/dev/null)" = "$stamp" ]; then
+stamp=$(cat "$here/build.sh" "$here/init" "$here"/demo/* "$busybox" | sha256sum | cut -d' ' -f1)
+if [ -s "$out/kernel" ] && [ -s "$out/initrd" ] && [ -s "$out/demo-initrd" ] && [ "$(cat "$out/stamp" 2>/dev/null)" = "$stamp" ]; then
     exit 0
 fi
 mkdir -p "$out"
@@ -69,10 +99,13 @@ trap 'exit 1' HUP INT TERM
 chmod 755 "$work"
 fetch_kernel
 build_initrd
+build_demo_initrd
 kernel=$(find "$work/package" -path '*/boot/vmlinuz-*' | head -n 1)
 [ -n "$kernel" ] || fail "the package $package holds no boot/vmlinuz-*"
 # The stamp goes last: a build that was cut off is built again.
 rm -f "$out/stamp"
 cp "$kernel" "$out/kernel.new" && mv "$out/kernel.new" "$out/kernel"
-cp "$work/initrd" "$out/initrd.new" && mv "$out/initrd.new" "$out/initrd"
+for name in initrd demo-initrd; do
+    cp "$work/$name" "$out/$name.new" && mv "$out/$name.new" "$out/$name"
+done
 echo "$stamp" >"$out/stamp"

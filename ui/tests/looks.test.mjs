@@ -1,111 +1,195 @@
-// Every page in both themes, 390 and 1280 px wide: no finding of axe, and no sideways scrolling.
-// With SHOTS=FOLDER, a screenshot of each is saved there.
+// Every page of the demo in both themes, 390 and 1440 px wide, on a normal day and in an incident: no finding of axe, no error
+// message, and no sideways scrolling. With SHOTS=FOLDER, a screenshot of each is saved there.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { enter, faults, hafen, heading, isUsable, loseHost, open, row, shoot, url } from './pages.mjs';
+import { addToBatch, dialog, enter, faults, hafen, heading, isUsable, open, shoot, url } from './pages.mjs';
 
+const DESKTOP = { width: 1440, height: 900 };
+const PHONE = { width: 390, height: 844 };
 const page = await open();
+page.setDefaultTimeout(120_000);
+const main = page.locator('#main');
+const tour = page.getByRole('complementary', { name: 'Demo tour' });
+const button = (where, name) => where.getByRole('button', { name }).first();
+
+/** Waits until nothing is loading any more. */
+async function loaded() {
+  await page.getByRole('heading', { level: 1 }).first().waitFor();
+  // Some parts begin to load only when others have.
+  for (let round = 0; round < 2; round++) {
+    await page.waitForTimeout(300);
+    await page.waitForFunction(() => !document.querySelector('.loading'));
+  }
+}
 
 /** A test that brings the page into a state, and checks that state in all four looks. */
 function state(name, reach) {
   test(name, async () => {
-    await page.setViewportSize({ width: 1280, height: 800 });
+    await page.setViewportSize(DESKTOP);
     await reach();
-    for (const [width, height] of [
-      [1280, 800],
-      [390, 844],
-    ]) {
-      await page.setViewportSize({ width, height });
+    for (const size of [DESKTOP, PHONE]) {
+      await page.setViewportSize(size);
+      await loaded();
       for (const colorScheme of ['light', 'dark']) {
-        await page.emulateMedia({ colorScheme });
+        await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
         await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
-        await shoot(page, `${name}-${colorScheme}-${width}`);
+        await shoot(page, `${name}-${colorScheme}-${size.width}`);
         await isUsable(page);
       }
     }
   });
 }
 
-async function visit(path, text) {
+async function visit(path) {
   await page.goto(url + path);
-  await page.getByRole('main').getByText(text).first().waitFor();
+  await loaded();
+  assert.deepEqual(await main.locator('.tone-bad[role=alert]').allInnerTexts(), [], path);
+  assert.doesNotMatch(await page.getByRole('heading', { level: 1 }).first().innerText(), /^Page /);
 }
 
-state('login', () => visit('/', 'You speak to'));
-state('board', async () => {
+function pages(prefix, paths) {
+  for (const [name, path] of Object.entries(paths)) state(prefix + name, () => visit(path));
+}
+
+state('login', () => visit('/'));
+state('overview', async () => {
   await enter(page);
-  await heading(page, 'All 3 VMs run');
+  await heading(page, /^All 4 VMs/);
 });
-state('menu', () => row(page, 'vm1').click({ button: 'right' }));
-state('palette', async () => {
+state('menu', () => main.locator('[data-name=web]').first().click({ button: 'right' }));
+state('search', async () => {
   await page.keyboard.press('Escape');
   await page.keyboard.press('Control+k');
+  await page.keyboard.type('web');
 });
 state('keys', async () => {
-  await page.keyboard.press('Escape');
-  await page.getByRole('button', { name: 'Keys' }).click();
+  await visit('/');
+  await page.keyboard.press('?');
+  await page.getByRole('dialog').waitFor();
 });
-state('list', async () => {
-  await visit('/?view=list', 'vm1');
-  await page.getByLabel('Select vm1').click();
+pages('', {
+  list: '/?view=list',
+  move: '/?move=web',
+  vm: '/vm/web',
+  'vm-hardware': '/vm/web/hardware',
+  'vm-placement': '/vm/web/placement',
+  'vm-events': '/vm/web/events',
+  'vm-configuration': '/vm/web/configuration',
+  'new-vm': '/vms/new',
+  import: '/vms/import',
+  resource: '/resource/fencing',
+  host: '/host/host2',
+  'add-host': '/hosts/add',
+  drill: '/tasks/fence/host2?drill',
+  updates: '/updates',
+  history: '/history',
+  incidents: '/incidents',
+  resources: '/config/resources',
+  rules: '/config/rules',
+  fencing: '/config/fencing',
+  options: '/config/cluster',
+  permissions: '/config/rights',
+  text: '/config/text',
+  form: '/config/edit/fencing',
+  rule: '/config/new/rule?about=web',
+  site: '/site',
+  checks: '/checks',
+  alerts: '/alerts',
+  users: '/users',
+  tokens: '/tokens',
 });
-state('move', () => visit('/?move=vm1', 'Yes, live'));
-state('tray', async () => {
-  await page.getByRole('button', { name: 'Move it here' }).first().click();
-  await page.getByText('Nothing is interrupted.').waitFor();
+state('vm-console', async () => {
+  await visit('/vm/web/console');
+  await main.frameLocator('iframe').getByText('web:~#').first().waitFor();
 });
-state('machine', () => visit('/vm/vm2', 'Its definition'));
-state('changes', async () => {
-  await page.getByRole('button', { name: 'Stop…' }).click();
-  await visit('/changes', 'Moves live');
+state('migrate', async () => {
+  await visit('/vm/web');
+  await button(main, 'Migrate').click();
+  await dialog(page).getByText('host3').first().waitFor();
+});
+state('action', async () => {
+  await visit('/vm/build');
+  await button(main, 'Shut down').click();
+  await dialog(page).waitFor();
+});
+state('batch', async () => {
+  await addToBatch(page);
+  await visit('/changes');
 });
 state('conflict', async () => {
-  hafen('crm', 'resource', 'meta', 'vm2', 'set', 'priority', '7');
-  await heading(page, /changed meanwhile/);
-  await page.getByText('Stop vm2', { exact: true }).waitFor();
+  hafen('crm', 'resource', 'meta', 'build', 'set', 'priority', '7');
+  await heading(page, /conflict/i);
 });
-state('host', async () => {
-  await page.getByRole('button', { name: 'Discard all' }).click();
-  await visit('/host/host1', 'What runs there');
+state('tasks', async () => {
+  await button(page, /^Discard/).click();
+  await visit('/');
+  await button(page, /^Tasks/).click();
 });
-state('console', async () => {
-  await visit('/vm/vm1#console', 'Its definition');
-  await page.frameLocator('#console iframe').getByText('HB name=vm1').first().waitFor();
+state('tour', async () => {
+  await visit('/');
+  await button(tour, 'Show tour').click();
 });
-state('history', () => visit('/history', 'Undo…'));
-for (const [name, path, text] of [
-  ['resources', '/config/resources', 'ocf:hafen:qemu'],
-  ['form', '/config/edit/vm1', 'Order and place'],
-  ['rule', '/config/new/rule?about=vm1', 'does not run there'],
-  ['options', '/config/cluster', 'Defaults of operations'],
-  ['text', '/config/text', 'offers words'],
-  ['new-machine', '/machines/new', 'Give it a name'],
-  ['checks', '/checks', 'is last'],
-])
-  state(name, () => visit(path, text));
-state('lost-host', async () => {
-  await visit('/', 'vm1');
-  await loseHost(page);
+
+test('the tour causes a failover, and the page of web shows it', async () => {
+  await page.setViewportSize(DESKTOP);
+  const watched = await page.context().newPage();
+  watched.setDefaultTimeout(180_000);
+  await watched.route('**', (route) => route.continue());
+  await watched.goto(await tour.getByRole('link', { name: 'Open the page of web' }).getAttribute('href'));
+  await heading(watched, 'web is responding');
+  for (let step = 1; step < 5; step++) await button(tour, 'Next').click();
+  await button(tour, 'Cut the power of host2').click();
+  await tour.getByText('host2 has no power').waitFor();
+  await heading(watched, 'web is not responding');
+  await watched.getByText(/No reply for \d+ s\. web has booted again\./).waitFor();
+  assert.equal(await watched.locator('#boots').innerText(), '2');
+  await shoot(watched, 'page-of-web');
+  await watched.close();
+  await button(tour, 'Hide tour').click();
 });
-state('fencing-task', async () => {
-  await page.getByRole('link', { name: /^Is host\d off/ }).click();
-  await page
-    .getByText(/^starts on/)
-    .first()
-    .waitFor();
+state('incident', async () => {
+  await visit('/incidents');
+  await main.getByRole('link', { name: 'host2 stopped responding' }).click();
+  await main.getByText('host2 rejoined the cluster').first().waitFor();
+});
+pages('recovered-', { overview: '/', vm: '/vm/web' });
+
+state('lost-overview', async () => {
+  // Only a person can prove a host off whose fence device fails.
+  hafen('lab', 'power', 'host3', '--fail');
+  await visit('/');
+  await button(tour, 'Show tour').click();
+  await button(tour, 'Pull cables').click();
+  await tour.getByText('host3 is unplugged').waitFor();
+  await button(tour, 'Hide tour').click();
+  await main.getByRole('link', { name: 'Is host3 off?' }).first().waitFor();
+});
+pages('lost-', {
+  list: '/?view=list',
+  vm: '/vm/db',
+  host: '/host/host3',
+  fence: '/tasks/fence/host3',
+  history: '/history',
+  checks: '/checks',
+  incidents: '/incidents',
+});
+state('lost-incident', async () => {
+  await main.getByRole('link', { name: /^host3 / }).first().click();
+  await heading(page, /^host3 /);
 });
 state('cut-off', async () => {
-  await visit('/', 'vm1');
+  await visit('/');
   process.kill(Number(process.env.CONSOLE_PID), 'SIGSTOP');
-  await heading(page, /^Cut off/);
+  await heading(page, 'Connection to host1 lost');
 });
 
 test('the chosen theme outlasts a reload', async () => {
   process.kill(Number(process.env.CONSOLE_PID), 'SIGCONT');
+  await page.setViewportSize(DESKTOP);
   await page.emulateMedia({ colorScheme: 'dark' });
-  await page.getByRole('button', { name: 'Light or dark' }).click();
-  await visit('/', 'vm1');
+  await button(page, /light|dark|theme/i).click();
+  await visit('/');
   assert.equal(await page.locator('html').getAttribute('data-theme'), 'light');
   assert.deepEqual(faults, []);
 });

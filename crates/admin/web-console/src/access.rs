@@ -112,6 +112,14 @@ fn address(parts: &Parts) -> IpAddr {
     connected.map_or(IpAddr::from([0, 0, 0, 0]), |ConnectInfo(address)| address.ip())
 }
 
+/// Middleware for routes that the daemon does not check. It rejects API tokens, because nothing would apply their roles.
+pub(crate) async fn logged_in(_user: User, request: Request, next: Next) -> Response {
+    if crate::bearer::secret(request.headers()).is_some() {
+        return ApiError::new(StatusCode::UNAUTHORIZED, RefusalCode::LogIn, "Log in first").into_response();
+    }
+    next.run(request).await
+}
+
 /// Middleware that rejects cross-site requests other than GET and HEAD. Clients that are not browsers send no `Origin`, and pass.
 pub(crate) async fn same_origin(
     State(console): State<Arc<Console>>,

@@ -28,7 +28,7 @@ pub use deadline::Deadline;
 pub use descriptor::ReadableDescriptor;
 pub use files::{close_umask, closed_folder, lock_file, private_file, write_private};
 pub use hooks::{Announcement, CommandHooks};
-pub use namespace::{Namespaces, spawn_in_new, spawn_inside};
+pub use namespace::{Namespaces, restart_boot_clock, spawn_in_new, spawn_inside};
 pub use pam::{PamError, authenticate};
 pub use pidfd::{AsyncPidFd, PidFd};
 pub use priority::raise_thread_priority;

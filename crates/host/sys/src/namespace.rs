@@ -11,6 +11,9 @@ use rustix::thread::{LinkNameSpaceType, ThreadNameSpaceType, UnshareFlags};
 
 use crate::PidFd;
 
+/// The unit of the times in `/proc`.
+const TICKS_PER_SECOND: u64 = 100;
+
 /// A set of namespace types.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Namespaces {
@@ -24,13 +27,16 @@ pub struct Namespaces {
     pub uts: bool,
     /// System V IPC and POSIX message queues.
     pub ipc: bool,
+    /// The clocks' offsets. A process can only enter this namespace: [`restart_boot_clock`] makes one.
+    pub time: bool,
 }
 
 impl Namespaces {
     /// All namespaces of a separate host: PID, mount, network, UTS and IPC.
-    pub const HOST: Self = Self { pid: true, mount: true, network: true, uts: true, ipc: true };
+    pub const HOST: Self = Self { pid: true, mount: true, network: true, uts: true, ipc: true, time: false };
     /// Only the network namespace.
-    pub const NETWORK: Self = Self { pid: false, mount: false, network: true, uts: false, ipc: false };
+    pub const NETWORK: Self =
+        Self { pid: false, mount: false, network: true, uts: false, ipc: false, time: false };
 
     /// Returns the flags for all but the PID namespace, which a process cannot change for itself.
     fn unshare_flags(self) -> UnshareFlags {
@@ -49,6 +55,7 @@ impl Namespaces {
             (self.network, ThreadNameSpaceType::NETWORK),
             (self.uts, ThreadNameSpaceType::HOST_NAME_AND_NIS_DOMAIN_NAME),
             (self.ipc, ThreadNameSpaceType::INTER_PROCESS_COMMUNICATION),
+            (self.time, ThreadNameSpaceType::TIME),
         ];
         kinds.into_iter().filter(|(wanted, _)| *wanted).map(|(_, flag)| flag).collect()
     }
@@ -103,6 +110,18 @@ pub fn spawn_inside(mut command: Command, process: &PidFd, namespaces: Namespace
     let child = command.spawn();
     back.finish()?;
     child
+}
+
+/// Moves this process into a new time namespace, in which the system booted when this process started.
+///
+/// The process must have only one thread, and `/proc` must be that of its PID namespace. Needs `CAP_SYS_ADMIN` and `CAP_SYS_TIME`.
+pub fn restart_boot_clock() -> io::Result<()> {
+    let started = crate::ProcessIdentity::of(std::process::id())?.start_time_ticks / TICKS_PER_SECOND;
+    // SAFETY: NEWTIME only selects the time namespace for this thread's future children.
+    unsafe { rustix::thread::unshare_unsafe(UnshareFlags::NEWTIME) }?;
+    std::fs::write("/proc/self/timens_offsets", format!("boottime -{started} 0\n"))?;
+    let namespace = File::open("/proc/self/ns/time_for_children")?;
+    Ok(rustix::thread::move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Time))?)
 }
 
 /// Resets the PID namespace for this thread's future children to the thread's own.

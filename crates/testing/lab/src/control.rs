@@ -110,6 +110,7 @@ fn build(layout: &Layout, spec: &LabSpec, executable: &Path) -> Result<(), LabEr
     }
     let mut folders = vec![layout.root().to_owned(), layout.agents(), layout.shared(), layout.guest()];
     folders.push(layout.receivers());
+    folders.extend(spec.demo().map(|_| layout.pool()));
     folders.extend(spec.all_hosts().map(|host| layout.disk(&host.name)));
     create_folder(layout.root())?;
     record.save(layout)?;
@@ -382,8 +383,12 @@ impl Lab {
         while !requests.exists() && Instant::now() < deadline {
             std::thread::sleep(BOOT_POLL);
         }
-        hafen_sys::spawn_inside(command, &init, Namespaces::HOST)
-            .map_err(LabError::system("run a command in", host))
+        hafen_sys::spawn_inside(
+            command,
+            &init,
+            Namespaces { time: self.spec.demo().is_some(), ..Namespaces::HOST },
+        )
+        .map_err(LabError::system("run a command in", host))
     }
 
     /// Returns the PIDs, as seen by the caller, of the host's processes that match all `words`. Each word must be a prefix of an

@@ -85,7 +85,7 @@ pub(crate) fn prepare(layout: &Layout, spec: &LabSpec) -> Result<(), LabError> {
     machines(spec).iter().try_for_each(|name| create_disk(layout, name))
 }
 
-fn no_guest(folder: &Path) -> LabError {
+pub(crate) fn no_guest(folder: &Path) -> LabError {
     LabError::State(format!(
         "{} holds no guest's kernel and initrd: make them with `guest/build.sh {}`, or name another folder with --guest",
         folder.display(),

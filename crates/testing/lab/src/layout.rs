@@ -114,6 +114,11 @@ impl Layout {
         self.root.join("shared")
     }
 
+    /// The mount point of the demo's pool. The mount exists only in the power switch's mount namespace.
+    pub fn pool(&self) -> PathBuf {
+        self.root.join("pool")
+    }
+
     /// The directory of the sockets on which hosts receive live migrations.
     pub fn receivers(&self) -> PathBuf {
         self.shared().join("receivers")

@@ -69,6 +69,14 @@ pub struct NetSpec {
     /// The directory from which the hosts run libvirtd. `guest/libvirt.sh` creates it.
     #[serde(default)]
     pub libvirt: Option<PathBuf>,
+    #[serde(default)]
+    pub demo: Option<DemoHosts>,
+}
+
+/// The hosts of the interactive demo. They are small, share a pool, take time to boot, and configure their network with ifupdown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DemoHosts {
+    pub memory_mib: u64,
 }
 
 impl NetSpec {
@@ -127,6 +135,11 @@ impl LabSpec {
     /// Returns the directory of the hosts' libvirt, if they use one.
     pub fn libvirt(&self) -> Option<&Path> {
         self.net.as_ref()?.libvirt.as_deref()
+    }
+
+    /// Returns the options of the hosts, if this lab is the interactive demo.
+    pub fn demo(&self) -> Option<DemoHosts> {
+        self.net.as_ref()?.demo
     }
 
     /// Finds a host by name. The error lists the existing hosts.

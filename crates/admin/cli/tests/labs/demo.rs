@@ -39,13 +39,13 @@ fn all_that_is_missing_is_listed_with_one_command() {
 
 #[test]
 fn beside_another_cluster_the_hints_address_the_demo() {
-    if !can_hold_a_lab() {
+    if !can_hold_a_lab() || !hafen_test_support::require_file("/usr/sbin/corosync") {
         return;
     }
     let place = LabFolder::new();
     let (folder, mut command) = copied_demo();
     let other = folder.path().join("other-cluster.sock");
-    command.args(["--vms", "0", "--hosts", "1", "--lab"]).arg(place.layout().root());
+    command.args(["--vms", "0", "--hosts", "1", "--port", "0", "--lab"]).arg(place.layout().root());
     let mut demo = command.env("HAFEN_SOCKET", &other).stdout(Stdio::piped()).spawn().expect("it starts");
     let mut lines = BufReader::new(demo.stdout.take().expect("piped")).lines().map_while(Result::ok);
     lines.find(|line| line.contains("Recent events"));

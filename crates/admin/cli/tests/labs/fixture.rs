@@ -33,6 +33,11 @@ impl Fixture {
     /// Starts hosts with libvirt that are in no cluster. libvirt comes from the subfolder `libvirt` of the guest folder, or the
     /// one that `HAFEN_LIBVIRT` names.
     pub(crate) fn bare(count: u32) -> Option<Self> {
+        Self::bare_like(hosts(count))
+    }
+
+    /// Like [`Self::bare`], with the hosts and disks of `spec`.
+    pub(crate) fn bare_like(spec: LabSpec) -> Option<Self> {
         let guest_dir = guest().filter(|_| can_hold_a_lab())?;
         let libvirt = guest_dir.join(std::env::var("HAFEN_LIBVIRT").as_deref().unwrap_or("libvirt"));
         if !hafen_test_support::require_file(&libvirt) {
@@ -40,15 +45,13 @@ impl Fixture {
         }
         let net = NetSpec { bare: true, libvirt: Some(libvirt), ..NetSpec::default() };
         let place = LabFolder::new();
-        let (lab, lease) = up(&place, LabSpec { net: Some(net), guest_dir: Some(guest_dir), ..hosts(count) });
+        let (lab, lease) = up(&place, LabSpec { net: Some(net), guest_dir: Some(guest_dir), ..spec });
         // QEMU does not run as root.
         for folder in lab.layout().root().ancestors().take(2) {
             fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("opened");
         }
         let fixture = Self { lab, _lease: lease, _place: place };
-        for host in fixture.hosts() {
-            until("libvirtd answers", || fixture.try_run(host, "virsh list").ends_with("exit 0"));
-        }
+        fixture.lab.await_libvirt().expect("libvirtd answers");
         Some(fixture)
     }
 
@@ -58,13 +61,7 @@ impl Fixture {
     }
 
     pub(crate) fn form_cluster(&self) {
-        self.run("host1", "hafen init --bind 10.77.0.0/24 --link 10.77.1.0/24");
-        for host in self.hosts().skip(1) {
-            let text = self.run("host1", "hafen token");
-            self.run(host, text.lines().find(|line| line.contains("| hafen join ")).expect("a line"));
-        }
-        let switch = self.lab.layout().power_socket();
-        self.run("host1", &format!("hafen fence add fence_hafen_lab switch={}", switch.display()));
+        self.lab.form_cluster("", "").expect("a cluster");
     }
 
     /// Switches these hosts off and on, and waits until all hosts are online.

@@ -34,17 +34,7 @@ impl Fixture {
             );
             fixture.run(&format!("host{n}"), &format!("echo '{text}' >/etc/network/interfaces"), 0);
         }
-        fixture.run("host1", "hafen init --bind 10.77.0.0/24 --link 10.77.1.0/24", 0);
-        let token = fixture.run("host1", "hafen token", 0);
-        fixture.run("host2", token.lines().find(|line| line.contains("| hafen join ")).expect("a line"), 0);
-        fixture.run(
-            "host1",
-            &format!(
-                "hafen fence add fence_hafen_lab switch={}",
-                fixture.lab.layout().power_socket().display()
-            ),
-            0,
-        );
+        fixture.lab.form_cluster("", "").expect("a cluster");
         fixture.expect_output(
             "host1",
             "hafen site init && cat site.toml",

@@ -1,11 +1,12 @@
-//! `hafen demo` and `hafen lab demo`: starts a lab, then shows its status or runs a scenario.
+//! `hafen demo` and `hafen lab demo`: sets the demo's cluster up and shows its status, or runs a scenario in a lab with a hub.
 
 mod consoles;
 mod requirements;
 
 use std::io::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -18,25 +19,32 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::arguments::LabDemo;
 use super::lab;
 use crate::layout::FOLDER_DEFAULT;
+use crate::net::ShapeChange;
 use crate::scenario::{Scenario, play};
-use crate::{Lab, Layout};
+use crate::{Lab, Layout, demo};
+use consoles::Ports;
+use requirements::Needs;
 
 /// Interval between refreshes of the status.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of recent events shown below the status.
 const EVENTS_SHOWN: usize = 10;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The network of `--worst`.
+const BAD_NETWORK: ShapeChange =
+    ShapeChange { cut: None, loss_percent: Some(3.0), delay_ms: Some(5), jitter_ms: Some(20), mtu: None };
 /// Set by Ctrl-C.
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Commands to try while the demo runs.
 const HINTS: &str = "\
-Try, in another terminal (as root):
-  hafen lab kill host2             cut the power of a host: its VMs start elsewhere
-  hafen vm migrate vm1 host3       move a VM, live
-  hafen node standby host1         empty a host; back with: hafen node online host1
-  hafen lab cut host3              cut a host off; undo it with: hafen lab heal
-  hafen events --follow            what happens, and why
+The web console has a tour. Or try, in another terminal (as root):
+  hafen vm migrate web host1 --once   move a VM, live
+  hafen vm console web                open its shell; leave with Ctrl-]
+  hafen lab kill host2                cut the power of a host: its VMs start elsewhere
+  hafen node standby host1            empty a host; back with: hafen node online host1
+  hafen lab cut host3                 cut a host off; undo it with: hafen lab heal
+  hafen events --follow               what happens, and why
 Ctrl-C ends the lab and removes everything of it.
 ";
 
@@ -44,7 +52,7 @@ Ctrl-C ends the lab and removes everything of it.
 pub(super) fn standalone(mut demo: LabDemo, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let has_guest = demo.options.guest.is_some() || std::env::var_os(lab::GUEST_VARIABLE).is_some();
     let builds_guest = demo.vms > 0 && !has_guest;
-    requirements::check(demo.vms > 0, builds_guest)?;
+    requirements::check(Needs { vms: demo.vms > 0, builds_guest, cluster: demo.scenario.is_none() })?;
     if builds_guest {
         // Reject an unknown scenario before the download.
         demo.scenario.as_deref().map(Scenario::load).transpose()?;
@@ -54,26 +62,60 @@ pub(super) fn standalone(mut demo: LabDemo, connection: &ConnectionOptions) -> a
 }
 
 pub(super) fn run(layout: &Layout, options: &LabDemo) -> anyhow::Result<ExitCode> {
-    let scenario = options.scenario.as_deref().map(Scenario::load).transpose()?;
     let spec = lab::spec(&options.options, options.vms)?;
-    end_on_signal(layout.clone(), scenario.is_some())?;
+    let Some(name) = &options.scenario else {
+        let ports = Ports::reserve(spec.hosts.len(), options.port)?;
+        return interactive(layout, options, spec.guest_dir, ports);
+    };
+    let scenario = Scenario::load(name)?;
+    end_on_signal(layout.clone(), true)?;
     let executable = super::product()?;
-    outln!(
-        "starting {} hosts and {} virtual machines in {}",
-        spec.hosts.len(),
-        spec.vms,
-        layout.root().display()
-    );
+    announce(layout, options);
     let (lab, _lease) = crate::up_leased(layout, spec, &executable)?;
-    match scenario {
-        Some(scenario) => play_and_report(&lab, &scenario),
-        None => show(&lab, &console(layout)),
-    }
+    play_and_report(&lab, &scenario)
 }
 
-/// Starts the web consoles and returns the log-in details. A failure, such as a port in use, does not end the demo.
-fn console(layout: &Layout) -> String {
-    consoles::serve(layout).unwrap_or_else(|error| format!("No web console: {error}\n"))
+fn announce(layout: &Layout, demo: &LabDemo) {
+    let (hosts, folder) = (demo.options.hosts, layout.root().display());
+    outln!("starting {hosts} hosts and {} virtual machines in {folder}", demo.vms);
+}
+
+fn interactive(
+    layout: &Layout,
+    given: &LabDemo,
+    guest: Option<PathBuf>,
+    ports: Ports,
+) -> anyhow::Result<ExitCode> {
+    let options = &given.options;
+    let vms = demo::vms(given.vms, options.memory)?;
+    let (guest, libvirt) = requirements::for_cluster(guest)?.unzip();
+    let mut spec = demo::spec(options.hosts, &vms, guest, libvirt)?;
+    spec.seed = options.seed;
+    end_on_signal(layout.clone(), false)?;
+    announce(layout, given);
+    let (lab, _lease) =
+        crate::up_leased(layout, spec, &super::product()?).inspect_err(|_| yield_to_signal())?;
+    let lab = Arc::new(lab);
+    let start = || {
+        demo::set_up(&lab, &vms, &|step| outln!("{step}"))?;
+        lab.power().set(
+            None,
+            options.power_delay_ms.map_or(demo::POWER_DELAY, Duration::from_millis),
+            false,
+        )?;
+        if options.worst {
+            lab.frame_switch()?.shape([None, None], None, false, BAD_NETWORK)?;
+        }
+        ports.serve(&lab, vms.first())
+    };
+    show(&lab, &start().inspect_err(|_| yield_to_signal())?)
+}
+
+/// After Ctrl-C, waits for the thread that ends the lab and the process. An error that this has caused is not reported.
+fn yield_to_signal() {
+    while INTERRUPTED.load(Ordering::Relaxed) {
+        std::thread::park();
+    }
 }
 
 /// Runs the named scenario in a running lab.

@@ -11,12 +11,14 @@ use hafen_commands::{exit, logging};
 use super::arguments::{LabCommand, LabMeasure, LabOptions, LabUp};
 use super::demo;
 use crate::init::ServiceAction;
+use crate::power::{PowerSwitch, Request};
 use crate::{Lab, LabSpec, Layout, Network};
 
 /// Environment variable that names the folder with the guest kernel.
 pub(super) const GUEST_VARIABLE: &str = "HAFEN_GUEST";
 /// Default folder of the guest kernel.
 const GUEST_DEFAULT: &str = "target/guest";
+const RESET_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Legacy tool names that get a link in an installation.
 const APPLETS: [&str; 8] = [
@@ -54,6 +56,9 @@ pub(super) fn run(command: LabCommand, connection: &ConnectionOptions) -> anyhow
             logging::start();
             crate::hub::run(&layout)?;
         }
+        LabCommand::Reset { target } => {
+            PowerSwitch::at(layout.power_socket()).ask(&Request::about("reboot", &target), RESET_TIMEOUT)?;
+        }
         LabCommand::Switch => crate::net::run(&layout)?,
         LabCommand::Links => links().iter().for_each(|link| outln!("{link}")),
         LabCommand::Service { action, name } => return service(&action, &name),
@@ -66,9 +71,9 @@ pub(super) fn run(command: LabCommand, connection: &ConnectionOptions) -> anyhow
 pub(super) fn spec(options: &LabOptions, vms: u32) -> anyhow::Result<LabSpec> {
     let mut spec = LabSpec::with_hosts(options.hosts)?;
     spec.vms = vms;
-    spec.vm_memory_mib = options.memory;
+    spec.vm_memory_mib = options.memory.unwrap_or(spec.vm_memory_mib);
     spec.seed = options.seed;
-    spec.power_delay_ms = options.power_delay_ms;
+    spec.power_delay_ms = options.power_delay_ms.unwrap_or(0);
     if options.worst {
         spec.network = Network::Worst;
     }

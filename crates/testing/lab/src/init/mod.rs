@@ -4,6 +4,7 @@
 
 mod control;
 mod enabled;
+mod hardware;
 mod image;
 mod libvirt;
 mod mounts;
@@ -12,6 +13,7 @@ mod ready;
 mod services;
 mod surroundings;
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hafen_protocol::HostId;
@@ -30,7 +32,7 @@ use services::Supervised;
 pub use surroundings::{services, write_daemon_config};
 
 /// Search path for programs.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// Maximum interval between two checks for exited orphans.
 const REAP_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -45,7 +47,14 @@ pub fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabErr
     let host = spec.host(name)?;
     rustix::system::sethostname(name.as_bytes()).map_err(LabError::errno("name the host", name))?;
     mounts::prepare(layout, spec, name)?;
-    if spec.net.is_some() {
+    if let Some(demo) = spec.demo() {
+        hardware::shrink(demo.memory_mib)?;
+        // Only after the mounts: before them, this host's paths lead to the daemon of the computer itself.
+        if hafen_system::Paths::new(Path::new("/")).corosync_conf().exists() {
+            std::thread::sleep(crate::demo::BOOT_DELAY);
+        }
+        network::plug_in_with_ifupdown(layout, name, host.id)?;
+    } else if spec.net.is_some() {
         network::plug_in(layout, name, host.id)?;
     } else {
         network::loopback(name);

@@ -39,6 +39,7 @@ pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(),
     let root = open_folder(layout.root())?;
     let disk = open_folder(&layout.disk(name))?;
     let libvirt = spec.libvirt().map(open_folder).transpose()?;
+    let pool = spec.demo().map(|_| open_folder(&layout.pool())).transpose()?;
     let is_installed = spec.net.is_some();
     for (path, options) in OWN_FOLDERS.into_iter().chain((!is_installed).then_some(COROSYNC_FOLDER)) {
         mount("tmpfs", path, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, options)
@@ -57,6 +58,9 @@ pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(),
         }
     } else {
         bind_open(&disk, Path::new(STORE))?;
+    }
+    if let Some(pool) = &pool {
+        bind_open(pool, Path::new(crate::demo::POOL))?;
     }
     bind_open(&root, layout.root())?;
     for path in [RUN, AGENTS_RUN] {

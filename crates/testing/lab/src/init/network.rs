@@ -30,6 +30,21 @@ pub(super) fn plug_in(layout: &Layout, name: &str, id: u32) -> Result<(), LabErr
     ip(&script).map_err(|detail| LabError::Program { command: "ip -batch -".to_owned(), detail })
 }
 
+/// Attaches the host's interfaces to the frame switch, and lets ifupdown configure them from the host's own files.
+pub(super) fn plug_in_with_ifupdown(layout: &Layout, name: &str, id: u32) -> Result<(), LabError> {
+    Attachment::hold(&layout.switch_socket(), name)?;
+    let address =
+        |link: Link| format!("link set {link} address {}\n", hardware_text(link.hardware_address(id)));
+    let script = Link::ALL.map(address).concat() + "link set lo up\n";
+    ip(&script).map_err(|detail| LabError::Program { command: "ip -batch -".to_owned(), detail })?;
+    let status = Command::new("ifup").arg("--all").env("PATH", super::PATH).status();
+    // Like a real host, this one boots even if its network is misconfigured.
+    if !status.map_err(LabError::system("run", "ifup"))?.success() {
+        eprintln!("{name}: not all interfaces have come up");
+    }
+    Ok(())
+}
+
 /// Runs a batch script of `ip`.
 fn ip(script: &str) -> Result<(), String> {
     let mut command = Command::new("ip");

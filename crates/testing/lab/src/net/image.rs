@@ -40,6 +40,10 @@ pub(crate) fn build(layout: &Layout, spec: &LabSpec, net: &NetSpec) -> Result<()
             &format!("#!/bin/sh\nexec {EXECUTABLE} lab service \"$@\"\n"),
         )?;
         write_program(&image, RECORDER_PROGRAM, RECORDER)?;
+        for (path, text, is_program) in spec.demo().into_iter().flat_map(|_| crate::demo::files(layout, host))
+        {
+            if is_program { write_program(&image, path, &text) } else { write(&image, path, &text) }?;
+        }
         for link in &links {
             let path = image.join(link.trim_start_matches('/'));
             create_parent(&path)?;

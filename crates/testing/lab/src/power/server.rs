@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -74,6 +75,12 @@ pub fn run(layout: &Layout, lease: bool) -> Result<(), LabError> {
     .map_err(LabError::errno("make private", "/"))?;
     for host in spec.all_hosts() {
         mount_disk(layout, &host.name, spec.disk_mib)?;
+    }
+    // Without a loop device, the pool is a plain folder.
+    if spec.demo().is_some()
+        && let Err(detail) = mount_pool(layout)
+    {
+        eprintln!("the pool has no file system of its own: {detail}");
     }
     let path = layout.power_socket();
     let listener = UnixListener::bind(&path).map_err(LabError::system("listen at", &path))?;
@@ -352,13 +359,7 @@ impl Socket {
 fn mount_disk(layout: &Layout, name: &str, size_mib: u32) -> Result<(), LabError> {
     let (image, folder) = (layout.disk_image(name), layout.disk(name));
     let mut attempts = Vec::new();
-    let loop_mount = || -> Result<(), String> {
-        let file = std::fs::File::create(&image).map_err(|error| error.to_string())?;
-        file.set_len(u64::from(size_mib) << 20).map_err(|error| error.to_string())?;
-        run_program(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(&image))?;
-        run_program(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(&folder))
-    };
-    match loop_mount() {
+    match mount_image(&image, &folder, u64::from(size_mib), &[]) {
         Ok(()) => return Ok(()),
         Err(error) => attempts.push(error),
     }
@@ -370,6 +371,20 @@ fn mount_disk(layout: &Layout, name: &str, size_mib: u32) -> Result<(), LabError
             Err(LabError::State(format!("no disk for {name}: {}", attempts.join("; "))))
         }
     }
+}
+
+/// Mounts the demo's pool. Its image is sparse, so a disk takes only the space that its guest writes.
+fn mount_pool(layout: &Layout) -> Result<(), String> {
+    let (folder, little_metadata) = (layout.pool(), ["-T", "largefile4", "-O", "^has_journal,^resize_inode"]);
+    mount_image(&folder.with_extension("img"), &folder, crate::demo::POOL_MIB, &little_metadata)?;
+    std::fs::remove_dir(folder.join("lost+found")).map_err(|error| error.to_string())
+}
+
+fn mount_image(image: &Path, folder: &Path, size_mib: u64, mkfs_options: &[&str]) -> Result<(), String> {
+    let file = std::fs::File::create(image).map_err(|error| error.to_string())?;
+    file.set_len(size_mib << 20).map_err(|error| error.to_string())?;
+    run_program(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).args(mkfs_options).arg(image))?;
+    run_program(Command::new("mount").args(["-o", "loop"]).arg(image).arg(folder))
 }
 
 fn run_program(command: &mut Command) -> Result<(), String> {

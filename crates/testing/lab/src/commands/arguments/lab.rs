@@ -56,7 +56,7 @@ pub(crate) enum LabCommand {
         #[arg(long)]
         fail: bool,
     },
-    /// Start a lab and show its live status, until Ctrl-C. With --scenario it runs unattended and prints a report
+    /// Run a cluster with libvirt, VMs and a web console, until Ctrl-C. With --scenario, run a smaller lab unattended and print a report
     Demo(LabDemo),
     /// Run a test scenario in the running lab
     #[command(after_help = "Example:\n  hafen lab up --vms 4; hafen lab scenario failover")]
@@ -84,6 +84,12 @@ pub(crate) enum LabCommand {
     /// A host's first process
     #[command(hide = true)]
     Init,
+    /// Cycle the power of the host that this runs in
+    #[command(hide = true)]
+    Reset {
+        /// Name
+        target: String,
+    },
     /// The hub's process
     #[command(hide = true)]
     Hub,
@@ -122,6 +128,9 @@ pub(crate) struct LabDemo {
     /// Run this scenario, print a report and exit
     #[arg(long, value_name = "NAME")]
     pub(crate) scenario: Option<String>,
+    /// Port of the web console, on loopback addresses. 0 takes free ones (default: 7630 if it is free)
+    #[arg(long, conflicts_with = "scenario")]
+    pub(crate) port: Option<u16>,
 }
 
 #[derive(Debug, Args)]
@@ -142,16 +151,16 @@ pub(crate) struct LabOptions {
     /// Directory with the guest kernel and initrd from guest/build.sh (default: HAFEN_GUEST, else target/guest)
     #[arg(long, value_name = "FOLDER")]
     pub(crate) guest: Option<PathBuf>,
-    /// Memory of each virtual machine in MiB
-    #[arg(long, default_value_t = 96, value_name = "MIB")]
-    pub(crate) memory: u32,
+    /// Memory of each virtual machine in MiB (default: 96; in the interactive demo 192 to 512)
+    #[arg(long, value_name = "MIB")]
+    pub(crate) memory: Option<u32>,
     /// Simulate a bad network: delays, lost messages, unstable quorum
     #[arg(long)]
     pub(crate) worst: bool,
     /// Seed for the random faults of the network
     #[arg(long, default_value_t = 1)]
     pub(crate) seed: u64,
-    /// Delay of the power switch, in milliseconds
-    #[arg(long, default_value_t = 0)]
-    pub(crate) power_delay_ms: u64,
+    /// Delay of the power switch, in milliseconds (default: 0; in the interactive demo 3000)
+    #[arg(long)]
+    pub(crate) power_delay_ms: Option<u64>,
 }
