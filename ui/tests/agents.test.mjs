@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { add, apply, button, shown, type } from './forms.mjs';
+import { apply, button, shown, type } from './forms.mjs';
 import { faults, hafen, logIn, open, url } from './pages.mjs';
 
 const page = await open();
@@ -47,7 +47,7 @@ for (const agent of agents) {
       // The agent itself fails here, as in the shell. The form must say so.
       assert.throws(() => hafen('crm', 'ra', 'info', agent));
       await page.locator('.field.error').waitFor();
-      await button(page, 'Discard').click();
+      await button(page, 'Cancel').click();
       return context.skip(message);
     }
     await page.getByRole('heading', { name: 'Operations' }).waitFor();
@@ -68,7 +68,7 @@ for (const agent of agents) {
     const wanted = offered.filter((one, at) => one.is_required || (at < 3 && !one.name.startsWith('pcmk_')));
     const given = [];
     for (const one of wanted) given.push([one.name, await fill(one)]);
-    await add(page);
+    await button(page, 'Save…').click();
     await apply(page);
     const saved = hafen('cibadmin', '-Q', '--xpath', '//primitive[@id="tried"]');
     hafen('cibadmin', '-D', '-X', '<primitive id="tried"/>');

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { add, apply, begin, button, field, says, shown, type, unfold } from './forms.mjs';
-import { faults, hafen, heading, isUsable, logIn, open, shoot, url } from './pages.mjs';
+import { dialog, faults, hafen, isUsable, logIn, open, shoot, url } from './pages.mjs';
 
 const page = await open();
 await logIn(page);
-const text = field(page, 'The configuration as text');
+const text = field(page, 'Configuration text');
 const where = (id) => hafen('crm_resource', '-r', id, '-W', '-Q').trim();
 
 async function looks(name) {
@@ -18,16 +18,18 @@ async function looks(name) {
 async function choose(id, item) {
   await page.goto(`${url}/config/resources`);
   await page.locator(`.tree a[data-name="${id}"]`).click({ button: 'right' });
+  await page.getByRole('menuitem', { name: 'More' }).click();
   await page.getByRole('menuitem', { name: item }).click();
 }
 
 test('a resource and its clone are made in one form, and an error stands under its field', async () => {
   await begin(page, 'resource', 'ocf:pacemaker:ping');
   await page.locator('.field.error').getByText('the required parameter host_list is missing').waitFor();
-  await button(page, 'Add to your changes').click();
   await says(page, 'Correct the errors first');
+  assert.ok(await button(page, 'Save…').isDisabled());
+  assert.equal(await page.locator('.editor button.main').count(), 0);
   await type(page, 'host_list', '127.0.0.1');
-  await button(page, 'Run it on all hosts (clone)').click();
+  await button(page, 'Run on all hosts (clone)').click();
   await page.locator('.outcome').getByText('on host3').waitFor();
   await looks('form');
   await add(page);
@@ -53,7 +55,7 @@ test('constraints are sentences, and build on changes that are not applied yet',
   await type(page, 'Name', 'guest');
   await button(page, 'Keep together or apart').click();
   await field(page, 'Resource 2').selectOption('volume');
-  await says(page, 'If volume cannot run, neither does guest.');
+  await says(page, 'If volume cannot run, neither can guest.');
   await button(page, 'Start in order').click();
   await field(page, 'Resource 1').last().selectOption('volume');
   await button(page, 'Choose hosts by a rule').click();
@@ -77,7 +79,7 @@ test('a password reaches the cluster, is never shown or kept, and outlasts an ed
     pcmk_host_list: 'host9',
   }))
     await type(page, name, value);
-  await unfold(page, 'Behaviour');
+  await unfold(page, 'Meta attributes');
   await field(page, 'target-role').selectOption('Stopped');
   await add(page);
   assert.ok(!(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage]))).includes('top secret'));
@@ -101,20 +103,20 @@ test('a device that may run on the host that it fences is warned of', async () =
   await type(page, 'hostname', 'host1');
   await says(page, /may run on host1 itself/);
   await button(page, 'Prefer or avoid a host').click();
-  await field(page, 'How strongly').selectOption('never runs on');
+  await field(page, 'Strength').selectOption('never runs on');
   await field(page, 'Host').selectOption('host1');
   await page
     .getByText(/may run on host1 itself/)
     .first()
     .waitFor({ state: 'detached' });
-  await button(page, 'Discard').click();
+  await button(page, 'Cancel').click();
 });
 
 test('devices get an order, and a test', async () => {
   await begin(page, 'device', 'meatware');
   await type(page, 'hostlist', 'host1 host2 host3');
   await add(page);
-  await page.getByRole('link', { name: 'Set the order of devices' }).click();
+  await page.getByRole('link', { name: 'Set fencing levels' }).click();
   await field(page, 'fencing').check();
   await button(page, 'Add a level').click();
   await field(page, 'meatware').last().check();
@@ -124,12 +126,12 @@ test('devices get an order, and a test', async () => {
   assert.match(shown(), /^fencing_topology fencing meatware$/m);
   await page.goto(`${url}/config/fencing`);
   await button(page, 'Test the devices').click();
-  await says(page, 'answers from host1');
+  await says(page, 'Responds to host1');
 });
 
 test('options have their meaning and default', async () => {
   await page.goto(`${url}/config/cluster`);
-  assert.match(await field(page, 'no-quorum-policy').innerText(), /not set: stop/);
+  assert.match(await field(page, 'no-quorum-policy').innerText(), /Default \(stop\)/);
   await type(page, 'resource-stickiness', 'much');
   await page.locator('.outcome').getByText('much').first().waitFor();
   await type(page, 'resource-stickiness', '100000');
@@ -141,13 +143,13 @@ test('options have their meaning and default', async () => {
 
 test('the tree bans, clears, cleans up and leaves alone', async () => {
   const host = where('volume');
-  await choose('volume', `Keep it off ${host}`);
+  await choose('volume', `Ban from ${host}`);
   await apply(page);
   assert.notEqual(where('guest'), host);
   for (const [item, made] of [
-    ['Clear its moves and bans', /^(?![^]*cli-ban)/],
-    ['Maintenance…', /maintenance=true/],
-    ['End its maintenance', /^(?![^]*maintenance=true)/],
+    ['Clear moves and bans', /^(?![^]*cli-ban)/],
+    ['Pause HA (maintenance)…', /maintenance=true/],
+    ['Resume HA…', /^(?![^]*maintenance=true)/],
     [/^Clean up on host\d only/, /primitive volume/],
   ]) {
     await choose('volume', item);
@@ -164,8 +166,8 @@ test('a group is made of resources that exist, and applied from its form', async
   await button(page, 'Add a member').click();
   await field(page, 'Member 2').selectOption('one');
   await button(page, 'Start one earlier').click();
-  await button(page, 'Apply now').click();
-  await page.getByText('Applied', { exact: true }).waitFor();
+  await button(page, 'Save…').click();
+  await apply(page);
   assert.match(shown(), /^group group one two$/m);
   hafen('crm', '--force', 'configure', 'delete', 'group', 'one', 'two');
 });
@@ -181,33 +183,33 @@ test('the text editor completes, and tells mistakes as the shell does', async ()
   await button(page, `Go to line ${line}`).click();
   assert.equal(await text.evaluate((area) => area.value.slice(area.selectionStart, area.selectionEnd)), 'gest');
   await looks('text');
-  await button(page, 'Discard').click();
+  await button(page, 'Cancel').click();
 });
 
 test("the book's old names are translated", async () => {
   await page.goto(`${url}/config/text`);
   await text.fill(`${await text.inputValue()}primitive dlm ocf:pacemaker:controld\nprimitive clvm ocf:lvm2:clvmd`);
   await says(page, 'ocf:lvm2:clvmd is not installed');
-  await field(page, 'Translate old names to those of today').check();
+  await field(page, 'Replace deprecated names').check();
   await page.getByText('ocf:lvm2:clvmd is not installed').waitFor({ state: 'detached' });
   await says(page, 'Add dlm, clvm');
-  await button(page, 'Discard').click();
+  await button(page, 'Cancel').click();
 });
 
 test('what somebody else changed while a form was open is not overwritten', async () => {
   await page.goto(`${url}/config/edit/volume`);
   await type(page, 'fake', 'mine');
   hafen('crm', 'resource', 'param', 'volume', 'set', 'fake', 'theirs');
-  await add(page);
-  await page.locator('.tray a[href="/changes"]').click();
-  await heading(page, /changed meanwhile/);
-  await button(page, 'Discard all').click();
+  await button(page, 'Save…').click();
+  await button(dialog(page), 'Keep theirs').click();
+  assert.match(shown(), /fake=theirs/);
+  await button(page, 'Cancel').click();
 });
 
 test('a deletion names what goes with it', async () => {
   await choose('volume', 'Delete…');
-  await says(page, 'the colocation guest-with-volume is deleted, too');
-  await button(page, 'Discard all').click();
+  await dialog(page).getByText('the colocation guest-with-volume is deleted, too').waitFor();
+  await button(dialog(page), 'Cancel').click();
 });
 
 test('roles and users', async () => {
@@ -215,36 +217,37 @@ test('roles and users', async () => {
   await button(page, 'Add a permission').click();
   await field(page, 'Object 2').selectOption('whether guest runs (start, stop)');
   await add(page);
-  await page.getByRole('link', { name: 'Add a user' }).click();
+  await page.getByRole('link', { name: 'Assign a custom role' }).click();
   await type(page, 'Name', 'ops1');
   await field(page, 'role').check();
   await add(page);
   await apply(page);
   assert.match(shown(), /^role role read cib write meta:guest:target-role\nacl_target ops1 role$/m);
-  await page.goto(`${url}/config/rights`);
-  await button(page, 'Enforce these rights…').click();
-  await page.getByRole('link', { name: 'Look and apply' }).click();
-  await says(page, 'demo, you could not take this back');
-  assert.ok(await page.getByRole('button', { name: /^Apply/ }).isDisabled());
-  await button(page, 'Discard all').click();
+  await page.goto(`${url}/config/cluster`);
+  await unfold(page, 'Cluster options');
+  await field(page, 'enable-acl').selectOption('Yes');
+  await says(page, 'This would lock demo out');
+  assert.ok(await button(page, 'Save…').isDisabled());
+  await button(page, 'Cancel').click();
 });
 
 test('what a role does not permit is told before Apply, in words', async () => {
   hafen('crm', 'configure', 'acl_target', 'demo', 'role');
   hafen('crm', 'configure', 'property', 'enable-acl=true');
   await choose('guest', 'Restart…');
-  await page.locator('.tray').getByText('demo may not restart, move or ban guest.').waitFor();
-  await button(page, 'Discard').click();
+  await dialog(page).getByText('demo may not restart, move or ban guest.').first().waitFor();
+  await button(dialog(page), 'Cancel').click();
   await choose('guest', 'Stop…');
-  await button(page, 'Stop guest now').waitFor();
-  await button(page, 'Discard').click();
+  await dialog(page).locator('.summary').getByText('guest will be stopped').waitFor();
+  assert.equal(await dialog(page).getByText('may not').count(), 0);
+  await button(dialog(page), 'Cancel').click();
   hafen('crm', 'configure', 'property', 'enable-acl=false');
 });
 
 test('the fix of a problem is a proposed change', async () => {
   hafen('crm', 'configure', 'property', 'maintenance-mode=true');
   await page.goto(url);
-  await button(page, 'Propose that').click();
+  await button(page, 'Fix…').click();
   await apply(page);
   assert.match(shown(), /maintenance-mode=false/);
 });
@@ -262,14 +265,20 @@ test('a fencing is in the checks, and in the history with its plan and a what-if
   assert.equal(where('volume'), 'host3');
   hafen('lab', 'kill', 'host3');
   await page.goto(`${url}/history`);
-  await page.getByRole('button', { name: /host3 left the ring/ }).click();
-  await page.locator('.chain').getByText('volume started on').waitFor();
-  await page.locator('.lanes').getByText('lost with host3').first().waitFor({ state: 'attached' });
+  await page.getByRole('link', { name: 'host3 stopped responding' }).click();
+  await page
+    .locator('.chain')
+    .getByText(/volume.* started on/)
+    .first()
+    .waitFor();
+  await page.locator('.lanes').getByText('may still be running on host3').first().waitFor({ state: 'attached' });
   await page.locator('.graph').getByText('fence host3').waitFor();
   await says(page, /Without the change to .*, bound would have run/);
   await field(page, 'The host that fails').selectOption('host2');
   await says(page, 'Half of the hosts or fewer');
-  await button(page, 'Before and after').first().click();
+  await looks('incident');
+  await page.goto(`${url}/history`);
+  await page.locator('.activity li', { hasText: 'removed the rule' }).first().getByText('Before and after').click();
   await page.locator('del').getByText('location there').waitFor();
   await looks('history');
   await page.getByRole('link', { name: 'Checks' }).click();

@@ -1,5 +1,5 @@
 // What the tests of the forms share.
-import { hafen, heading, url } from './pages.mjs';
+import { addToBatch, dialog, hafen, url } from './pages.mjs';
 
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const field = (page, name) => page.getByLabel(name, { exact: true });
@@ -13,7 +13,7 @@ export async function type(page, name, text) {
   await field(page, name).first().blur();
 }
 
-/** Opens the form of a new resource or device, and waits for what its agent advises. */
+/** Opens the form of a new resource or device, and waits for its agent's parameters. */
 export async function begin(page, kind, agent) {
   await page.goto(`${url}/config/new/${kind}`);
   await type(page, 'Agent', agent);
@@ -27,18 +27,28 @@ export const unfold = (page, title) =>
     .locator('.rest > summary')
     .click();
 
+/** Adds the change of a form to the batch. While the batch is empty, that is the second choice of the dialog. */
 export async function add(page) {
-  await button(page, 'Add to your changes').click();
-  await page.locator('.editor').waitFor({ state: 'detached' });
+  const editor = await page.locator('.editor').elementHandle();
+  const save = page.locator('.editor').getByRole('button', { name: /^(Save…|Add to batch)$/ });
+  const hasDialog = (await save.innerText()).startsWith('Save');
+  await save.click();
+  if (hasDialog) await addToBatch(page);
+  await editor.waitForElementState('hidden');
 }
 
-/** Applies all changes, and waits for the cluster. */
+/** Applies the open dialog, or else the batch, and waits for the cluster. */
 export async function apply(page) {
-  if (!page.url().endsWith('/changes')) await page.locator('.tray a[href="/changes"]').click();
-  await page.locator('.outcome li').first().waitFor();
-  const number = page.getByText(/(\d+) in all/);
-  if (await number.count()) await page.locator('.typed input').fill(/(\d+) in all/.exec(await number.innerText())[1]);
-  await page.getByRole('button', { name: /^Apply/ }).click();
-  await heading(page, /^Applied$/);
+  const review = page.locator('.tray a[href="/changes"]');
+  if (!page.url().endsWith('/changes')) await dialog(page).or(review).first().waitFor();
+  const hasDialog = await dialog(page).isVisible();
+  if (!hasDialog && !page.url().endsWith('/changes')) await review.click();
+  const where = hasDialog ? dialog(page) : page.getByRole('main');
+  await where.locator('.summary').waitFor();
+  const number = where.locator('label', { hasText: 'Type that number' });
+  if (await number.count()) await number.locator('input').fill(/(\d+) in all/.exec(await number.innerText())[1]);
+  await where.locator('button:is(.main, .destructive)').click();
+  await where.getByText('Completed', { exact: true }).waitFor();
+  if (hasDialog) await button(where, 'Close').click();
   hafen('crm_resource', '--wait');
 }

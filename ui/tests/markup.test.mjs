@@ -23,7 +23,7 @@ test("an agent's reason and output", async () => {
   const note = `<instance_attributes id="i"><nvpair id="p" name="note" value="${IN_XML}parameter"/></instance_attributes>`;
   const resource = `<primitive id="shop" class="ocf" provider="test" type="markup" description="${IN_XML}description">${note}</primitive>`;
   hafen('cibadmin', '-C', '-o', 'resources', '-X', resource);
-  const failure = page.locator('.wrong li', { hasText: /host\d(,| and) host\d/ }).filter({ hasText: 'Affected' });
+  const failure = page.locator('.problems li', { hasText: /host\d(,| and) host\d/ }).filter({ hasText: 'Affected' });
   await failure.getByText('Details').click();
   await shows('reason');
   await shows('output');

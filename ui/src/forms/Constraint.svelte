@@ -6,6 +6,7 @@
     isUnary,
     nameFor,
     OPERATORS,
+    repeatedMember,
     strength,
     verbs,
     scoreFor,
@@ -23,11 +24,13 @@
   let { at, sentence }: { at: number; sentence: Sentence } = $props();
   const draft = getDraft();
   const { kind, members, conditions } = $derived(sentence);
+  const errorId = $props.id();
+  const repeated = $derived(repeatedMember(sentence));
   const hosts = $derived(Object.keys(cluster.view?.hosts ?? {}));
   const ROLES = { '': 'runs', Promoted: 'is promoted', Unpromoted: 'is not promoted' };
   const ACTIONS = { '': 'start', stop: 'stop', promote: 'promote', demote: 'demote' };
 
-  /** A new constraint's id follows its meaning, until somebody types one. */
+  /** A new constraint's id is derived from its content, until the user types one. */
   function set(change: Partial<Sentence>): void {
     const next = { ...sentence, ...change };
     const taken = draft.ids().filter((id) => id !== sentence.id);
@@ -57,12 +60,13 @@
     label="Resource {place + 1}"
     value={members[place]?.name ?? GAP}
     among={draft.resources}
+    aria={members[place]?.name === repeated ? { 'aria-invalid': true, 'aria-describedby': errorId } : {}}
     choose={(name) => setMember(place, { name })}
   />
 {/snippet}
 {#snippet verb()}
   <Choice
-    label="How strongly"
+    label="Strength"
     value={strength(sentence)}
     among={verbs(sentence)}
     choose={(wanted) => set({ score: scoreFor(sentence, wanted) })}
@@ -108,7 +112,7 @@
   {#each conditions as { attribute, operator, value }, place (place)}
     <div class="sentence">
       {#if place}<Choice
-          label="And or or"
+          label="Operator"
           value={sentence.joiner}
           among={['and', 'or']}
           choose={(one) => set({ joiner: one === 'or' ? 'or' : 'and' })}
@@ -144,10 +148,11 @@
       {/if}
     </div>
   {/each}
-  {#if members.every(({ name }) => name !== GAP)}<p class="soft">{follows(sentence)}</p>{/if}
+  {#if repeated}<p class="red" id={errorId}>A rule cannot relate {repeated} to itself. Choose another resource.</p>
+  {:else if members.every(({ name }) => name !== GAP)}<p class="soft">{follows(sentence)}</p>{/if}
   <details class="help">
-    <summary>More</summary>
-    <Row label="Id">
+    <summary>Advanced</summary>
+    <Row label="ID">
       {#snippet children(id)}<input
           {id}
           value={sentence.id}
@@ -155,7 +160,7 @@
         />{/snippet}
     </Row>
     {#if kind === 'order'}
-      <Row label="Symmetrical" about="They stop in the reverse order.">
+      <Row label="Symmetrical" about="The resources stop in the reverse order.">
         {#snippet children(id)}
           <Choice
             {id}
@@ -166,7 +171,7 @@
         {/snippet}
       </Row>
     {:else}
-      <Row label="Score" about="A number, inf or -inf. With a rule it can be a host attribute, such as pingd.">
+      <Row label="Score" about="A number, inf or -inf. A rule can also use a host attribute, such as pingd.">
         {#snippet children(id)}<input
             {id}
             value={sentence.score}
@@ -182,7 +187,7 @@
       >
         <Icon name="plus" />Add a condition
       </button>
-      <p class="soft">An attribute is one of the host's, such as #uname or pingd, or date for the time.</p>
+      <p class="soft">Use a host attribute such as #uname or pingd, or date for the time.</p>
     {:else if kind !== 'location'}
       <button
         class="quiet"

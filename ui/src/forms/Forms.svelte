@@ -4,6 +4,7 @@
   import { NEW, seed, type New } from '../model/seeds';
   import { sentenceOf } from '../model/sentences';
   import Icon from '../parts/Icon.svelte';
+  import Waiting from '../parts/Waiting.svelte';
   import Constraint from './Constraint.svelte';
   import { getDraft, known } from './draft.svelte';
   import { OF_HOSTS, OF_OPERATIONS, SIZES } from './fields';
@@ -16,7 +17,7 @@
   /** A form for each statement of the draft. */
   const draft = getDraft();
   const found = asked(() => true, known.vocabulary);
-  const isTie = (kind: string) => ['location', 'colocation', 'order'].includes(kind);
+  const isRule = (kind: string) => ['location', 'colocation', 'order'].includes(kind);
   /** Constraints name the clone, not what it holds. */
   const resource = $derived(draft.statements.findLast((words) => RESOURCES.includes(kindOf(words))));
   const isHeld = $derived(
@@ -35,7 +36,7 @@
   const COMMON = ['stonith-enabled', 'no-quorum-policy', 'maintenance-mode', 'placement-strategy'];
 </script>
 
-{#if found.error}<p class="red" role="alert">{found.error}</p>{/if}
+<Waiting on={found} what="the form" />
 {#if found.value}
   {const vocabulary = $derived(found.value)}
   {#each draft.statements as words, at (`${at} ${kindOf(words)}`)}
@@ -46,38 +47,38 @@
     {:else if kind === 'property' && isPlain}<Values
         {at}
         part=""
-        title="Options of the cluster"
+        title="Cluster options"
         fields={vocabulary.cluster}
         first={COMMON}
       />
     {:else if kind === 'rsc_defaults' && isPlain}<Values
         {at}
         part=""
-        title="Defaults of resources"
+        title="Resource defaults"
         fields={vocabulary.resource}
         first={['resource-stickiness', 'migration-threshold']}
       />
     {:else if kind === 'op_defaults' && isPlain}<Values
         {at}
         part=""
-        title="Defaults of operations"
+        title="Operation defaults"
         fields={OF_OPERATIONS}
         first={['timeout']}
       />
     {:else if kind === 'node'}
       <Values {at} part="attributes" title="Attributes" fields={OF_HOSTS} first={['location']} isFree />
-      <Values {at} part="utilization" title="What it offers" fields={SIZES} isFree />
+      <Values {at} part="utilization" title="Capacity" fields={SIZES} isFree />
     {:else if ['role', 'acl_target', 'acl_group'].includes(kind)}<Rights {at} />
     {:else if kind === 'fencing_topology'}<Topology {at} />
-    {:else if !isTie(kind)}<p class="soft">{idOf(words)} has no form. Edit its text.</p>{/if}
+    {:else if !isRule(kind)}<p class="soft">{idOf(words)} has no form. Edit it as text.</p>{/if}
   {/each}
-  {#if (resource && idOf(resource)) || draft.statements.some((words) => isTie(kindOf(words)))}
+  {#if (resource && idOf(resource)) || draft.statements.some((words) => isRule(kindOf(words)))}
     <section>
-      <div class="head"><h2>Order and place</h2></div>
+      <div class="head"><h2>Placement rules</h2></div>
       {#each draft.statements as words, at (at)}
         {const sentence = $derived(sentenceOf(words))}
         {#if sentence}<Constraint {at} {sentence} />
-        {:else if isTie(kindOf(words))}<pre class="rule constraint">{print(words)}</pre>{/if}
+        {:else if isRule(kindOf(words))}<pre class="rule constraint">{print(words)}</pre>{/if}
       {/each}
       {#if resource && idOf(resource)}
         <div class="buttons adds">

@@ -52,7 +52,7 @@
         </button>
       {/if}
       {#if members.length > 1}
-        <button class="quiet" aria-label="Take {member} out" onclick={() => set(members.toSpliced(place, 1))}>
+        <button class="quiet" aria-label="Remove {member}" onclick={() => set(members.toSpliced(place, 1))}>
           <Icon name="x" />
         </button>
       {/if}
@@ -60,13 +60,13 @@
   {/each}
   {#if isGroup}
     <button class="quiet" onclick={() => set([...members, GAP])}><Icon name="plus" />Add a member</button>
-    <p class="soft">All run on one host. If one stops, so do those after it.</p>
+    <p class="soft">All members run on one host. If one stops, the later ones stop too.</p>
   {/if}
 </section>
 <Values
   {at}
   part="meta"
-  title="Options of the {isGroup ? 'group' : 'clone'}"
+  title="{isGroup ? 'Group' : 'Clone'} options"
   {fields}
   first={isGroup ? [] : ['ordered', 'promotable']}
 />

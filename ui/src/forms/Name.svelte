@@ -8,17 +8,18 @@
   const name = $derived(idOf(draft.statements[at] ?? []));
 </script>
 
-<!-- On change, not on input: half of a name may be that of another object. -->
+<!-- Rename on change, because a partly typed name may be that of another object. -->
 <Row
   label="Name"
   {about}
   error={/^([\p{L}_][\p{L}\d_.@-]*)?$/u.test(name)
     ? ''
-    : 'A name begins with a letter, and has only letters, digits, - _ and .'}
+    : 'Use letters, digits, dots, - and _, and begin with a letter.'}
 >
-  {#snippet children(id)}
+  {#snippet children(id, aria)}
     <input
       {id}
+      {...aria}
       value={name}
       spellcheck="false"
       autocapitalize="none"

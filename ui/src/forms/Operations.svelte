@@ -40,7 +40,7 @@
           choose={(other) =>
             set(place, withPair(words.with(1, word(other)), 'interval', other === 'monitor' ? '30s' : '0s'))}
         />
-        {#each name === 'monitor' ? [['interval', 'every'], ['timeout', 'times out after']] : [['timeout', 'times out after']] as [option = '', text] (option)}
+        {#each name === 'monitor' ? [['interval', 'every'], ['timeout', 'with timeout']] : [['timeout', 'with timeout']] as [option = '', text] (option)}
           {text}
           <input
             class="short"
@@ -62,6 +62,6 @@
     {/if}
   {/each}
   {#if !all.some((words) => kindOf(words) === 'op' && words[1]?.text === 'monitor')}
-    <p class="soft">Without a monitor, the cluster does not notice when it fails.</p>
+    <p class="soft">Without a monitor operation, a failure of this resource is not detected.</p>
   {/if}
 </section>

@@ -5,6 +5,7 @@
   import { agentOf, freeId, idOf, isDevice, kindOf, parts, word } from '../model/language';
   import { advised } from '../model/seeds';
   import type { Vocabulary } from '../model/types';
+  import Loading from '../parts/Loading.svelte';
   import { getDraft, known } from './draft.svelte';
   import { field, SIZES } from './fields';
   import Name from './Name.svelte';
@@ -25,7 +26,7 @@
     ...(agent.value?.actions.some((one) => one.name === 'migrate_to') ? ['allow-migrate'] : []),
   ]);
 
-  /** A few parameters are all shown. Of the many of a fence agent, those that most devices need. */
+  /** The parameters that are shown at first: all of a short list, or those that most fence devices need. */
   const usual = $derived.by(() => {
     const own = (agent.value?.parameters ?? []).filter(
       (one) => !one.is_deprecated && !/^(pcmk_|provides$|stonith-timeout$)/.test(one.name),
@@ -42,7 +43,7 @@
       .flat();
   const idFor = (agent: string) => (agent.split(/[:/]/).at(-1) ?? '').toLowerCase();
 
-  /** People type `IPaddr2` or `rackpdu`. A new resource gets a name, and the operations that its agent advises. */
+  /** Accepts a short name such as `IPaddr2`. A new resource gets a name, and the operations that its agent recommends. */
   async function choose(typed: string): Promise<void> {
     const text = typed.trim();
     const fitting = offered.filter(
@@ -64,13 +65,14 @@
 
 <Row
   label="Agent"
-  about={agent.value?.about ?? 'Type a part of its name, or choose from the list.'}
+  about={agent.value?.about ?? 'Type part of a name, or choose from the list.'}
   help={agent.value?.help ?? ''}
   error={agent.error}
 >
-  {#snippet children(id)}
+  {#snippet children(id, aria)}
     <input
       {id}
+      {...aria}
       list="{id}-agents"
       value={/^(stonith:)?$/.test(name) ? '' : name}
       spellcheck="false"
@@ -83,6 +85,7 @@
   {/snippet}
 </Row>
 <Name {at} />
+{#if agent.isWaiting && name}<Loading what="the agent's parameters" />{/if}
 {#if agent.value || agent.error || name.startsWith('@')}
   {#key agent.value}
     <Values
@@ -95,6 +98,6 @@
     />
   {/key}
   <Operations {at} agent={agent.value} />
-  <Values {at} part="meta" title="Behaviour" fields={meta} first={isFencing ? [] : first} />
-  {#if !isFencing}<Values {at} part="utilization" title="What it needs of a host" fields={SIZES} />{/if}
+  <Values {at} part="meta" title="Meta attributes" fields={meta} first={isFencing ? [] : first} />
+  {#if !isFencing}<Values {at} part="utilization" title="Utilization" fields={SIZES} />{/if}
 {/if}

@@ -8,7 +8,7 @@
   /** A role with its permissions, or a user or group with its roles. */
   let { at }: { at: number } = $props();
   const draft = getDraft();
-  const RIGHTS = { read: 'may read', write: 'may change', deny: 'may not see' };
+  const RIGHTS = { read: 'Allow reading', write: 'Allow changing', deny: 'Deny access to' };
   const words = $derived(draft.statements[at] ?? []);
   /** The head, and each permission. */
   const lines = $derived(
@@ -42,8 +42,8 @@
   {#each lines as [right, ...target], place (place)}
     {#if place && right}
       <div class="sentence">
-        It <Choice
-          label="Right {place}"
+        <Choice
+          label="Access {place}"
           value={right.text}
           among={RIGHTS}
           choose={(other) => set(place, [word(other), ...target])}
@@ -63,13 +63,13 @@
   <button class="quiet" onclick={() => draft.set(at, [...words, ...parse('write cib')])}>
     <Icon name="plus" />Add a permission
   </button>
-  <p class="soft">The permission that is closest to an object counts. An XPath can be given in the text.</p>
+  <p class="soft">The most specific permission applies. To use an XPath, edit the text.</p>
 {:else}
-  <Name {at} about="As the hosts know it. To log in, a user must also be in the group haclient." />
+  <Name {at} about="The account's name on the hosts. To log in, a user must be in the group haclient." />
   <fieldset class="ticks">
     <legend>Roles</legend>
     {#each draft.ids((one) => kindOf(one) === 'role') as role (role)}
       <label><input type="checkbox" checked={has(role)} onchange={() => toggle(role)} /> {role}</label>
-    {:else}There are none yet. Add a role first.{/each}
+    {:else}No roles yet. Add a custom role first.{/each}
   </fieldset>
 {/if}

@@ -1,7 +1,8 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
+  import type { AriaAttributes } from 'svelte/elements';
 
-  /** A labelled control with its help. `children` gets the id for the control. */
+  /** A labelled control with its help and its error. `children` gets the ID and the ARIA attributes for the control. */
   let {
     label,
     hint = '',
@@ -14,10 +15,11 @@
     hint?: string;
     about?: string;
     help?: string;
-    error?: string;
-    children: Snippet<[string]>;
+    error?: string | undefined;
+    children: Snippet<[string, AriaAttributes]>;
   } = $props();
   const id = $props.id();
+  const aria = $derived<AriaAttributes>(error ? { 'aria-invalid': true, 'aria-describedby': `${id}-error` } : {});
 </script>
 
 <div class={['field', { error }]}>
@@ -25,8 +27,8 @@
     <label for={id}>{label}</label>{#if hint}<small>{hint}</small>{/if}
   </div>
   <div>
-    <div class="pair">{@render children(id)}</div>
-    {#if error}<p class="red">{error}</p>{/if}
+    <div class="pair">{@render children(id, aria)}</div>
+    {#if error}<p class="red" id="{id}-error">{error}</p>{/if}
     {#if help.trim() && help.trim() !== about.trim()}
       <details class="help">
         <summary>{about || 'Help'}</summary>

@@ -9,7 +9,7 @@
   const draft = getDraft();
   const id = $props.id();
   let area: HTMLTextAreaElement;
-  /** The statement up to the cursor, while words are offered. */
+  /** The statement up to the cursor, while completions are shown. */
   let typed = $state<string | null>(null);
   let chosen = $state(-1);
   const found = asked(() => typed, api.complete, 150);
@@ -32,7 +32,7 @@
     offer();
   }
 
-  /** Tab and Enter keep their meaning until an offer is chosen with the arrows. */
+  /** Tab and Enter keep their meaning until a completion is chosen with the arrows. */
   function onKey(event: KeyboardEvent): void {
     const step = offers.length ? { ArrowDown: 1, ArrowUp: -1 }[event.key] : undefined;
     const target = offers[chosen];
@@ -74,7 +74,7 @@
   class="code"
   {rows}
   value={draft.text}
-  aria-label="The configuration as text"
+  aria-label="Configuration text"
   aria-autocomplete="list"
   aria-controls={offers.length ? id : undefined}
   aria-activedescendant={offers[chosen] ? `${id}-${chosen}` : undefined}
@@ -86,7 +86,7 @@
   onblur={() => (typed = null)}
   onpointerdown={() => (typed = null)}></textarea>
 {#if offers.length}
-  <div {id} class="offers" role="listbox" aria-label="Words that fit" tabindex="-1">
+  <div {id} class="offers" role="listbox" aria-label="Completions" tabindex="-1">
     {#each offers as { text, about }, at (at)}
       <div
         id="{id}-{at}"
@@ -101,6 +101,7 @@
   </div>
 {:else}
   <p class="small">
-    <kbd>Ctrl Space</kbd> offers words, <kbd>↓</kbd> and <kbd>Enter</kbd> take one. ****** is a hidden value that stays.
+    <kbd>Ctrl Space</kbd> shows completions. Choose one with <kbd>↓</kbd> and <kbd>Enter</kbd>. ****** keeps a stored
+    secret.
   </p>
 {/if}

@@ -49,7 +49,7 @@
     </div>
     {#each levels as devices, level (level)}
       <fieldset class="ticks">
-        <legend>{level ? 'If that fails, use' : 'First use'}</legend>
+        <legend>Level {level + 1}</legend>
         {#each draft.ids(isDevice) as device (device)}
           <label>
             <input
@@ -87,4 +87,7 @@
     <Icon name="plus" />Add a host
   </button>
 {/if}
-<p class="soft">All devices of a level must succeed, such as the two outlets of a host with two power supplies.</p>
+<p class="soft">
+  Levels are tried in order. All devices of a level must succeed, such as both outlets of a host with two power
+  supplies.
+</p>

@@ -30,7 +30,7 @@
   const standard = $derived(
     field.kind === 'boolean' && field.default ? (YES.test(field.default) ? 'Yes' : 'No') : field.default,
   );
-  const unset = $derived(standard ? `not set: ${standard}` : 'not set');
+  const unset = $derived(standard ? `Default (${standard})` : 'Not set');
   const error = $derived(
     draft.notes
       .filter(
@@ -49,12 +49,13 @@
 </script>
 
 <Row label={field.name} {hint} about={field.about} help={field.help} {error}>
-  {#snippet children(id)}
+  {#snippet children(id, aria)}
     {#if field.kind === 'boolean'}
-      <Choice {id} {value} among={{ '': unset, true: 'Yes', false: 'No' }} choose={set} />
+      <Choice {id} {aria} {value} among={{ '': unset, true: 'Yes', false: 'No' }} choose={set} />
     {:else if field.choices.length}
       <Choice
         {id}
+        {aria}
         {value}
         among={{ '': unset, ...Object.fromEntries(field.choices.map((one) => [one, one])) }}
         choose={set}
@@ -62,10 +63,11 @@
     {:else if field.is_secret || wasHidden}
       <input
         {id}
+        {...aria}
         type={isShown ? 'text' : 'password'}
         autocomplete="new-password"
         value={value === DROPPED ? (draft.secrets[key] ?? '') : value === HIDDEN ? '' : value}
-        placeholder={value === HIDDEN ? 'unchanged' : value ? 'type it again' : unset}
+        placeholder={value === HIDDEN ? 'Unchanged' : value ? 'Enter it again' : unset}
         oninput={(event) => typeSecret(event.currentTarget.value)}
       />
       {#if value === HIDDEN}
@@ -76,12 +78,12 @@
     {:else}
       <input
         {id}
+        {...aria}
         {value}
         placeholder={unset}
         list={offers.length ? `${id}-offers` : undefined}
         spellcheck="false"
         autocapitalize="none"
-        aria-invalid={error ? 'true' : undefined}
         oninput={(event) => set(event.currentTarget.value)}
       />
       {#if offers.length}

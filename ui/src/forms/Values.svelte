@@ -33,7 +33,7 @@
   let added = $state<string[]>([]);
   let another = $state('');
 
-  /** A field stays in its place while it is filled. */
+  /** Editing a field does not move it. */
   const shown = $derived.by(() => {
     const isSet = untrack(() => set);
     const wanted = fields.filter(
@@ -92,7 +92,7 @@
       {#if isOpen}
         {#if rest.length > 10}<input
             bind:value={filter}
-            placeholder="Filter by name or meaning"
+            placeholder="Filter by name or description"
             aria-label="Filter: {title}"
           />{/if}
         {@render rows(found)}
@@ -105,7 +105,7 @@
         bind:value={another}
         required
         pattern="[\w.#\-]+"
-        placeholder="Another name"
+        placeholder="Name of another value"
         aria-label="Another name: {title}"
       />
       <button>Add</button>

@@ -23,7 +23,7 @@ import type { Agent, Proposal, Vocabulary } from '../model/types';
 let vocabulary: Promise<Vocabulary> | undefined;
 const agents: Partial<Record<string, Promise<Agent>>> = {};
 
-/** Asked once for each page load, unless that fails. */
+/** Metadata that is cached until the page is reloaded. A failed request is not cached. */
 export const known = {
   vocabulary(): Promise<Vocabulary> {
     (vocabulary ??= api.vocabulary()).catch(() => (vocabulary = undefined));
@@ -40,10 +40,10 @@ export class Draft {
   text = $state('');
   /** Secrets that were typed in forms, by object and name. The text has only a mark for them. */
   secrets = $state<Record<string, string>>({});
-  /** The errors and warnings of the last look. */
+  /** The errors and warnings of the last preview. */
   notes = $state<string[]>([]);
   readonly original: string;
-  /** The version of the configuration that it began with. */
+  /** The version of the configuration when the editor was opened. */
   readonly version: string;
   /** The objects that are not edited. */
   readonly #others: Word[][];
@@ -51,7 +51,7 @@ export class Draft {
 
   statements = $derived(statements(this.text).map(({ words }) => words));
 
-  /** `original` is the part of `whole` that is edited. What was typed here before a reload or a log-in comes back. */
+  /** `original` is the part of `whole` that is edited. Edits from before a reload or a log-in are restored. */
   constructor(whole: { text: string; version: string }, original: string, seed: string) {
     const kept = JSON.parse(sessionStorage.getItem(this.#key) ?? 'null') as Pick<
       Draft,
@@ -84,6 +84,11 @@ export class Draft {
 
   isNew(id: string): boolean {
     return !statements(this.original).some(({ words }) => idOf(words) === id);
+  }
+
+  /** The statements that are new or changed. */
+  get changed(): Word[][] {
+    return statements(this.proposal?.text ?? '').map(({ words }) => words);
   }
 
   /** Null while nothing is changed. */

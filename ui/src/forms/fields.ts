@@ -17,21 +17,21 @@ export function field(name: string, kind = 'string', about = '', standard?: stri
 }
 
 export const OF_CLONES = [
-  field('interleave', 'boolean', 'What depends on it waits only for the instance on its own host.', 'false'),
+  field('interleave', 'boolean', 'Dependent resources wait only for the instance on their own host.', 'false'),
   field('ordered', 'boolean', 'The instances start one after the other.', 'false'),
   field('promotable', 'boolean', 'Some instances are promoted, such as the primary of DRBD.', 'false'),
-  field('globally-unique', 'boolean', 'Each instance does something else, and receives its number.', 'false'),
-  field('clone-max', 'integer', 'How many instances run.', 'one for each host'),
-  field('clone-node-max', 'integer', 'How many instances one host runs.', '1'),
-  field('clone-min', 'integer', 'So many instances must run before what is ordered after it starts.', '0'),
-  field('promoted-max', 'integer', 'How many instances are promoted.', '1'),
-  field('promoted-node-max', 'integer', 'How many of them one host runs.', '1'),
+  field('globally-unique', 'boolean', 'Each instance has its own function, and gets its number.', 'false'),
+  field('clone-max', 'integer', 'The number of instances.', 'one for each host'),
+  field('clone-node-max', 'integer', 'The number of instances on one host.', '1'),
+  field('clone-min', 'integer', 'The number of instances that must run before later resources start.', '0'),
+  field('promoted-max', 'integer', 'The number of promoted instances.', '1'),
+  field('promoted-node-max', 'integer', 'The number of promoted instances on one host.', '1'),
   field('notify', 'boolean', 'The instances are notified before and after another starts or stops.', 'false'),
 ];
 
 export const OF_OPERATIONS = [
   field('timeout', 'time', 'An operation that takes longer has failed.', '20s'),
-  field('on-fail', 'select', 'What follows a failure.', undefined, [
+  field('on-fail', 'select', 'The reaction to a failure.', undefined, [
     'restart',
     'block',
     'stop',
@@ -44,10 +44,14 @@ export const OF_OPERATIONS = [
 ];
 
 export const OF_HOSTS = [
-  field('location', 'string', 'Where it stands. The console shows this when somebody has to go and look.'),
+  field(
+    'location',
+    'string',
+    'The physical location, such as the rack. It is shown when someone must check that the host is off.',
+  ),
 ];
 
 export const SIZES = [
-  field('hv_memory', 'integer', 'Memory for virtual machines, in MiB.'),
+  field('hv_memory', 'integer', 'Memory for VMs, in MiB.'),
   field('cpu', 'integer', 'Virtual CPUs.'),
 ];

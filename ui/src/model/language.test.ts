@@ -15,7 +15,7 @@ import {
   withoutSecrets,
   withValue,
 } from './language';
-import { inWords, sentenceOf, wordsOf } from './sentences';
+import { inWords, repeatedMember, sentenceOf, wordsOf } from './sentences';
 import { written } from './tray';
 
 const CASES = '../crates/core/crm-language/cases';
@@ -121,11 +121,11 @@ test('a constraint is a sentence that says the same again, or else stays text', 
     'a runs only where b runs (on any host with the same site).',
   );
   expect(described('location l a rule $role=Master -inf: date lt 2020-01-01')).toBe(
-    'The promoted a never runs on hosts where it is before 2020-01-01.',
+    'The promoted a never runs on hosts where the date is before 2020-01-01.',
   );
-  expect(described('location l a 0: n1')).toBe('a does not mind n1.');
+  expect(described('location l a 0: n1')).toBe('a has no preference for n1.');
   expect(described('order o Serialize: a b')).toBe('Never at the same time: start a and start b.');
-  expect(described('order o a:promote b:start')).toBe('First promote a, then start b: always.');
+  expect(described('order o a:promote b:start')).toBe('First promote a, then start b (mandatory).');
   for (const text of [
     'order o ( a b ) c',
     'location l /a.*/ 1: n1',
@@ -133,4 +133,20 @@ test('a constraint is a sentence that says the same again, or else stays text', 
     'location l a rule defined x rule defined y',
   ])
     expect(described(text)).toBeNull();
+});
+
+test('a rule of a resource with itself is found, unless the roles or actions differ', () => {
+  const repeated = (text: string) => {
+    const sentence = sentenceOf(parse(text));
+    return sentence && repeatedMember(sentence);
+  };
+  for (const text of ['colocation c -inf: a a', 'colocation c inf: a b a', 'order o a a:start'])
+    expect(repeated(text)).toBe('a');
+  for (const text of [
+    'colocation c inf: a b',
+    'colocation c inf: ? ?',
+    'colocation c 5: a a:Promoted',
+    'order o a:start a:promote',
+  ])
+    expect(repeated(text)).toBeUndefined();
 });

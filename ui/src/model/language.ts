@@ -1,4 +1,4 @@
-/** The crm language as far as forms need it: statements, their words and their values. The server judges what they mean. */
+/** The crm language as far as forms need it: statements, their words and their values. The server validates them. */
 
 /** Stands for a value that the server does not show. It stays as it is. */
 export const HIDDEN = '******';

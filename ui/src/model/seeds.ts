@@ -21,14 +21,14 @@ export const NEW = {
   resource: ['Add a resource', 'primitive "" ""'],
   device: ['Add a fence device', 'primitive "" stonith:'],
   group: ['Add a group', 'group ID IT'],
-  clone: ['Run it on all hosts (clone)', 'clone ID IT meta interleave=true'],
+  clone: ['Run on all hosts (clone)', 'clone ID IT meta interleave=true'],
   location: ['Prefer or avoid a host', 'location ID IT 100: ?'],
   rule: ['Choose hosts by a rule', 'location ID IT rule -inf: not_defined pingd or pingd lte 0'],
   colocation: ['Keep together or apart', 'colocation ID inf: IT ?'],
   order: ['Start in order', 'order ID Mandatory: ? IT'],
-  topology: ['Set the order of devices', 'fencing_topology ?'],
-  role: ['Add a role', 'role ID read cib'],
-  user: ['Add a user', 'acl_target ""'],
+  topology: ['Set fencing levels', 'fencing_topology ?'],
+  role: ['Add a custom role', 'role ID read cib'],
+  user: ['Assign a custom role', 'acl_target ""'],
 } as const;
 
 export type New = keyof typeof NEW;
@@ -66,7 +66,7 @@ export function options(text: string): string {
   ).join('');
 }
 
-/** The operations that an agent advises. Two monitors of a resource need different intervals. */
+/** The operations that an agent recommends. Two monitors of a resource need different intervals. */
 export function advised({ actions }: Agent): Word[] {
   const intervals = new Set<number>();
   const seconds = (ms: number) => Math.ceil(ms / 1000);

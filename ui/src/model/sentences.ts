@@ -1,4 +1,4 @@
-/** Constraints as sentences with gaps, and what follows from each. What no sentence can say stays text. */
+/** Constraints as sentences with gaps, and their effects. A constraint that fits no sentence stays text. */
 import { names } from './format';
 import { GAP, kindOf, pairsOf, pair, word, type Word } from './language';
 
@@ -48,7 +48,7 @@ const STRENGTHS = {
     '-100': 'prefers not to run where',
     '-inf': 'never runs where',
   },
-  order: { Mandatory: 'always', Optional: 'if both are due', Serialize: 'never at the same time' },
+  order: { Mandatory: 'mandatory', Optional: 'only if both are planned', Serialize: 'never at the same time' },
 } as const;
 const TOGETHER = {
   inf: 'run together',
@@ -57,7 +57,7 @@ const TOGETHER = {
   '-inf': 'never run together',
 };
 
-/** Three or more resources in a colocation are a set: each goes where the one before it runs. */
+/** Three or more resources in a colocation are a set: each is placed with the previous one. */
 export const isSet = ({ kind, members }: Sentence) => kind === 'colocation' && members.length > 2;
 
 export function verbs(sentence: Sentence): Record<string, string> {
@@ -66,10 +66,10 @@ export function verbs(sentence: Sentence): Record<string, string> {
     ? {
         ...all,
         '0': isSet(sentence)
-          ? 'do not mind each other'
+          ? 'have no preference about each other'
           : sentence.kind === 'location'
-            ? 'does not mind'
-            : 'does not mind where',
+            ? 'has no preference for'
+            : 'has no preference for where',
       }
     : all;
 }
@@ -81,13 +81,13 @@ export function strength({ kind, score }: Sentence): string {
   return Number(score) === 0 ? '0' : `${score.startsWith('-') ? '-' : ''}${isInfinite ? 'inf' : '100'}`;
 }
 
-/** The score for other words. A number that only changes its direction keeps its size. */
+/** Returns the score for another strength. A finite score that only changes its sign keeps its size. */
 export function scoreFor(sentence: Sentence, wanted: string): string {
   const size = strength(sentence).endsWith('100') && Math.abs(Number(sentence.score));
   return size ? wanted.replace('100', String(size)) : wanted;
 }
 
-/** The role that a rule is about stands after the word `rule`. */
+/** The option after the word `rule` that limits a rule to a role. */
 const RULE_ROLE = '$role';
 
 export const isUnary = (operator: string) => operator.endsWith('defined');
@@ -148,7 +148,7 @@ export function wordsOf({ kind, id, score, members, host, conditions, joiner, op
   return [...[kind, id, ...named].map(word), ...pairs, ...end];
 }
 
-/** An id that says what the constraint does. */
+/** Returns an ID that describes the constraint. */
 export function nameFor(sentence: Sentence): string {
   const all = sentence.members.map(({ name }) => (name === GAP ? 'any' : name));
   const isAgainst = sentence.score.startsWith('-');
@@ -173,7 +173,7 @@ function who({ options }: Sentence, { name, suffix }: Member): string {
 function place({ host, conditions, joiner }: Sentence): string {
   const one = ({ attribute, operator, value }: Condition) =>
     attribute === 'date'
-      ? `it is ${operator === 'lt' ? 'before' : 'after'} ${value}`
+      ? `the date is ${operator === 'lt' ? 'before' : 'after'} ${value}`
       : `${attribute} ${operatorWords(operator)} ${value}`.trim();
   return conditions.length ? `hosts where ${conditions.map(one).join(` ${joiner} `)}` : host;
 }
@@ -193,7 +193,7 @@ export function inWords(sentence: Sentence): string {
     return begun(isSet(sentence) ? `${names(all)} ${verb}${same}.` : `${all[0]} ${verb} ${all[1]} runs${same}.`);
   return strength(sentence) === 'Serialize'
     ? `Never at the same time: ${names(actions)}.`
-    : `First ${actions.join(', then ')}: ${verb}.`;
+    : `First ${actions.join(', then ')} (${verb}).`;
 }
 
 function followsFromOrder(sentence: Sentence): string {
@@ -202,17 +202,24 @@ function followsFromOrder(sentence: Sentence): string {
     name: one?.name,
     action: one && actionOf(sentence, one),
   }));
-  if (strength(sentence) === 'Serialize') return 'Whichever comes second waits for the end of the other.';
+  if (strength(sentence) === 'Serialize') return 'The later action waits until the earlier one has finished.';
   const isSymmetrical = !/^(false|no|off|n|0)$/i.test(options.get('symmetrical') ?? '');
   const areStarts = members.every((one) => actionOf(sentence, one) === 'start');
   const back = isSymmetrical
     ? areStarts
-      ? 'They stop in the reverse order.'
-      : 'The opposite actions go in the reverse order.'
+      ? 'The resources stop in the reverse order.'
+      : 'The opposite actions run in the reverse order.'
     : 'The opposite actions are not ordered.';
   if (strength(sentence) === 'Optional') return `${last?.name} does not depend on ${first?.name}. ${back}`;
   const restarts = areStarts && isSymmetrical ? ` If ${first?.name} restarts, so does ${last?.name}.` : '';
   return `If the cluster cannot ${first?.action} ${first?.name}, it does not ${last?.action} ${last?.name}.${restarts} ${back}`;
+}
+
+/** Returns the resource that a constraint names twice with the same role or action, and so relates to itself. */
+export function repeatedMember(sentence: Sentence): string | undefined {
+  const { kind, members } = sentence;
+  const keys = members.map((one) => (kind === 'order' ? `${one.name} ${actionOf(sentence, one)}` : who(sentence, one)));
+  return members.find(({ name }, at) => name !== GAP && keys.indexOf(keys[at] ?? '') < at)?.name;
 }
 
 /** Describes the effect of a constraint. */
@@ -221,19 +228,19 @@ export function follows(sentence: Sentence): string {
   if (kind === 'order') return followsFromOrder(sentence);
   const [a, b] = members.map((one) => who(sentence, one));
   const all: Record<string, string> = {
-    'location inf': `${a} goes there whenever it can, also back after a failure. Otherwise it runs elsewhere.`,
-    'location -inf': `${a} does not run there, even if no other host is left.`,
+    'location inf': `${a} runs there whenever possible, and moves back after a failure. Otherwise ${a} runs on another host.`,
+    'location -inf': `${a} does not run there, even if no other host is available.`,
     'colocation inf': isSet(sentence)
-      ? `If one cannot run, neither do those after it. ${a} does not depend on any.`
-      : `If ${b} cannot run, neither does ${a}. ${b} can run without ${a}.`,
+      ? `If one resource cannot run, the later ones cannot either. ${a} does not depend on the others.`
+      : `If ${b} cannot run, neither can ${a}. ${b} can run without ${a}.`,
     'colocation -inf': isSet(sentence)
-      ? 'Each needs a host of its own. If there are too few, the last ones do not run.'
+      ? 'Each resource needs its own host. With too few hosts, the last ones do not run.'
       : `If only one host is left, ${b} runs there and ${a} does not.`,
   };
-  const size = Number.isNaN(Number(score)) ? `The higher a host's ${score}, the more. That` : `Its score, ${score},`;
+  const size = Number.isNaN(Number(score)) ? `The score is each host's ${score}, and` : `The score ${score}`;
   const weighed =
     strength(sentence) === '0'
       ? 'A score of 0 gives no preference.'
-      : `${size} is weighed against stickiness and other constraints.`;
+      : `${size} is weighed against stickiness and other rules.`;
   return begun(all[`${kind} ${strength(sentence)}`] ?? weighed).replace('. the ', '. The ');
 }

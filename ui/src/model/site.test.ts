@@ -20,13 +20,13 @@ test('the overview of a plan has no commands and files', () => {
   expect(overview(plan).split('\n\n')).toEqual([
     'host1, network:\n  - br0 is missing\n  Interrupts br0.',
     'New pool images, of type directory.',
-    'The cluster gets other resources for its pools.',
+    "The pools' resources will change.",
   ]);
   expect(inFull(plan)).toContain('$ ifup br0');
 });
 
 test('a plan that only stores the file names the button, and not the command', () => {
   expect(overview({ ...plan, effect: 'stores', steps: [], changes_resources: false })).toBe(
-    'The hosts are as the site file says. Apply stores it.',
+    'The hosts already match the site file. Applying only stores the file.',
   );
 });

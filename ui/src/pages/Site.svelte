@@ -4,91 +4,105 @@
   import { cluster } from '../cluster.svelte';
   import SiteFile from '../forms/SiteFile.svelte';
   import { memory, names } from '../model/format';
-  import type { Schemas, View } from '../model/types';
+  import { interfaceState, interfaceText, lunState } from '../model/site';
+  import type { Tone } from '../model/tone';
+  import type { View } from '../model/types';
+  import Card from '../parts/Card.svelte';
   import Findings from '../parts/Findings.svelte';
   import Icon from '../parts/Icon.svelte';
-  import Mark from '../parts/Mark.svelte';
-  import Waiting from '../parts/Waiting.svelte';
+  import Meter from '../parts/Meter.svelte';
+  import Page from '../parts/Page.svelte';
+  import State from '../parts/State.svelte';
+  import Unavailable from '../parts/Unavailable.svelte';
 
   let { view }: { view: View } = $props();
   const SPACE_MS = 10_000;
   let round = $state(0);
-  /** A lost cable or path is a problem of the cluster. */
+  /** A lost link or path appears among the cluster's problems, so a change of those reloads the page's data. */
   const basis = () => [round, view.about.version, view.problems.map(({ cause }) => cause.replace(/\d{4,}/g, ''))];
   const site = asked(basis, api.site);
   const supplies = asked(() => [round, Math.floor(cluster.now / SPACE_MS)], api.supplies);
 
-  const head = $derived.by(() => {
+  /** Once shown, the site file stays, also while an apply interrupts this host's network. */
+  let hasAnswered = $state(false);
+  $effect(() => void (site.isWaiting || (hasAnswered = true)));
+  const isUnavailable = $derived(!!site.error && ['permission', 'not-available'].includes(site.refusal?.kind ?? ''));
+  const summary = $derived.by((): { tone: Tone; text: string } | undefined => {
     const findings = site.value?.findings;
-    if (!findings) return 'Networks and storage';
-    if (findings.some(({ level }) => level === 'error')) return 'The hosts differ from the site file';
-    return findings.length ? 'Networks or storage need a look' : 'Nothing is wrong with networks and storage';
+    if (!findings) return undefined;
+    if (findings.some(({ level }) => level === 'error')) return { tone: 'bad', text: 'Differs from the site file' };
+    return findings.length ? { tone: 'warning', text: 'Needs attention' } : { tone: 'good', text: 'No problems' };
   });
-
-  function about(one: Schemas['InterfaceView']): string {
-    const state = one.is_up ? (one.has_carrier ? '' : 'no link') : 'switched off';
-    return [
-      one.kind || 'card',
-      one.master && `port of ${one.master}`,
-      ...one.addresses,
-      one.mtu !== 1500 && `MTU ${one.mtu}`,
-      state,
-    ]
-      .filter(Boolean)
-      .join(', ');
-  }
 </script>
 
-<div class="answer-head bare">
-  <h1>{head}</h1>
-  <div class="actions">
-    <button disabled={site.isWaiting} onclick={() => (round += 1)}><Icon name="sync" />Look again</button>
-  </div>
-</div>
-<Waiting on={site} />
-<Findings findings={site.value?.findings ?? []} hasButtons={false} />
-<div class="sites">
-  {#each site.value?.hosts ?? [] as host (host.name)}
-    <section>
-      <div class="head"><h2>{host.name}</h2></div>
-      <ul class="rows fate">
-        {#each host.interfaces as one (one.name)}
-          <li>
-            <Mark mark={one.is_up ? (one.has_carrier || one.kind === 'bridge' ? 'run' : 'look') : 'off'} /><b>
-              {one.name}
-            </b><span>
-              {about(one)}
-            </span>
-          </li>
-        {/each}
-        {#each host.luns as lun (lun.name)}
-          <li>
-            <Mark mark={lun.working_paths === lun.paths ? 'run' : lun.working_paths ? 'look' : 'bad'} /><b>
-              {lun.name}
-            </b>
-            <span>LUN of {memory(lun.mib)}, {lun.working_paths} of {lun.paths} paths</span>
-          </li>
-        {/each}
-      </ul>
-    </section>
-  {/each}
-</div>
-{#if supplies.value?.pools.length}
-  <section class="apart">
-    <div class="head"><h2>Pools</h2></div>
-    <ul class="rows signs">
-      {#each supplies.value.pools as pool (pool.name)}
-        <li>
-          <b>{pool.name}</b>
-          <span>
-            {pool.kind}, {pool.path}: {pool.size_mib == null
-              ? 'not measured yet'
-              : `${memory(pool.free_mib)} of ${memory(pool.size_mib)} free`}
-            <small>{names(pool.machines) || 'No machine has a disk in it.'}</small>
-          </span>
-        </li>
+{#snippet status()}{#if summary}<State {...summary} />{/if}{/snippet}
+
+<Page title="Network and storage" state={status}>
+  {#snippet actions()}
+    <button disabled={site.isWaiting} onclick={() => (round += 1)}><Icon name="sync" />Refresh</button>
+  {/snippet}
+  <Unavailable on={site} what="the hosts' networks and storage" role="Administrator" />
+  {#if summary && site.value?.findings.length}
+    <Card title="Findings" tone={summary.tone}><Findings findings={site.value.findings} hasButtons={false} /></Card>
+  {/if}
+  {#if supplies.value?.pools.length}
+    <Card title="Storage pools">
+      <table class="data stacked">
+        <thead><tr><th>Pool</th><th>Type</th><th>Path</th><th>Usage</th><th>VMs</th></tr></thead>
+        <tbody>
+          {#each supplies.value.pools as { name, kind, path, size_mib: size, free_mib: free, machines } (name)}
+            <tr>
+              <th scope="row">{name}</th>
+              <td>{kind}</td>
+              <td class="wraps"><code>{path}</code></td>
+              <td class="wraps usage">
+                {#if size == null || free == null}Not measured yet
+                {:else}<Meter
+                    label="Used"
+                    used={size - free}
+                    total={size}
+                    text="{memory(free)} of {memory(size)} free"
+                  />{/if}
+              </td>
+              <td class="wraps">{names(machines, 4) || 'None'}</td>
+            </tr>
+          {/each}
+        </tbody>
+      </table>
+    </Card>
+  {/if}
+  {#if site.value}
+    <div class="cards">
+      {#each site.value.hosts as host (host.name)}
+        <Card title={host.name}>
+          <table class="data">
+            <thead><tr><th>Device</th><th>Details</th><th>State</th></tr></thead>
+            <tbody>
+              {#each host.interfaces as one (one.name)}
+                <tr>
+                  <th scope="row">{one.name}</th>
+                  <td class="wraps">{interfaceText(one)}</td>
+                  <td><State {...interfaceState(one)} /></td>
+                </tr>
+              {/each}
+              {#each host.luns as lun (lun.name)}
+                <tr>
+                  <th scope="row" class="wraps">{lun.name}</th>
+                  <td>LUN, {memory(lun.mib)}</td>
+                  <td><State {...lunState(lun)} /></td>
+                </tr>
+              {/each}
+            </tbody>
+          </table>
+        </Card>
       {/each}
-    </ul>
-  </section>
-{/if}
-<SiteFile ended={() => (round += 1)} />
+    </div>
+  {/if}
+  {#if hasAnswered && !isUnavailable}<SiteFile ended={() => (round += 1)} />{/if}
+</Page>
+
+<style>
+  .usage {
+    min-width: 220px;
+  }
+</style>

@@ -2,7 +2,7 @@
   import { idOf, print, type Word } from '../model/language';
   import { follows, inWords, sentenceOf } from '../model/sentences';
 
-  /** A constraint as a sentence, with what follows from it. */
+  /** A constraint as a sentence, with its effect. */
   let { words }: { words: Word[] } = $props();
   const sentence = $derived(sentenceOf(words));
 </script>
@@ -10,6 +10,6 @@
 {#if sentence}
   <div>
     <b>{inWords(sentence)}</b> <small>{idOf(words)}</small>
-    <p>{follows(sentence)}</p>
+    <p class="soft">{follows(sentence)}</p>
   </div>
 {:else}<pre class="rule">{print(words)}</pre>{/if}

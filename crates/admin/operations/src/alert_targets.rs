@@ -3,11 +3,18 @@
 //! A target is an `<alert>` with the meta attribute `hafen-type`. It selects only a node attribute that nothing sets, so it never
 //! fires as a Pacemaker-style alert. The names of secret values begin with `password`, which all tools mask.
 
+mod changes;
+
 use hafen_cib::secrets::MASK;
 use hafen_cib::values::parse_boolean;
 use hafen_cib::views::Pairs;
 use hafen_cib::xml::is_name;
 use hafen_cib::{Cib, Document, Element};
+use serde::{Deserialize, Serialize};
+
+pub use changes::{
+    DELIVERIES_MAXIMUM, ListAlertDeliveries, SendTestAlert, named_target, new_name, newest_deliveries,
+};
 
 const TYPE: &str = "hafen-type";
 const URL: &str = "password-url";
@@ -17,7 +24,7 @@ const VALUE_BYTES_MAXIMUM: usize = 8192;
 const ADDRESS_BYTES_MAXIMUM: usize = 254;
 
 /// A receiver of messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     /// The target's id in the configuration.
     pub name: String,
@@ -25,7 +32,7 @@ pub struct Target {
 }
 
 /// How messages are delivered.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlertTransport {
     Mail(Mail),
     /// By HTTP POST.
@@ -35,7 +42,7 @@ pub enum AlertTransport {
 }
 
 /// The settings of a mail target.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mail {
     pub to: Vec<String>,
     /// The sender's address.
@@ -47,7 +54,7 @@ pub struct Mail {
 }
 
 /// An SMTP server.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Smtp {
     /// `HOST` or `HOST:PORT`.
     pub server: String,
@@ -60,7 +67,7 @@ pub struct Smtp {
 }
 
 /// How an SMTP connection is encrypted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Tls {
     /// After STARTTLS, which the server must offer.
     Start,
@@ -71,7 +78,7 @@ pub enum Tls {
 }
 
 /// The settings of a webhook.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Webhook {
     /// The URL. All but its scheme, host and port is secret.
     pub url: String,
@@ -93,7 +100,9 @@ pub struct ConfiguredTarget {
 }
 
 impl Tls {
-    fn word(self) -> &'static str {
+    /// The mode's name in the configuration.
+    #[must_use]
+    pub fn word(self) -> &'static str {
         match self {
             Self::Start => "starttls",
             Self::Implicit => "tls",

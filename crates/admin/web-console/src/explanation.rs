@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use crate::answers::ApiError;
 use crate::live::now_ms;
 
-/// Why a resource runs where it runs, or why it does not run.
+/// The explanation of a resource's placement.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Explained)]
 pub(crate) struct ExplanationView {
@@ -22,7 +22,7 @@ pub(crate) struct ExplanationView {
     parts: Vec<PartView>,
     /// Conditions that would change the placement. Each was simulated.
     would: Vec<WhatIfView>,
-    /// The constraints about it, in the crm language.
+    /// The resource's constraints, in the crm language.
     rules: Vec<Rule>,
     /// Its definition, in the crm language.
     definition: String,
@@ -36,7 +36,7 @@ pub(crate) struct PartView {
     planned_on: Option<String>,
     headline: String,
     because: Vec<String>,
-    /// The best first.
+    /// The hosts, the best one first.
     hosts: Vec<HostScoreView>,
 }
 
@@ -47,9 +47,9 @@ pub(crate) struct HostScoreView {
     host: String,
     runs_here: bool,
     chosen: bool,
-    /// Why the host can run nothing now, if so.
+    /// The reason, if the host cannot run any resource now.
     unavailable: Option<&'static str>,
-    /// Nothing: in an opt-in cluster nothing allows it there.
+    /// `null` in an opt-in cluster, if no rule allows the resource there.
     score: Option<String>,
     /// The components of the score, in order.
     steps: Vec<ScoreStep>,
@@ -73,7 +73,7 @@ pub(crate) struct WhatIfView {
     condition: String,
     outcome: String,
     side_effects: String,
-    /// The changes that bring it about; empty where nobody can.
+    /// The changes that create the condition. Empty if no change can.
     #[schema(value_type = Vec<Object>)]
     proposals: Vec<Proposal>,
 }

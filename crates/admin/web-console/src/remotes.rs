@@ -14,9 +14,9 @@ pub(crate) struct RemoteView {
     /// `online`, `standby`, `maintenance`, `unclean`, `offline`.
     state: String,
     reason: String,
-    /// The host that is connected to it.
+    /// The host that holds the node's connection.
     host: Option<String>,
-    /// Of a guest node: its virtual machine.
+    /// The VM of a guest node.
     machine: Option<String>,
 }
 

@@ -64,6 +64,11 @@ impl AlertLedger {
         self.queue.iter().filter(|queued| queued.targets.contains(target)).count()
     }
 
+    /// Returns the undelivered messages, oldest first, each with the targets that have not accepted it.
+    pub fn undelivered(&self) -> impl Iterator<Item = (&AlertMessage, &BTreeSet<String>)> {
+        self.queue.iter().map(|queued| (&queued.message, &queued.targets))
+    }
+
     pub(crate) fn parse(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok()
     }

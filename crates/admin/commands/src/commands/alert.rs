@@ -4,11 +4,11 @@ use std::io;
 use std::process::ExitCode;
 
 use hafen_alerts::{AlertLedger, AlertMessage};
-use hafen_api::{Edit, StatusReport};
-use hafen_operations::Cluster;
+use hafen_api::StatusReport;
 use hafen_operations::alert_targets::{
-    AlertTransport, ConfiguredTarget, Mail, Smtp, Target, Tls, Webhook, configured,
+    AlertTransport, ConfiguredTarget, Mail, Smtp, Target, Tls, Webhook, configured, named_target, new_name,
 };
+use hafen_operations::{Cluster, Failure};
 use serde_json::json;
 
 use super::alarm::utc;
@@ -27,12 +27,7 @@ pub(super) fn run(command: AlertCommand, connection: &ConnectionOptions) -> anyh
         AlertCommand::Test { name, all_hosts } => return test(name.as_deref(), all_hosts, connection),
         AlertCommand::List { json } => list(json, connection)?,
         AlertCommand::Remove { name } => {
-            named(&configured(&open(connection)?.cib(false)?), &name)?;
-            change(
-                Edit::Delete { id: name.clone(), missing_ok: false },
-                &format!("remove {name}"),
-                connection,
-            )?;
+            change(&format!("remove {name}"), connection, |cluster| cluster.remove_alert_target(&name))?;
             outln!("Removed the alert target {name}.");
         }
     }
@@ -43,16 +38,15 @@ fn open(connection: &ConnectionOptions) -> anyhow::Result<Cluster> {
     Ok(Cluster::of_daemon(target::connect(connection)?))
 }
 
-fn change(edit: Edit, what: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
+fn change(
+    what: &str,
+    connection: &ConnectionOptions,
+    act: impl FnOnce(&mut Cluster) -> Result<(), Failure>,
+) -> anyhow::Result<()> {
     let mut cluster = open(connection)?.by(target::origin(&format!("alert {what}")));
-    cluster.edit(vec![edit], false)?;
+    act(&mut cluster)?;
     editing::print_note(&mut cluster);
     Ok(())
-}
-
-fn named<'a>(all: &'a [ConfiguredTarget], name: &str) -> Result<&'a ConfiguredTarget, WrongInput> {
-    let missing = || WrongInput(format!("there is no alert target {name:?}: see `hafen alert list`"));
-    all.iter().find(|one| one.name == name).ok_or_else(missing)
 }
 
 fn asked(name: &str) -> anyhow::Result<String> {
@@ -102,20 +96,13 @@ fn add(
         outln!("The alert target {} already has these settings.", same.name);
         return Ok(ExitCode::SUCCESS);
     }
-    let is_free = |name: &String| cib.document().by_id(name).is_none();
-    let mut names =
-        std::iter::once(kind.to_owned()).chain((2..u32::MAX).map(|number| format!("{kind}-{number}")));
-    let name = name.or_else(|| names.find(is_free)).unwrap_or_default();
-    if !is_free(&name) {
-        return Err(WrongInput(format!("the name {name} is in use: choose another one with --name")).into());
-    }
+    let name = new_name(&cib, name, kind)?;
     let target = Target::new(&name, transport).map_err(WrongInput)?;
     if !no_test && !send_test(&target, &cluster.running()?.status()?)? {
         eprintln!("The target was not added. To add it anyway, use --no-test.");
         return Ok(ExitCode::FAILURE);
     }
-    let edit = Edit::Create { section: "alerts".to_owned(), xml: target.to_xml() };
-    change(edit, &format!("add {kind}"), connection)?;
+    change(&format!("add {kind}"), connection, |cluster| cluster.add_alert_target(&target))?;
     outln!("Added the alert target {name}. Any host may have to send: run `hafen alert test` on each.");
     Ok(ExitCode::SUCCESS)
 }
@@ -155,10 +142,10 @@ fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
 
 fn test(name: Option<&str>, all_hosts: bool, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut cluster = open(connection)?;
-    let (all, status) = (configured(&cluster.cib(false)?), cluster.running()?.status()?);
+    let (cib, status) = (cluster.cib(false)?, cluster.running()?.status()?);
     let chosen = match name {
-        Some(name) => vec![named(&all, name)?],
-        None => all.iter().filter(|one| one.enabled).collect(),
+        Some(name) => vec![named_target(&cib, name)?],
+        None => configured(&cib).into_iter().filter(|one| one.enabled).collect(),
     };
     if chosen.is_empty() {
         return Err(WrongInput(format!("there is no enabled alert target. {NO_TARGETS}")).into());

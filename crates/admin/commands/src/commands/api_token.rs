@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use hafen_cib::acl::tokens::{self, ApiToken, TokenRole, VmGrant};
 use hafen_operations::Cluster;
-use hafen_operations::api_tokens::{SECRET_PREFIX, TokenUses};
+use hafen_operations::api_tokens::{TokenUses, covered_vms, default_prefix, secret_of};
 use hafen_system::disk::{random, sha256_hex};
-use hafen_vm_config::{format_until, parse_until, virtual_machines};
+use hafen_vm_config::{format_until, parse_until};
 use serde_json::json;
 
 use super::table::fitted;
@@ -36,7 +36,7 @@ fn role(new: &NewApiToken) -> Result<TokenRole, WrongInput> {
             Err(WrongInput("a creator needs a pool for its disks. Add --pool".to_owned()))
         }
         TokenRoleName::Creator => Ok(TokenRole::Creator(VmGrant {
-            prefix: new.prefix.clone().unwrap_or_else(|| format!("{}-", new.name)),
+            prefix: new.prefix.clone().unwrap_or_else(|| default_prefix(&new.name)),
             pools: new.pool.iter().cloned().collect(),
             bridges: new.bridge.iter().cloned().collect(),
         })),
@@ -62,8 +62,7 @@ fn add(cluster: &mut Cluster, new: &NewApiToken) -> anyhow::Result<()> {
     let created = now();
     let expires = (new.expires != "never").then(|| parse_until(&new.expires, created.cast_signed()));
     let expires = expires.transpose().map_err(|error| WrongInput(format!("--expires: {error}")))?;
-    let digits: String = random::<32>()?.iter().map(|byte| format!("{byte:02x}")).collect();
-    let secret = format!("{SECRET_PREFIX}{digits}");
+    let secret = secret_of(&random()?);
     let token = ApiToken {
         name: new.name.clone(),
         digest: sha256_hex(secret.as_bytes()),
@@ -71,9 +70,7 @@ fn add(cluster: &mut Cluster, new: &NewApiToken) -> anyhow::Result<()> {
         created,
         expires: expires.map(i64::unsigned_abs),
     };
-    let existing = virtual_machines(&cluster.cib(false)?).into_iter().map(|vm| vm.id);
-    let is_covered = |name: &String| token.role.grant().is_some_and(|grant| name.starts_with(&grant.prefix));
-    let covered: Vec<String> = existing.filter(is_covered).collect();
+    let covered = covered_vms(&cluster.cib(false)?, &token.role);
     cluster.set_origin(target::origin(&format!("api-token add {}", token.name)));
     cluster.add_token(&token)?;
     outln!("{secret}");

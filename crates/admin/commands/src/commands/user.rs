@@ -2,10 +2,11 @@
 
 use std::process::ExitCode;
 
+use hafen_cib::Cib;
 use hafen_cib::acl::roles::{self, AccessRole, Grantee};
-use hafen_cib::{Cib, Element};
-use hafen_operations::{Cluster, Failure, HostAccounts, administers, grant, without_role};
-use hafen_sys::tickets::SERVER_USER;
+use hafen_operations::users::{self, checked_grantee, refuse_lockout, scoped_roles};
+use hafen_operations::{Cluster, Failure, HostAccounts, grant, without_role};
+use hafen_terminal::guard::caller;
 use serde_json::json;
 
 use super::editing;
@@ -14,8 +15,6 @@ use super::table::widest;
 use crate::arguments::{ConnectionOptions, RoleName, UserCommand, UserGrant};
 use crate::exit::WrongInput;
 use crate::target;
-
-const NAME_BYTES_MAXIMUM: usize = 200;
 
 pub(super) fn run(command: UserCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let mut cluster = Cluster::of_daemon(target::connect(connection)?);
@@ -27,65 +26,13 @@ pub(super) fn run(command: UserCommand, connection: &ConnectionOptions) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-fn grantee(given: &UserGrant) -> Result<Grantee, WrongInput> {
-    let name = given.name.trim();
-    if name.is_empty()
-        || name.len() > NAME_BYTES_MAXIMUM
-        || name.contains(|sign: char| sign.is_control() || ":,".contains(sign))
-    {
-        return Err(WrongInput(format!("{name:?} is not the name of one user or group")));
-    }
-    if !given.group && ["root", "hacluster", SERVER_USER].contains(&name) {
-        return Err(WrongInput(format!("roles do not apply to {name}")));
-    }
-    Ok(Grantee { is_group: given.group, name: name.to_owned() })
-}
-
-fn scoped_roles(given: &UserGrant) -> Vec<AccessRole> {
-    given.vm.iter().chain(&given.tag).map(|id| AccessRole::OperatorOf(id.trim().to_owned())).collect()
-}
-
-fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<AccessRole>, WrongInput> {
-    for id in &given.vm {
-        match cib.resource(id.trim()) {
-            None => {
-                return Err(WrongInput(format!("there is no VM or resource {id:?}. See `hafen vm list`")));
-            }
-            Some(one) if one.is_fencing_device() => {
-                return Err(WrongInput(format!("{id} is a fence device, which only administrators control")));
-            }
-            Some(_) => {}
-        }
-    }
-    let is_tag = |id: &str| {
-        cib.section("tags").into_iter().flat_map(Element::children).any(|tag| tag.id() == Some(id))
+fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<AccessRole>, Failure> {
+    let role = match role {
+        RoleName::Viewer => AccessRole::Viewer,
+        RoleName::Operator => AccessRole::Operator,
+        RoleName::Administrator => AccessRole::Administrator,
     };
-    if let Some(id) = given.tag.iter().find(|id| !is_tag(id.trim())) {
-        return Err(WrongInput(format!(
-            "there is no tag {id:?}. Make it with `hafen crm configure tag NAME VM...`"
-        )));
-    }
-    let scoped = scoped_roles(given);
-    match (role, scoped.is_empty()) {
-        (RoleName::Operator, false) => Ok(scoped),
-        (_, false) => Err(WrongInput("--vm and --tag go only with --role operator".to_owned())),
-        (RoleName::Viewer, _) => Ok(vec![AccessRole::Viewer]),
-        (RoleName::Operator, _) => Ok(vec![AccessRole::Operator]),
-        (RoleName::Administrator, _) => Ok(vec![AccessRole::Administrator]),
-    }
-}
-
-/// Refuses a change that would cost the caller the administrator's rights, and so the right to undo it.
-fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
-    let caller = hafen_terminal::guard::caller();
-    if !administers(before, &caller) || administers(after, &caller) {
-        return Ok(());
-    }
-    let fix = match before.property_boolean("enable-acl") {
-        true => "Have root or another administrator do it".to_owned(),
-        false => format!("Begin with `hafen user add {} --role administrator`", caller.name),
-    };
-    Err(WrongInput(format!("you would lose the right to grant roles. {fix}")).into())
+    users::wanted_roles(cib, role, &given.vm, &given.tag)
 }
 
 fn role_names(roles: &[AccessRole]) -> Vec<String> {
@@ -116,10 +63,10 @@ fn print_inherited(cib: &Cib, user: &Grantee, accounts: &HostAccounts) {
 }
 
 fn add(cluster: &mut Cluster, given: &UserGrant, role: RoleName, yes: bool) -> anyhow::Result<()> {
-    let (grantee, before) = (grantee(given)?, cluster.cib(false)?);
+    let (grantee, before) = (checked_grantee(&given.name, given.group)?, cluster.cib(false)?);
     let (wanted, mut after) = (wanted_roles(&before, given, role)?, before.clone());
     grant(&mut after, &grantee, &wanted);
-    refuse_lockout(&before, &after)?;
+    refuse_lockout(&before, &after, &caller())?;
     let accounts = cluster.accounts()?;
     if !before.property_boolean("enable-acl") {
         outln!("This turns access control on. Members of haclient then need a role; root keeps all rights.");
@@ -150,7 +97,11 @@ fn add(cluster: &mut Cluster, given: &UserGrant, role: RoleName, yes: bool) -> a
 }
 
 fn remove(cluster: &mut Cluster, given: &UserGrant) -> anyhow::Result<()> {
-    let (grantee, before, scoped) = (grantee(given)?, cluster.cib(false)?, scoped_roles(given));
+    let (grantee, before, scoped) = (
+        checked_grantee(&given.name, given.group)?,
+        cluster.cib(false)?,
+        scoped_roles(&given.vm, &given.tag),
+    );
     let held = roles::granted(&before).remove(&grantee).unwrap_or_default();
     if held.is_empty() {
         return Err(WrongInput(format!(
@@ -169,7 +120,7 @@ fn remove(cluster: &mut Cluster, given: &UserGrant) -> anyhow::Result<()> {
     };
     let mut after = before.clone();
     revoke(&mut after)?;
-    refuse_lockout(&before, &after)?;
+    refuse_lockout(&before, &after, &caller())?;
     cluster.set_origin(target::origin(&format!("user remove {}", grantee.name)));
     cluster.change(revoke)?;
     print_roles(&after, &grantee);

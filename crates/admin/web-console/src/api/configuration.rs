@@ -25,7 +25,7 @@ use crate::server::Console;
 /// Limit of completion candidates in a reply.
 const CANDIDATES_MAXIMUM: usize = 50;
 
-/// The configuration, with secrets as `******`. In an edited text that means: as it is.
+/// The configuration, with secrets as `******`. In an edited text, that keeps the stored value.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Configuration {
     version: String,
@@ -59,7 +59,7 @@ pub(crate) struct Field {
     is_internal: bool,
 }
 
-/// An operation of an agent, with the times that it advises.
+/// An operation of an agent, with its recommended timeout and interval.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ActionView {
     name: String,
@@ -104,7 +104,7 @@ pub(crate) fn shown(cib: &Cib, ids: impl IntoIterator<Item = String>) -> String 
     hafen_crm_language::show(cib, &hiding(Filter::of_ids(ids), cib, is_secret))
 }
 
-/// The configuration as it would be with these changes.
+/// Returns the configuration with these changes applied to a copy.
 #[utoipa::path(post, path = "/api/v1/configuration", request_body = ProposalsRequest,
     responses((status = 200, body = Configuration), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn configuration(
@@ -126,7 +126,7 @@ pub(crate) async fn configuration(
     found.await.map(Json)
 }
 
-/// The words that can follow a text, as the crm shell offers them.
+/// Returns the crm shell's completions for a text.
 #[utoipa::path(post, path = "/api/v1/configuration/complete", request_body = CompletionRequest, responses((status = 200, body = Completion)))]
 pub(crate) async fn complete(
     State(console): State<Arc<Console>>,
@@ -197,7 +197,7 @@ fn of_parameter(parameter: Parameter) -> Field {
     }
 }
 
-/// The agents of this host, and the options of the cluster and of resources.
+/// Lists the agents of this host, and the options of the cluster and of resources.
 #[utoipa::path(get, path = "/api/v1/agents", responses((status = 200, body = Vocabulary)))]
 pub(crate) async fn vocabulary(
     State(console): State<Arc<Console>>,
@@ -210,7 +210,7 @@ pub(crate) async fn vocabulary(
     Ok(Json(Vocabulary { agents, cluster, resource }))
 }
 
-/// The metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices.
+/// Returns the metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices.
 #[utoipa::path(get, path = "/api/v1/agents/{name}", params(("name" = String, Path)),
     responses((status = 200, body = Agent), (status = 404, body = ApiError)))]
 pub(crate) async fn agent(

@@ -14,13 +14,13 @@ use crate::access::User;
 use crate::answers::{ApiError, RefusalCode};
 use crate::server::Console;
 
-/// How far a job is.
+/// The state of a job.
 #[derive(Debug, Clone, Default, Serialize, ToSchema)]
 pub(crate) struct Job {
     number: u64,
-    /// None while it runs.
+    /// `null` while the job runs.
     succeeded: Option<bool>,
-    /// Why it has failed, or what went wrong beside its success.
+    /// The cause of a failure, or the warnings of a success.
     notes: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ impl From<Task> for Job {
     }
 }
 
-/// How far a job of this user is.
+/// Returns the state of one of this user's jobs.
 #[utoipa::path(get, path = "/api/v1/jobs/{number}", params(("number" = u64, Path)),
     responses((status = 200, body = Job), (status = 404, body = ApiError)))]
 pub(crate) async fn job(
@@ -61,7 +61,7 @@ pub(crate) async fn job(
             ApiError::new(
                 StatusCode::NOT_FOUND,
                 RefusalCode::NotFound,
-                "This job is not on record. Check the board",
+                "This job is no longer on record. Check the Overview",
             )
         };
         match cluster.task(TaskId(u32::try_from(number).map_err(|_| unknown())?)) {

@@ -15,7 +15,7 @@ use crate::explanation::{ExplanationView, explained_now};
 use crate::outcome::{Kind, Line, Outcome};
 use crate::server::Console;
 
-/// A host, and whether a resource could go there.
+/// A host, and whether it is eligible for a resource.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Place)]
 pub(crate) struct DestinationView {
@@ -25,32 +25,32 @@ pub(crate) struct DestinationView {
     obstacles: Vec<String>,
 }
 
-/// Resources that are to move together.
+/// Resources to migrate together.
 #[derive(Debug, Deserialize, ToSchema)]
 #[schema(as = Several)]
 pub(crate) struct BatchMoveRequest {
     resources: Vec<String>,
 }
 
-/// A host, and which of several resources get there if all of them move there at once.
+/// A host, and which of several resources would arrive if all migrated there at once.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = SharedPlace)]
 pub(crate) struct BatchDestinationView {
     host: String,
-    /// Those that run there.
+    /// The resources that already run there.
     here: Vec<String>,
-    /// Those that get there.
+    /// The resources that would arrive.
     fit: Vec<String>,
-    /// Those that do not.
+    /// The resources that would not arrive.
     stay: Vec<RejectedResource>,
 }
 
-/// A resource that does not get to a host with the others.
+/// A resource that would not arrive on a host with the others.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = TurnedAway)]
 pub(crate) struct RejectedResource {
     resource: String,
-    /// Why, a sentence each.
+    /// The reasons, as sentences.
     why: Vec<String>,
 }
 
@@ -60,17 +60,17 @@ pub(crate) struct RejectedResource {
 pub(crate) struct MovePreviewView {
     /// `here`, `no`, `live`, `restart`, `start` or `after-fencing`.
     answer: &'static str,
-    /// Why not.
+    /// The reason, if that is not possible.
     why: Vec<String>,
-    /// The host that has to be known to be off before.
+    /// The host that must be confirmed off first.
     waits_for: Option<String>,
-    /// Why it would go back by itself if it is not held there.
+    /// Why the resource would move back unless it is pinned there.
     leaves: Vec<String>,
     /// The effects on other resources.
     others: Vec<Line>,
 }
 
-/// Why a resource runs where it runs, or why it does not run, and what would change that.
+/// Explains a resource's placement, and what would change it.
 #[utoipa::path(get, path = "/api/v1/resources/{id}", params(("id" = String, Path)),
     responses((status = 200, body = ExplanationView), (status = 404, body = ApiError)))]
 pub(crate) async fn explained(
@@ -81,7 +81,7 @@ pub(crate) async fn explained(
     console.work(&user, move |cluster| explained_now(cluster, &id)).await.map(Json)
 }
 
-/// Whether a resource could go to each host: one quick answer for all.
+/// Returns for each host whether it is eligible for a resource.
 #[utoipa::path(get, path = "/api/v1/resources/{id}/hosts", params(("id" = String, Path)),
     responses((status = 200, body = [DestinationView]), (status = 404, body = ApiError)))]
 pub(crate) async fn hosts(
@@ -98,7 +98,7 @@ pub(crate) async fn hosts(
     Ok(Json(places.collect()))
 }
 
-/// Which of several resources get to a host if all of them move there at once, for each host. They are judged together: each might fit alone.
+/// Returns for each host which of several resources would arrive if all migrated there at once. Each of them might fit alone.
 #[utoipa::path(post, path = "/api/v1/places", request_body = BatchMoveRequest,
     responses((status = 200, body = [BatchDestinationView]), (status = 404, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn together(
@@ -107,7 +107,7 @@ pub(crate) async fn together(
     Json(BatchMoveRequest { resources }): Json<BatchMoveRequest>,
 ) -> Result<Json<Vec<BatchDestinationView>>, ApiError> {
     if resources.len() > PROPOSALS_MAXIMUM {
-        let text = format!("{PROPOSALS_MAXIMUM} resources can be moved together at most");
+        let text = format!("At most {PROPOSALS_MAXIMUM} resources can be migrated together");
         return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
     let found = console.work(&user, move |cluster| Ok(cluster.destinations_together(&resources)?)).await?;

@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::State;
 use hafen_operations::tasks::{self, OnConflict, Until};
 use hafen_operations::{
-    ApplySite, BeginSiteApply, Call, Cluster, Failure, GetSiteApplyOutput, InitSite, PlanSite, PlanSummary,
-    PrintedOutput, SitePlan, SiteRequest,
+    ApplySite, BeginSiteApply, Call, Cluster, Failure, GetSiteApplyOutput, HasOwnSetup, InitSite, PlanSite,
+    PlanSummary, PrintedOutput, SitePlan, SiteRequest,
 };
 use hafen_site_apply::{GetSiteOverview, SiteOverview};
 use hafen_site_config::{Site, SiteFacts};
@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 
 use super::checks::Finding;
 use crate::access::User;
-use crate::answers::ApiError;
+use crate::answers::{ApiError, RefusalCode};
 use crate::outcome::fingerprint;
 use crate::server::Console;
 
@@ -28,7 +28,7 @@ pub(crate) struct SiteView {
     findings: Vec<Finding>,
 }
 
-/// One host's part.
+/// The interfaces and LUNs of one host.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct SiteHost {
     name: String,
@@ -40,7 +40,7 @@ pub(crate) struct SiteHost {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct InterfaceView {
     name: String,
-    /// As the kernel says it; empty for a card.
+    /// The kernel's link type. Empty for a physical card.
     kind: String,
     is_up: bool,
     has_carrier: bool,
@@ -64,7 +64,7 @@ pub(crate) struct LunView {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct SiteFile {
     text: String,
-    /// If not, the text describes what the hosts have.
+    /// False if no file is stored. The text then describes the hosts' present setup.
     is_stored: bool,
 }
 
@@ -79,7 +79,7 @@ pub(crate) struct SiteFileRequest {
     /// Whether lines that were written by hand may be lost.
     #[serde(default)]
     overwrite: bool,
-    /// That of the plan. It is needed to apply.
+    /// The `seen` of the plan. It is needed to apply the file.
     seen: Option<String>,
 }
 
@@ -87,7 +87,7 @@ pub(crate) struct SiteFileRequest {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct SiteOutput {
     text: String,
-    /// None while it runs.
+    /// `null` while the command runs.
     succeeded: Option<bool>,
     seen: String,
     /// A plan as data: `effect`, `warnings`, `steps`, `changes_resources`, `needs_erase`, `needs_overwrite` and `details`.
@@ -119,6 +119,17 @@ pub(crate) fn here<C: Call>(cluster: &mut Cluster, call: &C) -> Result<C::Reply,
     cluster.call(&host, call)
 }
 
+/// Like [`here`], for a method that needs the host's own files and networks. Where it has none, the refusal has the code
+/// `not-available`.
+pub(crate) fn on_own_host<C: Call>(cluster: &mut Cluster, call: &C) -> Result<C::Reply, ApiError> {
+    here(cluster, call).map_err(|failure| {
+        let lacks_setup =
+            matches!(failure, Failure::Machine(_)) && matches!(here(cluster, &HasOwnSetup {}), Ok(false));
+        let refused = ApiError::from(failure);
+        if lacks_setup { ApiError { kind: RefusalCode::NotAvailable, ..refused } } else { refused }
+    })
+}
+
 fn host(facts: SiteFacts) -> SiteHost {
     // Omit the interfaces of VMs, which come and go.
     let is_of_guest =
@@ -146,21 +157,21 @@ fn host(facts: SiteFacts) -> SiteHost {
     SiteHost { name: facts.host, interfaces: interfaces.collect(), luns: luns.collect() }
 }
 
-/// The interfaces and LUNs of all hosts, and their drift.
+/// Returns the interfaces and LUNs of all hosts, and their drift from the site file.
 #[utoipa::path(get, path = "/api/v1/site", responses((status = 200, body = SiteView), (status = 403, body = ApiError)))]
 pub(crate) async fn site(
     State(console): State<Arc<Console>>,
     user: User,
 ) -> Result<Json<SiteView>, ApiError> {
     let mut found: SiteOverview =
-        console.work(&user, |cluster| Ok(here(cluster, &GetSiteOverview {})?)).await?;
+        console.work(&user, |cluster| on_own_host(cluster, &GetSiteOverview {})).await?;
     found.hosts.sort_by(|one, other| one.host.cmp(&other.host));
     let findings =
         found.findings.into_iter().map(|(is_error, what, fix)| Finding::of_site(is_error, what, fix));
     Ok(Json(SiteView { hosts: found.hosts.into_iter().map(host).collect(), findings: findings.collect() }))
 }
 
-/// The stored site file. If there is none, one is made from what the hosts have.
+/// Returns the stored site file, or one generated from the hosts' present setup.
 #[utoipa::path(get, path = "/api/v1/site/file", responses((status = 200, body = SiteFile), (status = 403, body = ApiError)))]
 pub(crate) async fn file(
     State(console): State<Arc<Console>>,
@@ -170,7 +181,7 @@ pub(crate) async fn file(
         if let Some(site) = Site::stored(&cluster.cib(false)?).map_err(Failure::Unreadable)? {
             return Ok(SiteFile { text: site.text, is_stored: true });
         }
-        match here(cluster, &InitSite {})? {
+        match on_own_host(cluster, &InitSite {})? {
             PrintedOutput { text, succeeded: Some(true) } => Ok(SiteFile { text, is_stored: false }),
             PrintedOutput { text, .. } => Err(Failure::Silent(text).into()),
         }
@@ -191,7 +202,7 @@ pub(crate) async fn plan(
     Ok(Json(SiteOutput { summary: Some(summary), ..printed.into() }))
 }
 
-/// Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console.
+/// Starts applying a site file, if its plan still matches `seen`. The work continues if the console stops.
 #[utoipa::path(post, path = "/api/v1/site/apply", operation_id = "apply_site", request_body = SiteFileRequest,
     responses((status = 200, body = SiteOutput), (status = 409, body = ApiError)))]
 pub(crate) async fn apply(
@@ -223,7 +234,7 @@ pub(crate) async fn apply(
     begun.await.map(|()| Json(PrintedOutput::default().into()))
 }
 
-/// The output of the last apply that this console has begun; `null` if there was none.
+/// Returns the output of the last apply that was started on this host, or `null`.
 #[utoipa::path(get, path = "/api/v1/site/apply", responses((status = 200, body = Option<SiteOutput>), (status = 403, body = ApiError)))]
 pub(crate) async fn progress(
     State(console): State<Arc<Console>>,

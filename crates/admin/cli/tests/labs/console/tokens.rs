@@ -169,8 +169,8 @@ fn every_route_needs_its_role(lab: &Lab, viewer: &Program<'_>, operator: &Progra
     for (method, path, operation) in operations(&mut || "*".to_owned()) {
         let (name, body) = match (path.split('/').nth(3), path.rsplit('/').next()) {
             _ if !path.starts_with("/api/v2/") || path == "/api/v2/pools/*" => continue,
-            // The right to cancel is that of an open task, and this one has ended.
-            (_, Some("cancel")) => continue,
+            // The right to cancel or resume is that of an open task, and this one has ended.
+            (_, Some("cancel" | "resume")) => continue,
             (Some("hosts"), Some("*")) => ("host3", json!({ "standby": true })),
             (Some("hosts"), _) => ("host3", Value::Null),
             (Some("tasks"), _) => (task.as_str().expect("a task"), Value::Null),
@@ -194,6 +194,10 @@ fn every_route_needs_its_role(lab: &Lab, viewer: &Program<'_>, operator: &Progra
     }
     assert_eq!(viewer.code("PUT /api/v2/vms/vm1", &json!({ "state": "stopped" })), "403 permission");
     assert_eq!(operator.code("POST /api/v1/hosts/host3/forget-fencings", &json!({})), "403 permission");
+    let heir = json!({ "token": { "name": "heir", "role": "viewer", "expires": "1h" } });
+    for route in ["preview", "create", "watch/revoke"] {
+        assert_eq!(admin.code(&format!("POST /api/v1/tokens/{route}"), &heir), "403 permission", "{route}");
+    }
     assert_eq!(version(lab), before);
 }
 
