@@ -12,7 +12,7 @@ use hafen_scheduler::date::Seconds;
 use hafen_scheduler::simulation::carried_out;
 
 use crate::explain::names;
-use crate::forecast::ForecastOutcome;
+use crate::forecast::{Blocker, ForecastOutcome};
 use crate::host_loss::remote::without_offline_remotes;
 use crate::host_loss::{LossKind, without_host};
 use crate::settle::PLANS_MAXIMUM;
@@ -197,25 +197,29 @@ impl Capacity {
         Planned::of(&self.without(lost), self.now, false).shortfall(lost)
     }
 
-    /// Returns the causes of the shortfall after losing these hosts, and remedies. Each remedy is simulated on a copy of the CIB.
+    /// Returns the causes of the shortfall after losing these hosts, and remedies. A change is suggested only if it ends the
+    /// shortfall on a copy of the CIB.
     #[must_use]
     pub fn advice(&self, lost: &[String]) -> Vec<Hint> {
-        let mut cib = self.without(lost);
+        let cib = self.without(lost);
         let is_fine = |cib: &Cib| Planned::of(cib, self.now, false).shortfall(lost).is_none();
-        let mut advice = Vec::new();
-        let ignores_sizes = |planned: Planned<'_>| {
-            planned.cluster.properties.placement == Placement::Default
-                && planned.shortfall(lost).is_some_and(|found| !found.overloaded.is_empty())
-        };
-        if ignores_sizes(Planned::of(&cib, self.now, false)) {
-            cib.set_property("placement-strategy", "balanced");
-            let fix = Fix::set_property("placement-strategy", "balanced");
-            advice.push(fix.hint(|command| {
-                format!("The cluster ignores sizes when it places VMs. Change that with {command}")
-            }));
-        }
         let planned = Planned::of(&cib, self.now, true);
-        let Some(first) = planned.stranded.keys().next() else { return advice };
+        let overloaded = planned.shortfall(lost).map(|found| found.overloaded).unwrap_or_default();
+        if planned.cluster.properties.placement == Placement::Default && !overloaded.is_empty() {
+            let mut balanced = cib.clone();
+            balanced.set_property("placement-strategy", "balanced");
+            if is_fine(&balanced) {
+                return vec![Fix::set_property("placement-strategy", "balanced").hint(|command| {
+                    format!("The cluster ignores sizes when it places VMs. Change that with {command}")
+                })];
+            }
+        }
+        let enlarge = |host: &str, lack: &Amounts| {
+            Hint::from(format!("It would help to add {} to {host}", in_words(lack)))
+        };
+        let Some(first) = planned.stranded.keys().next() else {
+            return overloaded.iter().map(|(host, lack)| enlarge(host, lack)).collect();
+        };
         let mut needs = Amounts::new();
         planned.stranded.values().for_each(|more| add(&mut needs, more, 1));
         let mut lacks: Vec<_> = planned.hosts.values().map(|host| (host, host.lacks(&needs))).collect();
@@ -223,18 +227,24 @@ impl Capacity {
         let helps =
             lacks.iter().find(|(host, lack)| !lack.is_empty() && is_fine(&enlarged(&cib, host, lack)));
         match (helps, planned.cluster.fate(first, None, &[])) {
-            (Some((host, lack)), _) => {
-                advice.push(format!("It would help to add {} to {}", in_words(lack), host.host).into())
-            }
+            (Some((host, lack)), _) => vec![enlarge(&host.host, lack)],
             (None, ForecastOutcome::Nowhere { reasons }) => {
                 let others =
                     reasons.iter().filter(|one| one.host.as_ref().is_none_or(|host| !lost.contains(host)));
-                advice.extend(others.map(|reason| format!("{first}: {reason}").into()));
+                others.map(|blocker| blocked_by(&cib, first, blocker)).collect()
             }
-            (None, _) => {}
+            (None, _) => Vec::new(),
         }
-        advice
     }
+}
+
+/// Describes what keeps a resource off a host. If that is a constraint, the step is to edit it.
+fn blocked_by(cib: &Cib, resource: &str, blocker: &Blocker) -> Hint {
+    let is_constraint = |id: &String| {
+        cib.constraints().is_some_and(|all| all.children().any(|one| one.id() == Some(id.as_str())))
+    };
+    let remedy = blocker.source.clone().filter(is_constraint).map(|id| Fix::Edit { id });
+    Hint { text: format!("{resource}: {blocker}"), remedy }
 }
 
 fn enlarged(cib: &Cib, host: &HostLoad, more: &Amounts) -> Cib {

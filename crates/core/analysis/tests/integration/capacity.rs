@@ -3,6 +3,7 @@
 use hafen_analysis::balance::balance;
 use hafen_analysis::capacity::{Capacity, broken_by};
 use hafen_cib::Cib;
+use hafen_fix::{Fix, Hint};
 
 const NOW: u64 = 1_700_000_000;
 
@@ -104,6 +105,18 @@ fn an_overloaded_host_is_reported_if_the_cluster_ignores_sizes() {
         found[0].contains("b would lack 4096 MiB") && found[0].contains("placement-strategy=balanced"),
         "{found:?}"
     );
+}
+
+#[test]
+fn placing_by_size_is_not_suggested_where_it_would_not_help() {
+    let vms = [("web", 1, 5, "a"), ("db", 1, 5, "b"), ("mail", 1, 5, "c")];
+    let lost = ["a".to_owned(), "c".to_owned()];
+    let apart = "<rsc_colocation id='apart' rsc='web' with-rsc='db' score='-INFINITY'/>";
+    let advice = Capacity::of(&cluster("default", &vms, apart), NOW).advice(&lost);
+    let remedies: Vec<_> = advice.iter().filter_map(|hint| hint.remedy.clone()).collect();
+    assert_eq!(remedies, [Fix::Edit { id: "apart".into() }], "{advice:?}");
+    let advice = Capacity::of(&cluster("default", &vms, ""), NOW).advice(&lost);
+    assert_eq!(advice, [Hint::from("It would help to add 7 virtual CPUs to b")]);
 }
 
 #[test]
