@@ -57,10 +57,13 @@ impl Sizes {
     pub fn unpack(packed: &str) -> Option<Self> {
         let bytes = unpack(packed).and_then(read_bounded).ok()?;
         let text = String::from_utf8_lossy(&bytes);
-        match text.starts_with('<') {
-            true => domain::sizes(domain::parse(&text).ok()?.root()),
-            false => VmDefinition::parse(&text).ok().map(|vm| vm.sizes),
+        if !text.starts_with('<') {
+            return VmDefinition::parse(&text).ok().map(|vm| vm.sizes);
         }
+        let of = |xml: &str| domain::sizes(domain::parse(xml).ok()?.root());
+        // The devices are most of a domain. They matter only for a VM with less than its maximum, which needs a balloon.
+        let quick = without_devices(&text).and_then(|xml| of(&xml));
+        quick.filter(|sizes| sizes.memory_mib == sizes.max_memory_mib).or_else(|| of(&text))
     }
 
     /// Refuses sizes with which no VM can run.
@@ -78,6 +81,13 @@ impl Sizes {
             () => Ok(()),
         }
     }
+}
+
+/// Cuts the element `devices` out of a domain's XML. `None` if a comment or CDATA might contain its tag.
+fn without_devices(xml: &str) -> Option<String> {
+    let (head, rest) = xml.split_once("<devices>")?;
+    let (_, tail) = rest.split_once("</devices>")?;
+    (!head.contains("<!")).then(|| [head, tail].concat())
 }
 
 /// A VM's definition in the hypervisor's own format, and the values that the cluster parses from it.

@@ -23,6 +23,19 @@ fn subjects(vm: &VmDefinition) -> String {
 }
 
 #[test]
+fn a_listing_reads_the_same_sizes_as_the_whole_definition() {
+    let fixed = DOMAIN.replace("<tpm>", "<memballoon model='none'/><tpm>");
+    let full = DOMAIN.replace("<currentMemory>2097152</currentMemory>", "");
+    let late =
+        full.replace("<vcpu current='2'>4</vcpu>", "").replace("</devices>", "</devices><vcpu>3</vcpu>");
+    let commented =
+        full.replace("<vcpu", "<!-- <devices> --><vcpu").replace("</domain>", "<!-- end --></domain>");
+    for text in [DOMAIN, &fixed, &full, &late, &commented, XL] {
+        assert_eq!(Sizes::unpack(&pack(text)), Some(vm(text).sizes), "{text}");
+    }
+}
+
+#[test]
 fn what_ties_a_domain_to_a_host_is_found() {
     let domain = vm(DOMAIN);
     assert_eq!(

@@ -32,7 +32,6 @@ impl Node {
         let warnings = self.warning_lines(&live, &gaps, &mut advice_list);
         StatusReport {
             stops_in_seconds: self.stops_in_seconds(),
-            digest: self.replica.digest().to_string(),
             on_disk: self.storage.failure().is_none().then(|| self.storage.is_durable()),
             transition: self.transition_report(),
             remote_nodes: self.remote_reports(),
@@ -63,6 +62,7 @@ impl Node {
             bus_lost: self.link.outage().map(str::to_owned),
             waiting_for,
             version: self.replica.cib().version().to_string(),
+            digest: self.replica.digest().to_string(),
             hosts,
             resources: self.resource_reports(),
             failed_operations: self.failed_operations(),
