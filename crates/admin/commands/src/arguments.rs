@@ -5,6 +5,7 @@ mod api_token;
 mod configuration;
 mod console;
 mod help;
+mod incident;
 mod maintenance;
 mod safety;
 mod setup;
@@ -26,6 +27,7 @@ pub(crate) use alert::{AlertCommand, AlertMail, AlertTarget};
 pub(crate) use api_token::{ApiTokenCommand, NewApiToken, TokenRoleName};
 pub(crate) use configuration::{AssumeYes, ConfigCommand, NodeCommand};
 pub use console::ConsoleOptions;
+pub(crate) use incident::IncidentCommand;
 pub(crate) use maintenance::{DrainOptions, HostDrain, RebootWhen, UpdateArguments};
 pub(crate) use safety::{
     AlarmArguments, AlarmCommand, BudgetArguments, CheckArguments, ExplainArguments, FenceAdd, FenceChange,
@@ -150,6 +152,9 @@ pub(crate) enum Command {
         #[arg(long)]
         json: bool,
     },
+    /// List past failures, and report what the cluster did and which VMs were down
+    #[command(subcommand)]
+    Incident(IncidentCommand),
     /// Manage virtual machines
     #[command(subcommand)]
     Vm(VmCommand),
@@ -278,7 +283,7 @@ pub(crate) enum Command {
     Explain(ExplainArguments),
     /// Run a demo cluster with virtual machines on this machine, until Ctrl-C
     ///
-    /// Lists what is missing, and installs nothing. Without --guest, builds the guest once in /var/cache/hafen.
+    /// Lists what is missing, and installs nothing. Without --guest, builds the guest and unpacks libvirt once, in /var/cache/hafen.
     Demo(LabArguments),
     /// Run a test cluster on this machine
     Lab(LabArguments),

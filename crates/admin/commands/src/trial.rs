@@ -72,6 +72,7 @@ fn changes_cluster(command: &Command) -> bool {
         | Command::Status { .. }
         | Command::Capacity { .. }
         | Command::Events { .. }
+        | Command::Incident(_)
         | Command::Check(_)
         | Command::Budget(_)
         | Command::Explain(_)

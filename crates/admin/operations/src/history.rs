@@ -160,7 +160,7 @@ fn undoes(record: &ChangeRecord) -> Option<&str> {
 
 /// Returns the changes that were undone, each with the version that undid it. If an undo was undone, the original change is in
 /// effect again.
-fn undone(records: &[ChangeRecord]) -> BTreeMap<&str, &str> {
+pub(crate) fn undone(records: &[ChangeRecord]) -> BTreeMap<&str, &str> {
     let mut undone = BTreeMap::new();
     for record in records {
         if !undone.contains_key(record.version.as_str())

@@ -15,6 +15,11 @@ pub(crate) fn undone_version(origin: &str) -> Option<&str> {
     origin.split_once(UNDOES)?.1.split_whitespace().next()
 }
 
+/// Returns the user in an origin. `None` for the cluster's own changes.
+pub(crate) fn user_of(origin: &str) -> Option<&str> {
+    Some(origin.split_once(": ")?.0)
+}
+
 /// Whether a user made the change. The origin of the cluster's own changes has no name and colon.
 pub(crate) fn is_by_user(origin: &str) -> bool {
     origin.contains(": ")

@@ -7,7 +7,10 @@ use clap::Command;
 
 /// The headings with their commands, in the order of the help.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Status and diagnosis", &["status", "events", "explain", "check", "alarm", "capacity", "budget"]),
+    (
+        "Status and diagnosis",
+        &["status", "events", "incident", "explain", "check", "alarm", "capacity", "budget"],
+    ),
     ("VMs and hosts", &["vm", "node", "update", "task", "balance", "storage", "shutdown"]),
     ("Fencing and quorum", &["fence", "quorum"]),
     ("Configuration", &["config", "shell", "site", "files", "alert", "user", "api-token"]),

@@ -12,6 +12,7 @@ pub(crate) mod events;
 mod explain;
 mod fence;
 mod files;
+mod incident;
 mod maintenance;
 mod manual;
 mod node;
@@ -62,6 +63,7 @@ pub fn run(
         Command::Vm(command) => vm::run(command, connection),
         Command::Node(command) => node::run(command, connection),
         Command::Update(arguments) => maintenance::update(arguments, connection),
+        Command::Incident(command) => incident::run(command, connection),
         Command::Task(command) => task::run(command, connection),
         Command::Site(command) => site::run(command),
         Command::Storage(command) => storage::run(command, connection),

@@ -1,0 +1,67 @@
+//! `hafen incident`: lists the incidents, and prints their reports.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use hafen_cib::text::printable;
+use hafen_operations::Cluster;
+use hafen_operations::timeline::{Facts, HostLog, IncidentSummary, Timeline, span};
+
+use super::alarm::utc;
+use super::table::fitted;
+use crate::arguments::{ConnectionOptions, IncidentCommand};
+use crate::exit::WrongInput;
+use crate::target;
+
+pub(super) fn run(command: IncidentCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
+    let (timeline, facts) = read(connection)?;
+    let summaries: Vec<&IncidentSummary> = timeline.incidents.iter().map(|one| &one.summary).collect();
+    match command {
+        IncidentCommand::List { json: true } => outln!("{}", serde_json::to_string_pretty(&summaries)?),
+        IncidentCommand::List { .. } => out!("{}", printable(&listing(&summaries, timeline.since_ms))),
+        IncidentCommand::Show { id, json } => {
+            let found = id.as_ref().map_or(timeline.incidents.first(), |id| timeline.incident(id));
+            let incident = found.ok_or_else(|| {
+                let which = id.map_or_else(|| "no incident".to_owned(), |id| format!("no incident {id}"));
+                WrongInput(format!("the logs have {which}. They reach back to {}", utc(timeline.since_ms)))
+            })?;
+            match json {
+                true => outln!("{}", serde_json::to_string_pretty(incident)?),
+                false => out!("{}", printable(&incident.report(&facts.status.cluster))),
+            }
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn read(connection: &ConnectionOptions) -> anyhow::Result<(Timeline, Facts)> {
+    let own = HostLog::of(target::connect(connection)?.events(None, false)?.collect::<Result<_, _>>()?);
+    let mut cluster = Cluster::of_daemon(target::connect(connection)?);
+    let mut facts = Facts::default();
+    facts.update(&mut cluster, u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?)?;
+    let hosts = facts.hosts_to_read(&own);
+    let others = cluster.read_logs(&hosts)?;
+    for host in hosts.iter().filter(|host| !others.contains_key(*host)) {
+        eprintln!(
+            "Warning: the log of {host} could not be read. Events that only {host} has seen are missing."
+        );
+    }
+    let mut logs: BTreeMap<&str, &HostLog> = others.iter().map(|(host, log)| (host.as_str(), log)).collect();
+    logs.insert(&facts.status.host, &own);
+    let timeline = Timeline::of(&logs, &facts);
+    Ok((timeline, facts))
+}
+
+fn listing(incidents: &[&IncidentSummary], since_ms: u64) -> String {
+    if incidents.is_empty() {
+        return format!("No incidents since {}.\n", utc(since_ms));
+    }
+    let mut rows = vec![["ID", "BEGAN", "DURATION", "INCIDENT"].map(str::to_owned)];
+    for one in incidents.iter().rev() {
+        let duration =
+            one.ended_ms.map_or_else(|| "ongoing".to_owned(), |ended_ms| span(ended_ms - one.began_ms));
+        rows.push([one.id.clone(), utc(one.began_ms), duration, format!("{}. {}", one.title, one.impact)]);
+    }
+    fitted(&rows).join("\n") + "\n"
+}
