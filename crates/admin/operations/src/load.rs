@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hafen_api::metrics::{HostLossReport, Pressure, VmLoad};
@@ -10,7 +10,7 @@ use hafen_client::Client;
 use hafen_vm_config::WatchedVm;
 
 use crate::hypervisor::{Session, WatchDomains};
-use crate::{CapacityReport, Failure};
+use crate::{Call, CapacityReport, Failure};
 
 /// The calls have no real timeout: after one, the caller would start a second helper beside one that hangs.
 const NO_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -28,7 +28,7 @@ pub struct LoadSession {
     socket: PathBuf,
     host: String,
     /// The session, and the VMs that it watches.
-    open: Option<(Session, Vec<WatchedVm>)>,
+    open: Option<(HostSession, Vec<WatchedVm>)>,
 }
 
 impl LoadSession {
@@ -42,7 +42,7 @@ impl LoadSession {
         let (mut session, watched) = match self.open.take() {
             _ if vms.is_empty() => return Ok(BTreeMap::new()),
             Some(open) => open,
-            None => (Session::open(&Client::connect(&self.socket, DAEMON_TIMEOUT)?, &self.host)?, Vec::new()),
+            None => (HostSession::open(&self.socket, &self.host)?, Vec::new()),
         };
         if watched != vms {
             session.ask(&WatchDomains { vms: vms.clone() })?;
@@ -53,6 +53,20 @@ impl LoadSession {
             self.open = Some((session, vms));
         }
         loads
+    }
+}
+
+/// A daemon's lasting session with a host's service. Its calls share one connection and one helper process.
+pub struct HostSession(Session);
+
+impl HostSession {
+    /// `socket` is that of the calling daemon.
+    pub fn open(socket: &Path, host: &str) -> Result<Self, Failure> {
+        Session::open(&Client::connect(socket, DAEMON_TIMEOUT)?, host).map(Self)
+    }
+
+    pub fn ask<C: Call>(&mut self, call: &C) -> Result<C::Reply, Failure> {
+        self.0.ask(call)
     }
 }
 

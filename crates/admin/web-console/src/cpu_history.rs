@@ -1,4 +1,6 @@
 //! CPU usage of the VMs in the last hour, with one sample per minute. All users share it.
+//!
+//! It feeds the events `hour` and `minute` of the live stream, which are released API. The pages use `api/load.rs` instead.
 
 use std::collections::BTreeMap;
 

@@ -11,8 +11,10 @@ use std::io;
 use hafen_api::Event;
 use hafen_api::metrics::MetricsReport;
 use hafen_api::tasks::{Subject, Table, Task, TaskKind, TaskState};
+use hafen_load_history::{ClusterLoad, copy_holders};
 use hafen_node::Node;
 use hafen_node::history::runs_since;
+use hafen_node::replica::HostState;
 use hafen_protocol::message::HostUsage;
 use hafen_vm_config::{WatchedVm, virtual_machines};
 use tokio::sync::mpsc;
@@ -36,7 +38,7 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn start(config: &DaemonConfig) -> io::Result<Self> {
-        let (sampler, usage) = Sampler::start(config.socket(), config.host.clone())?;
+        let (sampler, usage) = Sampler::start(config)?;
         Ok(Self {
             usage,
             sampler,
@@ -62,6 +64,7 @@ impl Metrics {
             self.sampler.watch(vms);
             self.watched = (replica.digest().to_owned(), here);
         }
+        self.sampler.set_cluster(cluster_load(node), copy_holder(node));
         self.host_loss.poll(node);
     }
 
@@ -100,4 +103,24 @@ impl Metrics {
         }
         report
     }
+}
+
+/// Sums the usage that the members have reported. `None` without quorum, because a minority is not the cluster.
+fn cluster_load(node: &Node) -> Option<ClusterLoad> {
+    let mut sum = ClusterLoad::default();
+    for (host, load) in node.loads() {
+        if let Some(usage) = node.usage_of(*host) {
+            sum.add(load.cores, usage.cpu_percent, usage.memory_mib, usage.available_mib);
+        }
+    }
+    node.quorate().then_some(sum)
+}
+
+/// Returns the member that keeps the copy of this host's history of load.
+fn copy_holder(node: &Node) -> Option<String> {
+    let hosts = &node.replica().hosts;
+    let members = hosts.values().filter(|record| *record.state() == HostState::Member);
+    let holders =
+        copy_holders(&hosts.get(&node.me().host)?.uname, members.map(|record| record.uname.as_str()));
+    holders.first().map(|holder| (*holder).to_owned())
 }

@@ -27,7 +27,13 @@ const TICK_MS: u64 = 10;
 const SECTOR_BYTES: u64 = 512;
 const LOWEST_PRIORITY: i32 = 19;
 
+/// Names this helper in `top`, so that the cost of the load's history can be seen apart from other work.
+pub(crate) fn name_process() {
+    let _ = rustix::thread::set_name(c"load helper");
+}
+
 pub(crate) fn sample(state: &mut SessionState, _: SampleLoad) -> Result<BTreeMap<String, VmLoad>, String> {
+    name_process();
     let (copies, root) = (state.inventory.copies()?, Path::new("/"));
     let deadline = Deadline::after(SAMPLE_TIMEOUT);
     let has_xen = copies.values().any(|(backend, _)| matches!(backend, Backend::Xen(..)));

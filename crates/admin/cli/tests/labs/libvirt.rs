@@ -85,6 +85,11 @@ fn full_figures_of_monitors() {
 }
 
 #[test]
+fn full_figures_of_load_history() {
+    figures::cost_of_load_history();
+}
+
+#[test]
 fn full_figures_of_listing() {
     figures::cost_of_listing();
 }

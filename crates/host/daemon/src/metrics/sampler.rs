@@ -1,20 +1,23 @@
-//! Samples the load of this host and of its VMs.
+//! Samples the load of this host and of its VMs, for the status, the metrics and the history.
 //!
 //! A helper process reads the VMs, because dead storage can block a reader for ever. While it hangs, the VMs' figures are missing,
 //! the host's go on, and no second helper is started.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
 use hafen_api::metrics::{Pressure, VmLoad};
+use hafen_load_history::{ClusterLoad, DeviceCounters, History, HostCounters, Reading, Recorder, SeriesId};
 use hafen_operations::load::{LoadSession, proc_value, read_pressure};
 use hafen_protocol::message::{HostUsage, VmUsage};
 use hafen_vm_config::WatchedVm;
 use tokio::sync::mpsc;
+
+use crate::config::DaemonConfig;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How long a sample waits for the helper.
@@ -28,6 +31,10 @@ struct Shared {
     watched: Vec<WatchedVm>,
     host_pressure: Pressure,
     vms: Option<Loads>,
+    /// Each sample takes it, so an event loop that has stalled leaves a gap.
+    cluster: Option<ClusterLoad>,
+    /// The host that gets the copy of the samples.
+    holder: Option<String>,
 }
 
 /// The event loop's handle of the sampling thread.
@@ -36,24 +43,29 @@ pub(super) struct Sampler(Arc<Mutex<Shared>>);
 
 impl Sampler {
     /// Starts sampling. It ends when the receiver of the summaries is dropped.
-    pub(super) fn start(socket: PathBuf, host: String) -> io::Result<(Self, mpsc::Receiver<HostUsage>)> {
-        let mut session = LoadSession::new(socket, host);
+    pub(super) fn start(config: &DaemonConfig) -> io::Result<(Self, mpsc::Receiver<HostUsage>)> {
+        let history = History::new(&config.run_dir, &config.store_dir);
+        let mut recorder = Recorder::start(history, config.socket(), config.host.clone())?;
+        let mut session = LoadSession::new(config.socket(), config.host.clone());
         let mut worker = Worker::start(move |vms| {
             session.sample(vms).inspect_err(|error| tracing::debug!("cannot sample the VMs: {error}")).ok()
         })?;
         let (sampler, (sender, receiver)) = (Self::default(), mpsc::channel(1));
         let handle = sampler.clone();
         thread::Builder::new().name("load".to_owned()).spawn(move || {
-            let mut before = Sample::default();
+            let (mut before, mut series, started) = (Sample::default(), VmSeries::default(), Instant::now());
             while !sender.is_closed() {
                 let (begun, watched) = (Instant::now(), sampler.shared().watched.clone());
+                series.watch(&watched);
                 let sample = Sample::read(Path::new("/proc"), worker.sample(watched, HELPER_TIMEOUT));
                 let host_pressure = read_pressure(|kind| Path::new("/proc/pressure").join(kind));
                 let mut shared = sampler.shared();
                 (shared.host_pressure, shared.vms) = (host_pressure, sample.vms.clone());
+                let (cluster, holder) = (shared.cluster.take(), shared.holder.clone());
                 drop(shared);
                 // If the previous summary is still queued, drop this one.
                 let _ = sender.try_send(sample.since(&before));
+                recorder.record(sample.reading(started, &series, cluster), holder);
                 before = sample;
                 thread::sleep(INTERVAL.saturating_sub(begun.elapsed()));
             }
@@ -66,6 +78,12 @@ impl Sampler {
         self.shared().watched = vms;
     }
 
+    /// Sets the cluster's load for the next sample, and the host that gets the copies.
+    pub(super) fn set_cluster(&self, cluster: Option<ClusterLoad>, holder: Option<String>) {
+        let mut shared = self.shared();
+        (shared.cluster, shared.holder) = (cluster, holder);
+    }
+
     /// Returns the host's pressure and the VMs' load from the last sample.
     pub(super) fn latest(&self) -> (Pressure, Option<Loads>) {
         let shared = self.shared();
@@ -74,6 +92,22 @@ impl Sampler {
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The series of the watched VMs, by resource. Finding one unpacks a definition, so that is done only after a change.
+#[derive(Default)]
+struct VmSeries {
+    watched: Vec<WatchedVm>,
+    by_resource: BTreeMap<String, SeriesId>,
+}
+
+impl VmSeries {
+    fn watch(&mut self, vms: &[WatchedVm]) {
+        if self.watched != vms {
+            self.by_resource = vms.iter().map(|vm| (vm.id.clone(), SeriesId::of_vm(vm))).collect();
+            self.watched = vms.to_vec();
+        }
     }
 }
 
@@ -104,6 +138,15 @@ impl Worker {
     }
 }
 
+/// Returns the age of the host's first process. In a lab or a container, the kernel has run for longer than the host.
+fn up_seconds(uptime: &str, first_process: &str) -> u64 {
+    const TICKS_PER_SECOND: u64 = 100;
+    let kernel: u64 = uptime.split('.').next().and_then(|seconds| seconds.parse().ok()).unwrap_or(0);
+    let start_ticks = || first_process.rsplit_once(") ")?.1.split(' ').nth(19)?.parse::<u64>().ok();
+    // In a time namespace, a process that is older than the namespace reports a start in the far future.
+    kernel.checked_sub(start_ticks().unwrap_or(0) / TICKS_PER_SECOND).unwrap_or(kernel)
+}
+
 /// One reading of all counters.
 #[derive(Debug, Default)]
 struct Sample {
@@ -123,15 +166,30 @@ impl Sample {
         let mib = |name| proc_value(&memory, name).unwrap_or(0) / 1024;
         Self {
             at: Some(Instant::now()),
-            up_seconds: text("uptime")
-                .split('.')
-                .next()
-                .and_then(|seconds| seconds.parse().ok())
-                .unwrap_or(0),
+            up_seconds: up_seconds(&text("uptime"), &text("1/stat")),
             ticks: all_ticks(&text("stat")),
             memory_mib: mib("MemTotal"),
             available_mib: mib("MemAvailable"),
             vms,
+        }
+    }
+
+    /// Adds the clocks and the counters of the host's devices, for the history.
+    fn reading(&self, started: Instant, series: &VmSeries, cluster: Option<ClusterLoad>) -> Reading {
+        let vms = self.vms.iter().flatten();
+        let vms = vms.filter_map(|(resource, vm)| Some((*series.by_resource.get(resource)?, vm.clone())));
+        Reading {
+            wall_ms: hafen_system::clock::wall_ms(),
+            monotonic_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+            host: HostCounters {
+                ticks: self.ticks,
+                memory_mib: self.memory_mib,
+                available_mib: self.available_mib,
+                disks: DeviceCounters::of_disks(Path::new("/")),
+                cards: DeviceCounters::of_cards(Path::new("/")),
+            },
+            vms: vms.collect(),
+            cluster,
         }
     }
 
@@ -184,6 +242,13 @@ mod tests {
     fn vm(name: &str, instance: u64, up_ms: Option<u64>, cpu_ms: u64) -> (String, VmLoad) {
         let name = name.to_owned();
         (name.clone(), VmLoad { name, instance, up_ms, cpu_ms, memory_bytes: 200 << 20, ..VmLoad::default() })
+    }
+
+    #[test]
+    fn a_host_is_up_since_its_first_process_began() {
+        let stat = "1 (lab (host)) S 0 1 1 0 -1 0 0 0 0 0 300 20 0 0 20 0 1 0 90000 9 51200 0";
+        let older = stat.replace("90000", "1844674407370");
+        assert_eq!([stat, &older, ""].map(|stat| up_seconds("1000.50 900.00\n", stat)), [100, 1000, 1000]);
     }
 
     #[test]

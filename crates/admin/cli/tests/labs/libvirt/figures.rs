@@ -5,15 +5,19 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_cib::Cib;
+use hafen_lab::LabSpec;
 use hafen_vm_definition::VmDefinition;
 
 use crate::fixture::{Fixture, until};
+use crate::support::hosts;
 
 /// Number of rounds. Each migrates there and back, once with Hafen and once with `virsh`.
 const ROUNDS: usize = 5;
 const MONITORED: u32 = 30;
 const LISTED: u32 = 100;
 const WINDOW_SECONDS: u32 = 60;
+/// The interval at which the history of load is written to the disk.
+const FLUSH_SECONDS: u32 = 300;
 const DOWNTIME_MS: u32 = 100;
 
 /// Returns the longest gap between two heartbeats during `work`, in seconds. It is measured outside the VM, because the guest's
@@ -108,18 +112,13 @@ fn cpu_percent(fixture: &Fixture) -> [f64; 4] {
     [0, 1, 2, 3].map(|part| (after[part] - before[part]) / f64::from(WINDOW_SECONDS))
 }
 
-/// Prints how much more CPU time host1 uses with `count` VMs than with none.
-fn cost_of_vms(count: u32, operations: &str, what: &str) -> Option<()> {
-    let fixture = Fixture::cluster(2)?;
-    until("the listing has begun", || !fixture.processes("host1", &["hafen", "hypervisor"]).is_empty());
-    fixture.run("host1", "hafen crm_resource --wait");
-    let idle = cpu_percent(&fixture);
-    let empty = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
+/// Starts `count` VMs on host1, and waits until the cluster has settled.
+fn start_vms(fixture: &Fixture, count: u32, definition: &str, operations: &str) {
     let statements = |number: u32| {
         format!(
             "primitive vm{number} ocf:hafen:libvirt params config={} op start timeout=90s {operations}\n\
              location first{number} vm{number} 1000: host1\n",
-            fixture.define(number, |_| empty.to_owned())
+            fixture.define(number, |_| definition.to_owned())
         )
     };
     let file = fixture.lab.layout().shared().join("vms.crm");
@@ -129,6 +128,16 @@ fn cost_of_vms(count: u32, operations: &str, what: &str) -> Option<()> {
         until("one more VM runs", || fixture.processes("host1", &["guest=vm"]).len() >= number);
     }
     fixture.run("host1", "hafen crm_resource --wait");
+}
+
+/// Prints how much more CPU time host1 uses with `count` VMs than with none.
+fn cost_of_vms(count: u32, operations: &str, what: &str) -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    until("the listing has begun", || !fixture.processes("host1", &["hafen", "hypervisor"]).is_empty());
+    fixture.run("host1", "hafen crm_resource --wait");
+    let idle = cpu_percent(&fixture);
+    let empty = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
+    start_vms(&fixture, count, empty, operations);
     let busy = cpu_percent(&fixture);
     assert_eq!(fixture.processes("host1", &["guest=vm"]).len(), count as usize);
     assert_eq!(fixture.status("host1").failures, Vec::<String>::new());
@@ -147,6 +156,53 @@ pub(crate) fn cost_of_monitors() -> Option<()> {
 /// Measures the cost of searching for VM copies that Hafen did not start.
 pub(crate) fn cost_of_listing() -> Option<()> {
     cost_of_vms(LISTED, "", "listed every 5 s and not monitored")
+}
+
+/// Returns the CPU time in nanoseconds of those threads of a host's processes whose names `counts` accepts.
+fn thread_time(fixture: &Fixture, host: &str, words: &[&str], counts: fn(&str) -> bool) -> f64 {
+    let processes = fixture.processes(host, words).into_iter();
+    let threads =
+        processes.filter_map(|pid| fs::read_dir(format!("/proc/{pid}/task")).ok()).flatten().flatten();
+    let time = |thread: fs::DirEntry| {
+        let text = |name: &str| fs::read_to_string(thread.path().join(name)).ok();
+        text("comm").filter(|name| counts(name.trim()))?;
+        text("schedstat")?.split(' ').next()?.parse::<f64>().ok()
+    };
+    threads.filter_map(time).sum()
+}
+
+/// Measures sampling, recording, copying and storing the load of VMs that have a disk and a network card each.
+pub(crate) fn cost_of_load_history() -> Option<()> {
+    let fixture = Fixture::bare_like(LabSpec { disk_mib: 512, ..hosts(2) }).inspect(Fixture::form_cluster)?;
+    let definition = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os><devices>\
+        <disk type='file' device='disk'><driver name='qemu' type='raw'/><source file='DISK'/><target dev='vda' bus='virtio'/></disk>\
+        <interface type='bridge'><source bridge='br0'/><model type='virtio'/><rom enabled='no'/></interface></devices></domain>";
+    start_vms(&fixture, LISTED, definition, "");
+    let is_for_load: fn(&str) -> bool = |name| name.contains("load");
+    let times = || {
+        let own = |host, mode| thread_time(&fixture, host, &["hafen", mode], is_for_load);
+        let libvirtd = thread_time(&fixture, "host1", &["libvirtd"], |_| true);
+        [
+            own("host1", "daemon"),
+            own("host1", "hypervisor"),
+            own("host2", "daemon") + own("host2", "hypervisor"),
+            libvirtd,
+        ]
+    };
+    let before = times();
+    thread::sleep(Duration::from_secs((FLUSH_SECONDS + 20).into()));
+    let after = times();
+    let percent = [0, 1, 2, 3].map(|part| (after[part] - before[part]) / 1e7 / f64::from(FLUSH_SECONDS + 20));
+    assert!(percent.iter().all(|part| *part > 0.0), "a part was not found: {percent:?}");
+    for host in ["host1", "host2"] {
+        let files = fixture.run(host, "ls /var/lib/hafen/load | grep -c host1.ring");
+        assert!(files.parse::<u32>().is_ok_and(|files| files > LISTED), "{host} has {files} files of host1");
+    }
+    println!(
+        "% of a core for the daemon's threads, the helpers, the copy on host2, and all of libvirtd: {percent:.3?}"
+    );
+    println!("{LISTED} VMs, sampled and recorded every 10 s: {:.2} % of a core", percent.iter().sum::<f64>());
+    Some(())
 }
 
 /// Measures the time from the end of `virsh blockcopy --pivot` until the other host has the new disk in the stored definition.

@@ -84,7 +84,7 @@ impl Node {
     }
 
     /// Returns the usage that a host has last reported.
-    pub(crate) fn usage_of(&self, host: HostId) -> Option<&HostUsage> {
+    pub fn usage_of(&self, host: HostId) -> Option<&HostUsage> {
         self.local.load.usages.get(&host)
     }
 
