@@ -119,7 +119,7 @@ state('batch', async () => {
 });
 state('conflict', async () => {
   hafen('crm', 'resource', 'meta', 'build', 'set', 'priority', '7');
-  await heading(page, /conflict/i);
+  await main.locator('.conflict').waitFor();
 });
 state('tasks', async () => {
   await button(page, /^Discard/).click();
@@ -175,7 +175,10 @@ pages('lost-', {
   incidents: '/incidents',
 });
 state('lost-incident', async () => {
-  await main.getByRole('link', { name: /^host3 / }).first().click();
+  await main
+    .getByRole('link', { name: /^host3 / })
+    .first()
+    .click();
   await heading(page, /^host3 /);
 });
 state('cut-off', async () => {
@@ -188,7 +191,8 @@ test('the chosen theme outlasts a reload', async () => {
   process.kill(Number(process.env.CONSOLE_PID), 'SIGCONT');
   await page.setViewportSize(DESKTOP);
   await page.emulateMedia({ colorScheme: 'dark' });
-  await button(page, /light|dark|theme/i).click();
+  await page.getByLabel('Account of demo').first().click();
+  await button(page, 'Light or dark').click();
   await visit('/');
   assert.equal(await page.locator('html').getAttribute('data-theme'), 'light');
   assert.deepEqual(faults, []);

@@ -72,7 +72,7 @@
     <div class="line">
       <span class="badge">Demo</span>
       {#if isOpen}
-        <div class="step" aria-live="polite">
+        <div class="current" aria-live="polite">
           <strong>{step.title}</strong>
           <span class="count">{at + 1} of {all.length}</span>
           <p>{step.text}</p>
@@ -89,7 +89,7 @@
           <button onclick={() => (number = (at + 1) % all.length)}>Next</button>
         </div>
       {:else}
-        <span class="step">
+        <span class="current">
           {#each broken as text (text)}<State tone="bad" {text} />{:else}All hosts run on this computer.{/each}
         </span>
       {/if}
@@ -141,24 +141,24 @@
     color: var(--on-fill);
     font: 600 var(--t-small) var(--sans);
   }
-  .step {
+  .current {
     flex: 1 1 140px;
     min-width: 0;
     overflow-wrap: anywhere;
   }
-  div.step {
+  div.current {
     flex-basis: 240px;
   }
-  .step p {
+  .current p {
     margin: 0;
   }
-  span.step,
+  span.current,
   .faults {
     display: inline-flex;
     flex-wrap: wrap;
     gap: var(--s1);
   }
-  span.step,
+  span.current,
   .count,
   .faults,
   label {

@@ -26,6 +26,8 @@ pub(crate) const POOL_MIB: u64 = 64 << 10;
 pub(crate) const BOOT_DELAY: Duration = Duration::from_secs(10);
 /// The time that the fence device takes for each power change.
 pub(crate) const POWER_DELAY: Duration = Duration::from_secs(3);
+/// The part of a fencing's timeout that is not the delay of the device.
+const FENCE_MARGIN: Duration = Duration::from_secs(20);
 /// Twice the default, because all hosts and VMs share the CPUs of one computer.
 const DETECTION_MS: u32 = 5_000;
 const HOST_MEMORY_MINIMUM_MIB: u64 = 2 << 10;
@@ -150,7 +152,12 @@ fn creation(layout: &Layout, vm: &DemoVm) -> String {
 }
 
 /// Turns the bare hosts into the demo's cluster, and waits until its VMs have booted. `report` gets each step as it begins.
-pub(crate) fn set_up(lab: &Lab, vms: &[DemoVm], report: &dyn Fn(&str)) -> Result<(), LabError> {
+pub(crate) fn set_up(
+    lab: &Lab,
+    vms: &[DemoVm],
+    power_delay: Duration,
+    report: &dyn Fn(&str),
+) -> Result<(), LabError> {
     let (spec, layout) = (lab.spec(), lab.layout());
     let Some(first) = spec.hosts.first().map(|host| host.name.as_str()) else { return Ok(()) };
     if spec.libvirt().is_some() {
@@ -158,9 +165,13 @@ pub(crate) fn set_up(lab: &Lab, vms: &[DemoVm], report: &dyn Fn(&str)) -> Result
         lab.await_libvirt()?;
     }
     report("forming the cluster");
-    lab.form_cluster(&format!("--name {} --detection {DETECTION_MS}", spec.cluster), "--id fencing")?;
+    // Until a fencing has been measured, forecasts assume its timeout.
+    let timeout = power_delay.saturating_mul(2).saturating_add(FENCE_MARGIN);
+    let fence_options = format!("pcmk_reboot_timeout={}s --id fencing", timeout.as_secs());
+    lab.form_cluster(&format!("--name {} --detection {DETECTION_MS}", spec.cluster), &fence_options)?;
     report("applying the site file");
     lab.run(first, &format!("printf %s {} | hafen site apply - --yes --wait", quoted(&site_file(spec))))?;
+    lab.power().set(None, power_delay, false)?;
     let Some(guest) = &spec.guest_dir else { return Ok(()) };
     install_guest(lab, first, guest)?;
     for host in &spec.hosts {
@@ -172,7 +183,9 @@ pub(crate) fn set_up(lab: &Lab, vms: &[DemoVm], report: &dyn Fn(&str)) -> Result
         lab.run(first, &creation(layout, vm))?;
     }
     if let [web, db, ..] = vms {
-        lab.run(first, &format!("hafen vm apart {} {} --yes", web.name, db.name))?;
+        // A strict rule needs a spare host. Under a soft one, a failover of web can push db off its host.
+        let strict = if spec.hosts.len() > 2 { "--strict" } else { "" };
+        lab.run(first, &format!("hafen vm apart {} {} {strict} --yes", web.name, db.name))?;
     }
     report("waiting for the VMs to boot");
     let deadline = Deadline::after(BOOT_TIMEOUT);

@@ -97,12 +97,8 @@ fn interactive(
         crate::up_leased(layout, spec, &super::product()?).inspect_err(|_| yield_to_signal())?;
     let lab = Arc::new(lab);
     let start = || {
-        demo::set_up(&lab, &vms, &|step| outln!("{step}"))?;
-        lab.power().set(
-            None,
-            options.power_delay_ms.map_or(demo::POWER_DELAY, Duration::from_millis),
-            false,
-        )?;
+        let power_delay = options.power_delay_ms.map_or(demo::POWER_DELAY, Duration::from_millis);
+        demo::set_up(&lab, &vms, power_delay, &|step| outln!("{step}"))?;
         if options.worst {
             lab.frame_switch()?.shape([None, None], None, false, BAD_NETWORK)?;
         }
