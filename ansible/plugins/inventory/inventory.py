@@ -39,6 +39,12 @@ options:
     description: A file with the output of C(hafen pki browser-ca). The default is the authorities of the system.
     type: path
     env: [{name: HAFEN_CA_PATH}]
+  guests:
+    description:
+      - Ask the hosts for the addresses and operating systems of the guests, which are then in C(hafen_vm.status.guest).
+      - A guest can report any address, so keep the check of SSH host keys on.
+    type: bool
+    default: false
 """
 
 EXAMPLES = r"""
@@ -62,7 +68,8 @@ class InventoryModule(BaseInventoryPlugin, Constructable):  # type: ignore[misc]
         hosts, token = [str(host) for host in self.get_option("api_hosts")], str(self.get_option("api_token"))
         try:
             api = Api(hosts, token, self.get_option("ca_path"), OUTAGE_SECONDS)
-            members, vms = (api.request("GET", path_of(kind))[kind] for kind in ("hosts", "vms"))
+            members = api.request("GET", path_of("hosts"))["hosts"]
+            vms = api.request("GET", path_of("vms"), guests=self.get_option("guests"))["vms"]
         except ApiError as error:
             raise AnsibleParserError(f"cannot read the Hafen cluster: {error}") from error
         for group in ("hafen_hosts", "hafen_vms"):

@@ -37,12 +37,15 @@ pub use delete::DeleteVm;
 pub(crate) use disks::is_silent;
 pub(crate) use hosts::Hosts;
 pub use import::Import;
-pub use labels::{NOTES_BYTES_MAXIMUM, TAGS_MAXIMUM, notes_of, set_notes, set_tags, tags_of, vms_with_tag};
+pub use labels::{
+    NOTES_BYTES_MAXIMUM, TAGS_MAXIMUM, notes_of, set_notes, set_tags, tags_by_object, tags_of, vms_with_tag,
+};
 pub use offline::OfflineState;
 pub use recheck::VM_TROUBLES;
 pub use rename::RenameVm;
 pub use resource::is_unfit;
 pub(crate) use sizes::fill_host;
+pub use sizes::largest_host;
 pub use storage::OLD_STORAGE;
 
 /// A change that has been checked on all hosts.
@@ -72,6 +75,8 @@ pub struct PreparedChange {
     growth: Option<(String, String, u64)>,
     /// Requests to send after the commit: the host, the request, and the message if it fails.
     afterwards: Vec<(String, HostAction, String)>,
+    /// The id of the constraint that chooses the host of a new VM's first start.
+    first_start: Option<String>,
 }
 
 impl PreparedChange {
@@ -91,6 +96,7 @@ impl PreparedChange {
             sharers: Vec::new(),
             growth: None,
             afterwards: Vec::new(),
+            first_start: None,
         }
     }
 

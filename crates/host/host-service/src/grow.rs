@@ -1,5 +1,6 @@
 //! Enlarges a disk of a running or stopped VM.
 
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::process::Command;
@@ -7,10 +8,14 @@ use std::process::Command;
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::libvirt::virsh;
 use hafen_hypervisor::program;
+use hafen_operations::Cluster;
+use hafen_operations::apply_vm::configured_vm;
+use hafen_operations::guests::ReadDiskSizes;
 use hafen_storage::volumes::named;
 use hafen_vm_definition::{Disk, Hypervisor, VmDefinition};
 
 use crate::files::reserve;
+use crate::host_requests::daemon;
 use crate::{deadline, running, volumes};
 
 /// Offset of the virtual disk size in a qcow2 header.
@@ -35,7 +40,25 @@ fn image(disk: &Disk) -> Result<(String, &'static str), String> {
 
 /// Returns a disk's size as the guest sees it.
 pub(crate) fn size_mib(vm: &VmDefinition, target: &str) -> Result<u64, String> {
-    let disk = disk(vm, target)?;
+    size_of_disk(disk(vm, target)?)
+}
+
+/// Returns the sizes of a VM's own disks. Any reader may ask, so the paths come from the cluster's configuration.
+pub(crate) fn read_sizes(ReadDiskSizes { vm }: ReadDiskSizes) -> Result<BTreeMap<String, u64>, String> {
+    let cib = Cluster::of_daemon(daemon()?).cib(false).map_err(|error| error.to_string())?;
+    let disks = match VmDefinition::stored(&cib, &vm) {
+        Some(definition) => definition?.disks,
+        // A plain QEMU VM opens its disks as raw.
+        None => {
+            let disks = configured_vm(&cib, &vm).map(|vm| vm.settings.disks).unwrap_or_default();
+            disks.iter().map(|disk| Disk::raw(&disk.name, &disk.path)).collect()
+        }
+    };
+    let own = disks.iter().filter(|disk| disk.is_exclusive());
+    Ok(own.filter_map(|disk| Some((disk.target.clone(), size_of_disk(disk).ok()?))).collect())
+}
+
+fn size_of_disk(disk: &Disk) -> Result<u64, String> {
     if let Some(volume) = named(&disk.source) {
         return volumes::size_mib(&volume);
     }

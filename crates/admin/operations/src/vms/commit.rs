@@ -46,6 +46,9 @@ pub struct VmWork {
     follow_ups: Vec<(String, HostAction, String)>,
     awaits_probes: bool,
     awaits_start: bool,
+    /// The id of the constraint that chooses the host of the first start. The task removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    first_start: Option<String>,
 }
 
 impl VmWork {
@@ -88,7 +91,8 @@ impl VmWork {
             growth: change.growth,
             follow_ups: change.afterwards,
             awaits_probes,
-            awaits_start: awaits_start && is_new,
+            awaits_start: is_new && (awaits_start || change.first_start.is_some()),
+            first_start: change.first_start,
             vms,
         }
     }
@@ -147,7 +151,13 @@ impl VmWork {
                 self.follow_up(context);
                 state.note_followed_up();
             }
-            Effect::AwaitStart => return self.await_start(&cib, state, context),
+            Effect::AwaitStart => {
+                let flow = self.await_start(&cib, state, context)?;
+                if matches!(flow, Flow::Done(_)) {
+                    self.end_first_start(&cib, context)?;
+                }
+                return Ok(flow);
+            }
             Effect::Finish => {}
             Effect::Abandon => return refuse("its disks were removed after an earlier failure"),
         }
@@ -196,6 +206,14 @@ impl VmWork {
         }
     }
 
+    /// Removes the constraint of the first start. It would otherwise pull the VM back after each failover.
+    fn end_first_start(&self, cib: &Cib, context: &mut TaskContext) -> Result<(), Failure> {
+        match self.first_start.as_deref().filter(|id| cib.document().by_id(id).is_some()) {
+            Some(id) => context.cluster().change_unasked(|cib| Ok::<_, Failure>(cib.delete_id(id))).map(drop),
+            None => Ok(()),
+        }
+    }
+
     fn await_start(&self, cib: &Cib, state: &mut State, context: &mut TaskContext) -> Result<Flow, Failure> {
         let vm = self.vms.first().map_or("", String::as_str);
         if !virtual_machine(cib, vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?.should_run {
@@ -234,6 +252,7 @@ impl VmWork {
             }
             Some(discard) => self.disks.discard(discard, state, &cib, context),
             None if is_stored => {
+                self.end_first_start(&cib, context)?;
                 context.mark_committed();
                 Ok(Flow::Done(format!("{} stays defined, with its disks", names(&self.vms))))
             }

@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use hafen_fix::Objection;
-use hafen_vm_config::{PlainVmDefinition, check_name, format_mib, virtual_machine};
+use hafen_vm_config::{PlainVmDefinition, check_name, format_mib, free_id, virtual_machine};
 use hafen_vm_definition::{DefinitionSpec, Disk, Hypervisor, PathRole, Requirement, VmDefinition};
 
 use super::disks::unused_path;
 use super::host_fit::Fit;
+use super::resource::{constrain, is_banned};
 use super::{PreparedChange, all_stored, refuse, stored};
 use crate::hypervisor::{CompleteDefinition, GetBases, NewFile, identities};
 use crate::pools::{pool_of_volume, pools};
@@ -207,6 +208,18 @@ impl PreparedChange {
         self.hosts.fit(&self.base, guest.hypervisor, &needs.collect(), &[])
     }
 
+    fn start_on(&mut self, vm: &str, host: &str) -> Result<(), Failure> {
+        crate::hosts::known(&self.base, host)?;
+        if is_banned(&self.work, vm, host) {
+            return refuse(format!("{host} lacks something that {vm} needs. Choose another host"));
+        }
+        let id = free_id(self.work.document(), &format!("{vm}-first-start"));
+        constrain(&mut self.work, "rsc_location", &id, &[("rsc", vm), ("node", host), ("score", "INFINITY")]);
+        self.lines.push(format!("  Start {vm} on {host} if possible. No rule keeps {vm} there afterwards."));
+        self.first_start = Some(id);
+        Ok(())
+    }
+
     fn add_new(
         &mut self,
         guest: VmDefinition,
@@ -232,10 +245,24 @@ impl PreparedChange {
 impl Cluster {
     /// Prepares a new VM. With `restrict`, it is banned from the hosts that lack something it needs.
     pub fn prepare_creation(&mut self, spec: &VmSpec, restrict: bool) -> Result<PreparedChange, Failure> {
-        match spec.plain_definition()? {
-            Some(definition) => self.prepare_plain(definition),
-            None => self.prepare_stored(spec, restrict),
+        self.prepare_creation_on(spec, restrict, None)
+    }
+
+    /// Like [`Self::prepare_creation`]. A libvirt or xl VM first starts on `host` if it can, and is not held there afterwards.
+    pub fn prepare_creation_on(
+        &mut self,
+        spec: &VmSpec,
+        restrict: bool,
+        host: Option<&str>,
+    ) -> Result<PreparedChange, Failure> {
+        if let Some(definition) = spec.plain_definition()? {
+            return self.prepare_plain(definition);
         }
+        let mut change = self.prepare_stored(spec, restrict)?;
+        if let Some(host) = host.filter(|_| !spec.is_stopped) {
+            change.start_on(&spec.recipe.name, host)?;
+        }
+        self.foresee(change)
     }
 
     fn prepare_stored(&mut self, spec: &VmSpec, restrict: bool) -> Result<PreparedChange, Failure> {
@@ -312,7 +339,7 @@ impl Cluster {
             spec.is_stopped.then_some(("target-role", "Stopped")),
         ];
         change.add_new(guest, &fit, files, &meta.into_iter().flatten().collect::<Vec<_>>())?;
-        self.foresee(change)
+        Ok(change)
     }
 
     /// Prepares a copy of a stopped VM and its disks. The copy stays off.

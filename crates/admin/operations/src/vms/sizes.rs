@@ -26,6 +26,20 @@ pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &HypervisorFacts) {
     }
 }
 
+/// Returns the most memory in MiB, including huge pages, and the most CPUs that any host has for VMs. Each is `None` unless all
+/// hosts have that utilization.
+#[must_use]
+pub fn largest_host(cib: &Cib) -> (Option<u64>, Option<u64>) {
+    let most = |name: &str, extra: Option<&str>| {
+        let amounts = cib.configured_nodes().map(|host| {
+            let amount = |name: &str| host.utilization().get(name)?.parse::<u64>().ok();
+            Some(amount(name)?.saturating_add(extra.and_then(amount).unwrap_or(0)))
+        });
+        amounts.collect::<Option<Vec<u64>>>()?.into_iter().max()
+    };
+    (most(MEMORY, Some(HUGE_PAGES)), most(CPU, None))
+}
+
 fn amounts(facts: &HypervisorFacts) -> Vec<(&'static str, u64)> {
     let memory_mib = facts.memory_mib.saturating_sub(facts.huge_pages_mib);
     // ocf:heartbeat:VirtualDomain also sets `host_memory` on its VMs. If no host offered any, they would be stopped.
@@ -138,9 +152,11 @@ mod tests {
             let host = cib.configured_node("a").expect("a host");
             [MEMORY, HUGE_PAGES, CPU].map(|name| host.utilization().get(name).unwrap_or("-")).join(" ")
         };
+        assert_eq!(largest_host(&cib), (None, None));
         assert_eq!(sizes_after(&mut cib, 8000, 0, 2), "8000 - 8");
         assert_eq!(sizes_after(&mut cib, 7990, 0, 2), "8000 - 8");
         assert_eq!(sizes_after(&mut cib, 16_000, 4096, 2), "11904 4096 8");
+        assert_eq!(largest_host(&cib), (Some(16_000), Some(8)));
         let node = cib.configured_node("a").expect("a host").element().node();
         set_value(&mut cib, node, "utilization", MEMORY, 50_000);
         assert_eq!(sizes_after(&mut cib, 32_000, 0, 4), "50000 0 16");

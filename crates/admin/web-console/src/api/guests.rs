@@ -8,7 +8,8 @@ use axum::Json;
 use axum::extract::{Path, State};
 use hafen_fix::Fix;
 use hafen_operations::{
-    Cluster, DiskSpec, Failure, Import, PreparedChange, Resize, Storage, VmKind, VmSpec, pool_spaces,
+    Cluster, DiskSpec, Failure, Import, PreparedChange, RenameVm, Resize, Storage, VmKind, VmSpec,
+    largest_host, names, pool_spaces,
 };
 use hafen_site_config::{InterfaceKind, Site};
 use hafen_vm_config::parse_mib;
@@ -29,7 +30,7 @@ use crate::server::Console;
 #[schema(as = Wish)]
 pub(crate) enum VmChange {
     Create(Box<NewVm>),
-    /// The guests of these names and this definition; without either, all that are no resources yet.
+    /// Imports the VMs with these names, or this definition. Without either, imports all VMs that are not resources yet.
     Import {
         names: Vec<String>,
         definition: Option<String>,
@@ -52,11 +53,16 @@ pub(crate) enum VmChange {
         definition: String,
         was: String,
     },
-    /// Takes the hardware that it runs with into its definition.
+    /// Stores the running VM's hardware in its definition.
     Accept {
         vm: String,
     },
     Clone {
+        vm: String,
+        name: String,
+    },
+    /// A running VM is shut down for that, and started again.
+    Rename {
         vm: String,
         name: String,
     },
@@ -84,6 +90,8 @@ pub(crate) struct NewVm {
     append: Option<String>,
     priority: Option<i32>,
     is_stopped: bool,
+    /// The host of its first start. By default the cluster chooses.
+    host: Option<String>,
 }
 
 /// A disk that exists has a `path`. A new one has a `size`.
@@ -115,9 +123,9 @@ pub(crate) struct VmChangeRequest {
 pub(crate) struct VmChangePreview {
     /// The planned steps. Empty if there is nothing to do.
     steps: Vec<String>,
-    /// The guests that it is about.
+    /// The affected VMs.
     names: Vec<String>,
-    /// The guests that an import leaves out, with the reasons.
+    /// The VMs that an import skips, with the reasons.
     refused: Vec<String>,
     /// The same with the fields of a form in place of options.
     refused_in_form: Vec<String>,
@@ -133,10 +141,14 @@ pub(crate) struct VmChangePreview {
 #[schema(as = Supplies)]
 pub(crate) struct NewVmChoices {
     pools: Vec<PoolView>,
-    /// Those of the site file.
+    /// The bridges of the site file.
     bridges: BTreeSet<String>,
     /// The cluster's `vm-folder`.
     folder: Option<String>,
+    /// The memory that the largest host has for VMs. `null` until all hosts are measured.
+    most_memory_mib: Option<u64>,
+    /// The same for virtual CPUs.
+    most_cpus: Option<u64>,
 }
 
 /// A pool of the site file.
@@ -159,7 +171,7 @@ pub(crate) struct Definition {
     memory_mib: u64,
     max_memory_mib: u64,
     cpus: u64,
-    /// Its own disks: the name in the guest, and the path.
+    /// The VM's own disks, each with its device name and its path.
     disks: Vec<DiskView>,
     /// The bridges and libvirt networks of its cards.
     networks: Vec<String>,
@@ -172,10 +184,13 @@ pub(crate) struct DiskView {
     path: String,
 }
 
-/// A prepared request: a change of VMs, or the deletion of a VM (its name, and the files to delete with it).
+/// A prepared request.
 enum PreparedAction {
     Change(Box<PreparedChange>),
-    Deletion(String, Vec<String>),
+    /// The VM, the files to delete with it, and the other resources that its shutdown interrupts.
+    Deletion(String, Vec<String>, Vec<String>),
+    /// With the effects of the VM's shutdown, as sentences.
+    Renaming(RenameVm, Vec<String>),
 }
 
 fn size(what: &str, text: &str) -> Result<u64, Failure> {
@@ -189,7 +204,7 @@ fn optional_size(what: &str, text: Option<&String>) -> Result<Option<u64>, Failu
 fn absolute(path: Option<&String>) -> Result<Option<String>, Failure> {
     match path {
         Some(path) if !path.starts_with('/') => {
-            Err(Failure::Machine(format!("{path}: a path on the hosts begins with /")))
+            Err(Failure::Machine(format!("{path} is not an absolute path")))
         }
         path => Ok(path.cloned()),
     }
@@ -233,7 +248,7 @@ fn prepare(
 ) -> Result<PreparedAction, Failure> {
     let (restrict, parsed) = (*restrict, |text: &String| VmDefinition::parse(text).map_err(Failure::Machine));
     let change = match vm_change {
-        VmChange::Create(new) => cluster.prepare_creation(&new.guest()?, restrict),
+        VmChange::Create(new) => cluster.prepare_creation_on(&new.guest()?, restrict, new.host.as_deref()),
         VmChange::Import { names, definition } => {
             let given =
                 definition.as_ref().map(parsed).transpose()?.map(|guest| Import::Given(Box::new(guest)));
@@ -254,19 +269,31 @@ fn prepare(
             let old = cluster.definition(vm)?;
             if fingerprint(&old.text) != *was {
                 return Err(Failure::Machine(format!(
-                    "somebody else has changed {vm} meanwhile. Copy your text, and load this page again"
+                    "{vm} was changed after you opened it. Copy your text, and reload this page"
                 )));
             }
             cluster.prepare_edit(vm, &old, parsed(definition)?, restrict)
         }
         VmChange::Accept { vm } => cluster.prepare_accept(vm, restrict),
         VmChange::Clone { vm, name } => cluster.prepare_clone(vm, name, &Storage::default(), restrict),
+        VmChange::Rename { vm, name } => {
+            let request = RenameVm { old: vm.clone(), new: name.clone(), may_restart: true };
+            let shutdown = cluster.preview_rename(&request)?;
+            let others =
+                shutdown.iter().flat_map(|preview| &preview.consequences).filter(|one| one.subject != *vm);
+            let effects = others.map(ToString::to_string).collect();
+            return Ok(PreparedAction::Renaming(
+                RenameVm { may_restart: shutdown.is_some(), ..request },
+                effects,
+            ));
+        }
         VmChange::Delete { vm, with_disks } => {
             hafen_vm_config::virtual_machine(&cluster.cib(false)?, vm)
                 .ok_or_else(|| Failure::NoSuchResource(vm.clone()))?;
             return Ok(PreparedAction::Deletion(
                 vm.clone(),
                 if *with_disks { cluster.deletable_files(vm)? } else { Vec::new() },
+                cluster.interrupted_by_deletion(vm)?,
             ));
         }
     };
@@ -283,14 +310,22 @@ fn preview(ready: &PreparedAction) -> VmChangePreview {
             outcome: Some(Outcome::of(&change.change_preview(), &[])),
             ..VmChangePreview::default()
         },
-        PreparedAction::Deletion(vm, files) => {
+        PreparedAction::Renaming(RenameVm { old, new, may_restart }, effects) => {
+            let mut steps = vec![format!("Rename {old} to {new}. Its files keep their names.")];
+            steps.extend(may_restart.then(|| format!("{old} will be shut down and started again.")));
+            steps.extend(effects.iter().cloned());
+            VmChangePreview { steps, ..VmChangePreview::default() }
+        }
+        PreparedAction::Deletion(vm, files, others) => {
+            let others =
+                (!others.is_empty()).then(|| format!("The shutdown also interrupts {}.", names(others)));
             let first = format!(
                 "Shut {vm} down, and delete it with its constraints.{}",
                 if files.is_empty() { " Its disks are kept." } else { "" }
             );
             let files = files.iter().map(|file| format!("Delete {file}. That cannot be undone."));
             VmChangePreview {
-                steps: [first].into_iter().chain(files).collect(),
+                steps: [first].into_iter().chain(others).chain(files).collect(),
                 ..VmChangePreview::default()
             }
         }
@@ -348,7 +383,8 @@ pub(crate) async fn apply(
         who.note(format_args!("begins: {}", steps.join(" ")));
         Ok(Job::from(match ready {
             PreparedAction::Change(change) => cluster.submit_prepared(*change, true)?,
-            PreparedAction::Deletion(vm, files) => cluster.submit_deletion(&vm, &files)?,
+            PreparedAction::Deletion(vm, files, _) => cluster.submit_deletion(&vm, &files)?,
+            PreparedAction::Renaming(request, _) => cluster.submit_rename(&request)?,
         }))
     });
     begun.await.map(Json)
@@ -374,7 +410,10 @@ pub(crate) async fn supplies(
         });
         let bridges =
             site.hosts.values().flatten().filter(|(_, one)| matches!(one.kind, InterfaceKind::Bridge { .. }));
+        let (most_memory_mib, most_cpus) = largest_host(&cib);
         Ok(NewVmChoices {
+            most_memory_mib,
+            most_cpus,
             pools: pools.collect(),
             bridges: bridges.map(|(name, _)| name.clone()).collect(),
             folder: cib.property("vm-folder").map(str::to_owned),
@@ -411,7 +450,7 @@ pub(crate) async fn definition(
     }))
 }
 
-/// How large a disk is.
+/// The size of a disk.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct DiskSize {
     mib: u64,

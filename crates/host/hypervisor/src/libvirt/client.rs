@@ -1,5 +1,6 @@
 //! A client for the libvirt RPC calls that the agent needs.
 
+pub(crate) mod guest;
 pub mod statistics;
 
 use std::path::Path;

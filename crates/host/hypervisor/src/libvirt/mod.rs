@@ -3,6 +3,7 @@
 pub mod client;
 pub mod disks;
 pub mod foreign;
+pub mod guest;
 pub mod identity;
 pub mod qemu;
 pub mod state;

@@ -11,6 +11,8 @@ use rustix::net::RecvFlags;
 use crate::outcome::AgentError;
 
 const PROGRAM: u32 = 0x2000_8086;
+/// The calls that only the QEMU driver has.
+pub(super) const QEMU_PROGRAM: u32 = 0x2000_8087;
 const VERSION: u32 = 1;
 const CALL: u32 = 0;
 const REPLY: u32 = 1;
@@ -139,10 +141,19 @@ impl Wire {
     }
 
     pub(super) fn call(&mut self, procedure: u32, arguments: Arguments) -> Result<Reply, CallError> {
+        self.call_program(PROGRAM, procedure, arguments)
+    }
+
+    pub(super) fn call_program(
+        &mut self,
+        called: u32,
+        procedure: u32,
+        arguments: Arguments,
+    ) -> Result<Reply, CallError> {
         self.serial += 1;
         let length = Arguments::default().length(HEADER_BYTES + arguments.0.len());
         let header =
-            [PROGRAM, VERSION, procedure, CALL, self.serial, 0].into_iter().fold(length, Arguments::number);
+            [called, VERSION, procedure, CALL, self.serial, 0].into_iter().fold(length, Arguments::number);
         self.stream.set_write_timeout(Some(self.time_left()?))?;
         self.stream.write_all(&header.raw(&arguments.0).0)?;
         loop {
@@ -156,7 +167,7 @@ impl Wire {
                 return Err(CallError::Garbled);
             }
             let mut body = self.read(length as usize - HEADER_BYTES)?;
-            if (program, kind, serial) != (PROGRAM, REPLY, self.serial) {
+            if (program, kind, serial) != (called, REPLY, self.serial) {
                 continue;
             }
             if status == 0 {

@@ -53,6 +53,9 @@ pub(crate) fn from_import_to_shutdown() -> Option<()> {
     await_agent(&fixture, "host1");
     fixture.expect_output("host2", "hafen vm import vm1", "keeps running on host1");
     assert_eq!(fixture.host_of("host2", "vm1"), "host1");
+    until("the guest's system is shown", || {
+        fixture.try_run("host2", "hafen vm show vm1 2>&1").contains("Guest OS: Debian")
+    });
 
     fixture.run("host1", "hafen vm migrate vm1 host2");
     assert_eq!(fixture.host_of("host1", "vm1"), "host2");

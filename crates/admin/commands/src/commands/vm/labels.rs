@@ -5,7 +5,7 @@ use std::io;
 
 use hafen_cib::text::printable;
 use hafen_cib::{Cib, Element};
-use hafen_operations::{NOTES_BYTES_MAXIMUM, notes_of, set_notes, set_tags, tags_of, vms_with_tag};
+use hafen_operations::{Cluster, NOTES_BYTES_MAXIMUM, notes_of, set_notes, set_tags, tags_of, vms_with_tag};
 
 use super::cluster_of;
 use crate::arguments::ConnectionOptions;
@@ -79,5 +79,18 @@ pub(super) fn show(cib: &Cib, vm: &str) {
     }
     if let Some(notes) = notes_of(cib, vm) {
         eprintln!("Notes: {}", printable(&notes).replace('\n', "\n       "));
+    }
+}
+
+/// Prints what a running VM's guest reports, also on standard error. Prints nothing if its host does not know.
+pub(super) fn show_guest(cluster: &mut Cluster, vm: &str) {
+    let status = cluster.running().ok().and_then(|client| client.brief_status().ok());
+    let Some(guest) = status.and_then(|status| cluster.guests(&status, Some(vm)).remove(vm)) else { return };
+    if let Some(os) = &guest.os {
+        eprintln!("Guest OS: {}", printable(os));
+    }
+    if !guest.addresses.is_empty() {
+        let addresses: Vec<String> = guest.addresses.iter().map(|one| one.address.to_string()).collect();
+        eprintln!("Addresses: {}", addresses.join(" "));
     }
 }

@@ -8,9 +8,11 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use hafen_analysis::GUESTS_DIFFER;
 use hafen_api::{ResourceReport, ResourceState, StatusReport};
+use hafen_cib::Cib;
 use hafen_operations::apply_vm::{
     ConfiguredVm, KnownDefinitions, RunState, VmHypervisor, configured_vm, configured_vms,
 };
+use hafen_operations::guests::GuestReport;
 use hafen_operations::{Cluster, Failure};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -18,8 +20,10 @@ use utoipa::ToSchema;
 use super::{etag, not_found, with_etag};
 use crate::access::User;
 use crate::answers::ApiError;
+use crate::api::vm_details::GuestView;
 use crate::locked;
 use crate::server::Console;
+use crate::worker::Worker;
 
 /// Limit of the users whose lists of VMs are cached.
 const CACHED_USERS_MAXIMUM: usize = 4;
@@ -71,6 +75,9 @@ pub(crate) struct VmStatus<'a> {
     macs: &'a [String],
     /// The changes that wait for a restart, as its host last reported.
     pending_restart: Option<&'a str>,
+    /// The guest's addresses and operating system, if libvirt runs the VM with QEMU and its host answers. A list has them only with
+    /// `guests`.
+    guest: Option<GuestView>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -80,8 +87,10 @@ pub(crate) struct VmList<'a> {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TagQuery {
+pub(crate) struct ListQuery {
     tag: Option<String>,
+    #[serde(default)]
+    guests: bool,
 }
 
 /// The VMs of a configuration, each with its entity tag.
@@ -92,7 +101,7 @@ type TaggedVms = Arc<Vec<(ConfiguredVm, String)>>;
 #[derive(Default)]
 pub(crate) struct VmCache {
     lists: Mutex<VecDeque<(String, String, TaggedVms)>>,
-    definitions: Mutex<KnownDefinitions>,
+    definitions: Arc<Mutex<KnownDefinitions>>,
 }
 
 impl VmCache {
@@ -111,13 +120,16 @@ impl VmCache {
         {
             return Ok(Arc::clone(vms));
         }
-        let cib = cluster.cib(false)?;
-        let all = configured_vms(&cib, &mut locked(&self.definitions));
-        let tagged = all.into_iter().map(|vm| {
-            let etag = etag(&vm.settings);
-            (vm, etag)
+        let (xml, definitions) = (cluster.running()?.cib(false)?, Arc::clone(&self.definitions));
+        let read = Worker::shared().run(move || {
+            let cib = Cib::parse(&xml).map_err(|error| Failure::Unreadable(error.to_string()))?;
+            let tagged = configured_vms(&cib, &mut locked(&definitions)).into_iter().map(|vm| {
+                let etag = etag(&vm.settings);
+                (vm, etag)
+            });
+            Ok::<_, Failure>(tagged.collect::<Vec<_>>())
         });
-        let vms: TaggedVms = Arc::new(tagged.collect());
+        let vms = Arc::new(read.ok_or_else(|| Failure::Unreadable("the console has failed".to_owned()))??);
         let mut cached = locked(&self.lists);
         cached.retain(|(who, of, _)| who != user && *of == version);
         cached.push_front((user.to_owned(), version, Arc::clone(&vms)));
@@ -130,10 +142,11 @@ impl VmCache {
 struct StatusIndex<'a> {
     reports: BTreeMap<&'a str, &'a ResourceReport>,
     differences: BTreeMap<&'a str, &'a str>,
+    guests: BTreeMap<String, GuestReport>,
 }
 
 impl<'a> StatusIndex<'a> {
-    fn of(status: &'a StatusReport) -> Self {
+    fn of(status: &'a StatusReport, guests: BTreeMap<String, GuestReport>) -> Self {
         // An instance of a clone has its number after a colon.
         let named = |report: &'a ResourceReport| (report.id.split(':').next().unwrap_or_default(), report);
         let lines = status
@@ -144,6 +157,7 @@ impl<'a> StatusIndex<'a> {
         Self {
             reports: status.resources.iter().map(named).collect(),
             differences: lines.filter_map(|line| line.split_once(' ')).collect(),
+            guests,
         }
     }
 
@@ -175,23 +189,25 @@ impl<'a> StatusIndex<'a> {
                 reason: report.map_or("", |report| report.reason.as_str()),
                 macs: &vm.macs,
                 pending_restart: host.and(self.differences.get(vm.name.as_str()).copied()),
+                guest: self.guests.get(&vm.name).cloned().map(GuestView::from),
             },
         }
     }
 }
 
-/// Lists the VMs, or those with a tag.
-#[utoipa::path(get, path = "/api/v2/vms", operation_id = "list_vms", params(("tag" = Option<String>, Query)),
+/// Lists the VMs, or those with a tag. With `guests`, the hosts are asked for the guests' addresses, which can take 8 s.
+#[utoipa::path(get, path = "/api/v2/vms", operation_id = "list_vms", params(("tag" = Option<String>, Query), ("guests" = Option<bool>, Query)),
     responses((status = 200, body = VmList)))]
 pub(crate) async fn list(
     State(console): State<Arc<Console>>,
     user: User,
-    Query(query): Query<TagQuery>,
+    Query(query): Query<ListQuery>,
 ) -> Result<Response, ApiError> {
     let (own, name) = (Arc::clone(&console), user.name.clone());
     let listed = console.work(&user, move |cluster| {
-        let status = cluster.running()?.status().map_err(Failure::from)?;
-        let (all, index) = (own.vms.vms(cluster, &name, &status)?, StatusIndex::of(&status));
+        let status = cluster.running()?.brief_status().map_err(Failure::from)?;
+        let guests = if query.guests { cluster.guests(&status, None) } else { BTreeMap::new() };
+        let (all, index) = (own.vms.vms(cluster, &name, &status)?, StatusIndex::of(&status, guests));
         let is_wanted = |vm: &ConfiguredVm| {
             index.reports.contains_key(vm.name.as_str())
                 && query.tag.iter().all(|tag| vm.settings.tags.contains(tag))
@@ -212,8 +228,9 @@ pub(crate) async fn show(
 ) -> Result<Response, ApiError> {
     let shown = console.work(&user, move |cluster| {
         let vm = configured_vm(&cluster.cib(false)?, &name).ok_or_else(|| not_found("VM", &name))?;
-        let (status, etag) = (cluster.running()?.status().map_err(Failure::from)?, etag(&vm.settings));
-        Ok(with_etag(&etag, &StatusIndex::of(&status).view(&vm, &etag)))
+        let (status, etag) = (cluster.running()?.brief_status().map_err(Failure::from)?, etag(&vm.settings));
+        let guests = cluster.guests(&status, Some(&name));
+        Ok(with_etag(&etag, &StatusIndex::of(&status, guests).view(&vm, &etag)))
     });
     shown.await
 }
